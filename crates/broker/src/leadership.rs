@@ -124,14 +124,14 @@ impl Broker {
 
     /// Transfers each coordinator to its preferred voter, chosen round-robin.
     async fn spread_coordinators(&self) {
-        for (place, coordinator) in self.coordinators.iter().enumerate() {
+        for (index, coordinator) in self.coordinators.iter().enumerate() {
             let Some(group) = coordinator.group().filter(|group| group.serves()) else {
                 continue;
             };
             let status = group.status();
             let mut voters = status.voters;
             voters.sort_unstable();
-            let preferred = voters.iter().cycle().nth(place).copied();
+            let preferred = voters.iter().cycle().nth(index).copied();
             let could = |to: &ReplicaId| {
                 *to != self.replica() && status.in_sync.contains(to) && self.may_lead(*to)
             };

@@ -129,10 +129,10 @@ impl Broker {
                 }
             }
         }
-        let by_place = |left: &NotReady, right: &NotReady| {
+        let by_partition = |left: &NotReady, right: &NotReady| {
             (&left.topic, left.partition).cmp(&(&right.topic, right.partition))
         };
-        readiness.not_ready.sort_by(by_place);
+        readiness.not_ready.sort_by(by_partition);
         if readiness.is_ready() {
             self.was_ready.store(true, Ordering::Relaxed);
         }

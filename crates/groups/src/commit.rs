@@ -75,8 +75,8 @@ impl CommitOffsets {
         round.check_capacity(&self.group, 0)?;
         let (mut results, mut committed) = (Vec::new(), Vec::new());
         let mut deleted = BTreeSet::new();
-        for (place, new) in &self.offsets {
-            let checked = self.check(round, place, new);
+        for (named, new) in &self.offsets {
+            let checked = self.check(round, named, new);
             results.push(checked.map(|partition| {
                 let Some(offset) = new.offset else {
                     deleted.insert(partition);
@@ -146,10 +146,10 @@ impl CommitOffsets {
     fn check(
         &self,
         round: &CoordinatorRound<'_>,
-        place: &NamedPartition,
+        named: &NamedPartition,
         new: &NewOffset,
     ) -> Result<super::PartitionId, CommitError> {
-        let (topic, partition) = place.clone();
+        let (topic, partition) = named.clone();
         if new.metadata.len() > COMMIT_METADATA_BYTES_MAX {
             let bytes = new.metadata.len();
             return Err(CommitError::MetadataTooLarge {
@@ -158,7 +158,7 @@ impl CommitOffsets {
                 bytes,
             });
         }
-        let Some(id) = round.partition(place) else {
+        let Some(id) = round.partition(named) else {
             return Err(CommitError::UnknownPartition { topic, partition });
         };
         let Some(by) = self.by.as_ref().filter(|by| by.must_own) else {

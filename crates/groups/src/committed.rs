@@ -33,7 +33,8 @@ impl CoordinatorRequest for FetchOffsets {
     ) -> Option<Result<Self::Answer, GroupError>> {
         let round = &context.round;
         let kept = round.stored(&self.group);
-        let find = |place: &NamedPartition| kept?.offsets.get(&round.partition(place)?).cloned();
+        let find =
+            |partition: &NamedPartition| kept?.offsets.get(&round.partition(partition)?).cloned();
         let all = || {
             let offsets = kept.into_iter().flat_map(|kept| &kept.offsets);
             let offsets = offsets
@@ -45,7 +46,7 @@ impl CoordinatorRequest for FetchOffsets {
         Some(Ok(match &self.partitions {
             Some(partitions) => partitions
                 .iter()
-                .map(|place| (place.clone(), find(place)))
+                .map(|partition| (partition.clone(), find(partition)))
                 .collect(),
             None => all(),
         }))

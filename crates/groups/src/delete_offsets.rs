@@ -52,9 +52,9 @@ impl CoordinatorRequest for DeleteOffsets {
                 .is_none_or(|all| all.iter().any(|one| one.topics.contains(&topic)))
         };
         let mut gone = BTreeSet::new();
-        let decide = |place: &NamedPartition| {
-            let (topic, partition) = place.clone();
-            let Some(id) = round.partition(place) else {
+        let decide = |named: &NamedPartition| {
+            let (topic, partition) = named.clone();
+            let Some(id) = round.partition(named) else {
                 return Err(DeleteOffsetError::UnknownPartition { topic, partition });
             };
             if is_wanted(topic.clone()) || group.consumer.topics.contains_key(&id.topic) {

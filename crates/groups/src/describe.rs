@@ -131,12 +131,12 @@ fn members(
     round: &CoordinatorRound<'_>,
 ) -> BTreeMap<MemberId, MemberDescription> {
     let consumer = group.consumer.members.iter().map(|(id, one)| {
-        let places = |of: &super::PartitionId| round.named_partition(of);
+        let named = |of: &super::PartitionId| round.named_partition(of);
         let described = MemberDescription {
             settings: one.settings.clone(),
             epoch: one.epoch,
-            assigned: one.owned().filter_map(places).collect(),
-            target: one.target.iter().filter_map(places).collect(),
+            assigned: one.owned().filter_map(named).collect(),
+            target: one.target.iter().filter_map(named).collect(),
             is_classic: group.classic.members.contains_key(id),
             ..MemberDescription::default()
         };

@@ -256,10 +256,10 @@ impl CoordinatorRequest for GroupHeartbeat {
         }
         // The held partitions matter only during reconciliation.
         let held = (!member.is_reconciled()).then(|| match &self.held {
-            Some(places) => {
-                let known = places.iter();
+            Some(partitions) => {
+                let known = partitions.iter();
                 known
-                    .filter_map(|place| context.round.partition(place))
+                    .filter_map(|partition| context.round.partition(partition))
                     .collect()
             }
             None => member.owned().copied().collect::<BTreeSet<_>>(),

@@ -88,9 +88,11 @@ fn as_consumers(
         later_claims.push((id, subscription.owned));
     }
     let mut taken = HashSet::new();
-    for (id, places) in claims.into_iter().chain(later_claims) {
+    for (id, claimed) in claims.into_iter().chain(later_claims) {
         let member = members.get_mut(id)?;
-        let partitions = places.iter().filter_map(|place| round.partition(place));
+        let partitions = claimed
+            .iter()
+            .filter_map(|partition| round.partition(partition));
         member.assigned.extend(
             partitions
                 .filter(|of| taken.insert(*of))
@@ -163,7 +165,7 @@ pub(crate) fn reconcile_member(
 ) {
     let held = owned
         .iter()
-        .filter_map(|place| round.partition(place))
+        .filter_map(|partition| round.partition(partition))
         .collect();
     // It receives partitions only after a join, so it knows of every earlier assignment.
     round.reconcile_member(name, id, &held, u32::MAX);

@@ -64,14 +64,15 @@ impl GroupsMachine {
 
 fn positions(name: &GroupName, kept: &StoredGroup, cluster: &ClusterState) -> GroupPositions {
     let group = &kept.group;
-    let mut places: BTreeMap<PartitionId, (Option<Offset>, Option<&MemberId>)> = BTreeMap::new();
+    let mut by_partition: BTreeMap<PartitionId, (Option<Offset>, Option<&MemberId>)> =
+        BTreeMap::new();
     let mut topics = Vec::new();
-    for (place, commit) in &kept.offsets {
-        places.insert(*place, (Some(commit.offset), None));
+    for (key, commit) in &kept.offsets {
+        by_partition.insert(*key, (Some(commit.offset), None));
     }
     for (id, member) in &group.consumer.members {
-        for place in member.owned() {
-            places.entry(*place).or_default().1 = Some(id);
+        for key in member.owned() {
+            by_partition.entry(*key).or_default().1 = Some(id);
         }
         if group.is_share() {
             topics.extend(member.settings.subscription.topics.iter().cloned());
@@ -85,21 +86,21 @@ fn positions(name: &GroupName, kept: &StoredGroup, cluster: &ClusterState) -> Gr
                 let Some(found) = cluster.topic_named(&topic) else {
                     continue;
                 };
-                let place = PartitionId {
+                let key = PartitionId {
                     topic: found.id(),
                     partition,
                 };
-                places.entry(place).or_default().1 = Some(id);
+                by_partition.entry(key).or_default().1 = Some(id);
             }
         }
     }
-    let named = places
+    let named = by_partition
         .into_iter()
-        .filter_map(|(place, (committed, owner))| {
+        .filter_map(|(key, (committed, owner))| {
             Some(CommitPosition {
-                topic_id: place.topic,
-                topic: cluster.topic(place.topic)?.name().clone(),
-                partition: place.partition,
+                topic_id: key.topic,
+                topic: cluster.topic(key.topic)?.name().clone(),
+                partition: key.partition,
                 committed,
                 owner: owner.cloned(),
             })

@@ -268,8 +268,9 @@ impl LeaderHints {
     /// Reports a stopped replica as `NOT_LEADER` if the others can elect a leader, so that clients fail over.
     fn unless_others_serve(&self, error: v1::Error) -> v1::Error {
         let has_stopped = error.known_reason() == Some(Reason::PartitionStopped);
-        let place = has_stopped.then(|| partition_of(&error.metadata)).flatten();
-        if !place.is_some_and(|(topic, partition)| self.0.tolerates_replica_loss(&topic, partition))
+        let stopped = has_stopped.then(|| partition_of(&error.metadata)).flatten();
+        if !stopped
+            .is_some_and(|(topic, partition)| self.0.tolerates_replica_loss(&topic, partition))
         {
             return error;
         }

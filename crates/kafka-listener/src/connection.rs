@@ -159,7 +159,7 @@ impl ConnectionIo<'_> {
         mut stopped: watch::Receiver<bool>,
     ) -> Result<Option<Handle>, KafkaCloseReason> {
         let here = self.listener.load.serve_here();
-        let places = Arc::new(Semaphore::new(UNANSWERED_MAX as usize));
+        let slots = Arc::new(Semaphore::new(UNANSWERED_MAX as usize));
         // An error means the sender was dropped: stop as well.
         let mut stopped = pin!(stopped.wait_for(|stop| *stop).map(drop));
         let settings = &self.listener.settings;
@@ -177,7 +177,7 @@ impl ConnectionIo<'_> {
                 frame = frames.next(self.stream, settings, kind, || caller.is_admitted()) => frame,
                 () = &mut stopped => return Ok(None),
                 // All responses are sent. A partly read request moves with the connection.
-                _ = places.acquire_many(UNANSWERED_MAX), if home.is_some() => return Ok(home),
+                _ = slots.acquire_many(UNANSWERED_MAX), if home.is_some() => return Ok(home),
             };
             let frame = match frame {
                 Ok(Some(frame)) => frame,
@@ -188,14 +188,14 @@ impl ConnectionIo<'_> {
                 },
                 // A connection with pending responses is not idle.
                 Err(KafkaCloseReason::Idle(_))
-                    if places.available_permits() < UNANSWERED_MAX as usize =>
+                    if slots.available_permits() < UNANSWERED_MAX as usize =>
                 {
                     continue;
                 }
                 Err(closed) => return Err(closed),
             };
             self.note_activity(state);
-            let (response, throttle_time) = self.dispatch(frame, state, &places).await?;
+            let (response, throttle_time) = self.dispatch(frame, state, &slots).await?;
             if queue.send(response).is_err() {
                 return Ok(None);
             }
@@ -226,19 +226,19 @@ impl ConnectionIo<'_> {
         &self,
         frame: KafkaFrame,
         state: &mut KafkaReadState,
-        places: &Arc<Semaphore>,
+        slots: &Arc<Semaphore>,
     ) -> Result<(PendingKafkaResponse, Duration), KafkaCloseReason> {
         let since = Instant::now();
         if state.handlers.login.expects_bare_token() {
             let answer = Box::pin(state.handlers.login.answer_bare_token(frame.bytes)).await?;
-            let place = places.clone().acquire_owned().await.ok();
+            let permit = slots.clone().acquire_owned().await.ok();
             let response = PendingKafkaResponse {
                 api: Api::SaslAuthenticate,
                 version: 0,
                 correlation_id: 0,
                 reply: KafkaReply::SaslToken(answer),
                 since,
-                _permit: place,
+                _permit: permit,
             };
             return Ok((response, Duration::ZERO));
         }
@@ -250,7 +250,7 @@ impl ConnectionIo<'_> {
             Api::Produce => 1,
             _ => UNANSWERED_MAX,
         };
-        let place = places.clone().acquire_many_owned(wanted).await.ok();
+        let permit = slots.clone().acquire_many_owned(wanted).await.ok();
         let caller = state.handlers.login.begin_request(api)?;
         let call = self.context(&mut asked, caller);
         let response = PendingKafkaResponse {
@@ -259,7 +259,7 @@ impl ConnectionIo<'_> {
             correlation_id,
             reply: self.answer(asked, &call, state).await?,
             since,
-            _permit: place,
+            _permit: permit,
         };
         Ok((response, call.throttle_time()))
     }

@@ -48,14 +48,14 @@ where
         for _ in 0..SAMPLES {
             let message = Ours::sample(&mut chance, form);
             let bytes = written(&message, form);
-            let place = || format!("{api:?} version {version}: {message:?}");
+            let context = || format!("{api:?} version {version}: {message:?}");
             let mut rest = bytes.clone();
             let read = Theirs::decode(&mut rest, version);
-            let read = read.unwrap_or_else(|error| panic!("{error}: {}", place()));
-            assert!(rest.is_empty(), "{}", place());
+            let read = read.unwrap_or_else(|error| panic!("{error}: {}", context()));
+            assert!(rest.is_empty(), "{}", context());
             let mut again = BytesMut::new();
             read.encode(&mut again, version).unwrap();
-            assert_eq!(again, bytes, "{}", place());
+            assert_eq!(again, bytes, "{}", context());
             assert_eq!(Ours::read_all(bytes.clone(), form).as_ref(), Ok(&message));
             for end in (0..bytes.len()).step_by(bytes.len() / 16 + 1) {
                 assert!(Ours::read_all(bytes.slice(..end), form).is_err());

@@ -62,11 +62,11 @@ impl ClusterState {
 
 /// Adds a partition to the load of `candidates`, which must be sorted by replica id.
 pub(crate) fn add_load(candidates: &mut [Candidate], replicas: &[ReplicaId]) {
-    for (place, replica) in replicas.iter().enumerate() {
+    for (index, replica) in replicas.iter().enumerate() {
         let found = candidates.binary_search_by_key(replica, |c| c.replica);
         if let Some(bearer) = found.ok().and_then(|at| candidates.get_mut(at)) {
             bearer.replicas += 1;
-            bearer.leaders += u64::from(place == 0);
+            bearer.leaders += u64::from(index == 0);
         }
     }
 }

@@ -196,7 +196,7 @@ pub enum MetadataRefusal {
     #[error("broker {broker} is the last one; add another before it leaves")]
     LastBroker { broker: BrokerId },
     #[error(
-        "no replica of {} is in doubt: there is no loss to accept; `strand topic describe {topic}` shows the replicas' states", place(topic, *partition)
+        "no replica of {} is in doubt: there is no loss to accept; `strand topic describe {topic}` shows the replicas' states", describe_scope(topic, *partition)
     )]
     NothingInDoubt {
         topic: TopicName,
@@ -218,7 +218,7 @@ pub enum MetadataRefusal {
     QueuesMisplanned,
 }
 
-fn place(topic: &TopicName, partition: Option<u32>) -> String {
+fn describe_scope(topic: &TopicName, partition: Option<u32>) -> String {
     match partition {
         Some(partition) => format!("partition {partition} of topic `{topic}`"),
         None => format!("topic `{topic}`"),

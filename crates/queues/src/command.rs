@@ -172,7 +172,7 @@ pub enum MessageTaker {
 pub enum Settlement {
     /// Removes it.
     Accept,
-    /// Returns it to its place in the queue and counts a failure. The wait replaces the queue's backoff.
+    /// Returns it to its position in the queue and counts a failure. The wait replaces the queue's backoff.
     Fail(Option<Duration>),
     /// Returns it at once, without counting a failure.
     Requeue,

@@ -1,6 +1,6 @@
 //! The records that the messages of lists refer to.
 //!
-//! A record that was enqueued in several queues has one id in all of them. So its place in the log is kept here, once, and
+//! A record that was enqueued in several queues has one id in all of them. So its position in the log is kept here, once, and
 //! moving it touches no queue.
 
 use std::ops::Range;

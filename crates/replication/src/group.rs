@@ -230,11 +230,11 @@ impl RaftGroup {
                 return proposer.answer(WriteOutcome::NotLeader(None));
             }
         };
-        let place = self.shared.waiting.add(proposer, term);
+        let position = self.shared.waiting.add(proposer, term);
         let write = raft
             .write(proposal)
             .with_leader(CommittedTerm::new(term))
-            .responder(AckResponder::new(self.shared.waiting.clone(), place));
+            .responder(AckResponder::new(self.shared.waiting.clone(), position));
         if let Err(error) = write.await {
             // Dropping the responder has reported an unknown outcome.
             tracing::debug!(log = %self.shared.log.path().display(), %error, "proposal not submitted");

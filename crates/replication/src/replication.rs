@@ -313,7 +313,7 @@ impl Replication {
             others,
         };
         let free = self.frees(path.clone());
-        let (readmitted, place) = (self.groups.clone(), path.clone());
+        let (readmitted, key) = (self.groups.clone(), path.clone());
         let mut groups = self.groups.lock();
         if groups.closed || groups.open.contains_key(&path) {
             return;
@@ -322,7 +322,7 @@ impl Replication {
         // Under the lock, so that a concurrent stop finds the task started.
         task.begin(what, move |ended| {
             if ended == DoubtEnded::Readmitted {
-                readmitted.lock().readmitted.insert(place);
+                readmitted.lock().readmitted.insert(key);
             }
             free();
         });

@@ -33,7 +33,12 @@ pub(crate) struct SealedSegment {
 
 impl ActiveSegment {
     /// Accounts for a batch appended at the end, and returns its position.
-    pub(crate) fn place(&mut self, header: &BatchHeader, now: Timestamp, interval: u64) -> u64 {
+    pub(crate) fn record_append(
+        &mut self,
+        header: &BatchHeader,
+        now: Timestamp,
+        interval: u64,
+    ) -> u64 {
         let position = self.facts.bytes;
         self.index.add_if_due(
             IndexEntry {

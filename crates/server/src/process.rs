@@ -87,12 +87,13 @@ pub async fn serve(
         health.set_network(network.clone());
     }
     let bound = (addresses.grpc, addresses.kafka);
-    let place = LocalMembership::form_or_join(settings, directory, bound, network.as_ref(), health);
-    let place = tokio::select! {
-        place = place => Some(place?),
+    let membership =
+        LocalMembership::form_or_join(settings, directory, bound, network.as_ref(), health);
+    let membership = tokio::select! {
+        membership = membership => Some(membership?),
         () = &mut stop => None,
     };
-    let Some(place) = place else {
+    let Some(membership) = membership else {
         if let Some(network) = &network {
             network.shutdown().await;
         }
@@ -100,9 +101,9 @@ pub async fn serve(
         return process.close();
     };
     let (disk, clock) = (directory.disk(), process.clock.clone());
-    let storage = Storage::open(settings, place.replica, cores, network, disk, clock)?;
+    let storage = Storage::open(settings, membership.replica, cores, network, disk, clock)?;
 
-    let start = Running::start(&process, &storage, place, sockets.clients);
+    let start = Running::start(&process, &storage, membership, sockets.clients);
     let running = tokio::select! {
         started = start => Some(started?),
         () = &mut stop => None,

@@ -69,7 +69,7 @@ pub struct BatchConsumer {
     client: Client,
     settings: BatchConsumerSettings,
     /// The subscribed partitions.
-    places: BTreeMap<TopicPartition, PartitionCursor>,
+    cursors: BTreeMap<TopicPartition, PartitionCursor>,
     streams: BTreeMap<StreamSource, SubscribeStream>,
     /// Round-robin cursor: the stream after this one is polled first.
     turn: StreamSource,
@@ -87,13 +87,13 @@ impl BatchConsumer {
         starts: impl IntoIterator<Item = (TopicPartition, Offset)>,
         settings: BatchConsumerSettings,
     ) -> Self {
-        let places = starts
+        let cursors = starts
             .into_iter()
             .map(|(partition, position)| (partition, PartitionCursor::new(position)));
         Self {
             client: client.clone(),
             settings,
-            places: places.collect(),
+            cursors: cursors.collect(),
             streams: BTreeMap::new(),
             turn: None,
             ready: VecDeque::new(),
@@ -109,13 +109,13 @@ impl BatchConsumer {
 
     /// Whether any partition is subscribed.
     pub fn is_reading(&self) -> bool {
-        !self.places.is_empty()
+        !self.cursors.is_empty()
     }
 
     /// Subscribes to another partition, or moves a subscribed one to `position`.
     pub fn read_from(&mut self, partition: TopicPartition, position: Offset) {
         self.unsubscribe(&partition);
-        self.places
+        self.cursors
             .insert(partition, PartitionCursor::new(position));
     }
 
@@ -127,13 +127,13 @@ impl BatchConsumer {
         after: Duration,
     ) {
         self.unsubscribe(&partition);
-        self.places
+        self.cursors
             .insert(partition, PartitionCursor::delayed(position, after));
     }
 
     /// Stops reading a partition.
     pub fn unsubscribe(&mut self, partition: &TopicPartition) {
-        if self.places.remove(partition).is_none() {
+        if self.cursors.remove(partition).is_none() {
             return;
         }
         let stays_open = |stream: &mut SubscribeStream| {
@@ -148,7 +148,7 @@ impl BatchConsumer {
     /// # Errors
     /// A permanently refused partition is unsubscribed; the others remain readable.
     pub async fn next(&mut self) -> Result<Option<Chunk>, ConsumeError> {
-        while !self.places.is_empty() {
+        while !self.cursors.is_empty() {
             if let Some((source, result)) = self.ready.pop_front() {
                 if let Some(chunk) = self.take_chunk(&source, result)? {
                     return Ok(Some(chunk));
@@ -164,11 +164,11 @@ impl BatchConsumer {
     /// Opens streams for the partitions that have none and whose backoff has elapsed.
     async fn open_due_streams(&mut self) {
         let now = Instant::now();
-        let is_due = |place: &PartitionCursor| !place.is_read && place.not_before <= now;
+        let is_due = |cursor: &PartitionCursor| !cursor.is_read && cursor.not_before <= now;
         let due: Vec<TopicPartition> = self
-            .places
+            .cursors
             .iter()
-            .filter(|(_, place)| is_due(place))
+            .filter(|(_, cursor)| is_due(cursor))
             .map(|(partition, _)| partition.clone())
             .collect();
         if due.is_empty() {
@@ -177,7 +177,11 @@ impl BatchConsumer {
         self.find_leaders(&due).await;
         let mut sources: BTreeSet<StreamSource> = BTreeSet::new();
         for partition in &due {
-            sources.extend(self.places.get(partition).map(|place| place.leader.clone()));
+            sources.extend(
+                self.cursors
+                    .get(partition)
+                    .map(|cursor| cursor.leader.clone()),
+            );
         }
         let all: BTreeSet<&StreamSource> = self.streams.keys().chain(&sources).collect();
         let brokers = i64::try_from(all.len()).unwrap_or(i64::MAX).max(1);
@@ -208,10 +212,10 @@ impl BatchConsumer {
         let api = self.client.consumer_api_at(&address);
         let token = self.client.token_in_use();
         let mut positions = Vec::new();
-        for (partition, place) in &mut self.places {
-            if !place.is_read && place.not_before <= now && place.leader == source {
-                place.is_read = true;
-                positions.push((partition.clone(), place.position));
+        for (partition, cursor) in &mut self.cursors {
+            if !cursor.is_read && cursor.not_before <= now && cursor.leader == source {
+                cursor.is_read = true;
+                positions.push((partition.clone(), cursor.position));
             }
         }
         if !positions.is_empty() {
@@ -223,8 +227,8 @@ impl BatchConsumer {
     /// Looks up unknown leaders. Failure is harmless, because any broker forwards.
     async fn find_leaders(&mut self, due: &[TopicPartition]) {
         let is_unknown = |partition: &&TopicPartition| {
-            let place = self.places.get(*partition);
-            place.is_some_and(|place| place.leader.is_none())
+            let cursor = self.cursors.get(*partition);
+            cursor.is_some_and(|cursor| cursor.leader.is_none())
         };
         let unknown: Vec<_> = due.iter().filter(is_unknown).collect();
         let topics: BTreeSet<_> = unknown.iter().map(|of| of.topic.clone()).collect();
@@ -243,8 +247,8 @@ impl BatchConsumer {
             let leader = leaders.get(partition);
             let leader =
                 leader.filter(|address| !self.client.unreachable_addresses().contains(address));
-            if let Some(place) = self.places.get_mut(partition) {
-                place.leader = leader.cloned();
+            if let Some(cursor) = self.cursors.get_mut(partition) {
+                cursor.leader = leader.cloned();
             }
         }
     }
@@ -255,8 +259,8 @@ impl BatchConsumer {
         self.streams
             .values_mut()
             .for_each(SubscribeStream::replenish_credit);
-        let waiting = self.places.values().filter(|place| !place.is_read);
-        let opens_at = waiting.map(|place| place.not_before).min();
+        let waiting = self.cursors.values().filter(|cursor| !cursor.is_read);
+        let opens_at = waiting.map(|cursor| cursor.not_before).min();
         let streams = &mut self.streams;
         let turn = &mut self.turn;
         let received = poll_fn(|context| {
@@ -292,8 +296,8 @@ impl BatchConsumer {
         let has_errors = response.results.iter().any(|result| result.error.is_some());
         if !has_errors && let Some(stream) = self.streams.get(source) {
             for partition in &stream.partitions {
-                if let Some(place) = self.places.get_mut(partition) {
-                    place.mark_healthy();
+                if let Some(cursor) = self.cursors.get_mut(partition) {
+                    cursor.mark_healthy();
                 }
             }
             self.clear_failure();
@@ -325,14 +329,14 @@ impl BatchConsumer {
                 .handle_refusal(source, partition, error.into())
                 .map(|()| None);
         }
-        let Some(place) = self.places.get_mut(&partition) else {
+        let Some(cursor) = self.cursors.get_mut(&partition) else {
             return Ok(None);
         };
-        let chunk = Chunk::read(partition, place.position, result)
+        let chunk = Chunk::read(partition, cursor.position, result)
             .map_err(|problem| self.client.malformed(problem))?;
-        let is_new = chunk.next_offset > place.position;
-        place.position = chunk.next_offset;
-        place.mark_healthy();
+        let is_new = chunk.next_offset > cursor.position;
+        cursor.position = chunk.next_offset;
+        cursor.mark_healthy();
         self.clear_failure();
         Ok(is_new.then_some(chunk))
     }
@@ -353,7 +357,7 @@ impl BatchConsumer {
             }
         }
         if !refusal.is_transient() {
-            self.places.remove(&partition);
+            self.cursors.remove(&partition);
             self.clear_failure();
             return Err(ConsumeError::Partition { partition, refusal });
         }
@@ -363,8 +367,8 @@ impl BatchConsumer {
             // The broker knows no leader, so it may be cut off from the others.
             self.client.fail_over_from(&from);
         }
-        let place = self.places.get_mut(&partition);
-        let since = place.map(|place| place.record_failure(leader));
+        let cursor = self.cursors.get_mut(&partition);
+        let since = cursor.map(|cursor| cursor.record_failure(leader));
         let error = ConsumeError::Partition { partition, refusal };
         self.retry_or_give_up(since, error)
     }
@@ -394,8 +398,8 @@ impl BatchConsumer {
         }
         let mut since = None;
         for partition in &stream.partitions {
-            if let Some(place) = self.places.get_mut(partition) {
-                since = since.into_iter().chain([place.record_failure(None)]).min();
+            if let Some(cursor) = self.cursors.get_mut(partition) {
+                since = since.into_iter().chain([cursor.record_failure(None)]).min();
             }
         }
         if !error.is_transient() {
@@ -414,7 +418,7 @@ impl BatchConsumer {
             return Ok(());
         };
         if since.elapsed() >= self.settings.retry_for {
-            self.places
+            self.cursors
                 .values_mut()
                 .for_each(PartitionCursor::mark_healthy);
             self.clear_failure();
@@ -428,7 +432,8 @@ impl BatchConsumer {
     }
 
     fn clear_failure(&mut self) {
-        if self.trouble.borrow().is_some() && !self.places.values().any(PartitionCursor::is_failing)
+        if self.trouble.borrow().is_some()
+            && !self.cursors.values().any(PartitionCursor::is_failing)
         {
             self.trouble.send_replace(None);
         }
@@ -438,8 +443,8 @@ impl BatchConsumer {
     fn drop_stream(&mut self, source: &StreamSource) {
         if let Some(stream) = self.streams.remove(source) {
             for partition in &stream.partitions {
-                if let Some(place) = self.places.get_mut(partition) {
-                    place.mark_due();
+                if let Some(cursor) = self.cursors.get_mut(partition) {
+                    cursor.mark_due();
                 }
             }
         }

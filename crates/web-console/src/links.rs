@@ -55,10 +55,10 @@ pub(crate) fn reset_group(name: &str) -> PageAddress {
 
 /// The preview of skipping one record. It names the offset, so that following it twice skips no second record.
 pub(crate) fn skip_record(group: &str, topic: &str, partition: i32, offset: i64) -> PageAddress {
-    let place = reset_group(group)
+    let address = reset_group(group)
         .with("topic", topic)
         .with("partition", partition);
-    place
+    address
         .with("to", "offset")
         .with("offset", offset.saturating_add(1))
 }

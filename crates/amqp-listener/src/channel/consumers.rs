@@ -163,7 +163,7 @@ impl AmqpConsumer {
         }
     }
 
-    /// Takes its credit away before its deliveries are returned. They then keep their place in the queue for the next
+    /// Takes its credit away before its deliveries are returned. They then keep their position in the queue for the next
     /// consumer, instead of coming back to this one.
     pub(super) fn pause(&mut self) {
         self.reading = None;

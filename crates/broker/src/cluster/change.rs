@@ -45,13 +45,13 @@ impl Broker {
             by_topic.entry(&wish.topic).or_default().push(at);
         }
         let mut answers: Vec<Option<Result<ReplicaMove, ChangeError>>> = vec![None; wishes.len()];
-        for places in by_topic.values() {
+        for indexes in by_topic.values() {
             let of_topic: Vec<&ReassignmentRequest> =
-                places.iter().filter_map(|at| wishes.get(*at)).collect();
+                indexes.iter().filter_map(|at| wishes.get(*at)).collect();
             let decided = self.reassign_topic(&of_topic, validate_only).await;
-            for (at, answer) in places.iter().zip(decided) {
-                if let Some(place) = answers.get_mut(*at) {
-                    *place = Some(answer);
+            for (at, answer) in indexes.iter().zip(decided) {
+                if let Some(slot) = answers.get_mut(*at) {
+                    *slot = Some(answer);
                 }
             }
         }

@@ -28,15 +28,15 @@ pub(super) fn transfer_target(
     facts: &LeadershipInputs,
     given: &HashMap<ReplicaId, u64>,
 ) -> Option<ReplicaId> {
-    let place = |replica: &ReplicaId| {
-        let place = facts.replicas.iter().position(|known| known == replica);
-        place.unwrap_or(usize::MAX)
+    let rank = |replica: &ReplicaId| {
+        let rank = facts.replicas.iter().position(|known| known == replica);
+        rank.unwrap_or(usize::MAX)
     };
     let count = |replica: &ReplicaId| given.get(replica).copied().unwrap_or(0);
     let others = facts.able.iter().copied();
     others
         .filter(|replica| *replica != facts.here)
-        .min_by_key(|replica| (count(replica), place(replica), *replica))
+        .min_by_key(|replica| (count(replica), rank(replica), *replica))
 }
 
 #[cfg(test)]

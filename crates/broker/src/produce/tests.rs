@@ -45,27 +45,27 @@ async fn results_leave_in_the_order_of_submission_however_they_come() {
     for _ in 0..50 {
         let order = order(10_000);
         let count = random.random_range(1..300);
-        let mut places = Vec::new();
+        let mut slots = Vec::new();
         for tag in 0..count {
             let acks = if tag % 7 == 3 {
                 Acks::None
             } else {
                 Acks::Quorum
             };
-            places.push((tag, order.begin(tag, acks, None).await));
+            slots.push((tag, order.begin(tag, acks, None).await));
         }
         order.end();
-        places.shuffle(&mut random);
+        slots.shuffle(&mut random);
         let finishing = {
             let order = order.clone();
-            let chunks: Vec<Vec<_>> = places.chunks(37).map(<[_]>::to_vec).collect();
+            let chunks: Vec<Vec<_>> = slots.chunks(37).map(<[_]>::to_vec).collect();
             let threads = chunks.into_iter().map(move |chunk| {
                 let order = order.clone();
                 std::thread::spawn(move || {
-                    for (tag, place) in chunk {
-                        order.finish(place, outcome(tag));
+                    for (tag, slot) in chunk {
+                        order.finish(slot, outcome(tag));
                         // The first result counts.
-                        order.finish(place, outcome(0));
+                        order.finish(slot, outcome(0));
                     }
                 })
             });
@@ -89,18 +89,18 @@ async fn results_leave_in_the_order_of_submission_however_they_come() {
 #[tokio::test]
 async fn many_results_are_taken_in_one_go() {
     let order = order(100);
-    let mut places = Vec::new();
+    let mut slots = Vec::new();
     for tag in 0..10 {
-        places.push(order.begin(tag, Acks::Quorum, None).await);
+        slots.push(order.begin(tag, Acks::Quorum, None).await);
     }
-    for place in places.iter().skip(1).rev() {
-        order.finish(*place, outcome(1));
+    for slot in slots.iter().skip(1).rev() {
+        order.finish(*slot, outcome(1));
     }
     let mut results = Vec::new();
     let waits =
         futures_util::poll!(std::pin::pin!(order.take(&mut results, usize::MAX))).is_pending();
     assert!(waits, "the first is not ready");
-    order.finish(places[0], outcome(1));
+    order.finish(slots[0], outcome(1));
     assert!(order.take(&mut results, usize::MAX).await);
     assert_eq!(results.len(), 10);
 }
@@ -123,8 +123,8 @@ async fn a_session_takes_no_more_than_its_room_until_results_are_taken() {
 async fn batches_without_acknowledgement_need_no_reader_of_results() {
     let order = order(1);
     for tag in 0..10 {
-        let place = order.begin(tag, Acks::None, None).await;
-        order.finish(place, outcome(tag));
+        let slot = order.begin(tag, Acks::None, None).await;
+        order.finish(slot, outcome(tag));
     }
     order.end();
     assert_eq!(all_results(&order).await, []);
@@ -133,21 +133,21 @@ async fn batches_without_acknowledgement_need_no_reader_of_results() {
 #[tokio::test]
 async fn abandoned_results_free_their_slots() {
     let order = order(1);
-    let place = order.begin(1, Acks::Quorum, None).await;
+    let slot = order.begin(1, Acks::Quorum, None).await;
     order.abandon();
-    order.finish(place, outcome(1));
+    order.finish(slot, outcome(1));
     order.begin(2, Acks::Quorum, None).await;
 }
 
 #[tokio::test]
 async fn giving_up_returns_the_results_known_after_a_stuck_batch() {
     let order = order(4);
-    let mut places = Vec::new();
+    let mut slots = Vec::new();
     for tag in 1..=4 {
-        places.push(order.begin(tag, Acks::Quorum, None).await);
+        slots.push(order.begin(tag, Acks::Quorum, None).await);
     }
     for done in [0, 2, 3] {
-        order.finish(places[done], outcome(done as u64));
+        order.finish(slots[done], outcome(done as u64));
     }
     let mut results = Vec::new();
     order.give_up(&mut results, 3);

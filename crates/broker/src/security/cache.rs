@@ -36,7 +36,7 @@ impl VerdictCache {
 
     pub(super) fn insert(&mut self, question: AccessQuestion<'_>, verdict: CachedVerdict) {
         let texts = match &verdict {
-            // The finding repeats the texts, and may outlive its place in the report.
+            // The finding repeats the texts, and may outlive its entry in the report.
             CachedVerdict::Refused(denied, _) => 2 * denied.bytes(),
             CachedVerdict::Allowed | CachedVerdict::NotAllowed => 0,
         };

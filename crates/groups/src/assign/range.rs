@@ -15,8 +15,8 @@ pub(super) fn assign(wishes: &AssignmentSpec<'_>) -> TargetAssignment {
             .collect();
         let mut left = partitions(*topic, *count);
         let mut rest = *count as usize;
-        for (place, wish) in subscribers.iter().enumerate() {
-            let share = rest.div_ceil(subscribers.len() - place);
+        for (index, wish) in subscribers.iter().enumerate() {
+            let share = rest.div_ceil(subscribers.len() - index);
             rest -= share;
             if let Some(assigned) = assignment.get_mut(wish.member) {
                 assigned.extend(left.by_ref().take(share));

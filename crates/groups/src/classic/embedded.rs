@@ -60,9 +60,9 @@ pub(crate) fn decode_assignment(mut bytes: &[u8]) -> Option<BTreeSet<NamedPartit
 }
 
 /// An assignment in version 0, which every client reads.
-pub(crate) fn encode_assignment(places: impl IntoIterator<Item = NamedPartition>) -> Bytes {
+pub(crate) fn encode_assignment(partitions: impl IntoIterator<Item = NamedPartition>) -> Bytes {
     let mut topics: BTreeMap<TopicName, Vec<PartitionIndex>> = BTreeMap::new();
-    for (topic, partition) in places {
+    for (topic, partition) in partitions {
         topics.entry(topic).or_default().push(partition);
     }
     let mut bytes = Vec::new();
@@ -111,15 +111,18 @@ mod tests {
 
     #[test]
     fn golden_bytes_and_no_cut_of_them_is_read() {
-        let place = (TopicName::new("t").unwrap(), PartitionIndex::new(2));
+        let partition = (TopicName::new("t").unwrap(), PartitionIndex::new(2));
         let partitions = b"\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\x02";
         let assignment = [b"\0\0", &partitions[..], b"\xff\xff\xff\xff"].concat();
-        assert_eq!(encode_assignment([place.clone()]), assignment);
-        assert_eq!(decode_assignment(&assignment), Some([place.clone()].into()));
+        assert_eq!(encode_assignment([partition.clone()]), assignment);
+        assert_eq!(
+            decode_assignment(&assignment),
+            Some([partition.clone()].into())
+        );
         let subscription = [b"\0\x01\0\0\0\x01\0\x01t\0\0\0\x01u", &partitions[..]].concat();
         let expected = ClassicSubscription {
-            topics: [place.0.clone()].into(),
-            owned: [place].into(),
+            topics: [partition.0.clone()].into(),
+            owned: [partition].into(),
         };
         assert_eq!(ClassicSubscription::decode(&subscription), Some(expected));
         for cut in 0..subscription.len() {

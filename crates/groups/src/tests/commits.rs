@@ -6,7 +6,7 @@ use super::super::delete::DeleteGroup;
 use super::super::{
     CommitOffsets, Committer, FetchOffsets, MemberAssignment, NamedPartition, NewOffset,
 };
-use super::stage::{Stage, group, member, place, settings};
+use super::stage::{Stage, group, member, named_partition, settings};
 use crate::{CommitError, GroupError};
 
 fn offset(offset: u64) -> NewOffset {
@@ -56,32 +56,32 @@ fn a_member_commits_for_what_it_owns_until_it_has_given_it_up() {
     let mut stage = Stage::of(&[("t", 2)]);
     let first = stage.join("a", settings(&["t"])).unwrap();
     let second = stage.join("b", settings(&["t"])).unwrap();
-    commit(&mut stage, by("a", &first), place("t", 1), 5)
+    commit(&mut stage, by("a", &first), named_partition("t", 1), 5)
         .unwrap()
         .unwrap();
     let assignment = stage.beat("a", &first).unwrap();
     // It finishes what it has begun.
-    commit(&mut stage, by("a", &first), place("t", 1), 6)
+    commit(&mut stage, by("a", &first), named_partition("t", 1), 6)
         .unwrap()
         .unwrap();
     stage.beat("a", &assignment).unwrap();
-    let late = commit(&mut stage, by("a", &assignment), place("t", 1), 7).unwrap();
+    let late = commit(&mut stage, by("a", &assignment), named_partition("t", 1), 7).unwrap();
     assert!(
         matches!(late, Err(CommitError::NotOwned { .. })),
         "{late:?}"
     );
     let second = stage.beat("b", &second).unwrap();
-    let others = commit(&mut stage, by("b", &second), place("t", 0), 9).unwrap();
+    let others = commit(&mut stage, by("b", &second), named_partition("t", 0), 9).unwrap();
     assert!(
         matches!(others, Err(CommitError::NotOwned { .. })),
         "{others:?}"
     );
     // A lower offset is valid: the consumer reads some records again.
-    commit(&mut stage, by("b", &second), place("t", 1), 2)
+    commit(&mut stage, by("b", &second), named_partition("t", 1), 2)
         .unwrap()
         .unwrap();
-    assert_eq!(committed(&mut stage, place("t", 1)), Some(2));
-    assert_eq!(committed(&mut stage, place("t", 0)), None);
+    assert_eq!(committed(&mut stage, named_partition("t", 1)), Some(2));
+    assert_eq!(committed(&mut stage, named_partition("t", 0)), None);
 }
 
 #[test]
@@ -90,33 +90,35 @@ fn a_commit_from_before_the_partition_was_away_comes_too_late() {
     let old = stage.join("a", settings(&["t"])).unwrap();
     stage.pass(Duration::from_secs(20));
     let other = stage.join("b", settings(&["t"])).unwrap();
-    commit(&mut stage, by("b", &other), place("t", 0), 10)
+    commit(&mut stage, by("b", &other), named_partition("t", 0), 10)
         .unwrap()
         .unwrap();
     stage.pass(Duration::from_secs(20));
     let new = stage.join("a", settings(&["t"])).unwrap();
-    let late = commit(&mut stage, by("a", &old), place("t", 0), 3).unwrap();
+    let late = commit(&mut stage, by("a", &old), named_partition("t", 0), 3).unwrap();
     assert!(
         matches!(late, Err(CommitError::StaleGeneration { .. })),
         "{late:?}"
     );
-    commit(&mut stage, by("a", &new), place("t", 0), 11)
+    commit(&mut stage, by("a", &new), named_partition("t", 0), 11)
         .unwrap()
         .unwrap();
-    assert_eq!(committed(&mut stage, place("t", 0)), Some(11));
+    assert_eq!(committed(&mut stage, named_partition("t", 0)), Some(11));
 }
 
 #[test]
 fn without_a_member_only_an_empty_group_commits() {
     let mut stage = Stage::of(&[("t", 1)]);
-    commit(&mut stage, None, place("t", 0), 4).unwrap().unwrap();
+    commit(&mut stage, None, named_partition("t", 0), 4)
+        .unwrap()
+        .unwrap();
     let assignment = stage.join("a", settings(&["t"])).unwrap();
-    let refused = commit(&mut stage, None, place("t", 0), 5);
+    let refused = commit(&mut stage, None, named_partition("t", 0), 5);
     assert!(
         matches!(refused, Err(GroupError::HasMembers { .. })),
         "{refused:?}"
     );
-    let stranger = commit(&mut stage, by("b", &assignment), place("t", 0), 5);
+    let stranger = commit(&mut stage, by("b", &assignment), named_partition("t", 0), 5);
     assert!(
         matches!(stranger, Err(GroupError::UnknownMember { .. })),
         "{stranger:?}"
@@ -125,12 +127,12 @@ fn without_a_member_only_an_empty_group_commits() {
         epoch: assignment.epoch + 1,
         ..assignment
     };
-    let future = commit(&mut stage, by("a", &future), place("t", 0), 5);
+    let future = commit(&mut stage, by("a", &future), named_partition("t", 0), 5);
     assert!(
         matches!(future, Err(GroupError::StaleGeneration { .. })),
         "{future:?}"
     );
-    assert_eq!(committed(&mut stage, place("t", 0)), Some(4));
+    assert_eq!(committed(&mut stage, named_partition("t", 0)), Some(4));
 }
 
 #[test]
@@ -143,14 +145,14 @@ fn kafkas_clients_are_fenced_by_their_generation_alone() {
             ..by
         })
     };
-    commit(&mut stage, kafkas(&first), place("t", 1), 5)
+    commit(&mut stage, kafkas(&first), named_partition("t", 1), 5)
         .unwrap()
         .unwrap();
     let stale = MemberAssignment {
         epoch: first.epoch - 1,
         ..first
     };
-    let stale = commit(&mut stage, kafkas(&stale), place("t", 1), 6);
+    let stale = commit(&mut stage, kafkas(&stale), named_partition("t", 1), 6);
     assert!(
         matches!(stale, Err(GroupError::StaleGeneration { .. })),
         "{stale:?}"
@@ -165,10 +167,10 @@ fn what_cannot_be_committed_is_refused_by_itself() {
         ..offset(1)
     };
     let offsets = vec![
-        (place("t", 0), long),
-        (place("t", 1), offset(1)),
-        (place("u", 0), offset(1)),
-        (place("t", 0), offset(1)),
+        (named_partition("t", 0), long),
+        (named_partition("t", 1), offset(1)),
+        (named_partition("u", 0), offset(1)),
+        (named_partition("t", 0), offset(1)),
     ];
     let results = stage
         .answer(CommitOffsets {
@@ -195,11 +197,13 @@ fn what_cannot_be_committed_is_refused_by_itself() {
 #[test]
 fn a_recreated_topic_has_no_committed_offsets() {
     let mut stage = Stage::of(&[("t", 1)]);
-    commit(&mut stage, None, place("t", 0), 4).unwrap().unwrap();
+    commit(&mut stage, None, named_partition("t", 0), 4)
+        .unwrap()
+        .unwrap();
     stage.delete("t");
     stage.create("u", 1);
     stage.create("t", 1);
-    assert_eq!(committed(&mut stage, place("t", 0)), None);
+    assert_eq!(committed(&mut stage, named_partition("t", 0)), None);
     stage.forget_the_old(Duration::from_secs(3600));
     let all = stage
         .answer(FetchOffsets {
@@ -219,12 +223,12 @@ fn a_dead_groups_offsets_are_kept_for_as_long_as_is_set_and_a_living_ones_for_ev
         ..settings(&["t"])
     };
     let assignment = stage.join("a", lasting).unwrap();
-    commit(&mut stage, by("a", &assignment), place("t", 0), 4)
+    commit(&mut stage, by("a", &assignment), named_partition("t", 0), 4)
         .unwrap()
         .unwrap();
     stage.pass(2 * hour);
     stage.forget_the_old(hour);
-    assert_eq!(committed(&mut stage, place("t", 0)), Some(4));
+    assert_eq!(committed(&mut stage, named_partition("t", 0)), Some(4));
     stage
         .answer(super::super::LeaveGroup {
             group: group(),
@@ -234,7 +238,7 @@ fn a_dead_groups_offsets_are_kept_for_as_long_as_is_set_and_a_living_ones_for_ev
     stage.pass(hour / 2);
     stage.forget_the_old(hour);
     assert_eq!(
-        committed(&mut stage, place("t", 0)),
+        committed(&mut stage, named_partition("t", 0)),
         Some(4),
         "it has been empty for half an hour"
     );

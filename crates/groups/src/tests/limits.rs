@@ -15,7 +15,7 @@ use super::super::sessions::MemberSessions;
 use super::super::state::{CoordinatorEntry, CoordinatorState, StoredGroup};
 use super::super::{CommitOffsets, JoinClassicGroup, JoinGroup, NewOffset};
 use super::classic::joining;
-use super::stage::{Stage, member, place, settings};
+use super::stage::{Stage, member, named_partition, settings};
 use crate::GroupError;
 
 fn name(text: &str) -> GroupName {
@@ -73,7 +73,7 @@ fn commit(group: &str) -> CommitOffsets {
     CommitOffsets {
         group: name(group),
         by: None,
-        offsets: vec![(place("t", 0), offset)],
+        offsets: vec![(named_partition("t", 0), offset)],
     }
 }
 

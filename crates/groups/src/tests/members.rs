@@ -6,7 +6,7 @@ use super::super::{
     GroupHeartbeat, LeaveGroup, MemberAssignment, MemberAssignment as Told, MemberSettings,
     TopicSubscription,
 };
-use super::stage::{Stage, group, member, place, settings, topic};
+use super::stage::{Stage, group, member, named_partition, settings, topic};
 use crate::GroupError;
 
 fn partitions(assignment: &MemberAssignment) -> Vec<u32> {
@@ -227,24 +227,24 @@ fn new_partitions_and_topics_are_noticed_and_those_deleted_are_let_go() {
         ..settings(&[])
     };
     let mut assignment = stage.join("a", by_pattern).unwrap();
-    assert_eq!(assignment.partitions, [place("logs-a", 0)].into());
+    assert_eq!(assignment.partitions, [named_partition("logs-a", 0)].into());
     stage.create("logs-b", 1);
     stage.create("my-logs-c", 1);
     stage.create("later", 1);
     stage.grow("logs-a", 1);
     assignment = stage.beat("a", &assignment).unwrap();
     let all = [
-        place("logs-a", 0),
-        place("logs-a", 1),
-        place("logs-b", 0),
-        place("later", 0),
+        named_partition("logs-a", 0),
+        named_partition("logs-a", 1),
+        named_partition("logs-b", 0),
+        named_partition("later", 0),
     ];
     assert_eq!(assignment.partitions, all.into());
     stage.delete("logs-a");
     assignment = stage.beat("a", &assignment).unwrap();
     assert_eq!(
         assignment.partitions,
-        [place("logs-b", 0), place("later", 0)].into()
+        [named_partition("logs-b", 0), named_partition("later", 0)].into()
     );
 }
 
@@ -392,7 +392,9 @@ fn each_partition_may_take_its_time_to_be_given_up_whatever_was_before() {
     let hold = |stage: &mut Stage, count: u32, seconds: u64| {
         let held = Told {
             epoch: joined.epoch,
-            partitions: (0..count).map(|partition| place("t", partition)).collect(),
+            partitions: (0..count)
+                .map(|partition| named_partition("t", partition))
+                .collect(),
         };
         for _ in 0..seconds / 5 {
             for (name, held) in [

@@ -12,7 +12,7 @@ use super::super::{
     MemberAssignment, NamedPartition,
 };
 use super::classic::{beating, joining, syncing};
-use super::stage::{Stage, group, member, place, settings};
+use super::stage::{Stage, group, member, named_partition, settings};
 use crate::GroupError;
 
 /// A classic consumer of the topic `t`.
@@ -30,7 +30,9 @@ fn request(name: &str, owned: &BTreeSet<NamedPartition>) -> JoinClassicGroup {
 }
 
 fn all() -> BTreeSet<NamedPartition> {
-    (0..4).map(|partition| place("t", partition)).collect()
+    (0..4)
+        .map(|partition| named_partition("t", partition))
+        .collect()
 }
 
 impl Classic {

@@ -49,7 +49,7 @@ pub(super) fn topic(name: &str) -> TopicName {
     TopicName::new(name).unwrap()
 }
 
-pub(super) fn place(name: &str, partition: u32) -> NamedPartition {
+pub(super) fn named_partition(name: &str, partition: u32) -> NamedPartition {
     (topic(name), PartitionIndex::new(partition))
 }
 

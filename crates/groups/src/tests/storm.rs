@@ -78,7 +78,7 @@ impl Storm {
         let (assignment, chance) = (&consumer.assignment.partitions, &mut self.chance);
         consumer
             .holds
-            .retain(|place| assignment.contains(place) || chance.random_bool(0.5));
+            .retain(|partition| assignment.contains(partition) || chance.random_bool(0.5));
     }
 
     fn beat(&mut self, name: &str) {
@@ -129,9 +129,12 @@ impl Storm {
     fn check(&self) {
         let mut seen: BTreeMap<&NamedPartition, &String> = BTreeMap::new();
         for (name, consumer) in &self.consumers {
-            for place in &consumer.holds {
-                let other = seen.insert(place, name);
-                assert!(other.is_none(), "{place:?} is with {other:?} and {name}");
+            for partition in &consumer.holds {
+                let other = seen.insert(partition, name);
+                assert!(
+                    other.is_none(),
+                    "{partition:?} is with {other:?} and {name}"
+                );
             }
         }
     }
@@ -143,7 +146,9 @@ impl Storm {
             for name in names {
                 let consumer = self.consumers.get_mut(&name).unwrap();
                 let assignment = consumer.assignment.partitions.clone();
-                consumer.holds.retain(|place| assignment.contains(place));
+                consumer
+                    .holds
+                    .retain(|partition| assignment.contains(partition));
                 self.beat(&name);
             }
             self.stage.pass(Duration::from_millis(500));

@@ -62,8 +62,8 @@ impl Movements {
         if request.reassignments.is_empty() {
             return Err(InvalidField::missing("reassignments", "at least one partition").into());
         }
-        let places = request.reassignments.iter().enumerate();
-        let wishes: Result<Vec<_>, v1::Error> = places.map(parse_reassignment).collect();
+        let indexed = request.reassignments.iter().enumerate();
+        let wishes: Result<Vec<_>, v1::Error> = indexed.map(parse_reassignment).collect();
         let wishes = wishes?;
         let begin = |wish: &ReassignmentRequest| {
             caller
@@ -164,13 +164,13 @@ impl Movements {
             if let (Some(target), Some(forward)) = (&group.target, &forward) {
                 reported = fetch_move_progress(target, forward, request, deadline).await;
             }
-            moves.extend(group.parts.into_iter().map(|(place, shown)| {
+            moves.extend(group.parts.into_iter().map(|(index, shown)| {
                 let shown = wire_move(shown);
                 let known = reported.remove(&(shown.topic.clone(), shown.partition));
-                (place, known.unwrap_or(shown))
+                (index, known.unwrap_or(shown))
             }));
         }
-        moves.sort_by_key(|(place, _)| *place);
+        moves.sort_by_key(|(index, _)| *index);
         Ok(v1::ListMovesResponse {
             moves: moves.into_iter().map(|(_, shown)| shown).collect(),
         })
@@ -223,9 +223,9 @@ async fn fetch_move_progress(
 }
 
 fn parse_reassignment(
-    (place, wanted): (usize, &v1::Reassignment),
+    (index, wanted): (usize, &v1::Reassignment),
 ) -> Result<ReassignmentRequest, v1::Error> {
-    let within = |error: InvalidField| error.within(format_args!("reassignments[{place}]"));
+    let within = |error: InvalidField| error.within(format_args!("reassignments[{index}]"));
     let brokers = wanted.replicas.iter().map(|id| broker("replicas", *id));
     let brokers: Result<Vec<_>, _> = brokers.collect();
     Ok(ReassignmentRequest {

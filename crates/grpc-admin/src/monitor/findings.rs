@@ -121,23 +121,23 @@ impl MonitorService {
         let (mut blocked, mut by_leader) = (Vec::new(), BTreeMap::<BrokerId, Vec<_>>::new());
         let moves = self.off_thread(|this| this.broker.moves(None)).await;
         for one in moves {
-            let place = (one.topic.to_string(), wire_partition(one.partition));
+            let key = (one.topic.to_string(), wire_partition(one.partition));
             if let Some(problem) = one.problem {
                 blocked.push(v1::Move {
-                    topic: place.0,
-                    partition: place.1,
+                    topic: key.0,
+                    partition: key.1,
                     problem,
                     ..v1::Move::default()
                 });
             } else if let Some(leader) = self.broker.leader_of(&one.topic, one.partition) {
-                by_leader.entry(leader).or_default().push(place);
+                by_leader.entry(leader).or_default().push(key);
             }
         }
         let unreachable = self.broker.brokers_out_of_contact();
         let mut calls = Vec::new();
-        for (leader, places) in by_leader {
+        for (leader, partitions) in by_leader {
             if !unreachable.contains(&leader) {
-                calls.push(self.blocked_moves_at(leader, places));
+                calls.push(self.blocked_moves_at(leader, partitions));
             }
         }
         for more in join_all(calls).await {
@@ -146,11 +146,11 @@ impl MonitorService {
         blocked
     }
 
-    /// Those of the sorted `places`; `None` if the leader is this broker or does not respond.
+    /// Those of the sorted `partitions`; `None` if the leader is this broker or does not respond.
     async fn blocked_moves_at(
         &self,
         leader: BrokerId,
-        places: Vec<(String, i32)>,
+        partitions: Vec<(String, i32)>,
     ) -> Option<Vec<v1::Move>> {
         let mut api = self.forward.cluster(&self.forward.broker(leader)?).ok()?;
         let request = self.forward.request(v1::ListMovesRequest::default(), None);
@@ -158,7 +158,7 @@ impl MonitorService {
         let mut moves = answer.ok()?.ok()?.into_inner().moves;
         moves.retain(|one| {
             !one.problem.is_empty()
-                && places
+                && partitions
                     .binary_search(&(one.topic.clone(), one.partition))
                     .is_ok()
         });

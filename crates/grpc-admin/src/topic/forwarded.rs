@@ -63,7 +63,7 @@ impl TopicService {
             }
         });
         let mut results: Vec<_> = join_all(answers).await.into_iter().flatten().collect();
-        results.sort_by_key(|(place, _)| *place);
+        results.sort_by_key(|(index, _)| *index);
         let results = results.into_iter().map(|(_, result)| self.hinted(result));
         results.collect()
     }
@@ -72,13 +72,13 @@ impl TopicService {
         &self,
         group: TargetParts<(v1::DeleteRecordsPartition, Deletion)>,
     ) -> Vec<(usize, v1::LogStartResult)> {
-        let deletions = group.parts.iter().map(|(place, (_, one))| async {
+        let deletions = group.parts.iter().map(|(index, (_, one))| async {
             let deleted = self
                 .broker
                 .delete_records(&one.topic, one.partition, one.before)
                 .await;
             let result = describe::log_start(one.topic.as_str(), one.partition, deleted);
-            (*place, result)
+            (*index, result)
         });
         join_all(deletions).await
     }
@@ -120,7 +120,7 @@ impl TopicService {
                 }
                 _ => Ok(Vec::new()),
             };
-            let result = |(place, (partition, deleted))| {
+            let result = |(index, (partition, deleted))| {
                 let mut result = describe::log_start(name.as_str(), partition, deleted);
                 match &there {
                     Ok(there) => {
@@ -131,12 +131,12 @@ impl TopicService {
                     Err(error) => result.error = Some(error.clone()),
                 }
                 result.leader = target.as_ref().and_then(ForwardTarget::to_leader);
-                (place, result)
+                (index, result)
             };
             parts.into_iter().map(result).collect::<Vec<_>>()
         });
         let mut results: Vec<_> = join_all(answers).await.into_iter().flatten().collect();
-        results.sort_by_key(|(place, _)| *place);
+        results.sort_by_key(|(index, _)| *index);
         let results = results.into_iter().map(|(_, result)| self.hinted(result));
         Ok(v1::ApplyRetentionResponse {
             results: results.collect(),
@@ -192,10 +192,10 @@ async fn delete_there(
     };
     let results = target.results(answer.await);
     let results = group.parts.into_iter().zip(results);
-    let results = results.map(|((place, (asked, _)), result)| {
+    let results = results.map(|((index, (asked, _)), result)| {
         let mut result = result.unwrap_or_else(|error| failed_deletion(asked, error));
         result.leader = target.to_leader();
-        (place, result)
+        (index, result)
     });
     results.collect()
 }

@@ -58,8 +58,8 @@ pub(crate) fn delete_records(
     if request.partitions.is_empty() {
         return Err(InvalidField::missing("partitions", "at least one partition").into());
     }
-    let one = |(place, wanted): (usize, &v1::DeleteRecordsPartition)| {
-        let within = |error: InvalidField| error.within(format_args!("partitions[{place}]"));
+    let one = |(index, wanted): (usize, &v1::DeleteRecordsPartition)| {
+        let within = |error: InvalidField| error.within(format_args!("partitions[{index}]"));
         let before = wanted
             .before_offset
             .map(|offset| rpc::offset("before_offset", offset));

@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refused_parts_return_to_their_places() {
+    fn refused_parts_return_to_their_positions() {
         let parts = [0, 2, 3].map(|index| (index, "refused", v1::Error::default()));
         let refused = RefusedParts {
             parts: parts.into(),

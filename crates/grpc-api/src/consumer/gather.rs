@@ -78,8 +78,8 @@ impl ConsumerService {
                 .iter()
                 .map(|group| Box::pin(self.fetch_from_leader(group, &request, deadline, forward)));
             let (part, at, _) = select_all(waiting).await;
-            if let Some(place) = parts.get_mut(at) {
-                *place = part?;
+            if let Some(slot) = parts.get_mut(at) {
+                *slot = part?;
             }
         }
         Ok(merge(&groups, parts, wanted.bytes_max))
@@ -165,21 +165,21 @@ fn merge(
     parts: Vec<LeaderFetchResults>,
     bytes_max: u64,
 ) -> (v1::FetchResponse, ResponsePermit) {
-    let mut placed = Vec::new();
+    let mut indexed = Vec::new();
     let mut held = ResponsePermit::default();
     for (group, part) in groups.iter().zip(parts) {
         let offsets = group
             .parts
             .iter()
-            .map(|(place, (asked, _))| (*place, asked.offset));
-        placed.extend(offsets.zip(part.results));
+            .map(|(index, (asked, _))| (*index, asked.offset));
+        indexed.extend(offsets.zip(part.results));
         if group.target.is_none() {
             held = part.held;
         }
     }
-    placed.sort_by_key(|((place, _), _)| *place);
+    indexed.sort_by_key(|((index, _), _)| *index);
     let mut used = 0;
-    let results = placed.into_iter().map(|((_, offset), mut result)| {
+    let results = indexed.into_iter().map(|((_, offset), mut result)| {
         let bytes = result.encoded_len() as u64;
         let has_records = !result.records.is_empty() || !result.batches.is_empty();
         if has_records && used > 0 && used + bytes > bytes_max {

@@ -38,7 +38,7 @@ impl ConsumerService {
         let answered = join_all(answers).await;
         let placed = groups.iter().flat_map(TargetParts::indexes);
         let mut results: Vec<_> = placed.zip(answered.into_iter().flatten()).collect();
-        results.sort_by_key(|(place, _)| *place);
+        results.sort_by_key(|(index, _)| *index);
         let hinted = |(_, result): (usize, v1::OffsetResult)| v1::OffsetResult {
             error: result.error.map(|error| self.hints.complete(error)),
             ..result

@@ -49,8 +49,8 @@ pub(super) fn partitions(
     if wanted.is_empty() {
         return Err(InvalidField::missing("partitions", "at least one partition").into());
     }
-    let one = |(place, wanted): (usize, &v1::FetchPartition)| {
-        let within = |error: InvalidField| error.within(format_args!("partitions[{place}]"));
+    let one = |(index, wanted): (usize, &v1::FetchPartition)| {
+        let within = |error: InvalidField| error.within(format_args!("partitions[{index}]"));
         let topic = TopicName::new(&wanted.topic)?;
         let partition = rpc::partition("partition", wanted.partition).map_err(within)?;
         let offset = rpc::offset("offset", wanted.offset).map_err(within)?;
@@ -102,8 +102,8 @@ pub(crate) fn list_offsets(
     if request.queries.is_empty() {
         return Err(InvalidField::missing("queries", "at least one query").into());
     }
-    let one = |(place, query): (usize, &v1::OffsetQuery)| {
-        let within = |error: InvalidField| error.within(format_args!("queries[{place}]"));
+    let one = |(index, query): (usize, &v1::OffsetQuery)| {
+        let within = |error: InvalidField| error.within(format_args!("queries[{index}]"));
         let at = match query.position {
             Some(Position::Earliest(_)) => OffsetAt::Earliest,
             Some(Position::Latest(_)) => OffsetAt::Latest,

@@ -17,13 +17,13 @@ pub fn groups<T>(
     target: impl Fn(&T) -> Option<ForwardTarget>,
 ) -> Vec<TargetParts<T>> {
     let mut groups: Vec<TargetParts<T>> = Vec::new();
-    for (place, part) in parts.into_iter().enumerate() {
+    for (index, part) in parts.into_iter().enumerate() {
         let target = target(&part);
         match groups.iter_mut().find(|group| group.target == target) {
-            Some(group) => group.parts.push((place, part)),
+            Some(group) => group.parts.push((index, part)),
             None => groups.push(TargetParts {
                 target,
-                parts: vec![(place, part)],
+                parts: vec![(index, part)],
             }),
         }
     }
@@ -37,7 +37,7 @@ impl<T: Clone> TargetParts<T> {
     }
 
     pub(crate) fn indexes(&self) -> impl Iterator<Item = usize> {
-        self.parts.iter().map(|(place, _)| *place)
+        self.parts.iter().map(|(index, _)| *index)
     }
 }
 
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_broker_is_asked_once_and_every_part_keeps_its_place() {
+    fn each_broker_is_asked_once_and_every_part_keeps_its_index() {
         let target = |number: &u32| {
             (!number.is_multiple_of(3)).then(|| ForwardTarget {
                 broker: BrokerId::new(number % 3),

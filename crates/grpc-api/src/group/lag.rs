@@ -62,43 +62,44 @@ impl GroupService {
         group: &GroupDetails,
         deadline: Deadline,
     ) -> Vec<v1::GroupPartition> {
-        let places: Vec<NamedPartition> = partitions_of(group).into_iter().collect();
-        let committed = |place: &NamedPartition| group.committed.get(place).map(|kept| kept.offset);
-        let queries = places.iter().flat_map(|place| {
-            let next = committed(place).unwrap_or(Offset::ZERO);
+        let partitions: Vec<NamedPartition> = partitions_of(group).into_iter().collect();
+        let committed =
+            |partition: &NamedPartition| group.committed.get(partition).map(|kept| kept.offset);
+        let queries = partitions.iter().flat_map(|partition| {
+            let next = committed(partition).unwrap_or(Offset::ZERO);
             [
                 Position::Latest(v1::Latest {}),
                 Position::RecordFrom(wire_offset(next)),
             ]
-            .map(|position| query(place, position))
+            .map(|position| query(partition, position))
         });
         let answers = self.find(queries.collect(), deadline).await;
         let mut owners = BTreeMap::new();
         for (id, member) in &group.members {
-            owners.extend(member.assigned.iter().map(|place| (place, id)));
+            owners.extend(member.assigned.iter().map(|partition| (partition, id)));
         }
         let now = self.clock.now().as_millis();
-        let lag = |(place, answers): (&NamedPartition, &[v1::OffsetResult])| {
+        let lag = |(partition, answers): (&NamedPartition, &[v1::OffsetResult])| {
             let (latest, next) = (answers.first(), answers.get(1));
             let end = latest.and_then(|found| found.offset);
             let error = answers.iter().find_map(|found| found.error.clone());
             let known_end = end.filter(|_| error.is_none());
             let lag = known_end.map(|end| LagAmount::of(next.and_then(UnreadRecord::of), end, now));
             v1::GroupPartition {
-                topic: place.0.to_string(),
-                partition: wire_partition(place.1),
-                committed: committed(place).map(wire_offset),
+                topic: partition.0.to_string(),
+                partition: wire_partition(partition.1),
+                committed: committed(partition).map(wire_offset),
                 end,
                 lag: lag.map(|lag| lag.records),
                 lag_seconds: lag.map(|lag| lag.seconds),
                 member: owners
-                    .get(place)
+                    .get(partition)
                     .map(ToString::to_string)
                     .unwrap_or_default(),
                 error,
             }
         };
-        places.iter().zip(answers.chunks(2)).map(lag).collect()
+        partitions.iter().zip(answers.chunks(2)).map(lag).collect()
     }
 
     /// Queries the partition leaders with this broker's own rights. Returns one result per query, in order.

@@ -95,8 +95,8 @@ pub(super) fn commit(request: &v1::CommitOffsetsRequest) -> Result<CommitOffsets
             must_own: true,
         }),
     };
-    let one = |(place, wanted): (usize, &v1::CommitOffset)| {
-        let within = |error: InvalidField| error.within(format_args!("offsets[{place}]"));
+    let one = |(index, wanted): (usize, &v1::CommitOffset)| {
+        let within = |error: InvalidField| error.within(format_args!("offsets[{index}]"));
         let epoch = |epoch: i32| {
             u32::try_from(epoch).map_err(|_| InvalidField::new("leader_epoch", epoch, "0 or more"))
         };
@@ -121,17 +121,17 @@ pub(super) fn topic_partitions(
     field: &str,
     topics: &[v1::TopicPartitions],
 ) -> Result<Vec<NamedPartition>, v1::Error> {
-    let mut places = Vec::new();
-    for (place, of) in topics.iter().enumerate() {
+    let mut partitions = Vec::new();
+    for (index, of) in topics.iter().enumerate() {
         let topic = TopicName::new(&of.topic)?;
         for partition in &of.partitions {
             let partition = rpc::partition("partitions", *partition);
             let partition =
-                partition.map_err(|error| error.within(format_args!("{field}[{place}]")))?;
-            places.push((topic.clone(), partition));
+                partition.map_err(|error| error.within(format_args!("{field}[{index}]")))?;
+            partitions.push((topic.clone(), partition));
         }
     }
-    Ok(places)
+    Ok(partitions)
 }
 
 fn generation(generation: i32) -> Result<u32, InvalidField> {

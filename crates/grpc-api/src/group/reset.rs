@@ -29,25 +29,29 @@ impl GroupService {
             )
         })?;
         let committed = self.committed(&group, &call).await?;
-        let places = self.places(caller, &call.message.partitions, &committed)?;
+        let partitions = self.partitions(caller, &call.message.partitions, &committed)?;
         caller.check_still_admitted()?;
-        let mut places = Vec::from_iter(places);
-        let refused = caller.take_refused(Operation::Read, &mut places, |place| place.0.as_str());
+        let mut partitions = Vec::from_iter(partitions);
+        let refused = caller.take_refused(Operation::Read, &mut partitions, |partition| {
+            partition.0.as_str()
+        });
         let refused = refused.await?;
-        let queries = places.iter().flat_map(|place| {
+        let queries = partitions.iter().flat_map(|partition| {
             let earliest = Position::Earliest(v1::Earliest {});
             let latest = Position::Latest(v1::Latest {});
             let asked = match to {
                 To::TimestampMs(millis) => Position::TimestampMs(millis),
                 _ => latest,
             };
-            [earliest, latest, asked].map(|position| query(place, position))
+            [earliest, latest, asked].map(|position| query(partition, position))
         });
         let found = self.find(queries.collect(), call.deadline).await;
-        let mut results: Vec<_> = places
+        let mut results: Vec<_> = partitions
             .iter()
             .zip(found.chunks(3))
-            .map(|(place, found)| result(place, committed.get(place).copied(), to, found))
+            .map(|(partition, found)| {
+                result(partition, committed.get(partition).copied(), to, found)
+            })
             .collect();
         if !call.message.dry_run {
             self.commit_reset(&group, &call, &mut results).await?;
@@ -80,7 +84,7 @@ impl GroupService {
 
     /// The partitions to reset. A topic without partitions means all of them; no topics means all with a committed
     /// offset that the caller may know of.
-    fn places(
+    fn partitions_to_reset(
         &self,
         caller: &GrpcCaller,
         asked: &[v1::TopicPartitions],
@@ -97,9 +101,10 @@ impl GroupService {
             };
             return Ok(committed.keys().filter(is_known).cloned().collect());
         }
-        let mut places: BTreeSet<NamedPartition> = requests::topic_partitions("partitions", asked)?
-            .into_iter()
-            .collect();
+        let mut partitions: BTreeSet<NamedPartition> =
+            requests::topic_partitions("partitions", asked)?
+                .into_iter()
+                .collect();
         for whole in asked.iter().filter(|topic| topic.partitions.is_empty()) {
             let name = TopicName::new(&whole.topic)?;
             caller.check_now(Operation::Read, Resource::topic(name.as_str()))?;
@@ -107,14 +112,14 @@ impl GroupService {
                 .broker
                 .topic(&name)
                 .map_err(|error| failure::change(&error))?;
-            places.extend(
+            partitions.extend(
                 topic
                     .partitions
                     .iter()
                     .map(|one| (name.clone(), one.partition)),
             );
         }
-        Ok(places)
+        Ok(partitions)
     }
 
     async fn commit_reset(
@@ -156,7 +161,7 @@ impl GroupService {
 
 /// Computes a partition's new offset. `found` holds the earliest, the latest and the requested offset.
 fn result(
-    place: &NamedPartition,
+    partition: &NamedPartition,
     before: Option<i64>,
     to: To,
     found: &[v1::OffsetResult],
@@ -171,8 +176,8 @@ fn result(
         To::Shift(shift) => before.unwrap_or(earliest).saturating_add(shift),
     };
     v1::ResetResult {
-        topic: place.0.to_string(),
-        partition: rpc::wire_partition(place.1),
+        topic: partition.0.to_string(),
+        partition: rpc::wire_partition(partition.1),
         before,
         offset: wanted.min(latest).max(earliest),
         error: found.iter().find_map(|found| found.error.clone()),

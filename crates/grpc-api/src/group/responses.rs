@@ -101,8 +101,12 @@ pub(super) fn description(
     }
 }
 
-fn by_topic(places: &BTreeSet<NamedPartition>) -> Vec<v1::TopicPartitions> {
-    rpc::by_topic(places.iter().map(|(topic, partition)| (topic, *partition)))
+fn by_topic(partitions: &BTreeSet<NamedPartition>) -> Vec<v1::TopicPartitions> {
+    rpc::by_topic(
+        partitions
+            .iter()
+            .map(|(topic, partition)| (topic, *partition)),
+    )
 }
 
 /// Epochs never reach `i32::MAX` in practice.

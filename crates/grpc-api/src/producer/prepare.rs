@@ -91,7 +91,7 @@ impl Preparer {
                 )]
             }
             (Some(Payload::Records(records)), None) => {
-                let encoded = self.place(caller, &topic, records).await;
+                let encoded = self.partition_records(caller, &topic, records).await;
                 encoded.map_err(|error| error.in_topic(topic.as_str()))?
             }
         };
@@ -114,7 +114,7 @@ impl Preparer {
     }
 
     /// Groups records by the partitions they belong to, and encodes each group.
-    async fn place(
+    async fn partition_records(
         &self,
         caller: &GrpcCaller,
         topic: &TopicName,

@@ -19,7 +19,7 @@ fn waiting(batch: v1::ProduceBatch) -> v1::ProduceStreamRequest {
 async fn results_come_in_the_order_of_the_batches_refusals_among_them() {
     let stage = Stage::open().await;
     stage.create("t", 2, &[]).await;
-    let batches = (0..500).map(|place| match place % 5 {
+    let batches = (0..500).map(|index| match index % 5 {
         0 => waiting(plain("..", 0, &["x"])),
         1 => waiting(plain("t", 9, &["x"])),
         2 => waiting(encoded("t", batch(&["a", "b"], Codec::Lz4).to_bytes())),
@@ -36,11 +36,11 @@ async fn results_come_in_the_order_of_the_batches_refusals_among_them() {
         .await
         .unwrap()
         .into_inner();
-    let (mut place, mut next) = (0, [0, 0]);
+    let (mut index, mut next) = (0, [0, 0]);
     while let Some(response) = responses.message().await.unwrap() {
         for result in response.results {
-            assert_eq!(result.batch, place);
-            let expected = match place % 5 {
+            assert_eq!(result.batch, index);
+            let expected = match index % 5 {
                 0 | 3 => "INVALID_TOPIC_NAME",
                 1 => "UNKNOWN_PARTITION",
                 _ => "",
@@ -51,10 +51,10 @@ async fn results_come_in_the_order_of_the_batches_refusals_among_them() {
                 next[partition] += i64::from(result.records);
             }
             assert_eq!(reason_in(result.error), expected);
-            place += 1;
+            index += 1;
         }
     }
-    assert_eq!((place, next), (500, [200, 100]));
+    assert_eq!((index, next), (500, [200, 100]));
 }
 
 #[tokio::test]

@@ -29,13 +29,13 @@ impl KafkaHandler for AlterPartitionReassignmentsRequest {
         let mut wishes = Vec::new();
         let mut answers: HashMap<(usize, usize), Result<(), ReassignmentRejection>> =
             HashMap::new();
-        let mut places = Vec::new();
+        let mut positions = Vec::new();
         for (at, topic) in self.topics.iter().enumerate() {
             for (of_topic, partition) in topic.partitions.iter().enumerate() {
                 match parse_reassignment(&topic.name, partition, call) {
                     Ok(wish) => {
                         wishes.push(wish);
-                        places.push((at, of_topic));
+                        positions.push((at, of_topic));
                     }
                     Err(refused) => drop(answers.insert((at, of_topic), Err(refused))),
                 }
@@ -48,7 +48,7 @@ impl KafkaHandler for AlterPartitionReassignmentsRequest {
             let refused = |error| (failure::change(&error), Some(error.to_string()));
             decided.map(drop).map_err(refused)
         });
-        answers.extend(places.into_iter().zip(decided));
+        answers.extend(positions.into_iter().zip(decided));
         let topics = self.topics.into_iter().enumerate().map(|(at, topic)| {
             let partitions = topic.partitions.iter().enumerate();
             let partitions = partitions.map(|(of_topic, partition)| {

@@ -103,8 +103,8 @@ fn throttle(
     call: &KafkaRequestContext,
 ) -> Option<Shown> {
     let own = broker.map(|broker| (Some(broker), SOURCE_DYNAMIC));
-    let places = own.into_iter().chain([(None, SOURCE_DYNAMIC_DEFAULT)]);
-    let synonyms = places.filter_map(|(broker, source)| {
+    let sources = own.into_iter().chain([(None, SOURCE_DYNAMIC_DEFAULT)]);
+    let synonyms = sources.filter_map(|(broker, source)| {
         Some(DescribeConfigsSynonym {
             name: throttle.name().to_owned(),
             value: Some(call.broker.throttle(broker, throttle)?.to_string()),

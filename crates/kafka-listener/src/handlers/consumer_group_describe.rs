@@ -112,9 +112,12 @@ fn show(
     }
 }
 
-fn by_topic(places: &BTreeSet<NamedPartition>, call: &KafkaRequestContext) -> DescribedAssignment {
+fn by_topic(
+    partitions: &BTreeSet<NamedPartition>,
+    call: &KafkaRequestContext,
+) -> DescribedAssignment {
     let mut topics: Vec<DescribedTopicPartitions> = Vec::new();
-    for (topic, partition) in places {
+    for (topic, partition) in partitions {
         let partition = numbers::wire_partition(*partition);
         match topics
             .last_mut()

@@ -240,17 +240,20 @@ fn topic_partitions(
         // Skip deleted topics.
         let name = call.broker.topic_of_id(TopicId::from_bytes(of.topic_id));
         let partitions = of.partitions.iter();
-        let places =
+        let named =
             partitions.filter_map(move |index| Some((name.clone()?, numbers::partition(*index)?)));
-        places.collect::<Vec<_>>()
+        named.collect::<Vec<_>>()
     };
     held.iter().flat_map(of_topic).collect()
 }
 
 /// Partitions by the ids of their topics.
-fn by_topic(places: &BTreeSet<NamedPartition>, call: &KafkaRequestContext) -> Vec<TopicPartitions> {
+fn by_topic(
+    partitions: &BTreeSet<NamedPartition>,
+    call: &KafkaRequestContext,
+) -> Vec<TopicPartitions> {
     let mut topics: Vec<TopicPartitions> = Vec::new();
-    for (topic, partition) in places {
+    for (topic, partition) in partitions {
         let Some(id) = call.broker.id_of_topic(topic) else {
             continue;
         };

@@ -49,13 +49,13 @@ impl KafkaHandler for ElectLeadersRequest {
                     let Ok(name) = TopicName::new(&topic) else {
                         continue;
                     };
-                    let place = (name, PartitionIndex::new(numbers::non_negative(index)));
+                    let partition = (name, PartitionIndex::new(numbers::non_negative(index)));
                     let is_here = leader == call.broker.settings().identity.broker;
                     // Any client can send this id. It only prevents loops and grants nothing.
                     if is_here || call.client_id == FORWARDED_CLIENT_ID {
-                        here.push((place, preferred));
+                        here.push((partition, preferred));
                     } else {
-                        elsewhere.entry(leader).or_default().push(place);
+                        elsewhere.entry(leader).or_default().push(partition);
                     }
                 }
                 // A request for all partitions omits those that need no election.
@@ -65,10 +65,10 @@ impl KafkaHandler for ElectLeadersRequest {
         }
         let handed_over = here
             .into_iter()
-            .map(|(place, preferred)| transfer(place, preferred, call));
+            .map(|(partition, preferred)| transfer(partition, preferred, call));
         let passed_on = elsewhere
             .into_iter()
-            .map(|(leader, places)| forward_to_leader(leader, places, call));
+            .map(|(leader, forwarded)| forward_to_leader(leader, forwarded, call));
         let (handed_over, passed_on) = tokio::join!(join_all(handed_over), join_all(passed_on));
         results.extend(handed_over);
         results.extend(passed_on.into_iter().flatten());
@@ -203,14 +203,14 @@ async fn transfer(
 
 async fn forward_to_leader(
     leader: BrokerId,
-    places: Vec<ElectionPartition>,
+    forwarded: Vec<ElectionPartition>,
     call: &KafkaRequestContext,
 ) -> Vec<((String, i32), Elected)> {
     let key = |(topic, partition): &ElectionPartition| {
         (topic.to_string(), numbers::wire_partition(*partition))
     };
     let mut topics: BTreeMap<String, Vec<i32>> = BTreeMap::new();
-    for (topic, partition) in places.iter().map(key) {
+    for (topic, partition) in forwarded.iter().map(key) {
         topics.entry(topic).or_default().push(partition);
     }
     let topics = topics.into_iter();
@@ -241,9 +241,9 @@ async fn forward_to_leader(
         }
         Err(reason) => {
             let failed = (ErrorCode::PreferredLeaderNotAvailable, Some(reason));
-            places
+            forwarded
                 .iter()
-                .map(|place| (key(place), failed.clone()))
+                .map(|partition| (key(partition), failed.clone()))
                 .collect()
         }
     }

@@ -280,9 +280,9 @@ fn refused(
         ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
     );
     let name = call.topic(&topic.topic, topic.topic_id, IDS_SINCE);
-    let place = numbers::partition(partition_index).zip(name.ok());
-    let place = place.filter(|_| is_elsewhere && call.version >= HINTS_SINCE);
-    let leader = place.and_then(|(partition, topic)| call.broker.leadership(&topic, partition));
+    let named = numbers::partition(partition_index).zip(name.ok());
+    let named = named.filter(|_| is_elsewhere && call.version >= HINTS_SINCE);
+    let leader = named.and_then(|(partition, topic)| call.broker.leadership(&topic, partition));
     leaders.extend(leader.map(|(leader, _)| leader));
     PartitionData {
         partition_index,

@@ -65,14 +65,14 @@ impl KafkaHandler for OffsetCommitRequest {
 
 fn wanted(topic: TopicName, asked: &OffsetCommitRequestPartition) -> CheckedOffsetCommit {
     let partition = numbers::partition(asked.partition_index);
-    let place = (topic, partition.ok_or(ErrorCode::UnknownTopicOrPartition)?);
+    let named = (topic, partition.ok_or(ErrorCode::UnknownTopicOrPartition)?);
     let new = NewOffset {
         // kafkajs commits -1 or -2 to reset its position, and clients read a negative offset as "none".
         offset: numbers::offset(asked.committed_offset),
         leader_epoch: u32::try_from(asked.committed_leader_epoch).ok(),
         metadata: asked.committed_metadata.clone().unwrap_or_default(),
     };
-    Ok((place, new))
+    Ok((named, new))
 }
 
 /// A code for each offset, or one for all.

@@ -40,7 +40,7 @@ async fn delete(
     for topic in &asked.topics {
         let allowed = rights::check(call, Operation::Read, Resource::topic(&topic.name));
         if allowed.is_ok() {
-            partitions.extend(places(topic));
+            partitions.extend(named_partitions(topic));
         }
         fallbacks.push(
             allowed
@@ -80,7 +80,7 @@ async fn delete(
         .collect())
 }
 
-fn places(topic: &OffsetDeleteRequestTopic) -> Vec<NamedPartition> {
+fn named_partitions(topic: &OffsetDeleteRequestTopic) -> Vec<NamedPartition> {
     let Ok(name) = numbers::topic(&topic.name) else {
         return Vec::new();
     };

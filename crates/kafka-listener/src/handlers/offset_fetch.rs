@@ -154,20 +154,17 @@ async fn find(
     // Invalid topics and partitions are reported as having no offset.
     let mut found = nothing(asked.clone().unwrap_or_default(), ErrorCode::None);
     found.extend(nothing(denied, ErrorCode::TopicAuthorizationFailed));
-    let places = asked.map(|topics| {
-        let place = |(name, partitions): &(String, Vec<i32>)| {
+    let partitions = asked.map(|topics| {
+        let named_partitions = |(name, partitions): &(String, Vec<i32>)| {
             let topic = numbers::topic(name).ok();
             let known = partitions
                 .iter()
                 .filter_map(move |index| Some((topic.clone()?, numbers::partition(*index)?)));
             known.collect::<Vec<_>>()
         };
-        topics.iter().flat_map(place).collect()
+        topics.iter().flat_map(named_partitions).collect()
     });
-    let request = FetchOffsets {
-        group,
-        partitions: places,
-    };
+    let request = FetchOffsets { group, partitions };
     let committed = call.broker.committed_offsets(request).await;
     for ((topic, partition), kept) in committed.map_err(|error| failure::group(&error))? {
         let shown = show(((topic.clone(), partition), kept));

@@ -92,9 +92,9 @@ pub(super) async fn submit(
                 Ok((to, batch)) => {
                     // Overwritten if a result arrives in time.
                     answer.error_code = ErrorCode::RequestTimedOut.into();
-                    let place = (produced.response.responses.len(), answers.len());
+                    let position = (produced.response.responses.len(), answers.len());
                     produced.waiting += 1;
-                    session.submit_to(to, batch, Acks::Quorum, place).await;
+                    session.submit_to(to, batch, Acks::Quorum, position).await;
                 }
                 Err(refusal) => {
                     answer.error_code = refusal.code.into();

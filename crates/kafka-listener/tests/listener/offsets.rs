@@ -157,7 +157,7 @@ async fn a_client_that_knows_another_leader_looks_again() {
 }
 
 #[tokio::test]
-async fn offsets_are_found_by_their_place_and_time() {
+async fn offsets_are_found_by_their_position_and_time() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 1).await;
     assert_eq!(

@@ -75,11 +75,11 @@ impl ClusterState {
                 wanted: u64::from(wanted.get()),
             });
         }
-        for (place, replica) in replicas.iter().copied().enumerate() {
+        for (index, replica) in replicas.iter().copied().enumerate() {
             let Some(bearer) = self.broker_of_replica(replica) else {
                 return Err(MetadataRefusal::UnknownReplica { partition, replica });
             };
-            if replicas.iter().take(place).any(|other| *other == replica) {
+            if replicas.iter().take(index).any(|other| *other == replica) {
                 return Err(MetadataRefusal::ReplicaTwice { partition, replica });
             }
             if bearer.state.is_leaving() && !current.contains(&replica) {

@@ -12,10 +12,10 @@ impl ClusterState {
         command: &ConfirmRemoved,
     ) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
-        let is_gone = |place: &&TopicIdPartition| {
+        let is_gone = |id: &&TopicIdPartition| {
             let partition = self
-                .topic(place.topic)
-                .and_then(|topic| topic.partition(place.partition));
+                .topic(id.topic)
+                .and_then(|topic| topic.partition(id.partition));
             partition.is_none_or(|partition| !partition.holds(command.replica))
         };
         let gone = command.partitions.iter().filter(is_gone).copied();

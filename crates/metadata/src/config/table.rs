@@ -66,8 +66,8 @@ pub enum ConfigEffect {
 
 /// The row of the config `name`; `None` if there is no such config.
 pub fn row(name: &str) -> Option<&'static ConfigRow> {
-    let place = TOPIC_CONFIGS.binary_search_by_key(&name, |row| row.name);
-    TOPIC_CONFIGS.get(place.ok()?)
+    let index = TOPIC_CONFIGS.binary_search_by_key(&name, |row| row.name);
+    TOPIC_CONFIGS.get(index.ok()?)
 }
 
 impl ConfigKind {

@@ -28,9 +28,9 @@ fn factor(replicas: u16) -> ReplicationFactor {
 fn load(placed: &[ReplicaPlacement]) -> BTreeMap<ReplicaId, (u64, u64)> {
     let mut load = BTreeMap::new();
     for partition in placed {
-        for (place, replica) in partition.replicas.iter().enumerate() {
+        for (index, replica) in partition.replicas.iter().enumerate() {
             let (leaders, replicas): &mut (u64, u64) = load.entry(*replica).or_default();
-            *leaders += u64::from(place == 0);
+            *leaders += u64::from(index == 0);
             *replicas += 1;
         }
     }

@@ -75,7 +75,7 @@ impl ClusterState {
         leaving: ReplicaId,
         candidates: &mut [Candidate],
     ) -> Option<Vec<ReplicaId>> {
-        let place = partition.replicas.iter().position(|r| *r == leaving)?;
+        let index = partition.replicas.iter().position(|r| *r == leaving)?;
         let stays = |replica: &&ReplicaId| **replica != leaving;
         let racks: Vec<&str> = partition
             .replicas
@@ -89,7 +89,7 @@ impl ClusterState {
             .min_by_key(|candidate| {
                 let rack = candidate.rack.as_deref();
                 let taken = racks.iter().filter(|taken| rack == Some(**taken)).count();
-                let leaders = if place == 0 { candidate.leaders } else { 0 };
+                let leaders = if index == 0 { candidate.leaders } else { 0 };
                 let avoided = candidate.is_avoided;
                 (
                     avoided,
@@ -100,7 +100,7 @@ impl ClusterState {
                 )
             })?;
         best.replicas += 1;
-        best.leaders += u64::from(place == 0);
+        best.leaders += u64::from(index == 0);
         let replaced = |replica: &ReplicaId| match *replica == leaving {
             true => best.replica,
             false => *replica,

@@ -107,8 +107,8 @@ impl Balance {
     /// Moves replicas that share a rack to racks that lack the partition.
     fn spread_over_racks(&mut self) {
         for at in 0..self.partitions.len() {
-            while let Some((place, to)) = self.better_rack(at) {
-                self.move_replica(at, place, to);
+            while let Some((index, to)) = self.better_rack(at) {
+                self.move_replica(at, index, to);
             }
         }
     }
@@ -123,7 +123,7 @@ impl Balance {
         };
         // Pick the last one, to keep the preferred leader if possible.
         let takes_part = |replica: &ReplicaId| self.broker_index(*replica).is_some();
-        let place = replicas
+        let index = replicas
             .iter()
             .rposition(|replica| shares(replica) && takes_part(replica))?;
         let is_new = |bearer: &Candidate| {
@@ -136,13 +136,13 @@ impl Balance {
         };
         let free = self.brokers.iter().enumerate().filter(|(_, b)| is_new(b));
         let (to, _) = free.min_by_key(|(_, bearer)| (bearer.replicas, bearer.replica))?;
-        Some((place, to))
+        Some((index, to))
     }
 
     /// Moves replicas from the most to the least loaded brokers while two differ by more than one.
     fn even_replicas(&mut self) {
-        while let Some((at, place, to)) = self.next_replica_move() {
-            self.move_replica(at, place, to);
+        while let Some((at, index, to)) = self.next_replica_move() {
+            self.move_replica(at, index, to);
         }
     }
 
@@ -155,8 +155,8 @@ impl Balance {
                 if source.replicas < target.replicas + 2 {
                     break;
                 }
-                if let Some((at, place)) = self.movable_between(source, target) {
-                    return Some((at, place, *to));
+                if let Some((at, index)) = self.movable_between(source, target) {
+                    return Some((at, index, *to));
                 }
             }
         }
@@ -168,27 +168,27 @@ impl Balance {
         let mut leading = None;
         for (at, partition) in self.partitions.iter().enumerate() {
             let replicas = &partition.replicas;
-            let place = replicas.iter().position(|r| *r == from.replica);
-            let Some(place) = place else { continue };
-            if replicas.contains(&to.replica) || !self.racks_allow(replicas, place, to) {
+            let index = replicas.iter().position(|r| *r == from.replica);
+            let Some(index) = index else { continue };
+            if replicas.contains(&to.replica) || !self.racks_allow(replicas, index, to) {
                 continue;
             }
-            if place > 0 {
-                return Some((at, place));
+            if index > 0 {
+                return Some((at, index));
             }
-            leading = leading.or(Some((at, place)));
+            leading = leading.or(Some((at, index)));
         }
         leading
     }
 
     /// Whether the move keeps the partition on at least as many racks.
-    fn racks_allow(&self, replicas: &[ReplicaId], place: usize, to: &Candidate) -> bool {
+    fn racks_allow(&self, replicas: &[ReplicaId], index: usize, to: &Candidate) -> bool {
         let others = || {
-            let others = replicas.iter().enumerate().filter(|(at, _)| *at != place);
+            let others = replicas.iter().enumerate().filter(|(at, _)| *at != index);
             others.filter_map(|(_, replica)| self.rack_of(*replica))
         };
         let is_taken = |rack: Option<&str>| rack.is_some_and(|rack| others().any(|o| o == rack));
-        let left = replicas.get(place).and_then(|from| self.rack_of(*from));
+        let left = replicas.get(index).and_then(|from| self.rack_of(*from));
         is_taken(left) || !is_taken(to.rack.as_deref())
     }
 
@@ -267,8 +267,8 @@ impl Balance {
             return;
         };
         let first = movable.replicas.first().copied();
-        if let Some(place) = movable.replicas.iter().position(|r| *r == replica) {
-            movable.replicas.swap(0, place);
+        if let Some(index) = movable.replicas.iter().position(|r| *r == replica) {
+            movable.replicas.swap(0, index);
         }
         let from = first.and_then(|first| self.broker_index(first));
         if let Some(from) = from.and_then(|from| self.brokers.get_mut(from)) {
@@ -279,16 +279,16 @@ impl Balance {
         }
     }
 
-    fn move_replica(&mut self, partition: usize, place: usize, to: usize) {
+    fn move_replica(&mut self, partition: usize, index: usize, to: usize) {
         let Some(arrives) = self.brokers.get(to).map(|bearer| bearer.replica) else {
             return;
         };
         let replicas = self.partitions.get_mut(partition);
-        let Some(slot) = replicas.and_then(|movable| movable.replicas.get_mut(place)) else {
+        let Some(slot) = replicas.and_then(|movable| movable.replicas.get_mut(index)) else {
             return;
         };
         let leaves = std::mem::replace(slot, arrives);
-        let leads = u64::from(place == 0);
+        let leads = u64::from(index == 0);
         if let Some(from) = self
             .broker_index(leaves)
             .and_then(|at| self.brokers.get_mut(at))

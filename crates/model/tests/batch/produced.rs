@@ -151,10 +151,13 @@ fn timestamps_too_far_from_now_are_refused_where_the_producer_sets_them() {
         ..no_limits()
     };
     let (earliest, latest) = (NOW.minus(hour), NOW.plus(hour));
-    let at = |place: usize, millis: i64| changed(place, &millis.to_be_bytes());
-    for place in [BASE_TIMESTAMP, MAX_TIMESTAMP] {
+    let at = |position: usize, millis: i64| changed(position, &millis.to_be_bytes());
+    for position in [BASE_TIMESTAMP, MAX_TIMESTAMP] {
         for bound in [earliest.as_millis(), latest.as_millis()] {
-            assert_eq!(validate_produced(&at(place, bound), &limits, NOW), Ok(()));
+            assert_eq!(
+                validate_produced(&at(position, bound), &limits, NOW),
+                Ok(())
+            );
         }
         for outside in [
             earliest.as_millis() - 1,
@@ -162,7 +165,7 @@ fn timestamps_too_far_from_now_are_refused_where_the_producer_sets_them() {
             i64::MIN,
             i64::MAX,
         ] {
-            let batch = at(place, outside);
+            let batch = at(position, outside);
             let expected = InvalidBatch::TimestampOutOfRange {
                 timestamp: Timestamp::from_millis(outside),
                 earliest,

@@ -216,7 +216,7 @@ impl DeadLetterForwarder<'_> {
     }
 }
 
-/// Whether the queue's dead letters have a place to go.
+/// Whether the queue's dead letters have a destination.
 pub(super) fn has_target(queue: &QueueDefinition) -> bool {
     queue.dead_letter_target.is_some() || queue.delays_for.is_some()
 }

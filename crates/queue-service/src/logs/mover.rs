@@ -1,7 +1,7 @@
 //! Frees the disk space of a queue log.
 //!
 //! The log start advances over segments without live messages. If a few old messages keep mostly dead segments, their
-//! records are copied to the end of the log; their ids and places in their queues stay. A copy frees at least twice its
+//! records are copied to the end of the log; their ids and positions in their queues stay. A copy frees at least twice its
 //! size, so the mover writes no more than the clients do.
 
 use std::ops::Range;

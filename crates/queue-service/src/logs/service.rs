@@ -111,7 +111,7 @@ fn deliver(
     }
 }
 
-/// Begins to serve a request. When this returns, a command has its place in the log's order.
+/// Begins to serve a request. When this returns, a command has its position in the log's order.
 pub(super) async fn begin(
     service: &Arc<QueueService>,
     log: &QueueLogId,

@@ -4,7 +4,7 @@ use super::*;
 use crate::LeaseFault::{Ended, Unknown};
 
 #[test]
-fn each_way_back_keeps_the_messages_place_and_marks_it_differently() {
+fn each_way_back_keeps_the_messages_position_and_marks_it_differently() {
     for (how, failures, is_redelivered) in [
         (Settlement::Fail(None), 1, true),
         (Settlement::Requeue, 0, true),

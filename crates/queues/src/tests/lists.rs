@@ -32,7 +32,7 @@ fn higher_priorities_go_first_up_to_the_queues_highest() {
 }
 
 #[test]
-fn a_delayed_message_takes_its_place_when_due_and_lives_from_then_on() {
+fn a_delayed_message_takes_its_position_when_due_and_lives_from_then_on() {
     let mut log = TestLog::list(|settings| settings.message_ttl = Some(ms(200)));
     log.enqueue(delayed(100, 2));
     log.enqueue(plain(1));

@@ -35,12 +35,12 @@ pub(crate) struct PreparedEntry {
 pub(crate) fn decide(
     tail: &mut Producers,
     payload: Payload,
-    place: EntryPosition,
+    position: EntryPosition,
     now: impl Fn() -> Timestamp,
 ) -> io::Result<PreparedEntry> {
     let internal = |kind, payload: &[u8]| {
         let mut batch = control::encode(kind, payload, now());
-        batch.stamp(place.offset, place.term);
+        batch.stamp(position.offset, position.term);
         batch
     };
     let mut space = None;
@@ -55,9 +55,9 @@ pub(crate) fn decide(
             space: promised,
         }) => {
             space = Some(promised);
-            match judge(tail, &batch, expected, place) {
+            match judge(tail, &batch, expected, position) {
                 Verdict::Append => {
-                    batch.stamp(place.offset, place.term);
+                    batch.stamp(position.offset, position.term);
                     tail.record(batch.header());
                     batch
                 }
@@ -93,16 +93,16 @@ fn judge(
     tail: &Producers,
     batch: &Batch,
     expected: Option<Offset>,
-    place: EntryPosition,
+    position: EntryPosition,
 ) -> Verdict {
     if planted::has(Bug::AppendDuplicates) {
         return Verdict::Append;
     }
     match (tail.judge(batch.header()), expected) {
-        (Verdict::Append, Some(expected)) if expected != place.offset => {
+        (Verdict::Append, Some(expected)) if expected != position.offset => {
             Verdict::Refuse(ProduceRefusal::LogMovedOn {
                 expected,
-                actual: place.offset,
+                actual: position.offset,
             })
         }
         (verdict, _) => verdict,

@@ -98,12 +98,13 @@ impl RaftLogStorage<Types> for LogStore {
                 let id = from_raft(entry.log_id)?;
                 changes_members |= entry.payload.get_membership().is_some();
                 first.get_or_insert(id.index);
-                let place = EntryPosition {
+                let position = EntryPosition {
                     offset,
                     term: id.term,
                 };
                 let now = || shared.clock.now();
-                let PreparedEntry { batch, space } = decide(&mut tail, entry.payload, place, now)?;
+                let PreparedEntry { batch, space } =
+                    decide(&mut tail, entry.payload, position, now)?;
                 offset = batch.header().end_offset();
                 promised.extend(space);
                 batches.push(batch);

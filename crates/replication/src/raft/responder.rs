@@ -64,15 +64,15 @@ fn produced(outcome: WriteOutcome) -> ProduceOutcome {
 pub(crate) struct AckResponder<T> {
     waiting: Arc<PendingProposals>,
     /// `None` once it is answered.
-    place: Option<ProposalPosition>,
+    position: Option<ProposalPosition>,
     convert: fn(T) -> WriteOutcome,
 }
 
 impl AckResponder<ClientWriteResult<Types>> {
-    pub(crate) fn new(waiting: Arc<PendingProposals>, place: ProposalPosition) -> Self {
+    pub(crate) fn new(waiting: Arc<PendingProposals>, position: ProposalPosition) -> Self {
         Self {
             waiting,
-            place: Some(place),
+            position: Some(position),
             convert: outcome_of,
         }
     }
@@ -81,16 +81,16 @@ impl AckResponder<ClientWriteResult<Types>> {
 impl<T: Send + 'static> openraft::raft::responder::Responder<Types, T> for AckResponder<T> {
     fn on_complete(mut self, result: T) {
         let outcome = (self.convert)(result);
-        if let Some(place) = self.place.take() {
-            self.waiting.answer(place, outcome);
+        if let Some(position) = self.position.take() {
+            self.waiting.answer(position, outcome);
         }
     }
 }
 
 impl<T> Drop for AckResponder<T> {
     fn drop(&mut self) {
-        if let Some(place) = self.place.take() {
-            self.waiting.answer(place, WriteOutcome::Unknown);
+        if let Some(position) = self.position.take() {
+            self.waiting.answer(position, WriteOutcome::Unknown);
         }
     }
 }

@@ -45,17 +45,17 @@ impl PendingProposals {
             since: Instant::now(),
         };
         let mut queue = self.queue.lock();
-        let place = ProposalPosition(queue.first + queue.waiters.len() as u64);
+        let position = ProposalPosition(queue.first + queue.waiters.len() as u64);
         queue.waiters.push_back(Some(waiter));
         if queue.waiters.len() == 1 {
             self.came.notify_one();
         }
-        place
+        position
     }
 
     /// Completes a proposal, unless it has timed out.
-    pub(crate) fn answer(&self, place: ProposalPosition, outcome: WriteOutcome) {
-        let waiter = self.queue.lock().take(place);
+    pub(crate) fn answer(&self, position: ProposalPosition, outcome: WriteOutcome) {
+        let waiter = self.queue.lock().take(position);
         if let Some(waiter) = waiter {
             waiter.proposer.answer(outcome);
         }
@@ -100,10 +100,10 @@ impl PendingProposals {
         let mut given_up = Vec::new();
         {
             let mut queue = self.queue.lock();
-            for place in &mut queue.waiters {
-                match place {
+            for slot in &mut queue.waiters {
+                match slot {
                     Some(waiter) if waiter.since >= before => break,
-                    Some(waiter) if Some(waiter.term) != led => given_up.extend(place.take()),
+                    Some(waiter) if Some(waiter.term) != led => given_up.extend(slot.take()),
                     Some(_) | None => {}
                 }
             }
@@ -118,8 +118,8 @@ impl PendingProposals {
 }
 
 impl ProposalQueue {
-    fn take(&mut self, place: ProposalPosition) -> Option<Waiter> {
-        let at = usize::try_from(place.0.checked_sub(self.first)?).ok()?;
+    fn take(&mut self, position: ProposalPosition) -> Option<Waiter> {
+        let at = usize::try_from(position.0.checked_sub(self.first)?).ok()?;
         let waiter = self.waiters.get_mut(at)?.take();
         self.drop_answered();
         waiter
@@ -152,15 +152,15 @@ mod tests {
     async fn each_is_answered_once_and_only_the_old_ones_of_a_term_not_led_are_given_up() {
         let waiting = PendingProposals::default();
         let mut answers = Vec::new();
-        let mut places = Vec::new();
+        let mut positions = Vec::new();
         for term in [1, 1, 2, 2] {
             let (proposer, answered) = proposer();
-            places.push(waiting.add(proposer, term));
+            positions.push(waiting.add(proposer, term));
             answers.push(answered);
             tokio::time::advance(Duration::from_secs(1)).await;
         }
         let now = Instant::now();
-        waiting.answer(places[1], WriteOutcome::NotLeader(None));
+        waiting.answer(positions[1], WriteOutcome::NotLeader(None));
         assert_eq!(
             waiting.give_up(now - Duration::from_secs(1), Some(2)),
             1,
@@ -172,8 +172,8 @@ mod tests {
             1,
             "the third one"
         );
-        for place in places {
-            waiting.answer(place, WriteOutcome::NoQuorum);
+        for position in positions {
+            waiting.answer(position, WriteOutcome::NoQuorum);
         }
         assert_eq!(waiting.since(), None);
         let mut outcomes = Vec::new();

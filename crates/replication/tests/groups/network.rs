@@ -36,7 +36,7 @@ pub struct Network {
 impl Network {
     /// The network as one replica sees it.
     pub fn of(self: &Arc<Self>, replica: ReplicaId) -> Arc<dyn Peers> {
-        Arc::new(Place {
+        Arc::new(ReplicaEndpoint {
             replica,
             network: self.clone(),
         })
@@ -92,12 +92,12 @@ impl Network {
     }
 }
 
-struct Place {
+struct ReplicaEndpoint {
     replica: ReplicaId,
     network: Arc<Network>,
 }
 
-impl Peers for Place {
+impl Peers for ReplicaEndpoint {
     fn call(&self, to: ReplicaId, mut request: PeerRequest, timeout: Duration) -> Called {
         let from = self.replica;
         let unreachable = |reason: &str| {

@@ -132,7 +132,7 @@ fn is_trimmed(group: &LogGroup, to: u64) -> bool {
 }
 
 #[tokio::test]
-async fn a_damaged_snapshot_is_replaced_by_the_state_as_of_the_same_place() {
+async fn a_damaged_snapshot_is_replaced_by_the_state_as_of_the_same_position() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
     let group = process.serve(&small_segments()).await;

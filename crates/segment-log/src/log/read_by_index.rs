@@ -175,8 +175,8 @@ impl LogInner {
             }
             ControlFlow::Continue(())
         })?;
-        for (place, position) in internal {
-            if let Some(header) = found.get_mut(place) {
+        for (slot, position) in internal {
+            if let Some(header) = found.get_mut(slot) {
                 header.payload = Some(self.payload(at, &opened, position, header)?);
             }
         }

@@ -38,8 +38,9 @@ impl LogRepair {
             return Ok(Vec::new());
         };
         let is_below = range.start < self.first_index();
-        let place = self.locate(at, range.start)?;
-        let (Some(place), Some(piece), false) = (place, self.segments.get(at), is_below) else {
+        let readable = self.locate(at, range.start)?;
+        let (Some(readable), Some(piece), false) = (readable, self.segments.get(at), is_below)
+        else {
             return Ok(Vec::new());
         };
         let name = piece.name;
@@ -54,10 +55,11 @@ impl LogRepair {
             offset_max: None,
             interval: self.settings.index_interval_bytes,
         };
-        let (mut index, mut offset, mut position) = (place.index, place.offset, place.position);
+        let (mut index, mut offset, mut position) =
+            (readable.index, readable.offset, readable.position);
         let mut window = ScanBuffer::default();
         let (mut found, mut bytes) = (Vec::new(), 0);
-        while index < place.end.min(range.end) {
+        while index < readable.end.min(range.end) {
             let batch = search
                 .batch(&mut window, position)
                 .map_err(io_error(&path))?;
@@ -116,7 +118,7 @@ impl LogRepair {
             SegmentCondition::Damaged(damaged) => {
                 let holds = |end: Option<LogIndex>| end.is_some_and(|end| index < end);
                 let mut runs = damaged.runs.iter();
-                let place = runs.find_map(|run| {
+                let readable = runs.find_map(|run| {
                     let (first, mark) = run.mark_before(index)?;
                     let end = run.end_index().filter(|_| holds(run.end_index()))?;
                     Some(RepairReadRange {
@@ -126,7 +128,7 @@ impl LogRepair {
                         end,
                     })
                 });
-                Ok(place)
+                Ok(readable)
             }
         }
     }

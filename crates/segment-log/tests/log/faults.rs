@@ -309,13 +309,13 @@ fn readers_that_race_with_cuts_at_both_ends_see_adjoining_entries_and_no_error()
                     at = (at * 7 + 13) % ends.end_index.get().max(1);
                     let from = LogIndex::new(at.max(ends.first_index.get()));
                     let read = log.read_entries(from..ends.end_index, 2_000).unwrap();
-                    for (place, (index, batch)) in read.iter().enumerate() {
-                        assert_eq!(*index, from.plus(place as u64));
+                    for (position, (index, batch)) in read.iter().enumerate() {
+                        assert_eq!(*index, from.plus(position as u64));
                         assert_eq!(batch.header().base_offset().get(), index.get());
                     }
                     let read = log.read_headers(from..ends.end_index, 20).unwrap();
-                    for (place, found) in read.iter().enumerate() {
-                        assert_eq!(found.index, from.plus(place as u64));
+                    for (position, found) in read.iter().enumerate() {
+                        assert_eq!(found.index, from.plus(position as u64));
                     }
                 }
             });

@@ -246,16 +246,16 @@ pub(super) fn render(text: &mut String, stats: &BrokerStats) {
 
 /// Renders the per-partition series.
 pub(super) fn render_partitions(text: &mut String, stats: &BrokerStats) {
-    let place = |stats: &PartitionStats| {
+    let labels_of = |stats: &PartitionStats| {
         let topic = label("topic", &stats.topic.to_string());
         format!("{topic},partition=\"{}\"", stats.partition)
     };
-    let places: Vec<_> = stats.partitions.iter().map(place).collect();
+    let partition_labels: Vec<_> = stats.partitions.iter().map(labels_of).collect();
     for (name, kind, help, of) in OF_PARTITION {
         let mut series = MetricWriter::begin(text, name, kind, help);
-        for (place, stats) in places.iter().zip(&stats.partitions) {
+        for (labels, stats) in partition_labels.iter().zip(&stats.partitions) {
             if let Some(value) = of(stats) {
-                series.add(place, value);
+                series.add(labels, value);
             }
         }
     }
@@ -266,10 +266,10 @@ pub(super) fn render_partitions(text: &mut String, stats: &BrokerStats) {
         "gauge",
         help,
     );
-    for (place, stats) in places.iter().zip(&stats.partitions) {
+    for (labels, stats) in partition_labels.iter().zip(&stats.partitions) {
         for (broker, lag) in &stats.follower_lags {
             let follower = label("follower", &broker.to_string());
-            lags.add(&format!("{place},{follower}"), lag);
+            lags.add(&format!("{labels},{follower}"), lag);
         }
     }
 }

@@ -16,25 +16,25 @@ pub(super) fn render(text: &mut String, lags: &[GroupLag]) {
         sums.0 += lag.records;
         sums.1 = sums.1.max(lag.seconds);
     }
-    let place = |(group, topic): &(&str, &str)| {
+    let labels_of = |(group, topic): &(&str, &str)| {
         format!("{},{}", label("group", group), label("topic", topic))
     };
     let help = "Records that a consumer group has yet to process.";
     let mut records = MetricWriter::begin(text, "strandline_group_lag_records", "gauge", help);
     for (of, (lag, _)) in &topics {
-        records.add(&place(of), lag);
+        records.add(&labels_of(of), lag);
     }
     drop(records);
     let help = "How long the first record that a consumer group has yet to process has waited.";
     let mut seconds = MetricWriter::begin(text, "strandline_group_lag_seconds", "gauge", help);
     for (of, (_, lag)) in &topics {
-        seconds.add(&place(of), lag);
+        seconds.add(&labels_of(of), lag);
     }
 }
 
 /// Renders the lag per partition.
 pub(super) fn render_partitions(text: &mut String, lags: &[GroupLag]) {
-    let place = |lag: &GroupLag| {
+    let labels_of = |lag: &GroupLag| {
         let (group, topic) = (
             label("group", lag.group.as_str()),
             label("topic", lag.topic.as_str()),
@@ -49,7 +49,7 @@ pub(super) fn render_partitions(text: &mut String, lags: &[GroupLag]) {
         help,
     );
     for lag in lags {
-        records.add(&place(lag), lag.records);
+        records.add(&labels_of(lag), lag.records);
     }
     drop(records);
     let help = "How long the partition's first unprocessed record has waited.";
@@ -60,6 +60,6 @@ pub(super) fn render_partitions(text: &mut String, lags: &[GroupLag]) {
         help,
     );
     for lag in lags {
-        seconds.add(&place(lag), lag.seconds);
+        seconds.add(&labels_of(lag), lag.seconds);
     }
 }

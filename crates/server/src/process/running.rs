@@ -50,12 +50,12 @@ impl Running {
     pub(super) async fn start(
         process: &BrokerProcess,
         storage: &Storage,
-        place: LocalMembership,
+        membership: LocalMembership,
         listeners: ClientListeners,
     ) -> Result<Self, RunError> {
         let (settings, health, tls) = (&process.settings, &process.health, &process.tls);
-        let replica = place.replica;
-        let queues = start_broker(process, storage, place, &listeners).await?;
+        let replica = membership.replica;
+        let queues = start_broker(process, storage, membership, &listeners).await?;
         let broker = queues.broker().clone();
         let mut background = follow_security(process, &broker);
         health.started(queues.clone());
@@ -200,7 +200,7 @@ impl Running {
 async fn start_broker(
     process: &BrokerProcess,
     storage: &Storage,
-    place: LocalMembership,
+    membership: LocalMembership,
     listeners: &ClientListeners,
 ) -> Result<Arc<QueueService>, RunError> {
     let security = SecuritySettings {
@@ -210,8 +210,8 @@ async fn start_broker(
     };
     let settings = broker_settings(
         &process.settings,
-        place.identity,
-        place.formation,
+        membership.identity,
+        membership.formation,
         &listeners.further,
         security,
     );
@@ -229,7 +229,7 @@ async fn start_broker(
         Some(network) => cluster::install_peer_policy(network, &broker),
         None => {
             let formed = broker.describe_cluster().cluster;
-            membership::record_standalone_cluster(&process.directory, formed, place.replica)?;
+            membership::record_standalone_cluster(&process.directory, formed, membership.replica)?;
         }
     }
     Ok(queues)

@@ -19,8 +19,8 @@ fn reading(partitions: u32) -> BatchConsumer {
 }
 
 fn reopen(consumer: &mut BatchConsumer) {
-    for place in consumer.places.values_mut() {
-        place.not_before = Instant::now();
+    for cursor in consumer.cursors.values_mut() {
+        cursor.not_before = Instant::now();
     }
     consumer.open(None, 100);
 }
@@ -100,14 +100,14 @@ async fn a_leader_hint_is_followed_and_a_permanently_refused_partition_is_droppe
     assert!(shares.sum::<i64>() <= credit);
     let gone = hear(&mut consumer, refused(2, rpc::Reason::UnknownPartition));
     assert!(gone.is_err());
-    assert_eq!(consumer.places.len(), 2);
+    assert_eq!(consumer.cursors.len(), 2);
 }
 
 #[tokio::test]
 async fn leaving_out_a_partition_keeps_the_stream_of_the_others() {
     let mut consumer = reading(2);
     consumer.unsubscribe(&partition(0));
-    assert!(consumer.places[&partition(1)].is_read);
+    assert!(consumer.cursors[&partition(1)].is_read);
     assert_eq!(consumer.streams[&None].partitions, [partition(1)].into());
     // Results still in flight for it are dropped.
     hear(&mut consumer, refused(0, rpc::Reason::UnknownTopic)).unwrap();

@@ -14,7 +14,7 @@ use crate::topic_partition::TopicPartition;
 #[derive(Clone, Debug)]
 pub struct OutgoingBatch {
     topic: TopicName,
-    place: BatchTarget,
+    target: BatchTarget,
     expected: Option<Offset>,
 }
 
@@ -28,10 +28,10 @@ enum BatchTarget {
 impl OutgoingBatch {
     /// A batch for a partition.
     pub fn encoded(topic: TopicName, partition: PartitionIndex, batch: &Batch) -> Self {
-        let place = BatchTarget::Partition(partition, batch.clone());
+        let target = BatchTarget::Partition(partition, batch.clone());
         Self {
             topic,
-            place,
+            target,
             expected: None,
         }
     }
@@ -49,17 +49,17 @@ impl OutgoingBatch {
     /// A single record whose partition is chosen as by Kafka's default partitioner. Use it while the partition count is
     /// unknown. The record's offset is ignored.
     pub fn unplaced(topic: TopicName, record: Record, codec: Codec) -> Self {
-        let place = BatchTarget::Anywhere(Box::new(record), codec);
+        let target = BatchTarget::Anywhere(Box::new(record), codec);
         Self {
             topic,
-            place,
+            target,
             expected: None,
         }
     }
 
     /// The bytes that count against the window.
     pub(super) fn bytes(&self) -> usize {
-        match &self.place {
+        match &self.target {
             BatchTarget::Partition(_, batch) => batch.total_bytes(),
             BatchTarget::Anywhere(record, _) => {
                 let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
@@ -83,7 +83,7 @@ impl OutgoingBatch {
         partitions: NonZeroU32,
         turn: PartitionIndex,
     ) -> Result<PartitionIndex, BuildError> {
-        let (record, codec) = match &self.place {
+        let (record, codec) = match &self.target {
             BatchTarget::Partition(partition, _) => return Ok(*partition),
             BatchTarget::Anywhere(record, codec) => (record, *codec),
         };
@@ -91,13 +91,13 @@ impl OutgoingBatch {
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
         builder.push(record.timestamp, key, value, &record.headers);
         let partition = key.map_or(turn, |key| partition_for_key(key, partitions));
-        self.place = BatchTarget::Partition(partition, builder.build()?);
+        self.target = BatchTarget::Partition(partition, builder.build()?);
         Ok(partition)
     }
 
     /// `None` until a partition is chosen.
     pub(super) fn partition(&self) -> Option<TopicPartition> {
-        match &self.place {
+        match &self.target {
             BatchTarget::Partition(partition, _) => Some(TopicPartition {
                 topic: self.topic.clone(),
                 partition: *partition,
@@ -108,7 +108,7 @@ impl OutgoingBatch {
 
     /// Number of sequence numbers that the batch uses: one per record.
     pub(super) fn records(&self) -> i32 {
-        match &self.place {
+        match &self.target {
             BatchTarget::Partition(_, batch) => batch.header().record_count().max(1),
             BatchTarget::Anywhere(..) => 1,
         }
@@ -116,14 +116,14 @@ impl OutgoingBatch {
 
     /// Sets the producer id, epoch and base sequence.
     pub(super) fn stamp(&mut self, stamp: ProducerStamp) {
-        if let BatchTarget::Partition(_, batch) = &mut self.place {
+        if let BatchTarget::Partition(_, batch) = &mut self.target {
             batch.set_producer(stamp);
         }
     }
 
     /// Whether both batches may go to the same partition. An unplaced batch may go to any.
     pub(super) fn may_share_partition(&self, other: &Self) -> bool {
-        let partition = |batch: &Self| match &batch.place {
+        let partition = |batch: &Self| match &batch.target {
             BatchTarget::Partition(partition, _) => Some(*partition),
             BatchTarget::Anywhere(..) => None,
         };
@@ -133,7 +133,7 @@ impl OutgoingBatch {
     }
 
     pub(super) fn message(&self, acks: Acks) -> v1::ProduceStreamRequest {
-        let (partition, payload) = match &self.place {
+        let (partition, payload) = match &self.target {
             BatchTarget::Partition(partition, batch) => (
                 Some(rpc::wire_partition(*partition)),
                 v1::produce_batch::Payload::Encoded(batch.to_bytes()),

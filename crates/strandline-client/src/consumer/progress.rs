@@ -8,7 +8,7 @@ use crate::topic_partition::TopicPartition;
 
 #[derive(Debug, Default)]
 pub(super) struct OffsetTracker {
-    places: BTreeMap<TopicPartition, TrackedOffsets>,
+    partitions: BTreeMap<TopicPartition, TrackedOffsets>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -44,81 +44,81 @@ impl OffsetTracker {
         at: Offset,
         committed: Option<Offset>,
     ) {
-        let place = TrackedOffsets {
+        let tracked = TrackedOffsets {
             next: at,
             handed: at,
             done: at,
             committed,
         };
-        self.places.insert(partition, place);
+        self.partitions.insert(partition, tracked);
     }
 
     pub(super) fn end(&mut self, partition: &TopicPartition) {
-        self.places.remove(partition);
+        self.partitions.remove(partition);
     }
 
     pub(super) fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
-        self.places.keys()
+        self.partitions.keys()
     }
 
     pub(super) fn contains(&self, partition: &TopicPartition) -> bool {
-        self.places.contains_key(partition)
+        self.partitions.contains_key(partition)
     }
 
     /// The next offset to read.
     pub(super) fn position(&self, partition: &TopicPartition) -> Option<Offset> {
-        self.places.get(partition).map(|place| place.next)
+        self.partitions.get(partition).map(|tracked| tracked.next)
     }
 
     /// Marks the records up to and including `record` as returned.
     pub(super) fn mark_returned(&mut self, partition: &TopicPartition, record: Offset) {
-        if let Some(place) = self.places.get_mut(partition) {
-            place.next = record.next();
-            place.handed = place.next;
+        if let Some(tracked) = self.partitions.get_mut(partition) {
+            tracked.next = record.next();
+            tracked.handed = tracked.next;
         }
     }
 
     /// Advances to `next` over offsets that hold no records.
     pub(super) fn skip_to(&mut self, partition: &TopicPartition, next: Offset) {
-        if let Some(place) = self.places.get_mut(partition) {
-            place.next = next;
-            if place.is_finished() {
-                place.done = next;
+        if let Some(tracked) = self.partitions.get_mut(partition) {
+            tracked.next = next;
+            if tracked.is_finished() {
+                tracked.done = next;
             }
         }
     }
 
     /// Moves forward or backward. Everything before `to` counts as processed.
     pub(super) fn seek(&mut self, partition: &TopicPartition, to: Offset) {
-        if let Some(place) = self.places.get_mut(partition) {
-            (place.next, place.handed, place.done) = (to, to, to);
+        if let Some(tracked) = self.partitions.get_mut(partition) {
+            (tracked.next, tracked.handed, tracked.done) = (to, to, to);
         }
     }
 
     /// Marks a partition's returned records as processed.
     pub(super) fn finish(&mut self, partition: &TopicPartition) {
-        if let Some(place) = self.places.get_mut(partition) {
-            place.done = place.next;
+        if let Some(tracked) = self.partitions.get_mut(partition) {
+            tracked.done = tracked.next;
         }
     }
 
     /// Like `finish`, for all partitions.
     pub(super) fn finish_all(&mut self) {
-        for place in self.places.values_mut() {
-            place.done = place.next;
+        for tracked in self.partitions.values_mut() {
+            tracked.done = tracked.next;
         }
     }
 
     /// Marks a partition's returned records before `end` as processed.
     pub(super) fn finish_before(&mut self, partition: &TopicPartition, end: Offset) {
-        if let Some(place) = self.places.get_mut(partition) {
-            place.finish_before(end);
+        if let Some(tracked) = self.partitions.get_mut(partition) {
+            tracked.finish_before(end);
         }
     }
 
     /// Whether all returned records of a partition are processed.
     pub(super) fn is_finished(&self, partition: &TopicPartition) -> bool {
-        self.places
+        self.partitions
             .get(partition)
             .is_none_or(TrackedOffsets::is_finished)
     }
@@ -129,19 +129,19 @@ impl OffsetTracker {
         &self,
         wanted: impl Fn(&TopicPartition) -> bool,
     ) -> BTreeMap<TopicPartition, Offset> {
-        let places = self
-            .places
+        let partitions = self
+            .partitions
             .iter()
             .filter(|(partition, _)| wanted(partition));
-        let open = places.filter(|(_, place)| place.committed != Some(place.done));
-        open.map(|(partition, place)| (partition.clone(), place.done))
+        let open = partitions.filter(|(_, tracked)| tracked.committed != Some(tracked.done));
+        open.map(|(partition, tracked)| (partition.clone(), tracked.done))
             .collect()
     }
 
     pub(super) fn mark_committed(&mut self, offsets: &BTreeMap<TopicPartition, Offset>) {
         for (partition, offset) in offsets {
-            if let Some(place) = self.places.get_mut(partition) {
-                place.committed = Some(*offset);
+            if let Some(tracked) = self.partitions.get_mut(partition) {
+                tracked.committed = Some(*offset);
             }
         }
     }

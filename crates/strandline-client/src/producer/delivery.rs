@@ -40,15 +40,15 @@ impl Future for Delivery {
 }
 
 impl RecordMetadata {
-    /// Metadata of the record at zero-based index `place` in a batch.
-    pub(super) fn of(partition: &TopicPartition, batch: Delivered, place: u64) -> Self {
+    /// Metadata of the record at the zero-based `index` in a batch.
+    pub(super) fn of(partition: &TopicPartition, batch: Delivered, index: u64) -> Self {
         let batch = match batch {
             Delivered::Acknowledged(batch) => Some(batch),
             Delivered::Sent => None,
         };
         Self {
             partition: partition.clone(),
-            offset: batch.map(|batch| batch.base_offset.plus(place)),
+            offset: batch.map(|batch| batch.base_offset.plus(index)),
             durability: batch.map(|batch| batch.durability),
             duplicate: batch.is_some_and(|batch| batch.duplicate),
         }

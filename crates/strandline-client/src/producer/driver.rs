@@ -106,7 +106,7 @@ impl ProducerDriver {
         match input {
             ProducerInput::Record(mut accepted) => {
                 accepted.undelivered.span = self.flushes.begin();
-                self.place(accepted);
+                self.add_to_batch(accepted);
             }
             ProducerInput::Flush(done) => self.flushes.flush(done),
             // Inputs already queued are still received.
@@ -115,7 +115,7 @@ impl ProducerDriver {
     }
 
     /// Adds a record to its batch, or queues it until its topic's metadata is known.
-    fn place(&mut self, accepted: AcceptedRecord) {
+    fn add_to_batch(&mut self, accepted: AcceptedRecord) {
         let now = Instant::now();
         let name = &accepted.record.topic;
         if !self.topics.contains_key(name) {
@@ -147,7 +147,7 @@ impl ProducerDriver {
                 let waiting = topic.learn(shape, self.settings.batch_bytes, Instant::now());
                 waiting
                     .into_iter()
-                    .for_each(|accepted| self.place(accepted));
+                    .for_each(|accepted| self.add_to_batch(accepted));
             }
             Err(error) if error.is_transient() => {
                 topic.refresh_failed(error);
@@ -215,9 +215,9 @@ impl ProducerDriver {
                 topic.invalidate(Instant::now());
             }
         }
-        for (place, record) in (0..).zip(sent.records) {
+        for (index, record) in (0..).zip(sent.records) {
             let batch = sent.result.clone();
-            let result = batch.map(|batch| RecordMetadata::of(&sent.partition, batch, place));
+            let result = batch.map(|batch| RecordMetadata::of(&sent.partition, batch, index));
             self.complete(record, result);
         }
     }

@@ -132,12 +132,12 @@ pub(crate) fn page_of<'a, T>(visit: &Visit, all: &'a [T]) -> Result<(&'a [T], Ma
     }
     let skipped = skipped.min(all.len());
     let next = (rows.len() < rest.len()).then(|| (skipped + rows.len()).to_string());
-    let place = v1::PagePosition {
+    let page_position = v1::PagePosition {
         total: all.len() as i64,
         skipped: skipped as i64,
         next_page_token: next.unwrap_or_default(),
     };
-    Ok((rows, position(visit, &place, rows.len())))
+    Ok((rows, position(visit, &page_position, rows.len())))
 }
 
 /// The line below a list that is cut, if it is.

@@ -127,13 +127,13 @@ pub(crate) fn no_partition(asked: &str, topic: &v1::TopicInfo) -> PageError {
 }
 
 /// Parses the partition and offset of one record.
-pub(crate) fn parse_place(partition: &str, offset: &str) -> Result<(i32, i64), PageError> {
-    let place = partition
+pub(crate) fn parse_position(partition: &str, offset: &str) -> Result<(i32, i64), PageError> {
+    let position = partition
         .parse::<i32>()
         .ok()
         .zip(offset.parse::<i64>().ok());
-    let place = place.filter(|&(partition, offset)| partition >= 0 && offset >= 0);
-    place.ok_or_else(|| {
+    let position = position.filter(|&(partition, offset)| partition >= 0 && offset >= 0);
+    position.ok_or_else(|| {
         PageError::not_found(format!(
             "`{partition}/{offset}` is not a partition and an offset"
         ))

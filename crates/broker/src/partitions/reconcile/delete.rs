@@ -47,18 +47,18 @@ async fn confirm(
     broker: &Broker,
     doomed: &[(TopicId, PartitionIndex)],
 ) -> Option<Vec<(TopicId, PartitionIndex)>> {
-    let places = doomed.iter().map(|(topic, partition)| TopicIdPartition {
+    let partitions = doomed.iter().map(|(topic, partition)| TopicIdPartition {
         topic: *topic,
         partition: *partition,
     });
     let command = Command::ConfirmRemoved(ConfirmRemoved {
         replica: broker.replica(),
-        partitions: places.collect(),
+        partitions: partitions.collect(),
     });
     match broker.change_once(&command).await {
         Ok(CommandReply::RemovalConfirmed { partitions }) => {
             let groups = partitions.iter();
-            Some(groups.map(|place| (place.topic, place.partition)).collect())
+            Some(groups.map(|id| (id.topic, id.partition)).collect())
         }
         Ok(_) => None,
         Err(error) => {

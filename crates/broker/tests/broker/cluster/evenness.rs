@@ -10,9 +10,9 @@ fn loads(stage: &Stage, topics: &[String]) -> BTreeMap<u32, (u32, u32)> {
     let mut loads: BTreeMap<u32, (u32, u32)> =
         stage.running().into_iter().map(|id| (id, (0, 0))).collect();
     for topic in topics {
-        for (place, broker) in stage.replicas(0, topic, 0).into_iter().enumerate() {
+        for (index, broker) in stage.replicas(0, topic, 0).into_iter().enumerate() {
             let (preferred, replicas) = loads.entry(broker).or_default();
-            *preferred += u32::from(place == 0);
+            *preferred += u32::from(index == 0);
             *replicas += 1;
         }
     }

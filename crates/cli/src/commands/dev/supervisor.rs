@@ -31,7 +31,7 @@ const KILL_WAIT: Duration = Duration::from_secs(5);
 pub(super) struct Supervisor {
     fate: String,
     has_console: bool,
-    places: Vec<DevBrokerAddresses>,
+    all_addresses: Vec<DevBrokerAddresses>,
     arguments: BTreeMap<u32, Vec<String>>,
     running: BTreeMap<u32, DevBroker>,
     ready: BTreeSet<u32>,
@@ -47,10 +47,10 @@ impl Supervisor {
         brokers: u32,
         flags: &[String],
     ) -> Result<Self, CliError> {
-        let places = addresses(brokers)?;
-        let own = places.iter().zip(0..);
+        let all_addresses = addresses(brokers)?;
+        let own = all_addresses.iter().zip(0..);
         let arguments = own
-            .map(|(place, id)| (id, arguments(id, place, home, &places, flags)))
+            .map(|(broker, id)| (id, arguments(id, broker, home, &all_addresses, flags)))
             .collect();
         let (event_sender, events) = unbounded_channel();
         let mut cluster = Self {
@@ -60,7 +60,7 @@ impl Supervisor {
             running: BTreeMap::new(),
             ready: BTreeSet::new(),
             announced: false,
-            places,
+            all_addresses,
             event_sender,
             events,
         };
@@ -165,21 +165,21 @@ impl Supervisor {
 
     fn announce(&self) -> Result<(), CliError> {
         write_line("")?;
-        for (place, id) in self.places.iter().zip(0u32..) {
+        for (broker, id) in self.all_addresses.iter().zip(0u32..) {
             let pid = self.running.get(&id).map_or(0, DevBroker::pid);
             write_line(&format!(
                 "broker {id}: grpc {}, kafka {}, http {}, amqp {}, process {pid}",
-                place.grpc, place.kafka, place.http, place.amqp
+                broker.grpc, broker.kafka, broker.http, broker.amqp
             ))?;
         }
         write_line(&format!("all ready; {}", self.fate))?;
-        if let Some(first) = self.places.first().filter(|_| self.has_console) {
+        if let Some(first) = self.all_addresses.first().filter(|_| self.has_console) {
             write_line(&format!("console: http://{}", first.http))?;
         }
         let servers: Vec<_> = self
-            .places
+            .all_addresses
             .iter()
-            .map(|place| place.grpc.to_string())
+            .map(|broker| broker.grpc.to_string())
             .collect();
         let server = match servers.as_slice() {
             [only] if only == model::ports::GRPC_ON_LOOPBACK => String::new(),
@@ -249,24 +249,27 @@ fn has_console(flags: &[String]) -> bool {
 /// The command line of one broker.
 fn arguments(
     id: u32,
-    place: &DevBrokerAddresses,
+    broker: &DevBrokerAddresses,
     home: &DevDataRoot,
-    places: &[DevBrokerAddresses],
+    all_addresses: &[DevBrokerAddresses],
     flags: &[String],
 ) -> Vec<String> {
     let mut arguments = vec![
         format!("--id={id}"),
         format!("--data={}", home.data(id).display()),
-        format!("--grpc={}", place.grpc),
-        format!("--http={}", place.http),
-        format!("--kafka={}", place.kafka),
-        format!("--amqp={}", place.amqp),
+        format!("--grpc={}", broker.grpc),
+        format!("--http={}", broker.http),
+        format!("--kafka={}", broker.kafka),
+        format!("--amqp={}", broker.amqp),
     ];
-    if places.len() > 1 {
-        arguments.push(format!("--peer={}", place.peer));
-        let peers: Vec<_> = places.iter().map(|place| place.peer.to_string()).collect();
+    if all_addresses.len() > 1 {
+        arguments.push(format!("--peer={}", broker.peer));
+        let peers: Vec<_> = all_addresses
+            .iter()
+            .map(|broker| broker.peer.to_string())
+            .collect();
         arguments.push(format!("--cluster-peers={}", peers.join(",")));
-        arguments.push(format!("--initial-brokers={}", places.len()));
+        arguments.push(format!("--initial-brokers={}", all_addresses.len()));
         // Another dev cluster may take a stopped broker's ports; distinct names keep the two apart.
         if !flags.iter().any(|flag| flag.starts_with(CLUSTER_NAME)) {
             arguments.push(format!("{CLUSTER_NAME}=dev-{}", std::process::id()));
@@ -307,10 +310,10 @@ mod tests {
     fn brokers_have_a_cluster_name_that_no_other_such_cluster_has_unless_one_is_given() {
         let directory = std::env::temp_dir();
         let home = DevDataRoot::open(Some(&directory)).unwrap();
-        let places = addresses(3).unwrap();
+        let all_addresses = addresses(3).unwrap();
         let names = |flags: &[&str]| {
             let flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();
-            let given = arguments(1, &places[1], &home, &places, &flags);
+            let given = arguments(1, &all_addresses[1], &home, &all_addresses, &flags);
             let names = given.iter().filter(|one| one.starts_with(CLUSTER_NAME));
             names.cloned().collect::<Vec<_>>()
         };

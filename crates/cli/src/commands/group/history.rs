@@ -5,7 +5,7 @@ use readable::{count, counted, moment, span, visible};
 use serde_json::json;
 use strandline_client::{ConsumerProgress, GroupLagHistory, GroupLagPoint, GroupLagSpan};
 
-use super::lag::{lag_json, stuck_place};
+use super::lag::{lag_json, stuck_position};
 use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
@@ -86,7 +86,7 @@ fn sentence(history: &GroupLagHistory) -> String {
         Some(progress) => format!("is {}", progress.as_str().replace('-', " ")),
     };
     let mut text = format!("group {} {progress}", visible(&group.listing.group));
-    text.extend(stuck_place(group).map(|place| format!(" {place}")));
+    text.extend(stuck_position(group).map(|position| format!(" {position}")));
     if let Some(lag) = group.lag {
         text += &format!(": {}", counted(lag.cast_signed(), "unread record"));
         let seconds = group.lag_seconds.filter(|_| lag > 0);

@@ -33,13 +33,13 @@ pub(super) fn write_list(
             known(group.lag_seconds, span),
             known_count(group.lag),
             group.behind_since.map_or_else(|| "-".to_owned(), since),
-            stuck_place(group).unwrap_or_default(),
+            stuck_position(group).unwrap_or_default(),
         ]
     });
     write_table(headings, rows)
 }
 
-pub(super) fn stuck_place(group: &GroupLagSummary) -> Option<String> {
+pub(super) fn stuck_position(group: &GroupLagSummary) -> Option<String> {
     let (partition, offset) = group.stuck_at.as_ref()?;
     Some(format!("at offset {offset} of {partition}"))
 }

@@ -13,7 +13,7 @@ const NAMED_MAX: usize = 3;
 /// Partitions that have the same trouble for the same cause. Never empty once it is described.
 #[derive(Debug, Default)]
 pub(super) struct AffectedPartitions<'a> {
-    places: BTreeSet<(&'a str, i32)>,
+    partitions: BTreeSet<(&'a str, i32)>,
     earliest: Option<ConditionStart>,
     /// The brokers that cause it.
     pub(super) brokers: BTreeSet<i32>,
@@ -21,22 +21,26 @@ pub(super) struct AffectedPartitions<'a> {
 
 impl<'a> AffectedPartitions<'a> {
     pub(super) fn add(&mut self, topic: &'a str, partition: i32, start: ConditionStart) {
-        self.places.insert((topic, partition));
+        self.partitions.insert((topic, partition));
         self.earliest = Some(self.earliest.map_or(start, |known| known.min(start)));
     }
 
     /// The word that agrees with their number.
     pub(super) fn word(&self, one: &'static str, several: &'static str) -> &'static str {
-        if self.places.len() == 1 { one } else { several }
+        if self.partitions.len() == 1 {
+            one
+        } else {
+            several
+        }
     }
 
     /// ``partition 7 of `a` ``, or ``12 partitions of `a` and `b` ``.
     pub(super) fn named(&self) -> String {
-        if let (1, Some((topic, partition))) = (self.places.len(), self.places.first()) {
+        if let (1, Some((topic, partition))) = (self.partitions.len(), self.partitions.first()) {
             return format!("partition {partition} of `{topic}`");
         }
-        let topics: BTreeSet<&str> = self.places.iter().map(|(topic, _)| *topic).collect();
-        let partitions = counted(self.places.len() as i64, "partition");
+        let topics: BTreeSet<&str> = self.partitions.iter().map(|(topic, _)| *topic).collect();
+        let partitions = counted(self.partitions.len() as i64, "partition");
         if topics.len() > NAMED_MAX {
             return format!("{partitions} of {} topics", count(topics.len() as i64));
         }
@@ -52,7 +56,7 @@ impl<'a> AffectedPartitions<'a> {
         headline: &str,
         detail: String,
     ) -> v1::HealthFinding {
-        let (topic, partition) = self.places.first().copied().unwrap_or_default();
+        let (topic, partition) = self.partitions.first().copied().unwrap_or_default();
         v1::HealthFinding {
             kind: kind.into(),
             headline: capitalized(headline),

@@ -14,7 +14,7 @@ use super::observed::{HealthCondition, HealthEvidence, TRANSIENT_MAX};
 use super::starts::ConditionStart;
 
 /// Replicas by topic, partition and broker.
-type ReplicaPlaces<'a> = BTreeSet<(&'a str, i32, i32)>;
+type ReplicaKeys<'a> = BTreeSet<(&'a str, i32, i32)>;
 
 /// Why a partition has no leader, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,7 +27,7 @@ enum LeaderlessCause {
 }
 
 pub(super) fn leaderless(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
-    let stopped = stopped_places(evidence);
+    let stopped = stopped_replica_keys(evidence);
     let mut by_cause: BTreeMap<LeaderlessCause, AffectedPartitions<'_>> = BTreeMap::new();
     for fault in &evidence.observed.partitions {
         let condition = HealthCondition::Leaderless(fault.topic.clone(), fault.partition);
@@ -54,11 +54,11 @@ pub(super) fn leaderless(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding
 fn cause_of(
     fault: &FaultyPartition,
     unreachable: &[BrokerId],
-    stopped: &ReplicaPlaces<'_>,
+    stopped: &ReplicaKeys<'_>,
 ) -> (LeaderlessCause, Vec<BrokerId>) {
     let replicas = || fault.replicas.iter().copied();
     let away: Vec<_> = replicas().filter(|id| unreachable.contains(id)).collect();
-    let halted = replicas().filter(|id| stopped.contains(&replica_place(fault, *id)));
+    let halted = replicas().filter(|id| stopped.contains(&replica_key(fault, *id)));
     let halted: Vec<_> = halted.collect();
     let has_quorum = fault.replicas.len() - away.len() > fault.replicas.len() / 2;
     if fault.is_lost {
@@ -109,13 +109,8 @@ fn leaderless_detail(
 /// One finding per broker. Replicas in doubt are stopped too, but have their own finding.
 pub(super) fn stopped(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
     let faults = evidence.observed.partitions.iter();
-    let in_doubt: ReplicaPlaces<'_> = faults
-        .flat_map(|fault| {
-            fault
-                .in_doubt
-                .iter()
-                .map(move |id| replica_place(fault, *id))
-        })
+    let in_doubt: ReplicaKeys<'_> = faults
+        .flat_map(|fault| fault.in_doubt.iter().map(move |id| replica_key(fault, *id)))
         .collect();
     let mut by_broker: BTreeMap<i32, (AffectedPartitions<'_>, &str)> = BTreeMap::new();
     for &(broker, replica) in &evidence.stopped {
@@ -189,13 +184,13 @@ pub(super) fn in_doubt(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> 
 
 /// One finding per broker, for the replicas that no other finding explains.
 pub(super) fn out_of_sync(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
-    let stopped = stopped_places(evidence);
+    let stopped = stopped_replica_keys(evidence);
     let unreachable = &evidence.observed.unreachable;
     let mut by_broker: BTreeMap<BrokerId, AffectedPartitions<'_>> = BTreeMap::new();
     for fault in &evidence.observed.partitions {
         for &broker in &fault.out_of_sync {
             let is_explained = fault.in_doubt.contains(&broker)
-                || stopped.contains(&replica_place(fault, broker))
+                || stopped.contains(&replica_key(fault, broker))
                 || (evidence.sees_cluster && unreachable.contains(&broker));
             let condition =
                 HealthCondition::OutOfSync(fault.topic.clone(), fault.partition, broker);
@@ -249,12 +244,12 @@ pub(super) fn blocked_moves(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFind
     by_problem.into_iter().map(finding).collect()
 }
 
-fn replica_place(fault: &FaultyPartition, broker: BrokerId) -> (&str, i32, i32) {
+fn replica_key(fault: &FaultyPartition, broker: BrokerId) -> (&str, i32, i32) {
     let partition = wire_partition(fault.partition);
     (fault.topic.as_str(), partition, broker_id(broker))
 }
 
-fn stopped_places<'a>(evidence: &HealthEvidence<'a>) -> ReplicaPlaces<'a> {
+fn stopped_replica_keys<'a>(evidence: &HealthEvidence<'a>) -> ReplicaKeys<'a> {
     let stopped = evidence.stopped.iter();
     stopped
         .map(|&(broker, replica)| (replica.topic.as_str(), replica.partition, broker))

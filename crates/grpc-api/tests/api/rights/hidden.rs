@@ -16,7 +16,7 @@ fn reasons(errors: impl Iterator<Item = Option<v1::Error>>) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_refused_partition_keeps_its_place_and_the_others_are_served() {
+async fn a_refused_partition_keeps_its_position_and_the_others_are_served() {
     let stage = closed_stage(&["secret"]).await;
     let rules = [
         rule(Read, Topic, FOUND),

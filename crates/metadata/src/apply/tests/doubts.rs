@@ -4,7 +4,7 @@ use super::*;
 use crate::command::{AcceptLoss, EndedDoubt, NoteDoubts, ReportedDoubt, TopicIdPartition};
 use crate::doubt::DoubtStatus;
 
-fn place() -> TopicIdPartition {
+fn partition_id() -> TopicIdPartition {
     TopicIdPartition {
         topic: topic_id(1),
         partition: PartitionIndex::new(0),
@@ -13,16 +13,16 @@ fn place() -> TopicIdPartition {
 
 fn ended() -> EndedDoubt {
     EndedDoubt {
-        topic: place().topic,
-        partition: place().partition,
+        topic: partition_id().topic,
+        partition: partition_id().partition,
         is_lost: true,
     }
 }
 
 fn note(replica: u64, since: Option<u64>) -> Command {
     let arisen = since.map(|since| ReportedDoubt {
-        topic: place().topic,
-        partition: place().partition,
+        topic: partition_id().topic,
+        partition: partition_id().partition,
         since,
     });
     Command::NoteDoubts(NoteDoubts {

@@ -98,13 +98,13 @@ pub(super) fn next_command(rng: &mut StdRng, state: &ClusterState, number: u8) -
 
 /// Some partition's replicas in another order, or on other brokers.
 fn next_reassignment(rng: &mut StdRng, state: &ClusterState) -> Command {
-    let moves = some_partition(rng, state).map(|(place, partition)| {
+    let moves = some_partition(rng, state).map(|(id, partition)| {
         let mut borne: Vec<_> = state.brokers().map(|broker| broker.replica).collect();
         borne.shuffle(rng);
         borne.truncate(partition.replicas.len());
         PartitionReassignment {
-            topic: place.topic,
-            partition: place.partition,
+            topic: id.topic,
+            partition: id.partition,
             epoch: partition.epoch,
             replicas: borne,
         }
@@ -115,9 +115,9 @@ fn next_reassignment(rng: &mut StdRng, state: &ClusterState) -> Command {
 }
 
 fn next_completion(rng: &mut StdRng, state: &ClusterState) -> Command {
-    let moves = some_partition(rng, state).map(|(place, partition)| CompletedMove {
-        topic: place.topic,
-        partition: place.partition,
+    let moves = some_partition(rng, state).map(|(id, partition)| CompletedMove {
+        topic: id.topic,
+        partition: id.partition,
         epoch: partition.epoch,
     });
     Command::CompleteMoves(CompleteMoves {
@@ -128,34 +128,34 @@ fn next_completion(rng: &mut StdRng, state: &ClusterState) -> Command {
 /// A doubt of some partition's replica arises, ends, or is accepted.
 fn next_doubt(rng: &mut StdRng, state: &ClusterState, number: u8) -> Command {
     let found = some_partition(rng, state);
-    let doubtful = found.and_then(|(place, partition)| {
+    let doubtful = found.and_then(|(id, partition)| {
         let replica = *partition.replicas.choose(rng)?;
-        Some((place, replica, partition.doubts.first().copied()))
+        Some((id, replica, partition.doubts.first().copied()))
     });
-    let Some((place, replica, known)) = doubtful else {
+    let Some((id, replica, known)) = doubtful else {
         return Command::DeleteTopic(topic_id(number));
     };
     let accepted = known.map(|doubt| AcceptedDoubt {
-        partition: place.partition,
+        partition: id.partition,
         replica: doubt.replica,
         since: doubt.since,
     });
     let arisen = ReportedDoubt {
-        topic: place.topic,
-        partition: place.partition,
+        topic: id.topic,
+        partition: id.partition,
         since: rng.random_range(0..9),
     };
     match rng.random_range(0..3) {
         0 => Command::AcceptLoss(AcceptLoss {
-            topic: place.topic,
+            topic: id.topic,
             doubts: accepted.into_iter().collect(),
         }),
         1 => Command::NoteDoubts(NoteDoubts {
             replica,
             arisen: Vec::new(),
             ended: vec![EndedDoubt {
-                topic: place.topic,
-                partition: place.partition,
+                topic: id.topic,
+                partition: id.partition,
                 is_lost: rng.random(),
             }],
         }),
@@ -229,7 +229,7 @@ fn partitions() -> impl Strategy<Value = Vec<ReplicaPlacement>> {
     )
 }
 
-fn place() -> impl Strategy<Value = TopicIdPartition> {
+fn partition_id() -> impl Strategy<Value = TopicIdPartition> {
     (topic(), any::<u32>()).prop_map(|(topic, partition)| TopicIdPartition {
         topic,
         partition: PartitionIndex::new(partition),
@@ -246,23 +246,23 @@ fn broker_state() -> impl Strategy<Value = BrokerAdminState> {
 }
 
 fn any_move() -> impl Strategy<Value = Command> {
-    let reassigned = (place(), any::<u64>(), vec(replica(), 0..4));
-    let reassigned = reassigned.prop_map(|(place, epoch, replicas)| PartitionReassignment {
-        topic: place.topic,
-        partition: place.partition,
+    let reassigned = (partition_id(), any::<u64>(), vec(replica(), 0..4));
+    let reassigned = reassigned.prop_map(|(id, epoch, replicas)| PartitionReassignment {
+        topic: id.topic,
+        partition: id.partition,
         epoch,
         replicas,
     });
-    let completed = (place(), any::<u64>()).prop_map(|(place, epoch)| CompletedMove {
-        topic: place.topic,
-        partition: place.partition,
+    let completed = (partition_id(), any::<u64>()).prop_map(|(id, epoch)| CompletedMove {
+        topic: id.topic,
+        partition: id.partition,
         epoch,
     });
     prop_oneof![
         vec(reassigned, 0..4)
             .prop_map(|moves| Command::ReassignPartitions(ReassignPartitions { moves })),
         vec(completed, 0..4).prop_map(|moves| Command::CompleteMoves(CompleteMoves { moves })),
-        (replica(), vec(place(), 0..4)).prop_map(|(replica, partitions)| {
+        (replica(), vec(partition_id(), 0..4)).prop_map(|(replica, partitions)| {
             Command::ConfirmRemoved(ConfirmRemoved {
                 replica,
                 partitions,
@@ -277,18 +277,18 @@ fn any_move() -> impl Strategy<Value = Command> {
         broker().prop_map(Command::UndrainBroker),
         (
             replica(),
-            vec((place(), any::<u64>()), 0..4),
-            vec((place(), any::<bool>()), 0..4)
+            vec((partition_id(), any::<u64>()), 0..4),
+            vec((partition_id(), any::<bool>()), 0..4)
         )
             .prop_map(|(replica, arisen, ended)| {
-                let ended = ended.into_iter().map(|(place, is_lost)| EndedDoubt {
-                    topic: place.topic,
-                    partition: place.partition,
+                let ended = ended.into_iter().map(|(id, is_lost)| EndedDoubt {
+                    topic: id.topic,
+                    partition: id.partition,
                     is_lost,
                 });
-                let arisen = arisen.into_iter().map(|(place, since)| ReportedDoubt {
-                    topic: place.topic,
-                    partition: place.partition,
+                let arisen = arisen.into_iter().map(|(id, since)| ReportedDoubt {
+                    topic: id.topic,
+                    partition: id.partition,
                     since,
                 });
                 Command::NoteDoubts(NoteDoubts {
@@ -297,11 +297,11 @@ fn any_move() -> impl Strategy<Value = Command> {
                     ended: ended.collect(),
                 })
             }),
-        (place(), replica(), any::<u64>()).prop_map(|(place, replica, since)| {
+        (partition_id(), replica(), any::<u64>()).prop_map(|(id, replica, since)| {
             Command::AcceptLoss(AcceptLoss {
-                topic: place.topic,
+                topic: id.topic,
                 doubts: vec![AcceptedDoubt {
-                    partition: place.partition,
+                    partition: id.partition,
                     replica,
                     since,
                 }],
@@ -408,7 +408,8 @@ fn any_done() -> impl Strategy<Value = CommandReply> {
         }),
         any::<u64>().prop_map(|changed| CommandReply::PartitionsReassigned { changed }),
         any::<u64>().prop_map(|completed| CommandReply::MovesCompleted { completed }),
-        vec(place(), 0..4).prop_map(|partitions| CommandReply::RemovalConfirmed { partitions }),
+        vec(partition_id(), 0..4)
+            .prop_map(|partitions| CommandReply::RemovalConfirmed { partitions }),
         broker_state().prop_map(|state| CommandReply::BrokerStateSet { state }),
         any::<u64>().prop_map(|changed| CommandReply::DoubtsNoted { changed }),
         any::<u64>().prop_map(|accepted| CommandReply::LossAccepted { accepted }),

@@ -122,8 +122,8 @@ fn snapshots_and_handovers_have_these_bytes() {
         bytes: 9,
         at: 5,
     };
-    let places = [1, 2, 3, 4, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 5];
-    let golden = [&[1][..], &LEADER_4_2, &places].concat();
+    let fields = [1, 2, 3, 4, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 5];
+    let golden = [&[1][..], &LEADER_4_2, &fields].concat();
     assert_layout(part, SnapshotPart::encode, SnapshotPart::decode, &golden);
     let golden = [&[1][..], &LEADER_4_2].concat();
     let installed = SnapshotResponse::new(vote);

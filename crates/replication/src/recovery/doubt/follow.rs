@@ -149,8 +149,8 @@ fn cut_to_common(log: &Log, standing: &ReplicaLogSummary) -> io::Result<()> {
 
 fn start_after_snapshot(log: &Log, standing: &ReplicaLogSummary) -> io::Result<()> {
     let snapshot = standing.snapshot.clone().and_then(StoredSnapshot::read);
-    let place = snapshot.and_then(|stored| Some((stored.position.last?, stored)));
-    let Some((last, stored)) = place else {
+    let usable = snapshot.and_then(|stored| Some((stored.position.last?, stored)));
+    let Some((last, stored)) = usable else {
         let reason = "the leader has purged the missing entries and has no snapshot of them";
         return Err(io::Error::other(reason));
     };

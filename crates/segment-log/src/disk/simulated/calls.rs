@@ -31,12 +31,12 @@ impl Disk for SimulatedDisk {
     fn create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         self.state.lock().mutate(self.epoch(), |state| {
             state.take_handle()?;
-            let place = state.names.locate(path)?;
+            let location = state.names.locate(path)?;
             let file = FileNode {
                 path: path.to_owned(),
                 ..FileNode::default()
             };
-            let node = state.names.link(place, Inode::File(file))?;
+            let node = state.names.link(location, Inode::File(file))?;
             self.handle(state, node)
         })
     }
@@ -89,9 +89,9 @@ impl Disk for SimulatedDisk {
                 }
                 Err(error) if error.kind() == ErrorKind::NotFound => {
                     state.mutate(self.epoch(), |state| {
-                        let place = state.names.locate(&made)?;
+                        let location = state.names.locate(&made)?;
                         let node = Inode::Directory(DirectoryNode::default());
-                        state.names.link(place, node)
+                        state.names.link(location, node)
                     })?;
                 }
                 Err(error) => return Err(error),
@@ -120,20 +120,20 @@ impl Disk for SimulatedDisk {
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         self.state.lock().mutate(self.epoch(), |state| {
-            let place = state.names.locate(path)?;
-            let node = state.names.at(&place).ok_or(ErrorKind::NotFound)?;
+            let location = state.names.locate(path)?;
+            let node = state.names.at(&location).ok_or(ErrorKind::NotFound)?;
             state.names.file(node)?;
-            state.names.unlink(place)
+            state.names.unlink(location)
         })
     }
 
     fn remove_directory(&self, path: &Path) -> io::Result<()> {
         self.state.lock().mutate(self.epoch(), |state| {
-            let place = state.names.locate(path)?;
-            let node = state.names.at(&place).ok_or(ErrorKind::NotFound)?;
+            let location = state.names.locate(path)?;
+            let node = state.names.at(&location).ok_or(ErrorKind::NotFound)?;
             state.names.directory(node)?;
             remove_below(state, node)?;
-            state.names.unlink(place)
+            state.names.unlink(location)
         })
     }
 

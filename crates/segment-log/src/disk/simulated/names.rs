@@ -54,7 +54,7 @@ enum DirectoryChange {
 impl DirectoryChange {
     fn touches(&self, directory: NodeId) -> bool {
         match self {
-            Self::Link(place, _) | Self::Unlink(place, _) => place.directory == directory,
+            Self::Link(location, _) | Self::Unlink(location, _) => location.directory == directory,
             Self::Move(from, to, _) => from.directory == directory || to.directory == directory,
         }
     }
@@ -127,9 +127,9 @@ impl DirectoryTree {
         })
     }
 
-    pub(super) fn at(&self, place: &EntryLocation) -> Option<NodeId> {
-        let directory = self.directory(place.directory).ok()?;
-        directory.cached.get(&place.name).copied()
+    pub(super) fn at(&self, location: &EntryLocation) -> Option<NodeId> {
+        let directory = self.directory(location.directory).ok()?;
+        directory.cached.get(&location.name).copied()
     }
 
     pub(super) fn node(&self, node: NodeId) -> Option<&Inode> {
@@ -161,26 +161,26 @@ impl DirectoryTree {
     }
 
     /// Gives a new node a name. `AlreadyExists`.
-    pub(super) fn link(&mut self, place: EntryLocation, node: Inode) -> io::Result<NodeId> {
-        if self.at(&place).is_some() {
+    pub(super) fn link(&mut self, location: EntryLocation, node: Inode) -> io::Result<NodeId> {
+        if self.at(&location).is_some() {
             return Err(ErrorKind::AlreadyExists.into());
         }
         let id = NodeId(self.next);
         self.next += 1;
         self.nodes.insert(id, node);
-        self.cached_mut(place.directory, |names| {
-            names.insert(place.name.clone(), id);
+        self.cached_mut(location.directory, |names| {
+            names.insert(location.name.clone(), id);
         });
-        self.unsynced.push(DirectoryChange::Link(place, id));
+        self.unsynced.push(DirectoryChange::Link(location, id));
         Ok(id)
     }
 
-    pub(super) fn unlink(&mut self, place: EntryLocation) -> io::Result<()> {
-        let node = self.at(&place).ok_or(ErrorKind::NotFound)?;
-        self.cached_mut(place.directory, |names| {
-            names.remove(&place.name);
+    pub(super) fn unlink(&mut self, location: EntryLocation) -> io::Result<()> {
+        let node = self.at(&location).ok_or(ErrorKind::NotFound)?;
+        self.cached_mut(location.directory, |names| {
+            names.remove(&location.name);
         });
-        self.unsynced.push(DirectoryChange::Unlink(place, node));
+        self.unsynced.push(DirectoryChange::Unlink(location, node));
         Ok(())
     }
 
@@ -288,14 +288,18 @@ impl DirectoryTree {
 
     fn make_durable(&mut self, change: DirectoryChange) {
         match change {
-            DirectoryChange::Link(place, node) => self.durable_mut(place.directory, |names| {
-                names.insert(place.name, node);
-            }),
-            DirectoryChange::Unlink(place, node) => self.durable_mut(place.directory, |names| {
-                if names.get(&place.name) == Some(&node) {
-                    names.remove(&place.name);
-                }
-            }),
+            DirectoryChange::Link(location, node) => {
+                self.durable_mut(location.directory, |names| {
+                    names.insert(location.name, node);
+                })
+            }
+            DirectoryChange::Unlink(location, node) => {
+                self.durable_mut(location.directory, |names| {
+                    if names.get(&location.name) == Some(&node) {
+                        names.remove(&location.name);
+                    }
+                })
+            }
             DirectoryChange::Move(from, to, node) => {
                 self.durable_mut(from.directory, |names| {
                     if names.get(&from.name) == Some(&node) {

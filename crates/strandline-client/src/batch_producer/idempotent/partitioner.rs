@@ -51,7 +51,7 @@ impl DeferredPartitioner {
     ) -> Option<InFlight> {
         let topic = in_flight.batch.topic().clone();
         if let Some(partitions) = self.partitions.get(&topic) {
-            return self.place(in_flight, *partitions);
+            return self.assign_partition(in_flight, *partitions);
         }
         self.waiting.push_back(in_flight);
         if self.asking.insert(topic.clone()) {
@@ -84,7 +84,7 @@ impl DeferredPartitioner {
                 self.partitions.insert(topic.clone(), partitions);
                 let placed = of_it
                     .into_iter()
-                    .filter_map(|in_flight| self.place(in_flight, partitions));
+                    .filter_map(|in_flight| self.assign_partition(in_flight, partitions));
                 placed.collect()
             }
             Err(error) if error.is_transient() => {
@@ -138,7 +138,11 @@ impl DeferredPartitioner {
     }
 
     /// Fails the record and returns `None` if it does not fit in a batch.
-    fn place(&mut self, mut in_flight: InFlight, partitions: NonZeroU32) -> Option<InFlight> {
+    fn assign_partition(
+        &mut self,
+        mut in_flight: InFlight,
+        partitions: NonZeroU32,
+    ) -> Option<InFlight> {
         let turn = PartitionIndex::new(self.turn % partitions);
         match in_flight.batch.assign_partition(partitions, turn) {
             Ok(partition) => {

@@ -118,7 +118,7 @@ pub(crate) fn group_table(
     };
     html! {
         (table("Groups", columns, rows))
-        @if let Some(place) = &found.position { (position(visit, place, found.groups.len())) }
+        @if let Some(page_position) = &found.position { (position(visit, page_position, found.groups.len())) }
     }
 }
 

@@ -69,11 +69,11 @@ fn partition_row(
         .lag_seconds
         .is_some_and(|seconds| seconds > WAITING_SECONDS);
     let offers_skip = may_reset && one.committed.is_some() && (is_waiting || members.is_empty());
-    let place = format!("{} {}", one.topic, one.partition);
+    let label = format!("{} {}", one.topic, one.partition);
     html! {
         tr data-row {
             th.wrap scope="row" {
-                (name_link(links::topic(&one.topic).with("partition", one.partition), &place))
+                (name_link(links::topic(&one.topic).with("partition", one.partition), &label))
                 @if let Some(error) = &one.error { span.note.bad { (sentence(&error.message)) } }
             }
             td.n.warn[is_behind] { (known(one.lag_seconds.map(span))) }

@@ -19,7 +19,7 @@ use crate::parts::text::name_link;
 use crate::records::merge::{PageMerge, ReadDirection};
 use crate::records::read::{fill, record_at};
 use crate::records::row::{RowContext, ShownRecord, VALUE_VIEWS};
-use crate::records::selection::{RecordFilter, parse_place};
+use crate::records::selection::{RecordFilter, parse_position};
 use crate::records::value::PAGE_LIMITS;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_topic};
@@ -28,7 +28,7 @@ use crate::visit::{Visit, on_topic};
 const GROUPS_MAX: i32 = 20;
 
 pub(crate) async fn show(visit: &Visit, topic: &str, partition: &str, offset: &str) -> PageResult {
-    let (partition, offset) = parse_place(partition, offset)?;
+    let (partition, offset) = parse_position(partition, offset)?;
     let view = chosen(
         visit,
         "view",
@@ -108,7 +108,7 @@ pub(crate) async fn download(
     partition: &str,
     offset: &str,
 ) -> PageResult {
-    let (partition, offset) = parse_place(partition, offset)?;
+    let (partition, offset) = parse_position(partition, offset)?;
     let _slot = visit.slots.page().await?;
     let (record, _) = record_at(&visit.api, topic, (partition, offset)).await?;
     let value = record

@@ -196,7 +196,7 @@ impl RecordsPage {
     }
 
     fn summary(&self, now: i64) -> String {
-        let (found, place) = (
+        let (found, partitions) = (
             self.merge.rows.len() as i64,
             described(&self.selection.partitions),
         );
@@ -213,7 +213,7 @@ impl RecordsPage {
                 false => "",
             };
             return format!(
-                "{} of {place}, {order} first.{cut}",
+                "{} of {partitions}, {order} first.{cut}",
                 counted(found, "record")
             );
         }
@@ -226,7 +226,10 @@ impl RecordsPage {
             (true, _, None) => String::new(),
         };
         let scanned = counted(self.merge.scanned, "record");
-        format!("Found {} in {scanned} of {place}{extent}.", count(found))
+        format!(
+            "Found {} in {scanned} of {partitions}{extent}.",
+            count(found)
+        )
     }
 
     /// Stands in for the rows. It says "no record" only about what was read.

@@ -18,7 +18,7 @@ use crate::records::draft::RecordFormFields;
 use crate::records::json::JsonNode;
 use crate::records::read::{no_result, record_at};
 use crate::records::row::{ShownRecord, record_bytes};
-use crate::records::selection::{key_partition, no_partition, parse_place};
+use crate::records::selection::{key_partition, no_partition, parse_position};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_topic};
 
@@ -34,8 +34,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         draft: RecordFormFields::default(),
     };
     let mut above = written(visit, topic)?;
-    if let Some(place) = visit.query().get("copy") {
-        let (partition, offset) = split_place(place)?;
+    if let Some(position) = visit.query().get("copy") {
+        let (partition, offset) = split_position(position)?;
         let _slot = visit.slots.page().await?;
         let (record, _) = record_at(&visit.api, topic, (partition, offset)).await?;
         let draft = check_size(&record).and_then(|()| {
@@ -304,10 +304,10 @@ impl WritePlan {
 
 /// The result of the write that led to this address, if any.
 fn written(visit: &Visit, topic: &str) -> Result<Markup, PageError> {
-    let Some(place) = visit.query().get("written") else {
+    let Some(position) = visit.query().get("written") else {
         return Ok(html! {});
     };
-    let (partition, offset) = split_place(place)?;
+    let (partition, offset) = split_position(position)?;
     let durability = match visit.query().text("durability") {
         "fsync" => "A quorum of its replicas has it on disk.",
         _ => {
@@ -322,9 +322,9 @@ fn written(visit: &Visit, topic: &str) -> Result<Markup, PageError> {
     Ok(html! { div role="status" { (finding(Tone::Good, html! { "Written." }, detail, action)) } })
 }
 
-fn split_place(place: &str) -> Result<(i32, i64), PageError> {
-    let (partition, offset) = place.split_once('/').unwrap_or((place, ""));
-    parse_place(partition, offset)
+fn split_position(position: &str) -> Result<(i32, i64), PageError> {
+    let (partition, offset) = position.split_once('/').unwrap_or((position, ""));
+    parse_position(partition, offset)
 }
 
 fn check_size(record: &v1::Record) -> Result<(), PageError> {

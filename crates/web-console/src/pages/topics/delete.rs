@@ -109,7 +109,7 @@ pub(crate) async fn reading_groups(visit: &Visit, topic: &str) -> Markup {
         return html! { li { "The groups that read it could not be listed." } };
     };
     let found = found.into_inner();
-    let others = found.position.map_or(0, |place| place.total) - found.groups.len() as i64;
+    let others = found.position.map_or(0, |position| position.total) - found.groups.len() as i64;
     let has_gaps = !is_complete(found.coverage.as_ref());
     html! {
         @for group in found.groups.iter().filter_map(|group| group.info.as_ref()) {

@@ -76,7 +76,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
             } @else {
                 (no_topics(visit))
             }
-            @if let Some(place) = &found.position { (position(visit, place, found.topics.len())) }
+            @if let Some(page_position) = &found.position { (position(visit, page_position, found.topics.len())) }
         }
     };
     let page = ConsolePage::new(ConsoleArea::Topics, "Topics", content);

@@ -57,7 +57,7 @@ fn built_in_things_are_skipped_and_a_binding_shares_the_fate_of_its_ends() {
 }
 
 #[test]
-fn another_kind_of_file_is_refused_with_the_place_of_the_fault() {
+fn another_kind_of_file_is_refused_with_the_position_of_the_fault() {
     for (bytes, problem) in [
         (&b""[..], "line 1"),
         (b"{}", "it has no vhosts"),

@@ -233,14 +233,17 @@ impl ResetReport {
         };
         let failed = self.failed.len() as i64;
         let mut causes = BTreeMap::<&str, Vec<&str>>::new();
-        for (place, error) in &self.failed {
+        for (partition, error) in &self.failed {
             causes
                 .entry(error.message.as_str())
                 .or_default()
-                .push(place.as_str());
+                .push(partition.as_str());
         }
-        let causes = causes.iter().take(5).map(|(cause, places)| {
-            format!("in {}: {cause}", listed(places, places.len() as i64, 5))
+        let causes = causes.iter().take(5).map(|(cause, partitions)| {
+            format!(
+                "in {}: {cause}",
+                listed(partitions, partitions.len() as i64, 5)
+            )
         });
         let message = format!(
             "reset {changed}, but failed {}",
