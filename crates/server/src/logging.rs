@@ -19,12 +19,12 @@ const MOVED_TARGETS: &[(&str, &str)] = &[
     ("broker::share_groups", "queue_service::share_groups"),
     ("grpc_api::monitor", "grpc_admin::monitor"),
     (
-        "queue_service::leadership::even",
-        "queue_service::leadership::apply_balance_plan",
+        "broker::leadership::even",
+        "broker::leadership::apply_balance_plan",
     ),
     (
-        "queue_service::movement::departures",
-        "queue_service::movement::decommission",
+        "broker::movement::departures",
+        "broker::movement::decommission",
     ),
     ("segment_log::log::round", "segment_log::log::flush"),
     (
@@ -243,5 +243,17 @@ mod tests {
             });
             assert_eq!(enabled, expected, "{directives}");
         }
+    }
+
+    #[test]
+    fn directives_of_the_first_release_apply_to_the_brokers_renamed_modules() {
+        let old = "broker::leadership::even=debug,broker::movement::departures=debug";
+        let subscriber = tracing_subscriber::registry().with(filter(old));
+        tracing::subscriber::with_default(subscriber, || {
+            assert!(
+                tracing::enabled!(target: "broker::leadership::apply_balance_plan", Level::DEBUG)
+            );
+            assert!(tracing::enabled!(target: "broker::movement::decommission", Level::DEBUG));
+        });
     }
 }
