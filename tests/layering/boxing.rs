@@ -1,7 +1,5 @@
 //! The body of an `async fn` is compiled again in each crate that awaits it, unless it is `#[boxed]`.
 
-use std::path::Path;
-
 use crate::words::product_sources;
 
 /// The public functions that stay unboxed, by file below `crates/`.
@@ -22,7 +20,15 @@ const UNBOXED: &[(&str, &[&str])] = &[
             "next_up_to",
         ],
     ),
-    ("grpc-api/src/access/caller.rs", &["check", "throttle"]),
+    (
+        "broker/src/produce/auto_create.rs",
+        &["partitions_for_producer"],
+    ),
+    ("broker/src/security/header.rs", &["caller"]),
+    (
+        "grpc-api/src/access/caller.rs",
+        &["check", "throttle", "partitions_or_create"],
+    ),
     ("queue-service/src/connections.rs", &["next"]),
     ("queue-service/src/logs/losses.rs", &["next"]),
     (
@@ -30,8 +36,13 @@ const UNBOXED: &[(&str, &[&str])] = &[
         &["route", "publish", "wait"],
     ),
     ("queue-service/src/settle.rs", &["wait"]),
+    ("queue-service/src/stream.rs", &["next"]),
     ("queue-service/src/subscription.rs", &["next"]),
     ("replication/src/byte_budget.rs", &["take"]),
+    (
+        "replication/src/log_group/commands.rs",
+        &["propose_command"],
+    ),
     (
         "replication/src/log_group.rs",
         &["admit", "propose", "propose_at"],
@@ -55,8 +66,6 @@ const UNBOXED: &[(&str, &[&str])] = &[
     // Not `Send`, or generic over an argument.
     ("peers/src/forming/run.rs", &["form"]),
     ("server/src/process.rs", &["serve"]),
-    ("strandline-client/src/admin/groups.rs", &["reset_offsets"]),
-    ("strandline-client/src/admin/topics.rs", &["delete_records"]),
     // Only tests compile these.
     ("peers/src/conformance.rs", &["test_all"]),
     ("replication/src/process/simulated.rs", &["device_delay"]),
@@ -66,9 +75,8 @@ const UNBOXED: &[(&str, &[&str])] = &[
 fn a_public_async_fn_is_boxed_unless_a_batch_passes_through_it() {
     let mut wrong = Vec::new();
     for (path, text) in product_sources() {
-        // But for `Admin`, the client's functions send and receive records.
-        let client = Path::new("crates/strandline-client/src");
-        if path.starts_with(client) && !path.starts_with(client.join("admin")) {
+        // Released signatures. A program compiles only the calls that it makes.
+        if path.starts_with("crates/strandline-client") {
             continue;
         }
         let listed = UNBOXED.iter().find(|(file, _)| path.ends_with(file));

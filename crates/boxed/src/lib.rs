@@ -11,8 +11,8 @@ use syn::{
     Receiver, ReturnType, Type, TypeReference, parse_quote,
 };
 
-/// Makes an `async fn` without generic parameters return a boxed future that is `Send`. Callers see no other difference:
-/// nothing runs before the first poll, and the arguments live as long as the future.
+/// Makes an `async fn` without generic parameters return a boxed future that is `Send`. As before, nothing runs before
+/// the first poll, and the arguments live as long as the future. All elided lifetimes become one.
 ///
 /// ```
 /// #[boxed::boxed]

@@ -41,7 +41,7 @@ pub(crate) struct KafkaLogin {
 impl KafkaLogin {
     pub(crate) async fn new(broker: &Arc<Broker>, origin: ClientOrigin) -> Self {
         Self {
-            caller: Box::pin(broker.caller_after_refresh(&origin)).await,
+            caller: broker.caller_after_refresh(&origin).await,
             origin,
             has_logged_in: false,
             exchange: None,

@@ -92,7 +92,7 @@ impl QueueService {
         {
             return Ok(found);
         }
-        Box::pin(self.confirm_topology_to_route()).await?;
+        self.confirm_topology_to_route().await?;
         Ok(self.topology(|known| known.route(vhost, message))?)
     }
 
@@ -151,7 +151,7 @@ impl QueueService {
             if queue.topic().is_some_and(|(_, id)| written.insert(id)) {
                 let mut log = self.partition_for(queue, publication);
                 if log.is_err() {
-                    Box::pin(self.broker.refresh_metadata()).await;
+                    self.broker.refresh_metadata().await;
                     log = self.partition_for(queue, publication);
                 }
                 match log {

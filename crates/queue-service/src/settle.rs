@@ -43,7 +43,7 @@ impl SettleTicket {
         mut self,
     ) -> Result<Vec<(PartitionIndex, MessageRun, LeaseFault)>, QueueError> {
         if let Some((service, deferred)) = self.deferred.take() {
-            let is_current = Box::pin(service.broker.catch_up_metadata(REFRESH_WAIT_MAX)).await;
+            let is_current = service.broker.catch_up_metadata(REFRESH_WAIT_MAX).await;
             for (partition, what) in deferred {
                 if service.has_partition(&self.queue, partition) {
                     self.submit(&service, partition, what);
@@ -142,7 +142,7 @@ impl QueueService {
     }
 
     /// Returns all messages that an owner holds in one partition.
-    pub fn release_owner(
+    pub(crate) fn release_owner(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
         partition: PartitionIndex,

@@ -138,7 +138,6 @@ impl QueueService {
 impl StreamCursor {
     /// Waits for at least one record, and returns up to `count` of about `bytes_max`. Cancel-safe; an error ends the
     /// cursor.
-    #[boxed]
     pub async fn next(
         &mut self,
         count: u32,

@@ -95,8 +95,7 @@ impl QueueService {
     }
 
     /// Takes messages of one partition for an owner, under the queue's lease. The caller reads them. Cancel-safe.
-    #[boxed]
-    pub async fn take_in(
+    pub(crate) async fn take_in(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
         partition: PartitionIndex,
@@ -109,8 +108,7 @@ impl QueueService {
     }
 
     /// Waits until a partition has messages to take, and returns their number: 0 after `wait`.
-    #[boxed]
-    pub async fn wait_takeable_in(
+    pub(crate) async fn wait_takeable_in(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
         partition: PartitionIndex,

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use boxed::boxed;
 use rpc::v1;
 use thiserror::Error;
 use tonic::Status;
@@ -112,7 +111,6 @@ impl Client {
     }
 
     /// Lists the cluster's brokers and remembers them for failover. On error, the known brokers stay unchanged.
-    #[boxed]
     pub async fn learn_brokers(&self) -> Result<Vec<BrokerDescription>, CallError> {
         let brokers = self.admin().list_brokers().await?;
         let addresses = brokers.iter().map(|broker| broker.grpc_address.clone());

@@ -26,7 +26,6 @@ impl Broker {
     ///
     /// # Errors
     /// [`MissingTopicError`]: there is none, and none was created.
-    #[boxed]
     pub async fn partitions_for_producer(
         &self,
         topic: &TopicName,

@@ -1,6 +1,5 @@
 //! Checks a produced batch against its topic's configs, and completes its timestamps.
 
-use boxed::boxed;
 use metadata::TopicConfig;
 use model::batch::{
     Batch, Codec, InvalidBatch, ProduceLimits, RecordSurvey, may_understate_time, validate_produced,
@@ -49,7 +48,6 @@ pub(super) async fn check(
 
 /// Scans the records. Decompression is slow and takes memory, so it runs on blocking threads, a few at a time.
 /// Compacted topics have their own permits, so a backfill of old records does not delay them.
-#[boxed]
 async fn survey(
     batch: &Batch,
     is_compacted: bool,

@@ -4,7 +4,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use boxed::boxed;
 use credentials::{AuthorizationHeader, token};
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -63,7 +62,6 @@ impl HeaderLogins {
     ///
     /// # Errors
     /// [`LoginError`], after 100 ms if the credentials are at fault.
-    #[boxed]
     pub async fn caller(
         &self,
         broker: &Arc<Broker>,
@@ -91,7 +89,7 @@ impl HeaderLogins {
         if let Some(outcome) = self.remembered_connection(api) {
             return outcome;
         }
-        let caller = Box::pin(broker.caller_after_refresh(&self.origin)).await;
+        let caller = broker.caller_after_refresh(&self.origin).await;
         self.known.lock().connection = Some(caller.clone());
         caller.for_request(api)
     }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
-use boxed::boxed;
 use broker::{AccessDenied, Caller, MessageReservation, with_busy_time};
 use model::TopicName;
 use model::access::{Operation, QuotaKey, Resource, ResourceType};
@@ -181,7 +180,6 @@ impl GrpcCaller {
 
     /// How many partitions a topic has. A missing one is created first, if the broker's settings and the caller's
     /// rights and quota allow that. The caller must have passed a check on the topic: the error says it is missing.
-    #[boxed]
     pub async fn partitions_or_create(&self, topic: &TopicName) -> Result<u32, v1::Error> {
         let broker = &self.access.broker;
         let found = broker.partitions_for_producer(topic, &self.identity, self.client_id());

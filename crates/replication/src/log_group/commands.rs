@@ -5,7 +5,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use boxed::boxed;
 use bytes::Bytes;
 use model::Offset;
 use model::batch::Batch;
@@ -44,7 +43,6 @@ impl LogGroup {
     ///
     /// # Errors
     /// Nothing was written. A command that the attached machine cannot decode is refused as [`ProposeError::Stopped`].
-    #[boxed]
     pub async fn propose_command(
         &self,
         batch: Option<Batch>,

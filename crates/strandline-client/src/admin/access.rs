@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use boxed::boxed;
 use model::BrokerId;
 use model::access::{AccessRule, Finding, Grantee, Operation, Principal, QuotaChange, Resource};
 use rpc::{InvalidField, v1};
@@ -81,7 +80,6 @@ pub struct RulesChanged {
 
 impl Admin {
     /// Returns this client's principal and the cluster's security state. Needs no right.
-    #[boxed]
     pub async fn who_am_i(&self) -> Result<SecurityStatus, CallError> {
         let request = v1::WhoAmIRequest {};
         let answer = self
@@ -100,7 +98,6 @@ impl Admin {
     }
 
     /// Closes or opens the cluster. Repeat the call to check pending brokers again.
-    #[boxed]
     pub async fn set_closed(&self, closed: bool) -> Result<ClosedChanged, CallError> {
         let request = v1::SetClosedRequest { closed };
         let answer = self
@@ -114,7 +111,6 @@ impl Admin {
     }
 
     /// Lists anonymous and plaintext clients, failed logins, and requests that the rules do not allow.
-    #[boxed]
     pub async fn get_report(&self) -> Result<AccessReport, CallError> {
         let request = v1::GetReportRequest {};
         let answer = self
@@ -125,7 +121,6 @@ impl Admin {
     }
 
     /// Asks which rule decides a request. Without a host, only the rules for every host apply.
-    #[boxed]
     pub async fn check_access(
         &self,
         principal: &Principal,
@@ -152,7 +147,6 @@ impl Admin {
     }
 
     /// Adds and removes rules, all or none. Adding an existing rule or removing a missing one is no error.
-    #[boxed]
     pub async fn update_rules(
         &self,
         add: &[AccessRule],
@@ -173,7 +167,6 @@ impl Admin {
     }
 
     /// Lists the rules that name `grantee`, or all, sorted by grantee and resource.
-    #[boxed]
     pub async fn list_rules(
         &self,
         grantee: Option<&Grantee>,
@@ -198,7 +191,6 @@ impl Admin {
     }
 
     /// Sets and removes quotas, all or none.
-    #[boxed]
     pub async fn update_quotas(&self, changes: &[QuotaChange]) -> Result<(), CallError> {
         let quotas = changes.iter().map(v1::Quota::from).collect();
         let request = v1::UpdateQuotasRequest { quotas };
@@ -210,7 +202,6 @@ impl Admin {
     }
 
     /// Lists the quotas, each as the change that sets it.
-    #[boxed]
     pub async fn list_quotas(&self) -> Result<Vec<QuotaChange>, CallError> {
         let request = v1::ListQuotasRequest {};
         let answer = self

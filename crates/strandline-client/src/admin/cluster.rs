@@ -2,7 +2,6 @@
 
 use std::num::NonZeroU32;
 
-use boxed::boxed;
 use model::{BrokerId, TopicName};
 use rpc::v1;
 
@@ -106,7 +105,6 @@ impl BrokerState {
 
 impl Admin {
     /// Returns the cluster's id, brokers and limits.
-    #[boxed]
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, CallError> {
         let request = v1::DescribeClusterRequest {};
         let answer = self
@@ -117,7 +115,6 @@ impl Admin {
     }
 
     /// Lists all brokers.
-    #[boxed]
     pub async fn list_brokers(&self) -> Result<Vec<BrokerDescription>, CallError> {
         let request = v1::ListBrokersRequest {};
         let answer = self
@@ -128,14 +125,12 @@ impl Admin {
     }
 
     /// Returns a topic with its partitions, without configs; `None` if it does not exist.
-    #[boxed]
     pub async fn find_topic(&self, name: &str) -> Result<Option<TopicDescription>, CallError> {
         let found = self.find_topics(vec![name.to_owned()]).await?;
         Ok(found.into_iter().find(|topic| topic.name == name))
     }
 
     /// Returns the named topics that exist, with their partitions, without configs. An empty list returns no topics.
-    #[boxed]
     pub async fn find_topics(
         &self,
         names: Vec<String>,

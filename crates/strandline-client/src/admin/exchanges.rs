@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use boxed::boxed;
 use bytes::Bytes;
 use rpc::v1;
 
@@ -89,7 +88,6 @@ pub struct RouteHop {
 
 impl Admin {
     /// Creates an exchange. Returns false if it exists as described; one that differs fails with `DECLARED_DIFFERENTLY`.
-    #[boxed]
     pub async fn create_exchange(&self, exchange: ExchangeDescription) -> Result<bool, CallError> {
         let request = v1::CreateExchangeRequest {
             vhost: self.vhost.clone(),
@@ -109,7 +107,6 @@ impl Admin {
     }
 
     /// Deletes an exchange with its bindings. With `if_unused`, a binding from it makes it fail with `STILL_IN_USE`.
-    #[boxed]
     pub async fn delete_exchange(&self, name: &str, if_unused: bool) -> Result<(), CallError> {
         let request = v1::DeleteExchangeRequest {
             vhost: self.vhost.clone(),
@@ -123,7 +120,6 @@ impl Admin {
     }
 
     /// Lists the exchanges, sorted by name.
-    #[boxed]
     pub async fn list_exchanges(&self) -> Result<Vec<ExchangeDescription>, CallError> {
         let page = |page_token| async move {
             let request = v1::ListExchangesRequest {
@@ -142,7 +138,6 @@ impl Admin {
     }
 
     /// Returns an exchange and all bindings from it.
-    #[boxed]
     pub async fn describe_exchange(
         &self,
         name: &str,
@@ -164,7 +159,6 @@ impl Admin {
     }
 
     /// Adds a binding. Returns false if it existed already.
-    #[boxed]
     pub async fn bind(&self, binding: BindingDescription) -> Result<bool, CallError> {
         let request = v1::BindRequest {
             vhost: self.vhost.clone(),
@@ -177,7 +171,6 @@ impl Admin {
     }
 
     /// Removes a binding. Returns false if it did not exist.
-    #[boxed]
     pub async fn unbind(&self, binding: BindingDescription) -> Result<bool, CallError> {
         let request = v1::UnbindRequest {
             vhost: self.vhost.clone(),
@@ -190,7 +183,6 @@ impl Admin {
     }
 
     /// Lists bindings, optionally only those with this source or destination.
-    #[boxed]
     pub async fn list_bindings(
         &self,
         source: Option<&str>,
@@ -215,7 +207,6 @@ impl Admin {
     }
 
     /// Publishes 1 to 10,000 messages in order, and returns the outcome of each once a quorum has stored it.
-    #[boxed]
     pub async fn publish(
         &self,
         exchange: &str,
@@ -247,7 +238,6 @@ impl Admin {
     }
 
     /// Returns the steps that a message would take, without publishing it. No step to a queue means it would be dropped.
-    #[boxed]
     pub async fn explain_route(
         &self,
         exchange: &str,

@@ -1,6 +1,5 @@
 //! Searches and sorts consumer groups by their lag, and returns its history.
 
-use boxed::boxed;
 use model::{Offset, Timestamp};
 use rpc::v1;
 
@@ -133,7 +132,6 @@ pub struct GroupLagPoint {
 
 impl Admin {
     /// Searches and sorts consumer groups, with their lag.
-    #[boxed]
     pub async fn search_groups(
         &self,
         search: &GroupSearch,
@@ -174,7 +172,6 @@ impl Admin {
     }
 
     /// Returns a group's lag over time.
-    #[boxed]
     pub async fn group_history(
         &self,
         group: &str,

@@ -1,6 +1,5 @@
 //! Lists, describes and deletes consumer groups, and resets their offsets.
 
-use boxed::boxed;
 use model::{Offset, Timestamp};
 use rpc::v1;
 use rpc::v1::reset_offsets_request::To;
@@ -112,7 +111,6 @@ pub struct ResetOffset {
 
 impl Admin {
     /// Lists all consumer groups.
-    #[boxed]
     pub async fn list_groups(&self) -> Result<GroupListings, CallError> {
         let request = v1::ListGroupsRequest {};
         let answer = self
@@ -127,7 +125,6 @@ impl Admin {
     }
 
     /// Returns a group's members, committed offsets and lag.
-    #[boxed]
     pub async fn describe_group(&self, group: &str) -> Result<GroupDescription, CallError> {
         let group = group.to_owned();
         let request = v1::DescribeGroupRequest { group };
@@ -191,7 +188,6 @@ impl Admin {
     }
 
     /// Deletes a group without members, and its committed offsets.
-    #[boxed]
     pub async fn delete_group(&self, group: &str) -> Result<(), CallError> {
         let group = group.to_owned();
         let request = v1::DeleteGroupRequest { group };

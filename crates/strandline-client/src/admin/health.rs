@@ -1,6 +1,5 @@
 //! Reports what needs an operator's attention, and the brokers' disks and traffic.
 
-use boxed::boxed;
 use model::{BrokerId, PartitionIndex, Timestamp};
 use rpc::v1;
 
@@ -80,7 +79,6 @@ impl ClusterFindings {
 
 impl Admin {
     /// Lists what needs an operator's attention.
-    #[boxed]
     pub async fn list_findings(&self) -> Result<ClusterFindings, CallError> {
         let request = v1::ListFindingsRequest {};
         let answer = self
@@ -97,7 +95,6 @@ impl Admin {
     }
 
     /// Returns every broker's disk and traffic, sorted by id.
-    #[boxed]
     pub async fn broker_usage(&self) -> Result<(Vec<BrokerUsage>, SummaryCoverage), CallError> {
         let request = v1::GetClusterSummaryRequest::default();
         let answer = self

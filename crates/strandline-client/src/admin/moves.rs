@@ -1,6 +1,5 @@
 //! Moves leaderships and replicas between brokers.
 
-use boxed::boxed;
 use model::{BrokerId, PartitionIndex};
 use rpc::v1;
 
@@ -126,7 +125,6 @@ pub struct PlannedDecommission {
 impl Admin {
     /// Transfers a partition's leadership to another replica (`None`: the most preferred eligible one), waits until
     /// that replica leads, and returns the new leader.
-    #[boxed]
     pub async fn transfer_leadership(
         &self,
         topic: &str,
@@ -150,7 +148,6 @@ impl Admin {
     /// Reassigns the replicas of partitions. The moves continue in the background; see [`Admin::list_moves`].
     ///
     /// Results, including per-partition errors, are in request order.
-    #[boxed]
     pub async fn reassign_partitions(
         &self,
         reassignments: Vec<Reassignment>,
@@ -182,7 +179,6 @@ impl Admin {
     }
 
     /// Spreads replicas and leaderships evenly. `dry_run` only returns the plan.
-    #[boxed]
     pub async fn rebalance(&self, dry_run: bool) -> Result<Rebalance, CallError> {
         let request = v1::RebalanceRequest { dry_run };
         let answer = self
@@ -197,7 +193,6 @@ impl Admin {
     }
 
     /// Transfers all leaderships off a broker until it restarts. Returns how many partitions it still leads.
-    #[boxed]
     pub async fn drain(&self, broker: i32) -> Result<u64, CallError> {
         let request = v1::DrainRequest { broker };
         let answer = self
@@ -208,7 +203,6 @@ impl Admin {
     }
 
     /// Returns what [`Admin::drain`] would do, and changes nothing.
-    #[boxed]
     pub async fn preview_drain(&self, broker: i32) -> Result<PlannedDrain, CallError> {
         let request = v1::PreviewDrainRequest { broker };
         let answer = self
@@ -228,7 +222,6 @@ impl Admin {
     }
 
     /// Ends a drain.
-    #[boxed]
     pub async fn undrain(&self, broker: i32) -> Result<(), CallError> {
         let request = v1::UndrainRequest { broker };
         self.client
@@ -238,7 +231,6 @@ impl Admin {
     }
 
     /// Permanently moves all replicas off a broker. Returns the moves.
-    #[boxed]
     pub async fn decommission(&self, broker: i32) -> Result<Vec<Move>, CallError> {
         let request = v1::DecommissionRequest { broker };
         let answer = self
@@ -249,7 +241,6 @@ impl Admin {
     }
 
     /// Returns what [`Admin::decommission`] would do, or fails as it would, and changes nothing.
-    #[boxed]
     pub async fn preview_decommission(
         &self,
         broker: i32,
@@ -270,7 +261,6 @@ impl Admin {
     }
 
     /// Lists the moves in progress, optionally only those from or to one broker.
-    #[boxed]
     pub async fn list_moves(&self, broker: Option<BrokerId>) -> Result<Vec<Move>, CallError> {
         let broker = broker.map(wire::broker_field);
         let request = v1::ListMovesRequest { broker };

@@ -1,6 +1,5 @@
 //! Looks up the earliest offset, the end offset, or an offset by timestamp.
 
-use boxed::boxed;
 use model::{Offset, Timestamp};
 use rpc::v1;
 use rpc::v1::offset_query::Position;
@@ -61,7 +60,6 @@ impl Admin {
     /// # Errors
     /// The call's error or the first refused partition. Some errors, such as a missing leader, are transient: see
     /// [`OffsetsError::is_transient`].
-    #[boxed]
     pub async fn list_offsets(
         &self,
         partitions: &[TopicPartition],

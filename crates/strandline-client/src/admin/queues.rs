@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use boxed::boxed;
 use model::Timestamp;
 use rpc::v1;
 use rpc::v1::queue_window::Start;
@@ -66,7 +65,6 @@ impl Admin {
     }
 
     /// Creates a queue, unless it exists with these settings. Other settings fail with `DECLARED_DIFFERENTLY`.
-    #[boxed]
     pub async fn create_queue(&self, queue: NewQueue) -> Result<CreatedQueue, CallError> {
         let start = match queue.start {
             QueueStart::Earliest => None,
@@ -96,7 +94,6 @@ impl Admin {
     }
 
     /// Returns a queue with its settings, counts and partitions.
-    #[boxed]
     pub async fn describe_queue(&self, name: &str) -> Result<QueueDescription, CallError> {
         let request = v1::DescribeQueueRequest {
             vhost: self.vhost.clone(),
@@ -111,7 +108,6 @@ impl Admin {
     }
 
     /// Lists the queues whose names start with `prefix`, sorted by name.
-    #[boxed]
     pub async fn list_queues(&self, prefix: &str) -> Result<Vec<QueueDescription>, CallError> {
         let page = |page_token| async move {
             let request = v1::ListQueuesRequest {
@@ -132,7 +128,6 @@ impl Admin {
     }
 
     /// Drops a queue's ready and delayed messages, and returns their number.
-    #[boxed]
     pub async fn purge_queue(&self, name: &str) -> Result<u64, CallError> {
         let request = v1::PurgeQueueRequest {
             vhost: self.vhost.clone(),
@@ -148,7 +143,6 @@ impl Admin {
 
     /// Deletes a queue, and returns the number of its messages that were not held. With `if_unused` a consumer, and
     /// with `if_empty` such a message, makes it fail with `STILL_IN_USE`.
-    #[boxed]
     pub async fn delete_queue(
         &self,
         name: &str,

@@ -1,6 +1,5 @@
 //! Searches and sorts topics by their cluster-wide sizes and rates.
 
-use boxed::boxed;
 use model::Timestamp;
 use rpc::v1;
 
@@ -88,7 +87,6 @@ pub struct TopicUsage {
 
 impl Admin {
     /// Searches and sorts topics, with their sizes and rates.
-    #[boxed]
     pub async fn search_topics(
         &self,
         search: &TopicSearch,
@@ -133,7 +131,6 @@ impl Admin {
     }
 
     /// Returns a topic's size and rates over all brokers.
-    #[boxed]
     pub async fn topic_usage(&self, topic: &str) -> Result<TopicUsage, CallError> {
         let topic = topic.to_owned();
         let request = v1::GetTopicSummaryRequest { topic };

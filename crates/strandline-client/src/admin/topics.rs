@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use boxed::boxed;
 use model::{BrokerId, Offset, PartitionIndex};
 use rpc::v1;
 
@@ -68,7 +67,6 @@ pub struct AcceptedLoss {
 
 impl Admin {
     /// Creates a topic.
-    #[boxed]
     pub async fn create_topic(&self, topic: NewTopic) -> Result<CreatedTopic, CallError> {
         let request = v1::CreateTopicRequest {
             name: topic.name,
@@ -88,7 +86,6 @@ impl Admin {
     }
 
     /// Returns a topic with its partitions and configs.
-    #[boxed]
     pub async fn get_topic(&self, name: &str) -> Result<TopicDescription, CallError> {
         let request = v1::GetTopicRequest {
             name: name.to_owned(),
@@ -101,7 +98,6 @@ impl Admin {
     }
 
     /// Lists the topics whose names start with `prefix`, sorted by name, without configs.
-    #[boxed]
     pub async fn list_topics(&self, prefix: &str) -> Result<Vec<TopicDescription>, CallError> {
         let page = |page_token| async move {
             let request = v1::ListTopicsRequest {
@@ -120,7 +116,6 @@ impl Admin {
     }
 
     /// Sets configs and resets others to their defaults.
-    #[boxed]
     pub async fn update_topic(
         &self,
         name: &str,
@@ -140,7 +135,6 @@ impl Admin {
     }
 
     /// Deletes a topic with all its records. Returns the deleted topic's id.
-    #[boxed]
     pub async fn delete_topic(&self, name: &str) -> Result<String, CallError> {
         let request = v1::DeleteTopicRequest {
             name: name.to_owned(),
@@ -153,7 +147,6 @@ impl Admin {
     }
 
     /// Adds partitions, up to `total`.
-    #[boxed]
     pub async fn create_partitions(
         &self,
         name: &str,
@@ -194,7 +187,6 @@ impl Admin {
     }
 
     /// Applies a topic's retention now. Per-partition errors are in the result.
-    #[boxed]
     pub async fn apply_retention(&self, name: &str) -> Result<Vec<LogStart>, CallError> {
         let request = v1::ApplyRetentionRequest {
             name: name.to_owned(),
@@ -211,7 +203,6 @@ impl Admin {
     ///
     /// # Errors
     /// The broker refuses the call if no replica is in doubt.
-    #[boxed]
     pub async fn accept_loss(
         &self,
         name: &str,

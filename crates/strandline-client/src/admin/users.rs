@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use boxed::boxed;
 use model::Timestamp;
 use model::access::{RoleName, Secret, TokenId, UserName};
 use rpc::{Reason, v1};
@@ -56,7 +55,6 @@ impl Admin {
     /// Creates a user. Without a password it logs in by token, JWT or certificate.
     ///
     /// This and every other call with a secret needs TLS, the admin socket or a loopback address.
-    #[boxed]
     pub async fn create_user(
         &self,
         name: &UserName,
@@ -77,7 +75,6 @@ impl Admin {
     }
 
     /// Changes a user's password or roles.
-    #[boxed]
     pub async fn update_user(&self, name: &UserName, update: UserUpdate) -> Result<(), CallError> {
         let request = v1::UpdateUserRequest {
             name: name.to_string(),
@@ -95,7 +92,6 @@ impl Admin {
     }
 
     /// Deletes a user with its tokens, rules and quotas, and ends its sessions.
-    #[boxed]
     pub async fn delete_user(&self, name: &UserName) -> Result<(), CallError> {
         let name = name.to_string();
         let request = v1::DeleteUserRequest { name };
@@ -107,7 +103,6 @@ impl Admin {
     }
 
     /// Lists the users, sorted by name.
-    #[boxed]
     pub async fn list_users(&self) -> Result<Vec<UserDescription>, CallError> {
         let request = v1::ListUsersRequest {};
         let answer = self
@@ -124,7 +119,6 @@ impl Admin {
 
     /// Returns a new client certificate and its key, both PEM. Without a lifetime it is valid as long as the cluster
     /// key; deleting the user revokes it.
-    #[boxed]
     pub async fn create_certificate(
         &self,
         user: &UserName,
@@ -146,7 +140,6 @@ impl Admin {
     }
 
     /// Creates a token and returns it with its secret, which cannot be shown again.
-    #[boxed]
     pub async fn create_token(
         &self,
         user: &UserName,
@@ -165,7 +158,6 @@ impl Admin {
     }
 
     /// Revokes a token and ends its sessions.
-    #[boxed]
     pub async fn delete_token(&self, id: TokenId) -> Result<(), CallError> {
         let request = v1::DeleteTokenRequest { id: id.to_string() };
         let answer = self
@@ -176,7 +168,6 @@ impl Admin {
     }
 
     /// Lists the tokens of one user, or of all, sorted by id.
-    #[boxed]
     pub async fn list_tokens(
         &self,
         user: Option<&UserName>,

@@ -1,6 +1,5 @@
 //! The brokers' versions and the formats in force.
 
-use boxed::boxed;
 use model::BrokerId;
 use rpc::v1;
 
@@ -41,7 +40,6 @@ impl Admin {
     /// # Errors
     /// A responding broker before 0.2.0 refuses with [`Code::Unimplemented`](crate::Code::Unimplemented). The other
     /// brokers may have any version.
-    #[boxed]
     pub async fn describe_versions(&self) -> Result<ClusterVersions, CallError> {
         let request = v1::DescribeVersionsRequest {};
         let answer = self

@@ -1,6 +1,5 @@
 //! Vhosts, their policies, and AMQP connections.
 
-use boxed::boxed;
 use rpc::v1;
 
 use super::Admin;
@@ -43,7 +42,6 @@ pub struct ConnectionDescription {
 
 impl Admin {
     /// Creates a vhost. Returns false if it existed already.
-    #[boxed]
     pub async fn create_vhost(&self, name: &str) -> Result<bool, CallError> {
         let name = name.to_owned();
         let request = v1::CreateVhostRequest { name };
@@ -54,7 +52,6 @@ impl Admin {
     }
 
     /// Deletes a vhost with its queues, messages, exchanges and policies.
-    #[boxed]
     pub async fn delete_vhost(&self, name: &str) -> Result<(), CallError> {
         let name = name.to_owned();
         let request = v1::DeleteVhostRequest { name };
@@ -65,7 +62,6 @@ impl Admin {
     }
 
     /// Lists the vhosts' names, sorted.
-    #[boxed]
     pub async fn list_vhosts(&self) -> Result<Vec<String>, CallError> {
         let request = v1::ListVhostsRequest {};
         let call = self
@@ -75,7 +71,6 @@ impl Admin {
     }
 
     /// Creates or replaces a policy.
-    #[boxed]
     pub async fn set_policy(&self, policy: PolicyDescription) -> Result<(), CallError> {
         let request = v1::SetPolicyRequest {
             vhost: self.vhost.clone(),
@@ -94,7 +89,6 @@ impl Admin {
     }
 
     /// Deletes a policy.
-    #[boxed]
     pub async fn delete_policy(&self, name: &str) -> Result<(), CallError> {
         let request = v1::DeletePolicyRequest {
             vhost: self.vhost.clone(),
@@ -107,7 +101,6 @@ impl Admin {
     }
 
     /// Lists the vhost's policies.
-    #[boxed]
     pub async fn list_policies(&self) -> Result<Vec<PolicyDescription>, CallError> {
         let vhost = self.vhost.clone();
         let request = v1::ListPoliciesRequest { vhost };
@@ -125,7 +118,6 @@ impl Admin {
     }
 
     /// Lists the AMQP connections of the broker at [`Client::address`](crate::Client::address): of one vhost, or of all.
-    #[boxed]
     pub async fn list_connections(
         &self,
         vhost: Option<&str>,
@@ -157,7 +149,6 @@ impl Admin {
     }
 
     /// Closes an AMQP connection of that broker. Its client gets `reason`.
-    #[boxed]
     pub async fn close_connection(&self, id: u64, reason: &str) -> Result<(), CallError> {
         let request = v1::CloseConnectionRequest {
             id: wire::number_field(id),
