@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
-use strandline_tests::harness::{Cluster, eventually, skip_optional};
+use strandline_tests::harness::{Cluster, eventually, skip, skip_optional};
 use tempfile::TempDir;
 
 const SHARED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared");
@@ -59,7 +59,7 @@ impl Release {
         match xz.status() {
             Ok(status) => assert!(status.success(), "{packed} cannot be unpacked: {status}"),
             Err(error) => {
-                skip_optional(&test, &format!("xz: {error}"));
+                skip(&test, &format!("xz: {error}"));
                 return None;
             }
         }

@@ -7,11 +7,13 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use strandline_tests::harness::skip_optional;
+
 #[test]
 fn every_relative_link_resolves() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     if !root.join(".git").exists() {
-        return eprintln!("SKIPPED: links: only a git checkout says which pages are tracked");
+        return skip_optional("links", "only a git checkout says which pages are tracked");
     }
     let mut checked = 0;
     let mut broken = Vec::new();

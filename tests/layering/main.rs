@@ -50,7 +50,6 @@ const ARROWS: &[(&str, &[&str])] = &[
             "peer-rpc",
             "tls",
             "amqp-wire",
-            "readable",
         ],
     ),
     (

@@ -33,11 +33,11 @@ pub(super) struct RecordMemory {
 
 impl RecordMemory {
     /// Takes the log's share first, so that waiting for it holds no broker-wide memory.
-    pub(super) async fn reserve(log: &ByteBudget, service: &ByteBudget, bytes: usize) -> Self {
+    pub(super) async fn reserve(log: &ByteBudget, broker: &ByteBudget, bytes: usize) -> Self {
         let bytes = bytes.max(RESERVATION_BYTES_MIN);
         let _shares = [
             log.take(bytes as u64).await,
-            service.take(bytes as u64).await,
+            broker.take(bytes as u64).await,
         ];
         Self { bytes, _shares }
     }
