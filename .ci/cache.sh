@@ -4,7 +4,7 @@
 #
 # Test binaries and virtual environments contain absolute paths, and cargo compares modification times, so neither can serve
 # a fresh clone at another path. The steps therefore run in a copy of the clone at a fixed path, where git rewrites only the
-# files that differ. Cargo and each installer notice a changed lock file; a changed toolchain empties the cache.
+# files that differ. Cargo and each installer notice a changed lock file; another Rust or C compiler empties the cache.
 
 CACHE_GIB_MAX=20
 
@@ -20,7 +20,7 @@ enter_cache() {
     return
   fi
   local copy=$cache/checkout toolchains
-  toolchains=$({ rustc -vV; cc --version; python3 -VV; node --version; javac -version; go version; } 2>/dev/null || true)
+  toolchains=$({ rustc -vV; cc --version; } 2>/dev/null || true)
   # A copy of a shallow clone would stay shallow.
   toolchains+=" $(git rev-parse --is-shallow-repository || true)"
   if [ "$toolchains" != "$(cat "$cache/toolchains" 2>/dev/null)" ] ||

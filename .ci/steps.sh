@@ -30,6 +30,8 @@ step_system() {
     xz:xz-utils; do
     type -P "${pair%:*}" >/dev/null || missing+=("${pair#*:}")
   done
+  # One of these brings or replaces kustomize.
+  [ -n "$(type -P kustomize kubectl micromamba go || true)" ] || missing+=(golang-go)
   python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3 python3-venv)
   [ ${#missing[@]} = 0 ] || quietly install_packages "${missing[@]}" || echo "not installed: ${missing[*]}"
 }
@@ -74,7 +76,7 @@ step_build() {
   cargo test --workspace --locked --no-run
 }
 
-# The image's binary, linked from the libraries of the test build. Every test of a whole broker runs it.
+# A static binary, linked from the libraries of the test build. Every test of a whole broker runs it.
 step_static() {
   deploy/image/build-static test target/static
   # A copy, because a test that builds what it lacks may replace it.
@@ -84,6 +86,8 @@ step_static() {
 # In a directory of its own, so that it does not wait for the lock of the tests' build.
 step_clippy() {
   nice -n 19 cargo clippy --workspace --all-targets --target-dir target/clippy -- -D warnings
+  # Every other step has the features of the tests. This is what the README's first command compiles.
+  nice -n 19 cargo clippy --package strandline --target-dir target/clippy -- -D warnings
 }
 
 step_clients() {
@@ -118,7 +122,10 @@ targets = [target for package in json.load(sys.stdin)["packages"] for target in 
 names = {target["name"] for target in targets if "test" in target["kind"]} - set(sys.argv[1:])
 print(*(f"--test={name}" for name in sorted(names)))' simulation)
   log=$(mktemp)
-  nice -n 19 cargo test --workspace --test simulation >"$log" 2>&1 &
+  # Also at the time limit.
+  # shellcheck disable=SC2064
+  trap "cat $log; rm $log" TERM
+  nice -n 19 cargo test --workspace --test simulation -- --skip the_deployed_binary >"$log" 2>&1 &
   simulation=$!
   # shellcheck disable=SC2086
   alone cargo test --workspace --no-fail-fast --lib --bins $others || status=1
@@ -134,12 +141,14 @@ step_kubernetes() {
   deploy/check/on-kubernetes
 }
 
-# The binary of the README's first command. Unlike the static one, it is optimized, aborts on a panic and has no test-only code.
+# The README's first command, linked as for the image. It is optimised, aborts on a panic and has no test-only code.
 step_release() {
-  cargo build --release --locked
+  deploy/image/build-static release target/shipped
   prepare_tests
-  STRAND_TEST_BINARY=$root/target/release/strand \
-    alone cargo test --workspace --no-fail-fast --test end_to_end --test cluster --test faults
+  local shipped=$root/target/shipped/strand
+  export STRAND_TEST_BINARY=$shipped STRAND_STATIC_BINARY=$shipped STRAND_SHIPPED_BINARY=$shipped
+  cargo test --workspace --test simulation the_deployed_binary
+  alone cargo test --workspace --no-fail-fast --test end_to_end --test cluster --test faults --test deploy
 }
 
 step_fuzz() {

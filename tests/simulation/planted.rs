@@ -14,7 +14,7 @@ use std::process::Command;
 
 use queues::planted::QueueBug;
 use segment_log::planted::{Bug, plant};
-use strandline_tests::harness::skip;
+use strandline_tests::harness::skip_optional;
 
 use crate::brokers::HANDOVER_SEEDS;
 use crate::children::{self, Wanted};
@@ -212,10 +212,10 @@ fn records_are_written_twice_unless_what_follows_a_refused_batch_is_refused_alik
 /// `cargo tree` says the same of every `strand` (see the tests of layering); this looks at the file itself.
 #[test]
 fn the_deployed_binary_has_no_planted_bugs() {
-    let Some(deployed) = std::env::var_os("STRAND_STATIC_BINARY") else {
-        return skip(
+    let Some(deployed) = std::env::var_os("STRAND_SHIPPED_BINARY") else {
+        return skip_optional(
             "the deployed binary without planted bugs",
-            "STRAND_STATIC_BINARY names no binary made by deploy/image/build-static",
+            "STRAND_SHIPPED_BINARY names no release build; `.ci/full release` makes one",
         );
     };
     // The static that holds the planted bug, as symbols are mangled. Put together here, so that this test's own text does

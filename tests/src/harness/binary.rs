@@ -17,7 +17,8 @@ pub fn strand_binary() -> &'static Path {
     })
 }
 
-/// A dynamically linked `strand` of the test's profile. `deploy/image/build-static` leaves a static one in its place.
+/// A dynamically linked `strand` of the test's profile. Except for `test`, `deploy/image/build-static` leaves a static
+/// one in its place.
 pub(super) fn linked_binary() -> PathBuf {
     built("", "strand", |binary| {
         // The loader's path follows the program headers.
