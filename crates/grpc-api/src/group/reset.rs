@@ -29,7 +29,7 @@ impl GroupService {
             )
         })?;
         let committed = self.committed(&group, &call).await?;
-        let partitions = self.partitions(caller, &call.message.partitions, &committed)?;
+        let partitions = self.partitions_to_reset(caller, &call.message.partitions, &committed)?;
         caller.check_still_admitted()?;
         let mut partitions = Vec::from_iter(partitions);
         let refused = caller.take_refused(Operation::Read, &mut partitions, |partition| {
