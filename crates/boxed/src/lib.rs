@@ -21,10 +21,10 @@ use syn::{
 /// }
 ///
 /// let held = std::sync::Arc::new(());
-/// let future = first_word("one two", held.clone());
+/// let mut future = first_word("one two", held.clone());
 /// assert_eq!(std::sync::Arc::strong_count(&held), 2);
-/// let runtime = tokio::runtime::Runtime::new().unwrap();
-/// assert_eq!(runtime.block_on(future), "one");
+/// let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+/// assert_eq!(future.as_mut().poll(&mut context), std::task::Poll::Ready("one"));
 /// ```
 ///
 /// On the implementation of a tonic service it replaces `#[async_trait]`. The bounds that a trait of that macro puts on

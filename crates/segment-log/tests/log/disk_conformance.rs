@@ -89,7 +89,7 @@ fn a_page_lost_under_a_map_ends_the_process_and_names_the_file() {
         .args([
             "--exact",
             "--nocapture",
-            "a_page_lost_under_a_map_ends_the_process_and_names_the_file",
+            "disk_conformance::a_page_lost_under_a_map_ends_the_process_and_names_the_file",
         ])
         .env(CHILD, directory.path())
         .output()
