@@ -58,7 +58,13 @@ fn one_cluster_forms_whatever_the_order_and_the_repetition_of_starts() {
     };
     assert_eq!(
         names(&described),
-        ["brokers", "cluster_id", "leaderless", "under_replicated"]
+        [
+            "brokers",
+            "cluster_id",
+            "formats",
+            "leaderless",
+            "under_replicated"
+        ]
     );
     for broker in brokers {
         let expected = ["address", "disk_bytes", "id", "leaders"];

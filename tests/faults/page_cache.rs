@@ -126,7 +126,13 @@ fn when_the_power_of_all_is_cut_page_cache_topics_wait_for_an_operator_and_other
     let names: Vec<_> = described.as_object().expect("an object").keys().collect();
     assert_eq!(
         names,
-        ["brokers", "cluster_id", "leaderless", "under_replicated"]
+        [
+            "brokers",
+            "cluster_id",
+            "formats",
+            "leaderless",
+            "under_replicated"
+        ]
     );
     let ready = cluster.readiness(0).expect("answers");
     assert_eq!(ready.status, 503);

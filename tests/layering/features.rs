@@ -14,8 +14,8 @@ fn every_packages_tests_select_the_features_of_the_whole_workspace() {
     let whole = selected(&["--workspace"]);
     for package in packages() {
         let name = package["name"].as_str().unwrap();
-        // These two cannot have `test-features` as a dev-dependency.
-        if ["test-features", "boxed"].contains(&name) {
+        // Without `test-features`: itself, a macro, and a package without tests.
+        if ["test-features", "boxed", "broker-fixture"].contains(&name) {
             continue;
         }
         let own = selected(&["--package", name]);
