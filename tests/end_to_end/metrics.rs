@@ -200,7 +200,10 @@ fn group_lag_is_reported_in_total_and_by_partition() {
         "strandline_partition_group_lag_records{topic=\"seen\",partition=\"0\",group=\"g\"}";
     assert_eq!(value(&single, series), Some(2.0), "{single}");
     broker.strand(&[&consume[..], &["2"]].concat()).ok();
-    let whole = page(&broker, "/metrics");
-    assert_eq!(value(&whole, &lag("records")), Some(0.0));
+    // The lag comes from a sample, which may be older than the commit.
+    let whole = eventually("the lag is gone", || {
+        let whole = page(&broker, "/metrics");
+        (value(&whole, &lag("records")) == Some(0.0)).then_some(whole)
+    });
     assert_eq!(value(&whole, &lag("seconds")), Some(0.0));
 }
