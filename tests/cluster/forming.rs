@@ -67,11 +67,8 @@ fn one_cluster_forms_whatever_the_order_and_the_repetition_of_starts() {
         ]
     );
     for broker in brokers {
-        let expected = ["address", "disk_bytes", "id", "leaders"];
-        assert_eq!(
-            names(broker),
-            [&expected[..], &["rack", "replicas", "state"]].concat()
-        );
+        let expected = "address disk_bytes id leaders rack reads replicas state version";
+        assert_eq!(names(broker).join(" "), expected);
     }
     serves(&cluster, &mut chance);
 }

@@ -44,7 +44,7 @@ pub async fn routes(
     clock: Arc<dyn Clock>,
     settings: GrpcApiSettings,
 ) -> Result<GrpcApi, ReflectionError> {
-    let stop = StreamStopper::new();
+    let stop = StreamStopper::default();
     let monitor = MonitorService::new(&queues, Arc::clone(&clock), &stop, &settings);
     let services = || {
         let routes = GuardedRoutes::new(&queues, Arc::clone(&clock), &stop, &settings);

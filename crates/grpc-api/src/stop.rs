@@ -9,15 +9,10 @@ use tokio::sync::watch;
 pub(crate) const DISCONNECT_GRACE: Duration = Duration::from_secs(5);
 
 /// Signals every stream and long poll to end.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct StreamStopper(watch::Sender<bool>);
 
 impl StreamStopper {
-    /// A stopper that has not stopped anything yet.
-    pub fn new() -> Self {
-        Self(watch::Sender::new(false))
-    }
-
     /// Makes streams finish the requests they have accepted and end with UNAVAILABLE.
     pub fn stop(&self) {
         self.0.send_replace(true);
