@@ -74,6 +74,7 @@ check_types() {
 
 step_build() {
   cargo test --workspace --locked --no-run
+  touch target/tests-built
 }
 
 # A static binary, linked from the libraries of the test build. Every test of a whole broker runs it.
@@ -132,6 +133,10 @@ print(*(f"--test={name}" for name in sorted(names)))' simulation)
   cargo test --workspace --no-fail-fast --doc || status=1
   wait "$simulation" || status=1
   cat "$log" && rm "$log"
+  if find target/debug/deps -name '*.rlib' -newer target/tests-built | grep .; then
+    echo "these were compiled again after the step build; CARGO_LOG=cargo::core::compiler::fingerprint=info says why"
+    status=1
+  fi
   return "$status"
 }
 

@@ -52,14 +52,25 @@ pub(crate) fn program(named: Option<&Path>) -> Result<PathBuf> {
     if let Some(named) = named {
         return Ok(named.to_owned());
     }
-    let cargo = env::var_os("CARGO").unwrap_or("cargo".into());
-    let built = Command::new(cargo)
+    let built = cargo()
         .args(["build", "--quiet", "--release", "--package", "strandline"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .status()
         .context("running cargo; name the broker's program with --broker instead")?;
     ensure!(built.success(), "the broker does not build");
     Ok(target_directory()?.join("release/strand"))
+}
+
+/// Cargo, without the variables that describe the running package: `ring` is compiled again whenever they change.
+fn cargo() -> Command {
+    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    for (name, _) in env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(name);
+        }
+    }
+    cargo
 }
 
 /// A running broker.

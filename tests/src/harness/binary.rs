@@ -81,7 +81,7 @@ fn build(profile: &Path) {
         Some(name) => name,
     };
     let workspace = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-    let status = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+    let status = cargo()
         // With examples, cargo selects the features of `cargo test --workspace`, so both share one build.
         .args([
             "build",
@@ -99,4 +99,16 @@ fn build(profile: &Path) {
         status.success(),
         "cargo cannot build `strand` and the examples: {status}"
     );
+}
+
+/// Cargo, without the variables that describe the running package: `ring` is compiled again whenever they change.
+fn cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(name);
+        }
+    }
+    cargo
 }
