@@ -41,8 +41,6 @@ mod start;
 mod state;
 mod state_groups;
 mod stats;
-#[cfg(test)]
-mod test_seed;
 mod throttles;
 mod topics;
 

@@ -39,8 +39,6 @@ mod share;
 mod state;
 mod tenure;
 #[cfg(test)]
-mod test_seed;
-#[cfg(test)]
 mod tests;
 mod work;
 

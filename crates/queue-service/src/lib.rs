@@ -32,8 +32,6 @@ mod error;
 mod operate;
 mod service;
 mod share_groups;
-#[cfg(test)]
-mod test_seed;
 
 // Types in results and errors, re-exported so that users need not depend on their crates.
 pub use queues::{

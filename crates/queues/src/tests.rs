@@ -304,10 +304,7 @@ fn ms(millis: u64) -> Duration {
 }
 
 fn seeded() -> StdRng {
-    let seed = std::env::var("STRAND_TEST_SEED")
-        .map_or_else(|_| rand::random(), |seed| seed.parse().unwrap());
-    println!("STRAND_TEST_SEED={seed}");
-    StdRng::seed_from_u64(seed)
+    StdRng::seed_from_u64(test_features::seed())
 }
 
 /// Runs one test in a process of its own.

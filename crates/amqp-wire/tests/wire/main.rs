@@ -45,8 +45,5 @@ fn split_one(kind: u8, payload: &[u8]) -> Result<AmqpFrame, AmqpDecodeError> {
 }
 
 fn seeded() -> StdRng {
-    let set = std::env::var("STRAND_TEST_SEED");
-    let seed = set.map_or_else(|_| rand::random(), |seed| seed.parse().expect("a number"));
-    println!("STRAND_TEST_SEED={seed}");
-    StdRng::seed_from_u64(seed)
+    StdRng::seed_from_u64(test_features::seed())
 }

@@ -1,13 +1,13 @@
 use std::sync::Arc;
 
 use model::{Acks, Durability, Offset, PartitionIndex, TopicName};
-use rand::Rng;
+use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
+use rand::{Rng, SeedableRng};
 
 use super::slots::ResultSlots;
 use super::{CommittedBatch, ProduceResult};
 use crate::meters::BrokerMeters;
-use crate::test_seed::seeded;
 use crate::{At, PartitionError, ProduceBatchError};
 
 fn order(batches_max: u32) -> Arc<ResultSlots<u64>> {
@@ -41,7 +41,7 @@ async fn all_results(order: &ResultSlots<u64>) -> Vec<ProduceResult> {
 
 #[tokio::test]
 async fn results_leave_in_the_order_of_submission_however_they_come() {
-    let mut random = seeded();
+    let mut random = StdRng::seed_from_u64(test_features::seed());
     for _ in 0..50 {
         let order = order(10_000);
         let count = random.random_range(1..300);

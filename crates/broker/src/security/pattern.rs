@@ -88,8 +88,9 @@ fn leading_literal(alternative: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use rand::Rng;
+    use rand::rngs::StdRng;
     use rand::seq::IndexedRandom;
+    use rand::{Rng, SeedableRng};
     use regex::Regex;
 
     use super::*;
@@ -125,7 +126,7 @@ mod tests {
             .split(' ')
             .collect();
         let names = ["a", "b", "A", ".", "aa", "ab", "ba", "bb", "a.", "aab"];
-        let mut random = crate::test_seed::seeded();
+        let mut random = StdRng::seed_from_u64(test_features::seed());
         for _ in 0..3000 {
             let length = random.random_range(1..8);
             let pieces = (0..length).map(|_| *pieces.choose(&mut random).unwrap());

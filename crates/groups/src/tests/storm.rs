@@ -4,14 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
+use rand::{Rng, SeedableRng};
 
 use super::super::{GroupHeartbeat, LeaveGroup, MemberAssignment, NamedPartition};
 use super::stage::{Stage, group, member, settings};
 use crate::GroupError;
-use crate::test_seed::seeded;
 
 /// A consumer as it sees itself.
 #[derive(Clone, Default)]
@@ -175,7 +174,7 @@ impl Storm {
 
 #[test]
 fn no_partition_is_processed_by_two_and_in_the_end_everything_is() {
-    let mut chance = seeded();
+    let mut chance = StdRng::seed_from_u64(test_features::seed());
     for _ in 0..20 {
         let mut storm = Storm {
             stage: Stage::of(&[("t", 5), ("u", 3)]),

@@ -5,12 +5,7 @@ use rand::{Rng, SeedableRng};
 
 /// A generator whose seed a failing test shows.
 pub(crate) fn seeded() -> StdRng {
-    let seed = match std::env::var("STRAND_TEST_SEED") {
-        Ok(text) => text.parse().expect("STRAND_TEST_SEED is a number"),
-        Err(_) => rand::rng().random::<u64>(),
-    };
-    println!("STRAND_TEST_SEED={seed}");
-    StdRng::seed_from_u64(seed)
+    StdRng::seed_from_u64(test_features::seed())
 }
 
 /// Up to `most` random bytes; half of the time drawn from few letters, so that codecs find repeats.

@@ -12,7 +12,8 @@ use queues::{
     MessageId, MessageRun, MessageTaker, OperationReply, QueueAction, QueueCommand, QueueCounts,
     QueueEngine, QueueOperation, QueueSessionId, Settlement,
 };
-use rand::Rng;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use tokio::time::Instant;
 use topology::{
     FieldTable, FieldValue, Publication, QueueDeclaration, QueueDefinition, QueuePath,
@@ -187,7 +188,7 @@ fn operations(attempt: &RoundAttempt) -> Vec<QueueOperation> {
 
 #[test]
 fn every_publish_is_stored_once_whatever_is_lost_delayed_or_reordered() {
-    let mut chance = crate::test_seed::seeded();
+    let mut chance = StdRng::seed_from_u64(test_features::seed());
     for _ in 0..50 {
         let mut bench = LinkBench::new(FieldTable::default());
         let (mut tickets, mut sent, mut late) = (Vec::new(), Vec::new(), Vec::new());

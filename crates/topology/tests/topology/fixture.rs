@@ -4,7 +4,7 @@ use bytes::Bytes;
 use model::batch::{Record, RecordHeader};
 use model::{Offset, PartitionIndex, ReplicaId, Timestamp, TopicId};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::SeedableRng;
 use std::sync::Arc;
 use topology::*;
 
@@ -12,12 +12,7 @@ pub(crate) type Entries<'a> = &'a [(&'a str, FieldValue)];
 
 /// A generator whose seed a failing test shows.
 pub(crate) fn seeded() -> StdRng {
-    let seed = match std::env::var("STRAND_TEST_SEED") {
-        Ok(text) => text.parse().expect("STRAND_TEST_SEED is a number"),
-        Err(_) => rand::rng().random::<u64>(),
-    };
-    println!("STRAND_TEST_SEED={seed}");
-    StdRng::seed_from_u64(seed)
+    StdRng::seed_from_u64(test_features::seed())
 }
 
 pub(crate) fn table(entries: Entries) -> FieldTable {

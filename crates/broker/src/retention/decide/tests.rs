@@ -3,11 +3,11 @@ use std::time::Duration;
 use metadata::TopicConfig;
 use metadata::config::CleanupPolicy;
 use model::{LogIndex, Offset, Timestamp};
-use rand::Rng;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use replication::SegmentInfo;
 
 use super::{RetentionDecision, RetentionInputs, decide};
-use crate::test_seed::seeded;
 
 const HOUR: i64 = 60 * 60 * 1000;
 
@@ -215,7 +215,7 @@ fn a_compacted_topic_is_never_trimmed() {
 /// record younger than `retention.ms` is deleted without `retention.bytes`, and a second pass deletes nothing.
 #[test]
 fn what_is_decided_is_safe_and_final() {
-    let mut random = seeded();
+    let mut random = StdRng::seed_from_u64(test_features::seed());
     for _ in 0..2_000 {
         let count = random.random_range(0..6);
         let mut log: Vec<_> = (0..count)
