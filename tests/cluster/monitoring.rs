@@ -7,7 +7,7 @@ use crate::lines::produce;
 
 #[test]
 fn any_broker_reports_a_topic_until_its_only_replica_is_killed() {
-    let mut cluster = Cluster::start(3);
+    let mut cluster = Cluster::start_with(3, &["--monitor-interval", "1s"]);
     cluster.create_topic("single", 1, 1, &[]).ok();
     let host = cluster.await_leader("single", 0);
     let other = (host + 1) % 3;

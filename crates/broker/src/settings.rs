@@ -99,6 +99,9 @@ pub struct BrokerSettings {
     pub offsets_retention: Duration,
     /// How many partitions' members are changed at a time. Default 64, bounds [`BrokerSettings::PARALLEL_OPENS`].
     pub parallel_moves_max: usize,
+    /// How long a broker's silent session with a queue's log, and its exclusive queues, outlive the contact with it. Default
+    /// 10 s. Only tests shorten it: with different values on two brokers, a message could have two holders.
+    pub queue_session_timeout: Duration,
     /// The cluster key and the lifetime of sessions. Default: no key, no limit.
     pub security: SecuritySettings,
 }
@@ -172,6 +175,7 @@ impl BrokerSettings {
             leader_balance_after: Duration::from_secs(30),
             offsets_retention: Self::OFFSETS_RETENTION_DEFAULT,
             parallel_moves_max: 64,
+            queue_session_timeout: Duration::from_secs(10),
             security: SecuritySettings::default(),
         }
     }

@@ -37,8 +37,6 @@ use tokio::task::{JoinError, JoinHandle};
 use tonic::Status;
 use tonic::transport::Channel;
 
-use series::SAMPLE_INTERVAL_MS;
-
 pub use groups::GroupLag;
 
 /// How long another broker may take to return its sample.
@@ -49,7 +47,7 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct GrpcMonitor(pub(crate) Arc<MonitorService>);
 
 impl GrpcMonitor {
-    /// Samples every 10 s, on multiples of 10 s of the wall clock, so that the brokers' histories line up. Never
+    /// Samples on multiples of `monitor_interval` of the wall clock, so that the brokers' histories line up. Never
     /// returns. Without it the service reports current sizes, but no rates and no history.
     #[boxed]
     pub async fn run(self) {
@@ -62,7 +60,8 @@ impl GrpcMonitor {
                 service.observe_health().await;
             }
             // Timer and wall clock drift apart. The extra milliseconds keep a round from starting before its time.
-            let left = SAMPLE_INTERVAL_MS - service.now_ms().rem_euclid(SAMPLE_INTERVAL_MS) + 20;
+            let interval_ms = service.interval.as_millis() as i64;
+            let left = interval_ms - service.now_ms().rem_euclid(interval_ms) + 20;
             tokio::time::sleep(Duration::from_millis(left.unsigned_abs())).await;
         }
     }
@@ -74,6 +73,7 @@ pub(crate) struct MonitorService {
     background: OnceLock<Handle>,
     broker: Arc<Broker>,
     clock: Arc<dyn Clock>,
+    interval: Duration,
     /// Has this broker's own rights, and shares no connection with clients' forwarded calls.
     forward: Forwarder,
     brokers: brokers::BrokerSamples,
@@ -97,6 +97,7 @@ impl MonitorService {
             background: OnceLock::new(),
             broker,
             clock,
+            interval: settings.monitor_interval,
             forward,
             brokers: brokers::BrokerSamples::new(settings),
             groups: groups::GroupSamples::new(Arc::new(groups)),

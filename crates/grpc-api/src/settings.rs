@@ -26,9 +26,14 @@ pub struct GrpcApiSettings {
     pub tls: BrokerTls,
     /// The directory whose file system `Monitor` reports. Default: none, and the disk is unknown.
     pub data_directory: Option<PathBuf>,
+    /// The time between two samples of `Monitor`, and how long a fault must last to be a finding. At most the default.
+    pub monitor_interval: Duration,
 }
 
 impl GrpcApiSettings {
+    /// Default of `monitor_interval`, and the time between two points of an hour's history.
+    pub const MONITOR_INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
+
     /// The defaults.
     pub fn new(version: impl Into<String>) -> Self {
         Self {
@@ -39,6 +44,7 @@ impl GrpcApiSettings {
             codec_jobs_max: 4,
             tls: BrokerTls::default(),
             data_directory: None,
+            monitor_interval: Self::MONITOR_INTERVAL_DEFAULT,
         }
     }
 }

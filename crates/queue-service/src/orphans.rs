@@ -13,9 +13,6 @@ use crate::QueueService;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long exclusive queues outlive the contact with their connection's broker.
-const UNREACHABLE_MAX: Duration = Duration::from_secs(10);
-
 /// Queues per change of the topology.
 const DELETIONS_MAX: usize = 1_000;
 
@@ -33,13 +30,14 @@ async fn sweep(service: &Arc<QueueService>) {
     let group = service.topology_opened().await;
     while service.refresh_topology().await.is_err() {}
     let mut unreachable = BTreeMap::new();
+    let unreachable_max = service.broker.settings().queue_session_timeout;
     loop {
         let owners: Vec<_> = service.topology(|known| known.owners().collect());
         let leads = group.serves();
         note_unreachable(service, &owners, leads, &mut unreachable);
         let mut orphans = Vec::new();
         for owner in owners {
-            let is_lost = |since: &Instant| since.elapsed() >= UNREACHABLE_MAX;
+            let is_lost = |since: &Instant| since.elapsed() >= unreachable_max;
             let has_ended = match service.owns(owner) {
                 true => !service.queue_clients.connections.is_open(owner.connection),
                 false => {

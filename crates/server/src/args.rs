@@ -82,6 +82,7 @@ fn flag(setting: &'static dyn AnySetting) -> Arg {
     );
     let arg = Arg::new(setting.name())
         .long(setting.flag())
+        .hide(setting.is_hidden())
         .value_name(setting.placeholder())
         .value_parser(OsStringValueParser::new())
         .help(format!("{} {origin}", setting.help()))

@@ -108,6 +108,7 @@ pub struct Settings {
     pub sync_threads: u64,
     pub open_segments_max: u64,
     pub shutdown_timeout: Duration,
+    pub monitor_interval: Duration,
     pub log_level: String,
     pub log_format: LogFormat,
 }
@@ -184,6 +185,7 @@ impl Settings {
             cores: sources.value(&table::CORES)?,
             sync_threads: sources.value(&table::SYNC_THREADS)?,
             open_segments_max: sources.value(&table::OPEN_SEGMENTS_MAX)?,
+            monitor_interval: sources.value(&table::MONITOR_INTERVAL)?,
             shutdown_timeout: sources.value(&table::SHUTDOWN_TIMEOUT)?,
             log_level: sources.value(&table::LOG_LEVEL)?,
             log_format: sources.value(&table::LOG_FORMAT)?,

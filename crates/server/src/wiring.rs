@@ -75,6 +75,7 @@ pub(crate) fn api_settings(settings: &Settings, tls: &BrokerTls) -> grpc_api::Gr
         message_bytes_max: usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX),
         tls: tls.clone(),
         data_directory: Some(settings.data.clone()),
+        monitor_interval: settings.monitor_interval,
         ..grpc_api::GrpcApiSettings::new(env!("CARGO_PKG_VERSION"))
     }
 }

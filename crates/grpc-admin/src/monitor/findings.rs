@@ -59,6 +59,7 @@ impl MonitorService {
             here: self.broker.settings().identity.broker,
             observed,
             starts,
+            transient_max: self.interval,
             stopped: Vec::new(),
             disks: Vec::new(),
             groups: groups

@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 
+use grpc_api::GrpcApiSettings;
 use rpc::{InvalidField, v1};
 
-/// The time between two samples.
-pub(super) const SAMPLE_INTERVAL_MS: i64 = 10_000;
+/// The time between the points of an hour.
+const HOUR_INTERVAL_MS: i64 = GrpcApiSettings::MONITOR_INTERVAL_DEFAULT.as_millis() as i64;
 /// The time between the points of a day.
 pub(super) const DAY_INTERVAL_MS: i64 = 300_000;
 /// The points of a `last_hour`.
@@ -41,7 +42,7 @@ pub(super) struct SampleHistory<P> {
 impl<P: SeriesPoint> Default for SampleHistory<P> {
     fn default() -> Self {
         Self {
-            hour: SampleSeries::new(SAMPLE_INTERVAL_MS, HOUR_POINTS),
+            hour: SampleSeries::new(HOUR_INTERVAL_MS, HOUR_POINTS),
             day: SampleSeries::new(DAY_INTERVAL_MS, DAY_POINTS),
         }
     }
@@ -163,7 +164,7 @@ impl<P: SeriesPoint> SampleSeries<P> {
     }
 
     fn step_at(&self, now_ms: i64) -> i64 {
-        let round_ms = now_ms - now_ms.rem_euclid(SAMPLE_INTERVAL_MS);
+        let round_ms = now_ms - now_ms.rem_euclid(HOUR_INTERVAL_MS);
         (round_ms + self.interval_ms - 1).div_euclid(self.interval_ms)
     }
 
@@ -222,7 +223,7 @@ mod tests {
     const START: i64 = 6_000_000 * DAY_INTERVAL_MS;
 
     fn at(round: i64) -> i64 {
-        START + round * SAMPLE_INTERVAL_MS
+        START + round * HOUR_INTERVAL_MS
     }
 
     fn recorded(samples: impl IntoIterator<Item = (i64, f32)>) -> SampleHistory<f32> {

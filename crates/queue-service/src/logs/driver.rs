@@ -21,7 +21,7 @@ use crate::QueueService;
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a poll waits for events. Each poll shows the leader that the session lives. An outage may begin two
-/// waits after the last answered poll was sent, which shortens what `UNHEARD_MAX` leaves for a failover.
+/// waits after the last answered poll was sent, which shortens what the session timeout leaves for a failover.
 const POLL_WAIT: Duration = Duration::from_secs(1);
 
 /// How long a shutdown waits for operations in flight, and then for the session's end.
@@ -36,6 +36,7 @@ enum DriverExit {
 
 pub(super) async fn run(service: Arc<QueueService>, link: Arc<QueueLink>) {
     let opened = Notify::new();
+    let session_timeout = service.broker.settings().queue_session_timeout;
     let closing = async {
         let mut closing = service.queue_logs.closing.subscribe();
         drop(closing.wait_for(|closing| *closing).await);
@@ -45,7 +46,7 @@ pub(super) async fn run(service: Arc<QueueService>, link: Arc<QueueLink>) {
         biased;
         () = poll_events(&service, &link, &opened) => DriverExit::TopicDeleted,
         () = send_rounds(&service, &link, &opened) => DriverExit::TopicDeleted,
-        session = tick_until_idle(&link) => DriverExit::Idle(session),
+        session = tick_until_idle(&link, session_timeout) => DriverExit::Idle(session),
         () = forget_settled_queues(&service, &link) => DriverExit::Shutdown,
         () = closing => DriverExit::Shutdown,
         () = service.broker.wait_for_shutdown() => DriverExit::Shutdown,
@@ -162,10 +163,10 @@ fn log_loss(link: &QueueLink) {
 }
 
 /// Returns the session to end. The check and the reset share one lock, so no operation is left without a driver.
-async fn tick_until_idle(link: &QueueLink) -> Option<QueueSessionId> {
+async fn tick_until_idle(link: &QueueLink, session_timeout: Duration) -> Option<QueueSessionId> {
     loop {
         sleep(TICK_INTERVAL).await;
-        if link.update(|ledger| ledger.fence(Instant::now())) {
+        if link.update(|ledger| ledger.fence(session_timeout, Instant::now())) {
             log_loss(link);
         }
         let stopped = link.update(|ledger| {

@@ -22,9 +22,6 @@ use crate::machine::QueueMachine;
 /// How long to wait for a quorum. After that another broker may be the leader.
 const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// A session that sends nothing for this long is ended.
-pub(super) const SILENCE_MAX: Duration = Duration::from_secs(10);
-
 /// A longer gap between two checks of the sessions means that this process was paused.
 const CHECK_GAP_MAX: Duration = Duration::from_secs(3);
 
@@ -242,6 +239,7 @@ impl SessionLiveness {
         &mut self,
         open: &[QueueSessionId],
         has_quorum: bool,
+        silence_max: Duration,
         now: Instant,
     ) -> Vec<QueueSessionId> {
         if !has_quorum || now > self.checked + CHECK_GAP_MAX {
@@ -250,7 +248,7 @@ impl SessionLiveness {
         self.checked = now;
         self.heard.retain(|session, _| open.contains(session));
         let is_silent = |session: &QueueSessionId| {
-            now >= *self.heard.entry(*session).or_insert(now) + SILENCE_MAX
+            now >= *self.heard.entry(*session).or_insert(now) + silence_max
         };
         open.iter().copied().filter(is_silent).collect()
     }
@@ -284,7 +282,7 @@ mod tests {
         let mut check = |second, has_quorum| {
             let now = start + Duration::from_secs(second);
             liveness.heard(open[0], now);
-            liveness.silent(&open, has_quorum, now)
+            liveness.silent(&open, has_quorum, Duration::from_secs(10), now)
         };
         // No quorum at 8 s, and a pause from 15 s to 40 s.
         for second in (0..=15).chain(40..50) {

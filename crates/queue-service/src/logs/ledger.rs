@@ -15,7 +15,6 @@ use topology::QueueDefinition;
 
 use super::ANSWER_WAIT_MAX;
 use super::consumer::ConsumerInbox;
-use super::leader::SILENCE_MAX;
 use super::missed::MissedRecords;
 use super::protocol::LeaderFault;
 use super::records::check_size;
@@ -27,8 +26,8 @@ use crate::QueueError;
 /// How long a link stays open without a consumer, an operation or a held message.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
 
-/// How long a session with consumers or leases may go unanswered. The margin covers a tick, and notifying the clients.
-pub(super) const UNHEARD_MAX: Duration = SILENCE_MAX.saturating_sub(Duration::from_secs(2));
+/// How long before its timeout an unanswered session is given up. It covers a tick, and notifying the clients.
+const FENCE_MARGIN: Duration = Duration::from_secs(2);
 
 /// A longer `Settle` is split.
 const SETTLE_RUNS_MAX: usize = 1 << 17;
@@ -331,8 +330,8 @@ impl LinkLedger {
     }
 
     /// Gives up a session with consumers or leases before its leader can end it and pass them on. Returns whether it did.
-    pub(super) fn fence(&mut self, now: Instant) -> bool {
-        let is_unheard = |it: &&LinkSession| now >= it.heard + UNHEARD_MAX;
+    pub(super) fn fence(&mut self, session_timeout: Duration, now: Instant) -> bool {
+        let is_unheard = |it: &&LinkSession| now + FENCE_MARGIN >= it.heard + session_timeout;
         let Some(id) = self.session.as_ref().filter(is_unheard).map(|it| it.id) else {
             return false;
         };

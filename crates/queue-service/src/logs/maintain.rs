@@ -105,7 +105,9 @@ async fn end_silent_sessions(led: &LedLog) {
     loop {
         let open = led.served.engine(QueueEngine::sessions).unwrap_or_default();
         let has_quorum = group.is_confirmed();
-        let mut ended = (led.sessions.lock()).silent(&open, has_quorum, Instant::now());
+        let silence_max = led.served.service.broker.settings().queue_session_timeout;
+        let mut ended =
+            (led.sessions.lock()).silent(&open, has_quorum, silence_max, Instant::now());
         // This broker's earlier start cannot return.
         ended.extend(open.iter().filter(|session| {
             session.replica == service.broker.replica()

@@ -21,7 +21,7 @@ use topology::{
 };
 
 use super::consumer::ConsumerInbox;
-use super::ledger::{IDLE_MAX, LinkLedger, UNHEARD_MAX};
+use super::ledger::{IDLE_MAX, LinkLedger};
 use super::protocol::{LeaderAnswer, LeaderFault, LeaderReply, decode_answer, encode_answer};
 use super::records::record_bytes;
 use super::session::{RoundAttempt, UNACKNOWLEDGED_MAX};
@@ -354,19 +354,20 @@ fn a_log_that_has_lost_an_applied_round_gets_a_new_session() {
 fn an_unanswered_session_is_given_up_only_if_it_has_leases_or_consumers() {
     let mut bench = LinkBench::holding(0);
     bench.ledger.holding.clear();
-    let later = Instant::now() + UNHEARD_MAX;
-    assert!(!bench.ledger.fence(later));
+    let (timeout, unheard_max) = (Duration::from_secs(10), Duration::from_secs(8));
+    let later = Instant::now() + unheard_max;
+    assert!(!bench.ledger.fence(timeout, later));
     let consumer = bench.attach(1);
     bench.drain();
     let (session, _) = bench.ledger.poll_position().unwrap();
     bench.ledger.heard(session, later);
-    assert!(!bench.ledger.fence(later + UNHEARD_MAX / 2));
-    assert!(bench.ledger.fence(later + UNHEARD_MAX));
+    assert!(!bench.ledger.fence(timeout, later + unheard_max / 2));
+    assert!(bench.ledger.fence(timeout, later + unheard_max));
     let end = &bench.ledger.consumers[&consumer].end;
     assert!(matches!(end, Some(QueueError::SessionLost)));
 
     let mut bench = LinkBench::holding(1);
-    assert!(bench.ledger.fence(Instant::now() + UNHEARD_MAX));
+    assert!(bench.ledger.fence(timeout, Instant::now() + unheard_max));
     assert!(bench.ledger.has_lost_leases);
 }
 

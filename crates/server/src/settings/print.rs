@@ -13,6 +13,9 @@ pub(crate) fn print_config(sources: &Sources<'_>) -> Result<String, SettingsErro
     );
     for setting in ALL {
         let line = match sources.given(*setting)? {
+            Some(given) if setting.is_hidden() && given.text == setting.default().shown() => {
+                continue;
+            }
             Some(mut given) => {
                 if setting.name() == REQUEST_BYTES_MAX.name {
                     given.text = super::request_bytes_max(sources)?.to_string();

@@ -99,6 +99,11 @@ pub(crate) trait AnySetting: Sync {
         format!("STRAND_{}", self.name().to_ascii_uppercase())
     }
 
+    /// Whether only tests set it.
+    fn is_hidden(&self) -> bool {
+        super::table::HIDDEN.contains(&self.name())
+    }
+
     /// Whether the value is boolean, so that a bare flag means true.
     fn is_switch(&self) -> bool {
         self.placeholder() == SWITCH

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use amqp_listener::AmqpListenerSettings;
 use broker::BrokerSettings;
+use grpc_api::GrpcApiSettings;
 use model::ports;
 use replication::ReplicationSettings;
 
@@ -88,7 +89,11 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &SHUTDOWN_TIMEOUT,
     &LOG_LEVEL,
     &LOG_FORMAT,
+    &MONITOR_INTERVAL,
 ];
+
+/// Settings that shorten the waits of tests. Help and the settings' page leave them out, and `--print-config` their defaults.
+pub(crate) static HIDDEN: &[&str] = &[MONITOR_INTERVAL.name];
 
 pub(crate) static DATA: Setting<Directory> = Setting {
     name: "data",
@@ -409,4 +414,16 @@ pub(crate) static LOG_FORMAT: Setting<Words<LogFormat>> = Setting {
     default: Default::Is("text"),
     variable_too: None,
     help: "The log format: human-readable text, or one JSON object per line.",
+};
+
+pub(crate) static MONITOR_INTERVAL: Setting<Interval> = Setting {
+    name: "monitor_interval",
+    placeholder: "DURATION",
+    kind: Interval {
+        least: Duration::from_millis(100),
+        most: GrpcApiSettings::MONITOR_INTERVAL_DEFAULT,
+    },
+    default: Default::Time(GrpcApiSettings::MONITOR_INTERVAL_DEFAULT),
+    variable_too: None,
+    help: "The time between two samples of the monitor, and how long a fault must last to be a finding.",
 };

@@ -251,6 +251,7 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
             &[&["", "broker=loud", "a=b=c", "verbose", "info,debgu"]],
         ),
         ("log_format", &[&["", "xml"]]),
+        ("monitor_interval", &[&duration, &["99ms", "11s"]]),
     ];
     let tested: Vec<_> = table.iter().map(|(name, _)| *name).collect();
     let all: Vec<_> = table::ALL.iter().map(|setting| setting.name()).collect();
@@ -424,6 +425,14 @@ fn what_is_printed_is_read_back_to_the_same_settings() {
         printed.contains("auto_create_topics = true  # from: default"),
         "{printed}"
     );
+}
+
+#[test]
+fn a_hidden_setting_is_printed_only_if_it_is_changed() {
+    let printed = |given: Given| given.read(print::print_config).unwrap();
+    assert!(!printed(Given::default()).contains("monitor_interval"));
+    let changed = printed(Given::default().flag("monitor_interval", "1s"));
+    assert!(changed.contains("monitor_interval = \"1s\""), "{changed}");
 }
 
 #[test]

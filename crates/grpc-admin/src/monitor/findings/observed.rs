@@ -30,14 +30,11 @@ pub(super) enum HealthCondition {
     MoveBlocked(String, i32),
 }
 
-/// Shorter conditions mend themselves: an election, a restart, a repair.
-pub(super) const TRANSIENT_MAX: Duration = Duration::from_secs(10);
-
 impl HealthCondition {
     /// How long it must hold to be a finding.
-    fn duration_min(&self) -> Duration {
+    fn duration_min(&self, transient_max: Duration) -> Duration {
         match self {
-            Self::Leaderless(..) | Self::InDoubt(..) | Self::Unreachable(_) => TRANSIENT_MAX,
+            Self::Leaderless(..) | Self::InDoubt(..) | Self::Unreachable(_) => transient_max,
             Self::MoveBlocked(..) => Duration::from_secs(60),
             Self::OutOfSync(..) => Duration::from_secs(5 * 60),
         }
@@ -75,6 +72,8 @@ pub(super) struct HealthEvidence<'a> {
     pub(super) here: BrokerId,
     pub(super) observed: HealthObservation,
     pub(super) starts: ConditionStarts<HealthCondition>,
+    /// Shorter conditions mend themselves: an election, a restart, a repair.
+    pub(super) transient_max: Duration,
     /// The stopped replicas, with their brokers.
     pub(super) stopped: Vec<(i32, &'a v1::StoppedReplica)>,
     pub(super) disks: Vec<(i32, &'a v1::DiskSpace)>,
@@ -107,7 +106,8 @@ impl HealthEvidence<'_> {
     /// The start of a condition that has held long enough to be a finding.
     pub(super) fn lasting(&self, condition: &HealthCondition) -> Option<ConditionStart> {
         let start = self.starts.of(condition)?;
-        let has_lasted = start.has_lasted(condition.duration_min(), self.observed.now_ms);
+        let duration_min = condition.duration_min(self.transient_max);
+        let has_lasted = start.has_lasted(duration_min, self.observed.now_ms);
         has_lasted.then_some(start)
     }
 }

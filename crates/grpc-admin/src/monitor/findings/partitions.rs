@@ -10,7 +10,7 @@ use rpc::v1::HealthFindingKind as Kind;
 use rpc::{v1, wire_partition};
 
 use super::affected::{AffectedPartitions, named_brokers};
-use super::observed::{HealthCondition, HealthEvidence, TRANSIENT_MAX};
+use super::observed::{HealthCondition, HealthEvidence};
 use super::starts::ConditionStart;
 
 /// Replicas by topic, partition and broker.
@@ -118,7 +118,7 @@ pub(super) fn stopped(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
             at_ms: replica.since_ms,
             is_bound: false,
         };
-        if start.has_lasted(TRANSIENT_MAX, evidence.observed.now_ms)
+        if start.has_lasted(evidence.transient_max, evidence.observed.now_ms)
             && !in_doubt.contains(&(replica.topic.as_str(), replica.partition, broker))
         {
             let first = || (AffectedPartitions::default(), replica.reason.as_str());

@@ -50,6 +50,7 @@ fn after<'a>(seconds: i64, mut observed: HealthObservation) -> HealthEvidence<'a
         here: BrokerId::new(0),
         observed,
         starts,
+        transient_max: grpc_api::GrpcApiSettings::MONITOR_INTERVAL_DEFAULT,
         stopped: Vec::new(),
         disks: Vec::new(),
         groups: Vec::new(),

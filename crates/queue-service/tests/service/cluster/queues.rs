@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use broker::BrokerSettings;
 use broker_fixture::{PATIENCE, Stage, numbered};
 use model::name::QUEUE_LOGS_TOPIC;
 use queue_service::{LeaseTerm, QueueError, QueueStorage, Settlement};
@@ -75,7 +76,9 @@ async fn a_consumer_moves_on_from_a_leader_that_is_cut_off() {
 
 #[tokio::test]
 async fn a_broker_that_is_cut_off_loses_its_session_and_a_silent_consumer_elsewhere_does_not() {
-    let stage = Stage::of(3).await;
+    let timeout_of_6_s =
+        |it: &mut BrokerSettings| it.queue_session_timeout = Duration::from_secs(6);
+    let stage = Stage::with_settings(3, timeout_of_6_s).await;
     let (queue, _, [first, second]) = queue_on(&stage).await;
     let lost = queue.at(stage.queues(first)).await;
     let other = queue.at(stage.queues(second)).await;

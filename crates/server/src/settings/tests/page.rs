@@ -49,7 +49,8 @@ rejected with an explanation.
 
 #[test]
 fn the_settings_page_is_current() {
-    let rows: String = ALL.iter().map(|setting| row(*setting)).collect();
+    let shown = ALL.iter().filter(|setting| !setting.is_hidden());
+    let rows: String = shown.map(|setting| row(*setting)).collect();
     let current = format!("{HEAD}{rows}");
     if env::var_os(REWRITE).is_some() {
         fs::write(PAGE, &current).unwrap();
