@@ -8,6 +8,9 @@ use strandline_tests::harness::{Broker, Plan, SmallFileSystem, eventually, get, 
 
 const TOPIC: &str = "filling";
 
+/// So many lines must fit beside 30 MiB of ballast.
+const FITTING: u64 = 400;
+
 /// Writes a file of `mebibytes` MiB.
 fn ballast(path: &Path, mebibytes: usize) {
     let mut file = File::create(path).unwrap();
@@ -18,14 +21,18 @@ fn ballast(path: &Path, mebibytes: usize) {
 
 /// Lines of 50,000 bytes, the line feed included, numbered from `first`.
 fn lines(first: u64, count: u64) -> Vec<u8> {
-    (first..first + count)
-        .flat_map(|number| format!("{number:049999}\n").into_bytes())
-        .collect()
+    let zeros = "0".repeat(49_989);
+    let lines = (first..first + count).map(|number| format!("{zeros}{number:010}\n"));
+    lines.collect::<String>().into_bytes()
 }
 
-/// Produces one record after the other until one is refused; what was acknowledged, and the refusal.
+/// Produces records until one is refused; what was acknowledged, and the refusal. The last go one by one, so that the disk
+/// is full to the last record.
 fn fill(broker: &Broker) -> (u64, serde_json::Value) {
-    for acknowledged in 0..1_280 {
+    broker
+        .strand_in(&["produce", TOPIC], &lines(0, FITTING))
+        .ok();
+    for acknowledged in FITTING..1_280 {
         let ran = broker.strand_in(
             &["produce", TOPIC, "--json", "--timeout", "3s"],
             &lines(acknowledged, 1),
@@ -46,14 +53,12 @@ fn assert_read(broker: &Broker, acknowledged: u64) {
         .ok()
         .stdout;
     let expected = lines(0, acknowledged);
-    let differs = read
-        .iter()
-        .zip(&expected)
-        .position(|(read, expected)| read != expected);
+    let mut pairs = read.chunks(50_000).zip(expected.chunks(50_000));
+    let differs = pairs.position(|(read, expected)| read != expected);
     assert_eq!(
         (read.len(), differs),
         (expected.len(), None),
-        "length, first differing byte"
+        "length, first differing line"
     );
 }
 
@@ -82,10 +87,6 @@ fn a_full_disk_refuses_produce_serves_reads_and_recovers_without_restart() {
 
     let (acknowledged, error) = fill(&broker);
     assert_eq!(error["reason"], "NO_SPACE", "{error}");
-    assert!(
-        acknowledged >= 200,
-        "only {acknowledged} records of 50,000 bytes went into 30 MiB"
-    );
     assert_read(&broker, acknowledged);
     let create = ["topic", "create", "more", "--partitions", "100", "--json"];
     let error = broker.strand(&create).exits(6).json_error();

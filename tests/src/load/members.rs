@@ -30,6 +30,10 @@ struct Remote {
     open: Option<Open>,
 }
 
+/// A member heartbeats two to eight times in this time. More often, a hundred of them saturate unoptimised brokers, whose
+/// sessions then expire faster than they begin.
+const PAUSE: Duration = Duration::from_secs(2);
+
 /// Runs successive group members until the load stops. A member occasionally stalls beyond its session timeout.
 pub async fn take_part(stage: Stage, floor: Floor, chance: Chance, life: Duration) {
     let transport = Remote {
@@ -38,7 +42,7 @@ pub async fn take_part(stage: Stage, floor: Floor, chance: Chance, life: Duratio
         chance,
         open: None,
     };
-    share(transport, floor, Duration::from_millis(400), life).await;
+    share(transport, floor, PAUSE, life).await;
 }
 
 impl Remote {
@@ -103,7 +107,7 @@ impl MemberTransport for Remote {
         generation: u32,
         holds: &BTreeSet<u32>,
     ) -> Result<Told, Setback> {
-        if self.chance.below(400) == 0 {
+        if self.chance.below(100) == 0 {
             // Simulate a stalled process.
             sleep(SESSION + Duration::from_secs(1)).await;
         }
