@@ -112,32 +112,15 @@ step_deployment() {
   deploy/check/run
 }
 
-# All of `cargo test --workspace`, in parts; each selects the same features, so that nothing is compiled again. Tests with
-# elections in real time run one suite after the other. Simulations have a clock of their own and take what the others leave.
+# The README's second command. The step release has the binary for the test that is left out.
 step_rust() {
   prepare_tests
-  local others simulation log status=0
-  others=$(cargo metadata --no-deps --format-version 1 | python3 -c '
-import json, sys
-targets = [target for package in json.load(sys.stdin)["packages"] for target in package["targets"]]
-names = {target["name"] for target in targets if "test" in target["kind"]} - set(sys.argv[1:])
-print(*(f"--test={name}" for name in sorted(names)))' simulation)
-  log=$(mktemp)
-  # Also at the time limit.
-  # shellcheck disable=SC2064
-  trap "cat $log; rm $log" TERM
-  nice -n 19 cargo test --workspace --test simulation -- --skip the_deployed_binary >"$log" 2>&1 &
-  simulation=$!
-  # shellcheck disable=SC2086
-  alone cargo test --workspace --no-fail-fast --lib --bins $others || status=1
-  cargo test --workspace --no-fail-fast --doc || status=1
-  wait "$simulation" || status=1
-  cat "$log" && rm "$log"
+  lengthen_tests
+  alone cargo test --workspace --no-fail-fast -- --skip the_deployed_binary
   if find target/debug/deps -name '*.rlib' -newer target/tests-built | grep .; then
     echo "these were compiled again after the step build; CARGO_LOG=cargo::core::compiler::fingerprint=info says why"
-    status=1
+    return 1
   fi
-  return "$status"
 }
 
 # In this machine's network: it makes namespaces of its own.
@@ -150,6 +133,7 @@ step_kubernetes() {
 step_release() {
   deploy/image/build-static release target/shipped
   prepare_tests
+  lengthen_tests
   local shipped=$root/target/shipped/strand
   export STRAND_TEST_BINARY=$shipped STRAND_STATIC_BINARY=$shipped STRAND_SHIPPED_BINARY=$shipped
   cargo test --workspace --test simulation the_deployed_binary
@@ -192,6 +176,12 @@ prepare_tests() {
   local static=$root/target/static
   export STRAND=$static/strand STRAND_TEST_BINARY=$static/strand STRAND_STATIC_BINARY=$static/strand
   export STRAND_TEST_CHECKER=$static/checker
+}
+
+# .ci/full runs enough seeds to check the simulation's coverage, and every fault twice.
+lengthen_tests() {
+  [ "$tier" = full ] || return 0
+  export STRAND_SIM_SEEDS=200 STRAND_SIM_BROKER_SEEDS=30 STRAND_SIM_QUEUE_SEEDS=6 STRAND_FAULT_CYCLES=2 STRAND_TEST_PARTITIONS=300
 }
 
 # alone COMMAND...: in a network of its own, if that can be: brokers restart on ports that another suite must not take.

@@ -18,7 +18,7 @@ const ALONE: u32 = 2_000;
 
 /// Partitions of three replicas each: fewer than the 2,000 that are promised, so that it is quick with brokers that are not
 /// optimized. `STRAND_TEST_PARTITIONS` sets another number.
-const REPLICATED: u32 = 300;
+const REPLICATED: u32 = 200;
 
 /// How much longer than before it may take to write to every partition once a broker was killed.
 const TAKEOVER_MAX: Duration = Duration::from_secs(5);

@@ -71,6 +71,6 @@ pub(crate) async fn calm_down(scenario: &mut Scenario<'_>, load: Workload) {
 pub(crate) fn cycles() -> u32 {
     match std::env::var("STRAND_FAULT_CYCLES") {
         Ok(text) => text.parse().expect("STRAND_FAULT_CYCLES is a number"),
-        Err(_) => 2,
+        Err(_) => 1,
     }
 }

@@ -102,7 +102,7 @@ fn inject_at_leaders(
     cluster.create_topic("images", 1, BROKERS, &[]).ok();
     let mut loads = [("list", None), ("window", Some("images"))]
         .map(|(name, topic)| QueueLoad::start(cluster, name, topic, chance.next_u64()));
-    for cycle in 0..cycles() {
+    for cycle in 0..cycles().max(2) {
         let target = &mut loads[cycle as usize % 2];
         target.await_progress();
         target.replace_worker();

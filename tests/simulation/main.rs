@@ -2,7 +2,7 @@
 //! from a seed.
 //!
 //! ```text
-//! cargo test -p strandline-tests --test simulation                             a few hundred seeds
+//! cargo test -p strandline-tests --test simulation                             a few seeds of each kind
 //! STRAND_SIM_SEEDS=10000 cargo test --release -p strandline-tests --test simulation every_fault -- --nocapture
 //! STRAND_SIM_SEED=17 cargo test -p strandline-tests --test simulation every_fault -- --nocapture    prints its whole trace
 //! STRAND_SIM_BROKER_SEEDS=1000 cargo test -p strandline-tests --test simulation whole_brokers -- --nocapture
@@ -39,8 +39,16 @@ use std::collections::BTreeMap;
 use directed::Schedule;
 use tally::Tally;
 
-/// Default number of seeds, about 0.25 s of CPU each. Targeted runs then cover the remaining pairs.
-const SEEDS: u64 = 200;
+/// The seeds of one group: by default, and the fewest whose coverage is checked. `.ci/full` runs the latter of each kind.
+const SEEDS: u64 = 20;
+const COVERING_SEEDS: u64 = 200;
+/// The same for whole brokers.
+const BROKER_SEEDS: u64 = 4;
+const COVERING_BROKER_SEEDS: u64 = 30;
+/// The same with queues; two for each size of the clocks' jumps cover them.
+const QUEUE_SEEDS: u64 = 1;
+const COVERING_QUEUE_SEEDS: u64 = 6;
+
 fn number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(
@@ -48,11 +56,6 @@ fn number(name: &str) -> Option<u64> {
             .unwrap_or_else(|_| panic!("{name} is a number")),
     )
 }
-
-/// How many seeds of whole brokers the normal tests run.
-const BROKER_SEEDS: u64 = 30;
-/// The same with queues: two for each size of the clocks' jumps.
-const QUEUE_SEEDS: u64 = 6;
 
 /// What a child process does.
 #[test]
@@ -125,7 +128,7 @@ fn no_seed_of_whole_brokers_breaks_a_promise() {
     }
     let count = number("STRAND_SIM_BROKER_SEEDS").unwrap_or(BROKER_SEEDS);
     let done = run_brokers(count, &wanted);
-    if count >= BROKER_SEEDS {
+    if count >= COVERING_BROKER_SEEDS {
         assert_eq!(
             done.len(),
             brokers::ACTION_KINDS,
@@ -145,7 +148,7 @@ fn no_seed_of_queues_breaks_a_promise() {
     }
     let count = number("STRAND_SIM_QUEUE_SEEDS").unwrap_or(QUEUE_SEEDS);
     let done = run_brokers(count, &wanted);
-    if count >= QUEUE_SEEDS {
+    if count >= COVERING_QUEUE_SEEDS {
         for action in brokers::queues::EXPECTED_ACTIONS {
             assert!(
                 done.contains_key(action),
@@ -202,8 +205,8 @@ fn no_seed_breaks_a_promise_and_every_fault_meets_every_step() {
     let first = number("STRAND_SIM_FIRST").unwrap_or(1);
     let mut tally = Tally::begin();
     tally.run(first..first + count, &children::Wanted::default());
-    // Shorter runs skip the coverage checks.
-    let is_whole = count >= SEEDS;
+    // Targeted runs cover the pairs that the random ones have left.
+    let is_whole = count >= COVERING_SEEDS;
     if is_whole {
         tally.run_until_all_is_met(first + count);
         tally.run_until_all_is_harmed(first + count);

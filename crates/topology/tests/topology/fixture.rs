@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use model::batch::{Record, RecordHeader};
 use model::{Offset, PartitionIndex, ReplicaId, Timestamp, TopicId};
-use rand::rngs::StdRng;
 use rand::SeedableRng;
+use rand::rngs::StdRng;
 use std::sync::Arc;
 use topology::*;
 
