@@ -1,4 +1,4 @@
-# All checks are in .ci/run, so that they are the same on a contributor's machine.
+# Runs .ci/run, as a contributor does. .ci/full is run by hand before a release.
 name: ci
 
 on:

@@ -12,9 +12,8 @@
 //!                              ├─ share       members of share groups (KIP-932)
 //!                              └─ commit, committed, describe, delete, delete_offsets
 //! ```
-//! Requests are decided purely: state, request and time in, changes and responses out. Only the tenure reads a clock, to
-//! bound a round. `broker` has the group API and the loop
-//! that replicates each round.
+//! Requests are decided purely: state, request and time in, changes and responses out. Only the tenure reads a clock.
+//! `broker` has the group API and the loop that replicates each round.
 
 mod assign;
 mod classic;
