@@ -53,8 +53,8 @@ ensure_venv() {
 # Installs what ./package-lock.json names.
 ensure_node_modules() {
   ensure npm nodejs npm || return
-  cmp -s package-lock.json node_modules/installed.json && return
-  npm ci --no-audit --no-fund && cp package-lock.json node_modules/installed.json
+  cmp -s <(node --version && cat package-lock.json) node_modules/installed && return
+  npm ci --no-audit --no-fund && { node --version && cat package-lock.json; } >node_modules/installed
 }
 
 # Maven's runs are short: the optimizing compiler would only cost CPU time.
@@ -65,10 +65,10 @@ maven() {
 # Compiles ./*.java into target/classes, and copies the dependencies of ./pom.xml into target/lib.
 ensure_java_program() {
   ensure javac default-jdk-headless && ensure mvn maven || return
-  cmp -s <(cat pom.xml ./*.java) target/installed && return
+  cmp -s <(javac --version && cat pom.xml ./*.java) target/installed && return
   rm -rf target
   maven compile dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=target/lib &&
-    cat pom.xml ./*.java >target/installed
+    { javac --version && cat pom.xml ./*.java; } >target/installed
 }
 
 # Builds the broker, unless STRAND names one.
