@@ -26,11 +26,6 @@ const UNBOXED: &[(&str, &[&str])] = &[
     ),
     ("broker/src/security/header.rs", &["caller"]),
     (
-        "broker/src/produce/auto_create.rs",
-        &["partitions_for_producer"],
-    ),
-    ("broker/src/security/header.rs", &["caller"]),
-    (
         "grpc-api/src/access/caller.rs",
         &["check", "throttle", "partitions_or_create"],
     ),

@@ -48,6 +48,14 @@ fn cargo_build_compiles_no_test_only_code() {
     }
 }
 
+/// Released brokers have stored such frames. The tests would not miss the feature, because they always have it.
+#[test]
+fn cargo_build_compiles_the_decoders_of_zstds_legacy_frames() {
+    let built = selected(&["--package=strandline", "--edges", "no-dev"]);
+    let zstd = built.iter().find(|(name, _)| name.starts_with("zstd v"));
+    assert!(zstd.unwrap().1.contains("legacy"), "{zstd:?}");
+}
+
 /// A library without tests has them switched off, because each costs a compilation.
 #[test]
 fn no_library_has_tests_that_are_switched_off() {
