@@ -181,7 +181,7 @@ prepare_tests() {
 # .ci/full runs enough seeds to check the simulation's coverage, and every fault twice.
 lengthen_tests() {
   [ "$tier" = full ] || return 0
-  export STRAND_SIM_SEEDS=200 STRAND_SIM_BROKER_SEEDS=30 STRAND_SIM_QUEUE_SEEDS=6 STRAND_FAULT_CYCLES=2 STRAND_TEST_PARTITIONS=300
+  export STRAND_SIM_COVER=1 STRAND_FAULT_CYCLES=2 STRAND_TEST_PARTITIONS=300
 }
 
 # alone COMMAND...: in a network of its own, if that can be: brokers restart on ports that another suite must not take.

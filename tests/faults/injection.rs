@@ -42,7 +42,8 @@ async fn run(scenario: &mut Scenario<'_>, faults: &[Fault]) {
     let stage = scenario.stage.clone();
     let load = Workload::start(&stage, &mut scenario.chance);
     let mut verified = [0; PARTITIONS as usize];
-    for cycle in 1..=cycles() {
+    // A mix takes two.
+    for cycle in 1..=cycles().max(if faults.len() > 1 { 2 } else { 1 }) {
         stage.acknowledgements(scenario.chance.below(200)).await;
         let fault = faults[scenario.chance.below(faults.len() as u64) as usize];
         println!("cycle {cycle}: {fault:?}");

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! cargo test -p strandline-tests --test simulation                             a few seeds of each kind
+//! STRAND_SIM_COVER=1 cargo test -p strandline-tests --test simulation          enough to meet every fault and action
 //! STRAND_SIM_SEEDS=10000 cargo test --release -p strandline-tests --test simulation every_fault -- --nocapture
 //! STRAND_SIM_SEED=17 cargo test -p strandline-tests --test simulation every_fault -- --nocapture    prints its whole trace
 //! STRAND_SIM_BROKER_SEEDS=1000 cargo test -p strandline-tests --test simulation whole_brokers -- --nocapture
@@ -39,15 +40,40 @@ use std::collections::BTreeMap;
 use directed::Schedule;
 use tally::Tally;
 
-/// The seeds of one group: by default, and the fewest whose coverage is checked. `.ci/full` runs the latter of each kind.
-const SEEDS: u64 = 20;
-const COVERING_SEEDS: u64 = 200;
-/// The same for whole brokers.
-const BROKER_SEEDS: u64 = 4;
-const COVERING_BROKER_SEEDS: u64 = 30;
-/// The same with queues; two for each size of the clocks' jumps cover them.
-const QUEUE_SEEDS: u64 = 1;
-const COVERING_QUEUE_SEEDS: u64 = 6;
+/// How many seeds of one kind run.
+struct Seeds {
+    /// Sets another number.
+    variable: &'static str,
+    quick: u64,
+    /// With `STRAND_SIM_COVER`. From this many on, every fault and action must occur.
+    covering: u64,
+}
+
+const SEEDS: Seeds = Seeds {
+    variable: "STRAND_SIM_SEEDS",
+    quick: 20,
+    covering: 200,
+};
+const BROKER_SEEDS: Seeds = Seeds {
+    variable: "STRAND_SIM_BROKER_SEEDS",
+    quick: 4,
+    covering: 30,
+};
+/// Two for each size of the clocks' jumps cover them.
+const QUEUE_SEEDS: Seeds = Seeds {
+    variable: "STRAND_SIM_QUEUE_SEEDS",
+    quick: 1,
+    covering: 6,
+};
+
+impl Seeds {
+    fn count(&self) -> u64 {
+        number(self.variable).unwrap_or(match std::env::var_os("STRAND_SIM_COVER") {
+            Some(_) => self.covering,
+            None => self.quick,
+        })
+    }
+}
 
 fn number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
@@ -126,9 +152,9 @@ fn no_seed_of_whole_brokers_breaks_a_promise() {
     if let Some(seed) = number("STRAND_SIM_SEED") {
         return children::show(seed, &wanted);
     }
-    let count = number("STRAND_SIM_BROKER_SEEDS").unwrap_or(BROKER_SEEDS);
+    let count = BROKER_SEEDS.count();
     let done = run_brokers(count, &wanted);
-    if count >= COVERING_BROKER_SEEDS {
+    if count >= BROKER_SEEDS.covering {
         assert_eq!(
             done.len(),
             brokers::ACTION_KINDS,
@@ -146,9 +172,9 @@ fn no_seed_of_queues_breaks_a_promise() {
     if let Some(seed) = number("STRAND_SIM_SEED") {
         return children::show(seed, &wanted);
     }
-    let count = number("STRAND_SIM_QUEUE_SEEDS").unwrap_or(QUEUE_SEEDS);
+    let count = QUEUE_SEEDS.count();
     let done = run_brokers(count, &wanted);
-    if count >= COVERING_QUEUE_SEEDS {
+    if count >= QUEUE_SEEDS.covering {
         for action in brokers::queues::EXPECTED_ACTIONS {
             assert!(
                 done.contains_key(action),
@@ -201,12 +227,12 @@ fn no_seed_breaks_a_promise_and_every_fault_meets_every_step() {
     if let Some(seed) = number("STRAND_SIM_SEED") {
         return children::show(seed, &children::Wanted::default());
     }
-    let count = number("STRAND_SIM_SEEDS").unwrap_or(SEEDS);
+    let count = SEEDS.count();
     let first = number("STRAND_SIM_FIRST").unwrap_or(1);
     let mut tally = Tally::begin();
     tally.run(first..first + count, &children::Wanted::default());
     // Targeted runs cover the pairs that the random ones have left.
-    let is_whole = count >= COVERING_SEEDS;
+    let is_whole = count >= SEEDS.covering;
     if is_whole {
         tally.run_until_all_is_met(first + count);
         tally.run_until_all_is_harmed(first + count);
