@@ -6,6 +6,7 @@ source tests/scripts/suite.sh
 
 LAST_RELEASE=2aca2bb5
 SEMVER_CHECKS_VERSION=0.51.0
+DENY_VERSION=0.19.0
 
 # The argument that chooses a suite's part.
 part=()
@@ -161,6 +162,15 @@ step_semver() {
     cargo install --locked --debug --config profile.dev.debug=false --root "$tools" cargo-semver-checks@$SEMVER_CHECKS_VERSION
   # From 0.1 to 0.2 counts as a major release, which may break anything.
   cargo semver-checks --package strandline-client --baseline-rev $LAST_RELEASE --release-type minor
+}
+
+step_deny() {
+  local tools=$root/target/deny-$DENY_VERSION
+  PATH+=:$tools/bin
+  type -P cargo-deny >/dev/null ||
+    quietly micromamba create --yes --prefix "$tools" --channel conda-forge cargo-deny=$DENY_VERSION ||
+    cargo install --locked --debug --config profile.dev.debug=false --root "$tools" cargo-deny@$DENY_VERSION
+  cargo deny --locked check licenses sources bans
 }
 
 # A skipped test is as good as none. That is let pass only without root, or in a container that may not mount, make
