@@ -138,7 +138,7 @@ step_release() {
   local shipped=$root/target/shipped/strand
   export STRAND_TEST_BINARY=$shipped STRAND_STATIC_BINARY=$shipped STRAND_SHIPPED_BINARY=$shipped
   cargo test --workspace --test simulation the_deployed_binary
-  alone cargo test --workspace --no-fail-fast --test end_to_end --test cluster --test faults --test deploy
+  alone cargo test --workspace --no-fail-fast --test end_to_end --test cluster --test faults --test scale --test deploy
 }
 
 step_fuzz() {

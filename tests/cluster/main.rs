@@ -14,7 +14,6 @@ mod failover;
 mod forming;
 mod kafka_admin;
 mod lines;
-mod many;
 mod metrics;
 mod monitoring;
 mod names;

@@ -1,36 +1,14 @@
 //! What metrics say of three brokers while one is down, and once it is back.
 
-use strandline_tests::harness::{Cluster, eventually, get};
+use strandline_tests::harness::{Cluster, eventually};
 
 use crate::lines::produce;
 
 const TOPIC: &str = "measured";
 const PARTITIONS: u32 = 3;
 
-/// A series of one broker, 0 where it has none.
-fn value(cluster: &Cluster, id: u32, series: &str) -> u64 {
-    let page = get(&cluster.http(id), "/metrics").expect("a broker that runs answers");
-    let mut lines = page.body.lines();
-    let value = lines.find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
-    value.map_or(0, |value| value.parse().expect("a number"))
-}
-
 fn sum(cluster: &Cluster, ids: &[u32], series: &str) -> u64 {
-    ids.iter().map(|id| value(cluster, *id, series)).sum()
-}
-
-/// Waits until this many replicas hibernate on each of the brokers.
-#[track_caller]
-pub(crate) fn await_hibernating(cluster: &Cluster, ids: &[u32], replicas: u32) {
-    let hibernating = |id: &u32| value(cluster, *id, "strandline_hibernating_partitions");
-    eventually(
-        &format!("{replicas} hibernating replicas on each of {ids:?}"),
-        || {
-            ids.iter()
-                .all(|id| hibernating(id) == u64::from(replicas))
-                .then_some(())
-        },
-    );
+    ids.iter().map(|id| cluster.metric(*id, series)).sum()
 }
 
 #[test]
@@ -89,7 +67,7 @@ fn all_brokers_report_a_partition_leaderless_when_its_only_replica_is_down() {
     cluster.kill(1);
     for id in [0, 2] {
         eventually("it is counted", || {
-            let leaderless = value(&cluster, id, "strandline_leaderless_partitions");
+            let leaderless = cluster.metric(id, "strandline_leaderless_partitions");
             (leaderless == 1).then_some(())
         });
     }

@@ -11,7 +11,6 @@ use strandline_tests::harness::kafka::{self, ask};
 use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually};
 
 use crate::lines::all_there;
-use crate::metrics::await_hibernating;
 use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release};
 
 const TOPIC: &str = "rolling";
@@ -65,11 +64,11 @@ fn upgrade_and_go_back(release: Release) {
     // A follower that goes back to the first release cannot hibernate: the leaders of both topics wake for it.
     let follower = (cluster.await_leader(TOPIC, 0) + 1) % 3;
     cluster.terminate(follower);
-    await_hibernating(&cluster, &[(follower + 1) % 3, (follower + 2) % 3], 2);
+    cluster.await_hibernating(&[(follower + 1) % 3, (follower + 2) % 3], 2);
     cluster.run_as(follower, Some(&released));
     cluster.restart(follower);
     let hibernating = if release == FIRST_RELEASE { 0 } else { 2 };
-    await_hibernating(&cluster, &cluster.ids(), hibernating);
+    cluster.await_hibernating(&cluster.ids(), hibernating);
     lead(&cluster, follower);
 }
 

@@ -1,7 +1,7 @@
 //! Fault injection: three brokers, a replicated topic, load, repeated faults and a final check.
 
 use checker::history::Action;
-use strandline_tests::harness::skip;
+use strandline_tests::harness::{fault_cycles, skip};
 use strandline_tests::load::{PARTITIONS, Workload, judge, read_to_end, verify};
 use tokio::runtime::Runtime;
 use tokio::task::block_in_place;
@@ -43,7 +43,7 @@ async fn run(scenario: &mut Scenario<'_>, faults: &[Fault]) {
     let load = Workload::start(&stage, &mut scenario.chance);
     let mut verified = [0; PARTITIONS as usize];
     // A mix takes two.
-    for cycle in 1..=cycles().max(if faults.len() > 1 { 2 } else { 1 }) {
+    for cycle in 1..=fault_cycles().max(if faults.len() > 1 { 2 } else { 1 }) {
         stage.acknowledgements(scenario.chance.below(200)).await;
         let fault = faults[scenario.chance.below(faults.len() as u64) as usize];
         println!("cycle {cycle}: {fault:?}");
@@ -66,12 +66,5 @@ pub(crate) async fn calm_down(scenario: &mut Scenario<'_>, load: Workload) {
     load.stop().await;
     for partition in 0..PARTITIONS {
         read_to_end(&stage, partition, 0, true).await;
-    }
-}
-
-pub(crate) fn cycles() -> u32 {
-    match std::env::var("STRAND_FAULT_CYCLES") {
-        Ok(text) => text.parse().expect("STRAND_FAULT_CYCLES is a number"),
-        Err(_) => 1,
     }
 }

@@ -8,7 +8,6 @@
 
 mod fault;
 mod fixture;
-mod groups;
 mod injection;
 mod mixed;
 mod one_by_one;

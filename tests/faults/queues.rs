@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, JumpingClock, skip};
+use strandline_tests::harness::{Cluster, JumpingClock, fault_cycles, skip};
 
 use crate::fault::Fault;
 use crate::fixture::Fixture;
-use crate::injection::{BROKERS, cycles};
+use crate::injection::BROKERS;
 use load::QueueLoad;
 
 /// How far a jumping clock is off, in seconds.
@@ -102,7 +102,7 @@ fn inject_at_leaders(
     cluster.create_topic("images", 1, BROKERS, &[]).ok();
     let mut loads = [("list", None), ("window", Some("images"))]
         .map(|(name, topic)| QueueLoad::start(cluster, name, topic, chance.next_u64()));
-    for cycle in 0..cycles().max(2) {
+    for cycle in 0..fault_cycles().max(2) {
         let target = &mut loads[cycle as usize % 2];
         target.await_progress();
         target.replace_worker();

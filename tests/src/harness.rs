@@ -8,6 +8,7 @@ mod binary;
 mod broker;
 mod change;
 mod cluster;
+mod cluster_metrics;
 mod flood;
 mod http;
 mod jumping_clock;
@@ -51,3 +52,11 @@ pub use secured::SecuredBroker;
 pub use segments::{bytes_on_disk, data_files, segment_files};
 pub use tampered_syncs::TamperedSyncs;
 pub use wait::{eventually, skip, skip_optional};
+
+/// How often a test injects its fault: `STRAND_FAULT_CYCLES`, or once.
+pub fn fault_cycles() -> u32 {
+    match std::env::var("STRAND_FAULT_CYCLES") {
+        Ok(text) => text.parse().expect("STRAND_FAULT_CYCLES is a number"),
+        Err(_) => 1,
+    }
+}

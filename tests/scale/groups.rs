@@ -7,14 +7,14 @@ use checker::history::{Action, Kind};
 use rpc::v1::ProduceBatch;
 use rpc::v1::{PlainRecords, Record, produce_batch::Payload};
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, TIMEOUT};
+use strandline_tests::harness::{Cluster, TIMEOUT, fault_cycles};
 use strandline_tests::load::{Stage, judge, read_to_end, take_part, value_of};
 use strandline_tests::members::Floor;
 use tokio::runtime::Runtime;
 use tokio::task::{JoinSet, block_in_place};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::injection::cycles;
+use crate::take_turn;
 
 const TOPIC: &str = "shared";
 const PARTITIONS: u32 = 40;
@@ -25,6 +25,7 @@ const LIFE: Duration = Duration::from_secs(15);
 
 #[test]
 fn a_hundred_consumers_share_what_there_is_while_they_and_brokers_die() {
+    let _turn = take_turn();
     let mut cluster = Cluster::start(3);
     let partitions = PARTITIONS.to_string();
     let create = ["topic", "create", TOPIC, "--partitions", &partitions];
@@ -49,7 +50,7 @@ async fn storm(cluster: &mut Cluster, stage: &Stage) {
         let chance = Chance::new(chance.next_u64());
         tasks.spawn(take_part(stage.clone(), floor.clone(), chance, LIFE));
     }
-    for cycle in 1..=2 * cycles() {
+    for cycle in 1..=2 * fault_cycles() {
         let pause = chance.duration(Duration::from_secs(2), Duration::from_secs(5));
         sleep(pause).await;
         let dies = chance.below(3) as u32;

@@ -9,7 +9,7 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::metrics::await_hibernating;
+use crate::take_turn;
 
 const TOPIC: &str = "many";
 
@@ -89,6 +89,7 @@ fn resident_kib(broker: &Broker) -> Option<u64> {
 
 #[test]
 fn a_broker_with_thousands_of_partitions_starts_serves_and_stays_small() {
+    let _turn = take_turn();
     let mut broker = Broker::start();
     let empty = resident_kib(&broker);
     let each_kib =
@@ -124,6 +125,7 @@ fn a_broker_with_thousands_of_partitions_starts_serves_and_stays_small() {
 
 #[test]
 fn hundreds_of_replicated_partitions_survive_the_loss_of_a_broker() {
+    let _turn = take_turn();
     let mut cluster = Cluster::start(3);
     let partitions = replicated();
     cluster.create_topic(TOPIC, partitions, 3, &[]).ok();
@@ -133,9 +135,9 @@ fn hundreds_of_replicated_partitions_survive_the_loss_of_a_broker() {
     });
     cluster.await_all_ready();
     // Both times include waking the partitions.
-    await_hibernating(&cluster, &cluster.ids(), partitions);
+    cluster.await_hibernating(&cluster.ids(), partitions);
     let before = write_to_all(&cluster.grpc(0), partitions);
-    await_hibernating(&cluster, &cluster.ids(), partitions);
+    cluster.await_hibernating(&cluster.ids(), partitions);
     cluster.kill(1);
     let after = write_to_all(&cluster.grpc(0), partitions);
     println!(

@@ -1,0 +1,15 @@
+//! Brokers with many partitions or consumers. These tests run one at a time: unoptimised brokers that share the processors
+//! with other tests lose their elections and sessions faster than they win them.
+
+#![allow(clippy::expect_used, clippy::unwrap_used)]
+
+mod groups;
+mod many;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Waits until no other test of this suite runs.
+fn take_turn() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+}
