@@ -45,7 +45,7 @@ class Suites(unittest.TestCase):
         self.judge("amqp091-go", results, "\n".join(outputs))
 
     def test_amqplib(self):
-        tests = installed("amqplib", "amqplib/node_modules/installed.json").parent / "amqplib/test"
+        tests = installed("amqplib", "amqplib/node_modules/installed").parent / "amqplib/test"
         results, outputs = {}, []
         # Its other files need no broker. The package's own command allows a test 1 s, too little on a busy machine.
         for file in ("callback_api", "channel_api", "connect"):
