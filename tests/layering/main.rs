@@ -5,6 +5,7 @@
 mod boxing;
 mod features;
 mod links;
+mod released;
 mod words;
 
 use std::collections::BTreeMap;
