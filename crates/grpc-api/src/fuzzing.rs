@@ -7,7 +7,7 @@ use rpc::v1;
 use crate::consumer::request;
 use crate::page;
 
-/// Decodes the bytes as each request type and validates them. Returns how many types decoded.
+/// Decodes the bytes as each listed request type and validates them. Returns how many types decoded.
 ///
 /// # Panics
 /// If a decoded request does not round-trip, or a validated one exceeds its limits.
@@ -29,6 +29,7 @@ pub fn every_request(bytes: &[u8], message_bytes_max: usize) -> usize {
         CreatePartitionsRequest,
         ApplyRetentionRequest,
         DescribeClusterRequest,
+        DescribeVersionsRequest,
         TransferLeadershipRequest,
         ReassignPartitionsRequest,
         RebalanceRequest,

@@ -1,4 +1,4 @@
-//! A client's bytes as each request of the API, checked as its service does.
+//! A client's bytes as the requests of `Producer`, `Consumer`, `Topic` and `Cluster`, checked as their services do.
 
 /// The broker's default.
 const MESSAGE_BYTES_MAX: usize = 16 << 20;
