@@ -1,7 +1,7 @@
 //! Three brokers under load while processes, disks and networks fail and operators change them; the checker judges what
 //! clients saw.
 //!
-//! `STRAND_FAULT_CYCLES` sets how often each test injects a fault (unless set: once, or twice where they differ),
+//! `STRAND_FAULT_CYCLES` sets how often each test injects a fault (unless set: once; the mixed test and those of queues twice),
 //! `STRAND_TEST_SEED` repeats a run's choices, `STRAND_FAULTS` names those that the mixed test is to choose from (all unless set).
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]

@@ -1,5 +1,7 @@
 //! Brokers with many partitions or consumers. These tests run one at a time: unoptimised brokers that share the processors
 //! with other tests lose their elections and sessions faster than they win them.
+//!
+//! `STRAND_FAULT_CYCLES` multiplies the faults that the consumers meet.
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 

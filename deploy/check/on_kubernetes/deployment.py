@@ -17,7 +17,7 @@ RELEASED = "released"
 CURRENT = "current"
 # Debug builds on a busy machine miss the default heartbeats, which would cause constant elections.
 PATIENT_SETTINGS = 'election_timeout = "2400ms"\nheartbeat_interval = "400ms"\n'
-# Makes the StatefulSet fit the last release.
+# Makes the StatefulSet fit the first release.
 RELEASED_PATCH = Path(__file__).with_name("released.yaml")
 # The exit code of `strand` for, among others, a topic that exists.
 INPUT_REFUSED = 4

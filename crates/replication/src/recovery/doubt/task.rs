@@ -80,11 +80,11 @@ impl DoubtTask {
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         };
-        let door = DoubtInbox {
+        let inbox = DoubtInbox {
             log: log.clone(),
             home: what.home.clone(),
         };
-        let _registration = what.context.peers.register(what.group, Arc::new(door));
+        let _registration = what.context.peers.register(what.group, Arc::new(inbox));
         let following = LogCopier {
             log: log.clone(),
             others: what.others(),

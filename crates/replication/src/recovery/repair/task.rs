@@ -74,11 +74,11 @@ impl RepairTask {
             self.report(&log, reason);
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
-        let door = RepairInbox {
+        let inbox = RepairInbox {
             repair: self.repair.clone(),
             home: what.home.clone(),
         };
-        let _registration = what.context.peers.register(what.group, Arc::new(door));
+        let _registration = what.context.peers.register(what.group, Arc::new(inbox));
         let pass = RepairPass {
             repair: self.repair.clone(),
             others: what.others(),
