@@ -9,37 +9,34 @@ use crate::scenario::Scenario;
 /// How many bits flip on one disk.
 const FLIPS: usize = 3;
 
+/// With this many, a partition's older half is neither written nor read.
+const SEGMENTS_MIN: usize = 3;
+
 pub(super) fn at_rest(scenario: &mut Scenario<'_>) {
-    scenario.settle();
+    await_segments(scenario);
     let victim = scenario.any();
     let logged = scenario.cluster.log(victim).len();
     scenario.stop(victim);
-    let all = all_segments(scenario, victim);
+    let all: Vec<_> = partitions(scenario, victim).flatten().collect();
     let damaged = flip(scenario, &all);
     scenario.cluster.launch(victim);
     repaired(scenario, victim, logged, &damaged);
 }
 
 pub(super) fn while_running(scenario: &mut Scenario<'_>) {
-    scenario.settle();
+    await_segments(scenario);
     let victim = scenario.any();
     // Data read since the start counts as verified, so restart first.
     scenario.stop(victim);
     scenario.cluster.restart(victim);
     let logged = scenario.cluster.log(victim).len();
-    let mut all = all_segments(scenario, victim);
-    // The newer half may be in use, or be read right now.
-    all.truncate(all.len() / 2);
-    if all.is_empty() {
-        println!("there is no finished segment yet");
-        return;
-    }
-    let damaged = flip(scenario, &all);
+    let olds: Vec<_> = partitions(scenario, victim).flat_map(older_half).collect();
+    let damaged = flip(scenario, &olds);
     repaired(scenario, victim, logged, &damaged);
 }
 
 pub(super) fn of_two(scenario: &mut Scenario<'_>) {
-    scenario.settle();
+    await_segments(scenario);
     let victims = scenario.shuffled();
     let [one, other] = [victims[0], victims[1]];
     let logged = [one, other].map(|id| scenario.cluster.log(id).len());
@@ -47,10 +44,7 @@ pub(super) fn of_two(scenario: &mut Scenario<'_>) {
     scenario.stop(other);
     // No entry is damaged on both.
     let olds: Vec<_> = partitions(scenario, one)
-        .filter_map(|mut of_one| {
-            of_one.truncate(of_one.len() / 2);
-            of_one.pop()
-        })
+        .filter_map(|of_one| older_half(of_one).pop())
         .collect();
     let news: Vec<_> = partitions(scenario, other)
         .filter_map(|mut of_one| of_one.pop())
@@ -70,11 +64,23 @@ fn partitions(scenario: &Scenario<'_>, id: u32) -> impl Iterator<Item = Vec<Segm
     (0..PARTITIONS).map(move |partition| segments(&data, partition))
 }
 
-fn all_segments(scenario: &Scenario<'_>, id: u32) -> Vec<Segment> {
-    partitions(scenario, id).flatten().collect()
+fn older_half(mut segments: Vec<Segment>) -> Vec<Segment> {
+    segments.truncate(segments.len() / 2);
+    segments
+}
+
+#[track_caller]
+fn await_segments(scenario: &mut Scenario<'_>) {
+    scenario.settle();
+    eventually("finished segments in every replica", || {
+        let members = scenario.members().into_iter();
+        let mut replicas = members.flat_map(|id| partitions(scenario, id));
+        replicas.all(|it| it.len() >= SEGMENTS_MIN).then_some(())
+    });
 }
 
 fn flip(scenario: &mut Scenario<'_>, among: &[Segment]) -> Vec<Segment> {
+    assert!(!among.is_empty(), "there is a segment to damage");
     let mut damaged = Vec::new();
     for _ in 0..FLIPS.min(among.len()) {
         let segment = among[scenario.chance.below(among.len() as u64) as usize].clone();
