@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, eventually};
+use strandline_tests::harness::{Cluster, eventually, fault_cycles};
 use strandline_tests::load::{PARTITIONS, Stage, Workload};
 use tokio::runtime::Handle;
 
@@ -16,8 +16,10 @@ use crate::injection::BROKERS;
 /// The topic under load.
 pub(crate) const TOPIC: &str = "under-load";
 
-/// Some hundred batches a second in all.
-const PACE: Duration = Duration::from_millis(10);
+/// Each producer's rest between batches. The shorter one, for long runs, saturates unoptimised brokers on a busy machine.
+fn pace() -> Duration {
+    Duration::from_millis(if fault_cycles() > 1 { 10 } else { 40 })
+}
 
 /// Scrub sealed segments continuously.
 const FLAGS: [&str; 1] = ["--scrub-interval=1s"];
@@ -45,7 +47,7 @@ impl<'a> Scenario<'a> {
         }
         let members: BTreeSet<_> = (0..BROKERS).collect();
         let addresses = members.iter().map(|id| cluster.grpc(*id)).collect();
-        let stage = Stage::new(TOPIC.to_owned(), addresses).at_pace(PACE);
+        let stage = Stage::new(TOPIC.to_owned(), addresses).at_pace(pace());
         // Small segments: faults also hit rolling.
         let config = [&["segment.bytes=65536"], config].concat();
         let created = cluster.create_topic(TOPIC, PARTITIONS, BROKERS, &config);

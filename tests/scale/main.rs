@@ -10,6 +10,14 @@ mod many;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use strandline_tests::harness::Cluster;
+
+/// Starts three brokers. At the default interval, the heartbeats of hundreds of partitions saturate unoptimised ones.
+fn start_cluster() -> Cluster {
+    let timers = ["--heartbeat-interval=300ms", "--election-timeout=1200ms"];
+    Cluster::start_with(3, &timers)
+}
+
 /// Waits until no other test of this suite runs.
 fn take_turn() -> MutexGuard<'static, ()> {
     static TURN: Mutex<()> = Mutex::new(());

@@ -135,7 +135,7 @@ pub(super) async fn ask_for_ends(stage: Stage) {
                 connected &= ask(&stage, &mut api, process, partition, End::Latest).await;
                 connected &= ask(&stage, &mut api, process, partition, End::Earliest).await;
             }
-            stage.pause().await;
+            tokio::join!(stage.pause(), stage.rest());
         }
     }
 }
