@@ -1,6 +1,6 @@
 //! The brokers' environment: disks whose power can be cut, hosts that can be isolated, or just this machine.
 
-use strandline_tests::harness::{Location, LoopDisk, Network};
+use strandline_tests::harness::{Location, LoopDisk, Network, Turn};
 
 use crate::fault::Fault;
 
@@ -13,6 +13,7 @@ const MEBIBYTES: u64 = 512;
 pub(crate) struct Fixture {
     disks: Vec<LoopDisk>,
     network: Option<Network>,
+    _turn: Turn,
 }
 
 impl Fixture {
@@ -22,6 +23,7 @@ impl Fixture {
     /// What the machine lacks.
     #[track_caller]
     pub(crate) fn of(test: &str, faults: &[Fault]) -> Result<Option<Self>, String> {
+        let _turn = Turn::on_a_processor();
         let mut network = None;
         if faults.iter().any(|fault| fault.needs_network()) {
             network = Network::inside(test, LOCATIONS)?;
@@ -34,7 +36,11 @@ impl Fixture {
             false => Ok(Vec::new()),
         };
         let disks = disks?;
-        Ok(Some(Self { disks, network }))
+        Ok(Some(Self {
+            disks,
+            network,
+            _turn,
+        }))
     }
 
     /// Where each broker stands.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, JumpingClock, fault_cycles, skip};
+use strandline_tests::harness::{Cluster, JumpingClock, Turn, fault_cycles, skip};
 
 use crate::fault::Fault;
 use crate::fixture::Fixture;
@@ -18,6 +18,7 @@ const CLOCK_ERROR: i64 = 3_600;
 
 #[test]
 fn no_message_is_lost_or_has_two_holders_while_leaders_are_killed_and_paused() {
+    let _turn = Turn::on_a_processor();
     let mut chance = Chance::seeded();
     let kills_first = chance.below(2) == 0;
     let mut cluster = Cluster::start(BROKERS);
@@ -64,6 +65,7 @@ fn no_message_is_lost_or_has_two_holders_while_leaders_are_cut_off() {
 /// A new leader whose clock is ahead ends leases early, so handlers may overlap here.
 #[test]
 fn no_message_is_lost_while_clocks_jump_and_leaders_are_killed() {
+    let _turn = Turn::on_a_processor();
     let mut cluster = Cluster::plan(BROKERS, &[]);
     let install = |id| JumpingClock::install(&mut cluster, id);
     let clocks: Vec<_> = (0..BROKERS).map(install).collect();

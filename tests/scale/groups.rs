@@ -7,14 +7,14 @@ use checker::history::{Action, Kind};
 use rpc::v1::ProduceBatch;
 use rpc::v1::{PlainRecords, Record, produce_batch::Payload};
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, TIMEOUT, fault_cycles};
+use strandline_tests::harness::{Cluster, TIMEOUT, Turn, fault_cycles};
 use strandline_tests::load::{Stage, judge, read_to_end, take_part, value_of};
 use strandline_tests::members::Floor;
 use tokio::runtime::Runtime;
 use tokio::task::{JoinSet, block_in_place};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::{start_cluster, take_turn};
+use crate::start_cluster;
 
 const TOPIC: &str = "shared";
 const PARTITIONS: u32 = 40;
@@ -25,7 +25,7 @@ const LIFE: Duration = Duration::from_secs(15);
 
 #[test]
 fn a_hundred_consumers_share_what_there_is_while_they_and_brokers_die() {
-    let _turn = take_turn();
+    let _turn = Turn::alone();
     let mut cluster = start_cluster();
     let partitions = PARTITIONS.to_string();
     let create = ["topic", "create", TOPIC, "--partitions", &partitions];

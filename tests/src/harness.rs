@@ -26,6 +26,7 @@ mod secret_files;
 mod secured;
 mod segments;
 mod tampered_syncs;
+mod turn;
 mod wait;
 mod witness;
 
@@ -51,6 +52,7 @@ pub use secret_files::{SecretFiles, new_cluster_key};
 pub use secured::SecuredBroker;
 pub use segments::{bytes_on_disk, data_files, segment_files};
 pub use tampered_syncs::TamperedSyncs;
+pub use turn::Turn;
 pub use wait::{eventually, skip, skip_optional};
 
 /// How often a test injects its fault: `STRAND_FAULT_CYCLES`, or once.
