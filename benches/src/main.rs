@@ -48,6 +48,7 @@
 //! | `many-queues` | 50,000 queues; 10,000 connections with a consumer each | none of them | – |
 //! | `console-lists` | the console's pages with 10,000 topics and groups: time, size; idle CPU and memory | `/healthz` | – |
 //! | `console-load` | produce at a fixed rate beside live readers, idle tabs and searches: p50, p99; `/healthz` | nobody looking | – |
+//! | `versus` | the loads of P1, P4 and P6 in short passes | the build that `--before` names | – |
 //! | `aa` | P1's floor against itself | the same | how far noise alone moves a ratio |
 //! | `micro` | the storage in this process | bare system calls | – |
 //! | `floors` | the floors without a broker | – | – |

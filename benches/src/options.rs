@@ -50,7 +50,7 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 10.0)]
     pub(crate) gigabytes: f64,
 
-    /// A second broker binary to compare with in the target `kafka`.
+    /// A second broker binary to compare with in the targets `kafka` and `versus`.
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) before: Option<PathBuf>,
 
@@ -154,13 +154,15 @@ pub(crate) enum Target {
     ConsoleLists,
     /// Produce latency beside the console's live readers, idle tabs and searches.
     ConsoleLoad,
+    /// The loads of P1, P4 and P6, against the build that --before names.
+    Versus,
     /// A floor against itself, to show this machine's current noise.
     Aa,
     /// The storage alone, in this process, against bare system calls.
     Micro,
     /// The floors alone, without a broker.
     Floors,
-    /// All targets except `floors`, `kafka` and `profile`.
+    /// All targets except `floors`, `kafka`, `profile` and `versus`.
     All,
 }
 
@@ -174,7 +176,7 @@ impl Target {
         all.filter(|target| {
             !matches!(
                 target,
-                Self::All | Self::Floors | Self::Kafka | Self::Profile
+                Self::All | Self::Floors | Self::Kafka | Self::Profile | Self::Versus
             )
         })
         .collect()

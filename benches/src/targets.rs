@@ -30,6 +30,7 @@ mod storage;
 mod thousands;
 mod tls;
 mod tls_peers;
+mod versus;
 
 use std::path::PathBuf;
 
@@ -110,6 +111,7 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::ManyQueues => many_queues::measure(setup),
         Target::ConsoleLists => console_lists::measure(setup),
         Target::ConsoleLoad => console_load::measure(setup),
+        Target::Versus => versus::measure(setup),
         Target::Aa => floors::against_itself(setup),
         Target::Micro => storage::measure(setup),
         Target::Floors => floors::all(setup),

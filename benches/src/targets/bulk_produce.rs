@@ -16,7 +16,7 @@ use crate::load::{Producer, Protocol, encoded_batch, send_batches};
 pub(super) const BATCH_BYTES: usize = 64 << 10;
 /// 0.5 GiB per pass.
 pub(super) const BATCHES: u64 = 8 << 10;
-const IN_FLIGHT: usize = 64;
+pub(super) const IN_FLIGHT: usize = 64;
 
 /// The floor's subject index, after the two ports.
 const FLOOR: usize = 2;

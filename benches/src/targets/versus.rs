@@ -1,0 +1,138 @@
+//! The loads of P1, P4 and P6 on two builds of the broker, in short passes that take turns.
+//!
+//! A machine's speed drifts between separate runs by more than the few per cent that tell two builds apart.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+
+use super::{Setup, bulk_produce, durable};
+use crate::broker::{Broker, Durability};
+use crate::harness::{Figure, Pass, Rounds, Scratch, Subject, alternate};
+use crate::load::{ClosedLoop, Producer, Protocol, Until, encoded_batch, produce_frame};
+
+/// Short passes of each build for one of `--rounds`.
+const PASSES_PER_ROUND: usize = 10;
+
+const BULK_BATCHES: u64 = 1_024;
+const ROUND_TRIPS: u64 = 1_000;
+const DURABLE_PASS: Until = Until::Time {
+    warm_up: Duration::from_millis(50),
+    measured: Duration::from_millis(200),
+};
+
+const PORTS: [(Protocol, &str); 2] = [(Protocol::Grpc, "gRPC"), (Protocol::Kafka, "Kafka")];
+
+/// Each figure of `--broker` against that of `--before`.
+pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
+    let before = setup.before.as_deref();
+    let before = before.context("`versus` compares two builds; name the other with --before")?;
+    let scratch = Scratch::new()?;
+    let builds = Builds {
+        now: Broker::start(&setup.broker, &scratch.path().join("now"))?,
+        before: Broker::start(before, &scratch.path().join("before"))?,
+        passes: setup.rounds * PASSES_PER_ROUND,
+    };
+    Ok([builds.bulk()?, builds.durable()?, builds.idle()?].concat())
+}
+
+struct Builds {
+    now: Broker,
+    before: Broker,
+    passes: usize,
+}
+
+impl Builds {
+    fn bulk(&self) -> Result<Vec<Figure>> {
+        let batch = encoded_batch(bulk_produce::BATCH_BYTES, 1)?;
+        let topics = Cell::new(0);
+        let mut figures = Vec::new();
+        for (protocol, port) in PORTS {
+            let rounds = self.alternate(|broker| {
+                let topic = format!("bulk-{}", topics.replace(topics.get() + 1));
+                broker.create_topic(&topic, 1, Durability::PageCache)?;
+                let load = Producer {
+                    topic: &topic,
+                    batch: &batch,
+                    in_flight: bulk_produce::IN_FLIGHT,
+                    batches: BULK_BATCHES,
+                };
+                let pass = broker.measure_at(protocol, |address| load.run(protocol, address))?;
+                broker.delete_topic(&topic)?;
+                Ok(pass)
+            })?;
+            let what = format!("bulk produce, {port}, broker CPU");
+            let cpu = Pass::cpu_seconds_per_gigabyte;
+            figures.push(figure("P1", what, &rounds, cpu, "s/GB"));
+        }
+        Ok(figures)
+    }
+
+    fn durable(&self) -> Result<Vec<Figure>> {
+        self.create_topic("durable", Durability::Fsync)?;
+        let message = produce_frame("durable", 0, encoded_batch(durable::BATCH_BYTES, 1)?)?;
+        let mut figures = Vec::new();
+        for (streams, in_flight) in [(durable::CALLERS, 1), (1, durable::CALLERS)] {
+            let load = ClosedLoop {
+                streams: vec![vec![message.clone()]; streams],
+                in_flight,
+                until: DURABLE_PASS,
+                batch_bytes: durable::BATCH_BYTES,
+            };
+            let rounds = self.alternate(|broker| broker.measure(|address| load.run(address)))?;
+            let what = |name| format!("durable produce, {streams} x {in_flight} in flight, {name}");
+            let rate = Pass::batches_per_second;
+            figures.push(figure("P4", what("rate"), &rounds, rate, "batches/s"));
+            figures.push(figure("P4", what("p99"), &rounds, Pass::p99, "us"));
+        }
+        Ok(figures)
+    }
+
+    fn idle(&self) -> Result<Vec<Figure>> {
+        self.create_topic("idle", Durability::PageCache)?;
+        let load = Producer {
+            topic: "idle",
+            batch: &encoded_batch(durable::BATCH_BYTES, 1)?,
+            in_flight: 1,
+            batches: ROUND_TRIPS,
+        };
+        let mut figures = Vec::new();
+        for (protocol, port) in PORTS {
+            let rounds = self.alternate(|broker| {
+                broker.measure_at(protocol, |address| load.run(protocol, address))
+            })?;
+            let what = format!("idle acknowledgement, {port}, p50");
+            figures.push(figure("P6", what, &rounds, Pass::p50, "us"));
+        }
+        Ok(figures)
+    }
+
+    fn create_topic(&self, name: &str, durability: Durability) -> Result<()> {
+        self.now.create_topic(name, 1, durability)?;
+        self.before.create_topic(name, 1, durability)?;
+        Ok(())
+    }
+
+    fn alternate(&self, pass: impl Fn(&Broker) -> Result<Pass>) -> Result<Rounds> {
+        let now = Subject::new("now", || pass(&self.now));
+        let before = Subject::new("before", || pass(&self.before));
+        alternate(self.passes, vec![now, before])
+    }
+}
+
+fn figure(
+    target: &'static str,
+    what: String,
+    rounds: &Rounds,
+    value: fn(&Pass) -> f64,
+    unit: &'static str,
+) -> Figure {
+    Figure {
+        floor_is: "the other build",
+        floor: Some(rounds.values(1, value)),
+        compared: rounds.ratio(0, 1, value),
+        compared_unit: "x",
+        ..Figure::plain(target, what, rounds.values(0, value), unit)
+    }
+}
