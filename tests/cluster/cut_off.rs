@@ -9,7 +9,7 @@ use strandline_tests::harness::{Cluster, Location, Network, TIMEOUT, eventually,
 
 const TOPIC: &str = "numbered";
 
-/// On a quiet machine it takes less than three seconds.
+/// On a quiet machine it takes a few seconds.
 const MOVED_WITHIN: Duration = Duration::from_secs(12);
 
 /// A client that follows the brokers' metadata, as Kafka clients do.

@@ -14,8 +14,6 @@ use tokio::runtime::Runtime;
 use tokio::task::{JoinSet, block_in_place};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::start_cluster;
-
 const TOPIC: &str = "shared";
 const PARTITIONS: u32 = 40;
 const CONSUMERS: usize = 100;
@@ -26,7 +24,7 @@ const LIFE: Duration = Duration::from_secs(15);
 #[test]
 fn a_hundred_consumers_share_what_there_is_while_they_and_brokers_die() {
     let _turn = Turn::alone();
-    let mut cluster = start_cluster();
+    let mut cluster = Cluster::start(3);
     let partitions = PARTITIONS.to_string();
     let create = ["topic", "create", TOPIC, "--partitions", &partitions];
     cluster.strand(&create).ok();

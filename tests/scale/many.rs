@@ -4,12 +4,10 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use rpc::v1::ProduceRequest;
-use strandline_tests::harness::{Api, Broker, TIMEOUT, Turn, batch_of, eventually};
+use strandline_tests::harness::{Api, Broker, Cluster, TIMEOUT, Turn, batch_of, eventually};
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-
-use crate::start_cluster;
 
 const TOPIC: &str = "many";
 
@@ -126,7 +124,7 @@ fn a_broker_with_thousands_of_partitions_starts_serves_and_stays_small() {
 #[test]
 fn hundreds_of_replicated_partitions_survive_the_loss_of_a_broker() {
     let _turn = Turn::alone();
-    let mut cluster = start_cluster();
+    let mut cluster = Cluster::start(3);
     let partitions = replicated();
     cluster.create_topic(TOPIC, partitions, 3, &[]).ok();
     eventually("every replica in sync", || {

@@ -6,8 +6,8 @@ use rustix::process::Signal;
 
 use crate::scenario::Scenario;
 
-/// Long enough for an election, several times over.
-const PAUSE_MAX: Duration = Duration::from_secs(3);
+/// Long enough for an election, twice over.
+const PAUSE_MAX: Duration = Duration::from_secs(4);
 
 pub(super) fn kill(scenario: &mut Scenario<'_>) {
     let victim = scenario.any();

@@ -18,6 +18,13 @@ use super::running::{Running, TIMEOUT};
 use super::strand_binary;
 use super::wait::eventually;
 
+/// A heartbeat counts only if it is answered within its interval. Unoptimised brokers on a busy machine miss the default one,
+/// and elect leaders without end. The shipped binary runs with its defaults.
+const PATIENT_TIMERS: [(&str, &str); 2] = [
+    ("STRAND_HEARTBEAT_INTERVAL", "250ms"),
+    ("STRAND_ELECTION_TIMEOUT", "1500ms"),
+];
+
 /// Brokers 0 to N-1, and those that come later. They run only where a test has started them.
 #[derive(Debug)]
 pub struct Cluster {
@@ -441,6 +448,9 @@ impl Cluster {
             }
         };
         without_settings(&mut command);
+        if std::env::var_os("STRAND_SHIPPED_BINARY").is_none() {
+            command.envs(PATIENT_TIMERS);
+        }
         // Earlier releases ignore these variables, and would refuse the flags.
         command.env("STRAND_AMQP", self.amqp(id));
         if !member.host.starts_with("127.") {
