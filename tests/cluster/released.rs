@@ -2,7 +2,7 @@
 
 mod data;
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -53,10 +53,11 @@ impl Release {
             return None;
         }
         let unpacked = home.path().join(name);
-        let file = File::create(&unpacked).expect("the file can be created");
+        // Only xz opens the program for writing. Another test's child would inherit our descriptor, and make it busy.
+        let copy = home.path().join(format!("{name}.xz"));
+        fs::copy(&packed, &copy).expect("the archive is copied");
         let mut xz = Command::new("xz");
-        xz.args(["--decompress", "--stdout", &packed]).stdout(file);
-        match xz.status() {
+        match xz.args(["--decompress", "--force"]).arg(copy).status() {
             Ok(status) => assert!(status.success(), "{packed} cannot be unpacked: {status}"),
             Err(error) => {
                 skip(&test, &format!("xz: {error}"));

@@ -50,7 +50,10 @@ impl EmptyRoot {
         chown(volume, Some(USER), Some(USER)).expect("the volume is the user's");
         let names = format!("nameserver {name_server}\n");
         fs::write(path.join("etc/resolv.conf"), names).expect("the name server's address");
-        fs::copy(binary, path.join("strand")).expect("the static binary is copied");
+        // Not `fs::copy`: another test's child would inherit its descriptor, and make the program busy.
+        let mut cp = Command::new("cp");
+        let copied = cp.arg(binary).arg(path.join("strand")).status();
+        assert!(copied.expect("cp runs").success(), "the binary is copied");
         // A temporary directory is accessible to its owner only.
         let all_read = std::os::unix::fs::PermissionsExt::from_mode(0o755);
         fs::set_permissions(path, all_read).expect("others may read the root");
