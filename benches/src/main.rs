@@ -2,7 +2,7 @@
 //!
 //! ```sh
 //! cargo run --release -p strandline-benches -- p1          # one target
-//! cargo run --release -p strandline-benches -- all         # all except `kafka`, in about forty minutes
+//! cargo run --release -p strandline-benches -- all         # nearly all, in about forty minutes
 //! cargo run --release -p strandline-benches -- all --json  # machine-readable
 //! cargo run --release -p strandline-benches -- kafka --markdown               # against Apache Kafka, in about twenty minutes, as a table
 //! cargo run --release -p strandline-benches -- kafka --before PROGRAM         # and against another build
