@@ -16,7 +16,7 @@ use crate::load::{Producer, Protocol, encoded_batch, send_batches};
 pub(super) const BATCH_BYTES: usize = 64 << 10;
 /// 0.5 GiB per pass.
 pub(super) const BATCHES: u64 = 8 << 10;
-pub(super) const IN_FLIGHT: usize = 64;
+const IN_FLIGHT: usize = 64;
 
 /// The floor's subject index, after the two ports.
 const FLOOR: usize = 2;
@@ -83,32 +83,49 @@ pub(super) fn throughput(setup: &Setup) -> Result<Vec<Figure>> {
 /// Alternates between the broker's two ports and a floor.
 fn rounds(setup: &Setup, floor: FloorServer) -> Result<Rounds> {
     let scratch = Scratch::new()?;
-    let batch = encoded_batch(BATCH_BYTES, 1)?;
+    let load = Bulk::new(BATCHES)?;
     let floor = RawReceiver::start(floor, &scratch)?;
     let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
-    let passes = Cell::new(0);
-    let through = |protocol| {
-        // Use a new log for each pass, as the floor uses a new file.
-        let topic = format!("bulk-{}", passes.replace(passes.get() + 1));
+    alternate(
+        setup.rounds,
+        vec![
+            Subject::new("broker, gRPC", || load.pass(&broker, Protocol::Grpc)),
+            Subject::new("broker, Kafka", || load.pass(&broker, Protocol::Kafka)),
+            Subject::new("floor", || floor.pass(&load.batch)),
+        ],
+    )
+}
+
+/// The load on a broker.
+pub(super) struct Bulk {
+    batch: Bytes,
+    batches_per_pass: u64,
+    passes: Cell<u32>,
+}
+
+impl Bulk {
+    pub(super) fn new(batches_per_pass: u64) -> Result<Self> {
+        Ok(Self {
+            batch: encoded_batch(BATCH_BYTES, 1)?,
+            batches_per_pass,
+            passes: Cell::new(0),
+        })
+    }
+
+    /// Each pass has a new log, as the floor has a new file.
+    pub(super) fn pass(&self, broker: &Broker, protocol: Protocol) -> Result<Pass> {
+        let topic = format!("bulk-{}", self.passes.replace(self.passes.get() + 1));
         broker.create_topic(&topic, 1, Durability::PageCache)?;
         let load = Producer {
             topic: &topic,
-            batch: &batch,
+            batch: &self.batch,
             in_flight: IN_FLIGHT,
-            batches: BATCHES,
+            batches: self.batches_per_pass,
         };
         let pass = broker.measure_at(protocol, |address| load.run(protocol, address))?;
         broker.delete_topic(&topic)?;
         Ok(pass)
-    };
-    alternate(
-        setup.rounds,
-        vec![
-            Subject::new("broker, gRPC", || through(Protocol::Grpc)),
-            Subject::new("broker, Kafka", || through(Protocol::Kafka)),
-            Subject::new("floor", || floor.pass(&batch)),
-        ],
-    )
+    }
 }
 
 /// The floor's server.

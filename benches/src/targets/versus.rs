@@ -2,12 +2,12 @@
 //!
 //! A machine's speed drifts between separate runs by more than the few per cent that tell two builds apart.
 
-use std::cell::Cell;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-use super::{Setup, bulk_produce, durable};
+use super::bulk_produce::Bulk;
+use super::{Setup, durable};
 use crate::broker::{Broker, Durability};
 use crate::harness::{Figure, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::{ClosedLoop, Producer, Protocol, Until, encoded_batch, produce_frame};
@@ -45,23 +45,10 @@ struct Builds {
 
 impl Builds {
     fn bulk(&self) -> Result<Vec<Figure>> {
-        let batch = encoded_batch(bulk_produce::BATCH_BYTES, 1)?;
-        let topics = Cell::new(0);
+        let load = Bulk::new(BULK_BATCHES)?;
         let mut figures = Vec::new();
         for (protocol, port) in PORTS {
-            let rounds = self.alternate(|broker| {
-                let topic = format!("bulk-{}", topics.replace(topics.get() + 1));
-                broker.create_topic(&topic, 1, Durability::PageCache)?;
-                let load = Producer {
-                    topic: &topic,
-                    batch: &batch,
-                    in_flight: bulk_produce::IN_FLIGHT,
-                    batches: BULK_BATCHES,
-                };
-                let pass = broker.measure_at(protocol, |address| load.run(protocol, address))?;
-                broker.delete_topic(&topic)?;
-                Ok(pass)
-            })?;
+            let rounds = self.alternate(|broker| load.pass(broker, protocol))?;
             let what = format!("bulk produce, {port}, broker CPU");
             let cpu = Pass::cpu_seconds_per_gigabyte;
             figures.push(figure("P1", what, &rounds, cpu, "s/GB"));
