@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, eventually, fault_cycles};
+use strandline_tests::harness::{Cluster, eventually, is_shipped, strand_binary};
 use strandline_tests::load::{PARTITIONS, Stage, Workload};
 use tokio::runtime::Handle;
 
@@ -16,9 +16,9 @@ use crate::injection::BROKERS;
 /// The topic under load.
 pub(crate) const TOPIC: &str = "under-load";
 
-/// Each producer's rest between batches. The shorter one, for long runs, saturates unoptimised brokers on a busy machine.
+/// Each producer's rest between batches. The shorter one saturates unoptimised brokers on a busy machine.
 fn pace() -> Duration {
-    Duration::from_millis(if fault_cycles() > 1 { 10 } else { 40 })
+    Duration::from_millis(if is_shipped(strand_binary()) { 10 } else { 40 })
 }
 
 /// Scrub sealed segments continuously.

@@ -10,8 +10,8 @@ use crate::scenario::{Scenario, TOPIC};
 /// A fifth of a second.
 const SLOW_SYNC: &str = "delay_enter=200000";
 
-/// How long a broker that must not take part is watched.
-const WATCH: Duration = Duration::from_secs(2);
+/// How long a broker that must not take part is watched: several election timeouts.
+const WATCH: Duration = Duration::from_secs(5);
 
 /// How often the older copy of a disk is started, as a supervisor would retry.
 const COPY_STARTS: u32 = 3;

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use crate::scenario::Scenario;
 
 /// Long enough for an election, twice over.
-const PAUSE_MAX: Duration = Duration::from_secs(4);
+const PAUSE_MAX: Duration = Duration::from_secs(7);
 
 pub(super) fn kill(scenario: &mut Scenario<'_>) {
     let victim = scenario.any();

@@ -17,6 +17,11 @@ pub fn strand_binary() -> &'static Path {
     })
 }
 
+/// Whether this is the optimised binary that `STRAND_SHIPPED_BINARY` names.
+pub fn is_shipped(binary: &Path) -> bool {
+    std::env::var_os("STRAND_SHIPPED_BINARY").is_some_and(|shipped| shipped == binary)
+}
+
 /// A dynamically linked `strand` of the test's profile. Except for `test`, `deploy/image/build-static` leaves a static
 /// one in its place.
 pub(super) fn linked_binary() -> PathBuf {

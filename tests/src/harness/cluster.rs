@@ -15,8 +15,8 @@ use super::http::{HttpAnswer, get};
 use super::ports::free_port;
 use super::ran::{Ran, admin_socket, against, run, without_settings};
 use super::running::{Running, TIMEOUT};
-use super::strand_binary;
 use super::wait::eventually;
+use super::{is_shipped, strand_binary};
 
 /// A heartbeat counts only if it is answered within its interval. Unoptimised brokers on a busy machine miss the default one,
 /// and elect leaders without end. The shipped binary runs with its defaults.
@@ -448,7 +448,7 @@ impl Cluster {
             }
         };
         without_settings(&mut command);
-        if std::env::var_os("STRAND_SHIPPED_BINARY").is_none() {
+        if !is_shipped(binary) {
             command.envs(PATIENT_TIMERS);
         }
         // Earlier releases ignore these variables, and would refuse the flags.
