@@ -4,9 +4,9 @@
 //! the change, and put a `#[non_exhaustive]` type beside the old one.
 
 macro_rules! variants {
-    ($($name:ident: $($variant:ident),+;)+) => {
+    ($($name:ident: $($variant:ident $(($payload:pat))?),+;)+) => {
         $(const _: fn(strandline_client::$name) = |value| match value {
-            $(strandline_client::$name::$variant { .. })|+ => {}
+            $(strandline_client::$name::$variant $(($payload))?)|+ => {}
         };)+
     };
 }
@@ -23,15 +23,15 @@ variants! {
     Durability: Fsync, PageCache;
     ExitClass: Failed, NotFound, Refused, Unavailable, OverLimit;
     FindingKind: NotAllowed, FailedLogin, Anonymous, Plaintext;
-    Grantee: Everyone, Anonymous, User, Role;
+    Grantee: Everyone, Anonymous, User(_), Role(_);
     Operation: All, Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs,
         AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens, TwoPhaseCommit;
     PatternType: Literal, Prefixed;
     Permission: Deny, Allow;
-    Principal: Admin, Broker, User, Anonymous;
-    PrincipalError: Malformed, Reserved, UnknownType;
+    Principal: Admin, Broker(_), User(_), Anonymous;
+    PrincipalError: Malformed, Reserved(_), UnknownType(_);
     QuotaKey: ProduceBytes, FetchBytes, RequestTime, TopicChanges;
-    QuotaName: Default, Named;
+    QuotaName: Default, Named(_);
     Reason: NotProven, NotAllowed, TlsRequired, UnknownUser, UserExists, UnknownToken, AccessLimit,
         ClusterKeyNeeded, InvalidField, MalformedMessage, InvalidTopicName, UnknownTopic,
         UnknownPartition, TopicExists, UnknownConfig, InvalidConfig, InvalidPartitionCount,

@@ -28,6 +28,7 @@ pub fn every_request(bytes: &[u8], message_bytes_max: usize) -> usize {
         DeleteTopicRequest,
         CreatePartitionsRequest,
         ApplyRetentionRequest,
+        AcceptLossRequest,
         DescribeClusterRequest,
         DescribeVersionsRequest,
         TransferLeadershipRequest,
