@@ -24,6 +24,10 @@ use crate::connector::BrokerChannel;
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
+/// A refused call is repeated only with this much time left, or a quarter of a short timeout. With less, the last attempt would
+/// time out, which hides the refusal and leaves the outcome unknown.
+const LAST_ATTEMPT: Duration = Duration::from_secs(1);
+
 /// When a call may be retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RetryPolicy {
@@ -74,6 +78,7 @@ impl Client {
         send: impl AsyncFn(&mut A, Request<M>) -> Result<Response<R>, Status>,
     ) -> Result<R, CallError> {
         let end = Instant::now() + self.request_timeout();
+        let last_attempt = LAST_ATTEMPT.min(self.request_timeout() / 4);
         let mut backoff = BACKOFF_MIN;
         let mut out_of_reach = 0;
         loop {
@@ -108,6 +113,9 @@ impl Client {
                 return Err(error);
             }
             if !error.is_no_answer() {
+                if Instant::now() + backoff + last_attempt > end {
+                    return Err(error);
+                }
                 sleep(backoff).await;
                 backoff = (backoff * 2).min(BACKOFF_MAX);
             }
@@ -142,5 +150,40 @@ impl Client {
             self.learn_others().await;
         }
         self.fail_over_from(address);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rpc::{Reason, v1};
+
+    use super::*;
+    use crate::ClientSettings;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_call_that_is_refused_until_its_time_is_up_ends_with_the_refusal() {
+        let settings = ClientSettings {
+            request_timeout: Duration::from_secs(3),
+            ..ClientSettings::default()
+        };
+        // Nothing is sent to them.
+        let addresses = ["127.0.0.1:1", "127.0.0.1:2"].map(String::from);
+        let client = Client::connect_to_any(&addresses, settings).unwrap();
+        for latency in (0..700).step_by(10).map(Duration::from_millis) {
+            let end = Instant::now() + client.request_timeout();
+            let refuse = async |_: &mut Clusters, _| {
+                sleep(latency).await;
+                Err::<Response<()>, _>(match Instant::now() < end {
+                    true => v1::Error::new(Reason::NotReady, "not now").into(),
+                    false => Status::deadline_exceeded(""),
+                })
+            };
+            let ended = client.call(RetryPolicy::Always, (), refuse).await;
+            assert!(
+                matches!(&ended, Err(CallError::Refused(refusal)) if refusal.is(Reason::NotReady)),
+                "with answers after {latency:?}: {ended:?}"
+            );
+            assert!(Instant::now() + BACKOFF_MAX + LAST_ATTEMPT > end);
+        }
     }
 }
