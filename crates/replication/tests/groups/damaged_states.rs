@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::ReplicaId;
 use replication::{GroupStart, OpenGroupError, StateGroup};
-use segment_log::disk::{SimulatedDisk, durable};
+use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{PATIENCE, Process, delete_purged, until};
 use crate::network::Network;
@@ -155,8 +155,7 @@ impl States {
             false => files.remove(0),
         };
         let disk = &self.disks[replica];
-        let bytes = durable::read_small_file(&*disk.mount(), &file, 1 << 24);
-        let bytes = bytes.unwrap().unwrap();
+        let bytes = disk.bytes(&file).unwrap();
         let used = bytes.iter().rposition(|byte| *byte != 0).unwrap() as u64;
         disk.flip_bit(&file, used / 2, 3).unwrap();
         file

@@ -8,7 +8,7 @@ use std::time::Duration;
 use model::batch::BatchHeader;
 use model::{FilePosition, Offset, PartitionIndex};
 use replication::OpenGroupError;
-use segment_log::disk::{SimulatedDisk, durable};
+use segment_log::disk::SimulatedDisk;
 
 use crate::catching_up::trim;
 use crate::harness::{TOPIC, batch, read_all, until};
@@ -17,17 +17,12 @@ use crate::trio::Cluster;
 /// The segment files of a replica, ascending, and their bytes.
 pub(crate) fn files(disk: &SimulatedDisk) -> Vec<(PathBuf, Vec<u8>)> {
     let directory = directory();
-    let mounted = disk.mount();
-    let listed = mounted.list(&directory).unwrap().into_iter();
-    let names = listed.filter(|entry| entry.name.ends_with(".log"));
-    let read = |name: String| {
-        let file = directory.join(name);
-        let bytes = durable::read_small_file(&*mounted, &file, 1 << 24)
-            .unwrap()
-            .unwrap();
-        (file, bytes)
-    };
-    names.map(|entry| read(entry.name)).collect()
+    let listed = disk.mount().list(&directory).unwrap().into_iter();
+    let files = listed.filter(|entry| entry.name.ends_with(".log"));
+    let files = files.map(|entry| directory.join(entry.name));
+    files
+        .filter_map(|file| disk.bytes(&file).map(|bytes| (file, bytes)))
+        .collect()
 }
 
 pub(crate) fn directory() -> PathBuf {

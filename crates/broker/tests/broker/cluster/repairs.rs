@@ -45,7 +45,7 @@ async fn a_scrub_finds_flipped_bits_and_the_replica_gets_the_same_bytes_again() 
         }
         stage.broker(damaged).scrub_now().await;
         eventually("the bytes are as before", async || {
-            stage.segments(damaged, "t")[..sealed.len()] == *sealed
+            stage.segments(damaged, "t").starts_with(sealed)
         })
         .await;
         stage.all_ready().await;
