@@ -1,5 +1,6 @@
 //! Retention from outside: disk use stays bounded, segment files are deleted, readers get an error.
 
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,6 +11,10 @@ use strandline_tests::harness::{Api, Broker, bytes_on_disk, eventually, segment_
 use tokio::runtime::Runtime;
 
 const SEGMENT_BYTES: u64 = 64 << 10;
+
+/// Where `retention.bytes=200000` leaves the start of 1,000 records. Up to a segment more stays, and with its share of the
+/// headers a record takes up to 1,200 bytes, depending on how the producer has batched it.
+const START_BY_SIZE: RangeInclusive<u64> = 700..=833;
 
 /// A broker that looks for old segments often.
 fn broker() -> Broker {
@@ -165,13 +170,10 @@ fn retention_bytes_keeps_the_newest_segments() {
     create(&broker, "sized", &["retention.bytes=200000"]);
     produce(&broker, "sized", 1_000);
     eventually("retention by size", || {
-        (log_start(&broker, "sized") >= 700).then_some(())
+        (log_start(&broker, "sized") >= *START_BY_SIZE.start()).then_some(())
     });
     let start = log_start(&broker, "sized");
-    assert!(
-        start <= 800,
-        "retention.bytes=200000 keeps 200 records of 1,000 bytes, but the log starts at {start}"
-    );
+    assert!(START_BY_SIZE.contains(&start), "the log starts at {start}");
     eventually("the removal of their files", || {
         let on_disk = bytes_on_disk(&broker.data().join("partitions"));
         (on_disk < 450_000).then_some(())
@@ -186,7 +188,7 @@ fn retention_can_be_applied_on_demand() {
     assert_eq!(log_start(&broker, "asked"), 0);
     broker.strand(&["topic", "apply-retention", "asked"]).ok();
     let start = log_start(&broker, "asked");
-    assert!((700..=800).contains(&start), "the log starts at {start}");
+    assert!(START_BY_SIZE.contains(&start), "the log starts at {start}");
 }
 
 /// Produces a record with a timestamp `ahead` in the future.
