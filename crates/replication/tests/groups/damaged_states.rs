@@ -130,10 +130,8 @@ impl States {
     /// A replica's files with this suffix.
     fn files(&self, replica: usize, suffix: &str) -> Vec<PathBuf> {
         let directory = Path::new("state").join(NAME);
-        let listed = self.disks[replica].mount().list(&directory).unwrap();
-        let names = listed.into_iter().map(|entry| entry.name);
-        let wanted = names.filter(|name| name.ends_with(suffix));
-        wanted.map(|name| directory.join(name)).collect()
+        let files = self.disks[replica].files(&directory, suffix).unwrap();
+        files.into_iter().map(|(file, _)| file).collect()
     }
 
     fn damage_states(&self, replica: usize) {

@@ -16,13 +16,7 @@ use crate::trio::Cluster;
 
 /// The segment files of a replica, ascending, and their bytes.
 pub(crate) fn files(disk: &SimulatedDisk) -> Vec<(PathBuf, Vec<u8>)> {
-    let directory = directory();
-    let listed = disk.mount().list(&directory).unwrap().into_iter();
-    let files = listed.filter(|entry| entry.name.ends_with(".log"));
-    let files = files.map(|entry| directory.join(entry.name));
-    files
-        .filter_map(|file| disk.bytes(&file).map(|bytes| (file, bytes)))
-        .collect()
+    disk.files(&directory(), ".log").unwrap()
 }
 
 pub(crate) fn directory() -> PathBuf {

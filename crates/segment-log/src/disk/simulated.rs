@@ -14,7 +14,7 @@ mod tests;
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -143,6 +143,21 @@ impl SimulatedDisk {
         let node = state.names.find(path).ok()?;
         let content = &state.names.file(node).ok()?.content;
         content.read(0..content.length()).ok().map(<[u8]>::to_vec)
+    }
+
+    /// The files of a directory whose names end in `suffix`, ascending, with their content at one moment.
+    pub fn files(&self, directory: &Path, suffix: &str) -> io::Result<Vec<(PathBuf, Vec<u8>)>> {
+        let state = self.state.lock();
+        let names = &state.names;
+        let listed = names.directory(names.find(directory)?)?.cached.iter();
+        let wanted = listed.filter(|(name, _)| name.ends_with(suffix));
+        wanted
+            .map(|(name, node)| {
+                let content = &names.file(*node)?.content;
+                let bytes = content.read(0..content.length())?;
+                Ok((directory.join(name), bytes.to_vec()))
+            })
+            .collect()
     }
 
     /// A crash point: the `count`-th mutating operation from now on (1 is the next) fails with `EIO`, done
