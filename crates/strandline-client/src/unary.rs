@@ -103,19 +103,18 @@ impl Client {
                 RetryPolicy::IfNotDone => error.should_fail_over() && error.certainly_not_done(),
                 RetryPolicy::Never => false,
             };
-            out_of_reach = if error.is_no_answer() {
-                out_of_reach + 1
+            let time_needed = if error.is_no_answer() {
+                out_of_reach += 1;
+                backoff
             } else {
-                0
+                out_of_reach = 0;
+                backoff + last_attempt
             };
-            if !may_repeat || out_of_reach >= self.brokers_known() || Instant::now() + backoff > end
-            {
+            let too_late = Instant::now() + time_needed > end;
+            if !may_repeat || too_late || out_of_reach >= self.brokers_known() {
                 return Err(error);
             }
             if !error.is_no_answer() {
-                if Instant::now() + backoff + last_attempt > end {
-                    return Err(error);
-                }
                 sleep(backoff).await;
                 backoff = (backoff * 2).min(BACKOFF_MAX);
             }
