@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, eventually, is_shipped, strand_binary};
+use strandline_tests::harness::{Cluster, eventually, runs_shipped_binary};
 use strandline_tests::load::{PARTITIONS, Stage, Workload};
 use tokio::runtime::Handle;
 
@@ -18,7 +18,7 @@ pub(crate) const TOPIC: &str = "under-load";
 
 /// Each producer's rest between batches. The shorter one saturates unoptimised brokers on a busy machine.
 fn pace() -> Duration {
-    Duration::from_millis(if is_shipped(strand_binary()) { 10 } else { 40 })
+    Duration::from_millis(if runs_shipped_binary() { 10 } else { 40 })
 }
 
 /// Scrub sealed segments continuously.

@@ -33,7 +33,7 @@ mod witness;
 pub use amqp::{AmqpClient, AmqpDelivery};
 pub use api::{Api, ExtraHeaders, batch_of};
 pub use ballast::Ballast;
-pub use binary::{example_binary, is_shipped, strand_binary};
+pub use binary::{example_binary, runs_shipped_binary, strand_binary};
 pub use broker::{Broker, Ended, Plan};
 pub use cluster::{Cluster, Location};
 pub use flood::Flood;

@@ -17,9 +17,9 @@ pub fn strand_binary() -> &'static Path {
     })
 }
 
-/// Whether this is the optimised binary that `STRAND_SHIPPED_BINARY` names.
-pub fn is_shipped(binary: &Path) -> bool {
-    std::env::var_os("STRAND_SHIPPED_BINARY").is_some_and(|shipped| shipped == binary)
+/// Whether the tests run the optimised binary that `STRAND_SHIPPED_BINARY` names.
+pub fn runs_shipped_binary() -> bool {
+    std::env::var_os("STRAND_SHIPPED_BINARY").is_some_and(|shipped| shipped == strand_binary())
 }
 
 /// A dynamically linked `strand` of the test's profile. Except for `test`, `deploy/image/build-static` leaves a static

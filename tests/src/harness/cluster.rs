@@ -16,11 +16,11 @@ use super::ports::free_port;
 use super::ran::{Ran, admin_socket, against, run, without_settings};
 use super::running::{Running, TIMEOUT};
 use super::wait::eventually;
-use super::{is_shipped, strand_binary};
+use super::{runs_shipped_binary, strand_binary};
 
 /// A heartbeat counts only if it is answered within its interval. Unoptimised brokers on a busy machine miss the default one,
 /// and elect leaders without end. The shipped binary runs with its defaults.
-const PATIENT_TIMERS: [(&str, &str); 2] = [
+pub(super) const PATIENT_TIMERS: [(&str, &str); 2] = [
     ("STRAND_HEARTBEAT_INTERVAL", "250ms"),
     ("STRAND_ELECTION_TIMEOUT", "1500ms"),
 ];
@@ -448,7 +448,7 @@ impl Cluster {
             }
         };
         without_settings(&mut command);
-        if !is_shipped(binary) {
+        if !runs_shipped_binary() {
             command.envs(PATIENT_TIMERS);
         }
         // Earlier releases ignore these variables, and would refuse the flags.

@@ -7,7 +7,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use super::binary::linked_binary;
-use super::cluster::Cluster;
+use super::cluster::{Cluster, PATIENT_TIMERS};
 use super::ran::run;
 use super::running::TIMEOUT;
 
@@ -20,7 +20,7 @@ pub struct JumpingClock {
 
 impl JumpingClock {
     /// Gives a broker that does not run a clock of its own. It then runs the dynamically linked `strand`, whatever
-    /// `STRAND_TEST_BINARY` says: the static one loads no library.
+    /// `STRAND_TEST_BINARY` says: the static one loads no library. That one is not optimised, so it gets slow timers.
     #[track_caller]
     pub fn install(cluster: &mut Cluster, id: u32) -> Self {
         let home = tempfile::tempdir().expect("a temporary directory");
@@ -39,10 +39,9 @@ impl JumpingClock {
         clock.set(0);
         cluster.run_as(id, Some(&linked_binary()));
         let preload = format!("LD_PRELOAD={}", library.display());
-        cluster
-            .member_mut(id)
-            .under
-            .extend(["env".to_owned(), preload]);
+        let under = &mut cluster.member_mut(id).under;
+        under.extend(["env".to_owned(), preload]);
+        under.extend(PATIENT_TIMERS.map(|(name, value)| format!("{name}={value}")));
         clock
     }
 
