@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use super::bulk_produce::Bulk;
 use super::{Setup, durable};
 use crate::broker::{Broker, Durability};
-use crate::harness::{Figure, Pass, Rounds, Scratch, Subject, alternate};
+use crate::harness::{Figure, OneProcessor, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::{ClosedLoop, Producer, Protocol, Until, encoded_batch, produce_frame};
 
 /// Short passes of each build for one of `--rounds`.
@@ -26,30 +26,43 @@ const PORTS: [(Protocol, &str); 2] = [(Protocol::Grpc, "gRPC"), (Protocol::Kafka
 
 /// Each figure of `--broker` against that of `--before`.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
-    let before = setup.before.as_deref();
-    let before = before.context("`versus` compares two builds; name the other with --before")?;
-    let scratch = Scratch::new()?;
-    let builds = Builds {
-        now: Broker::start(&setup.broker, &scratch.path().join("now"))?,
-        before: Broker::start(before, &scratch.path().join("before"))?,
-        passes: setup.rounds * PASSES_PER_ROUND,
+    // On several processors, two processes of one build may differ by a quarter in CPU time, for as long as they run.
+    let bulk = {
+        let _pin = OneProcessor::pin()?;
+        Builds::start(setup)?.bulk()?
     };
-    Ok([builds.bulk()?, builds.durable()?, builds.idle()?].concat())
+    let builds = Builds::start(setup)?;
+    Ok([bulk, builds.durable()?, builds.idle()?].concat())
 }
 
 struct Builds {
     now: Broker,
     before: Broker,
     passes: usize,
+    /// Dropped after the brokers.
+    _scratch: Scratch,
 }
 
 impl Builds {
+    fn start(setup: &Setup) -> Result<Self> {
+        let before = setup.before.as_deref();
+        let before =
+            before.context("`versus` compares two builds; name the other with --before")?;
+        let scratch = Scratch::new()?;
+        Ok(Self {
+            now: Broker::start(&setup.broker, &scratch.path().join("now"))?,
+            before: Broker::start(before, &scratch.path().join("before"))?,
+            passes: setup.rounds * PASSES_PER_ROUND,
+            _scratch: scratch,
+        })
+    }
+
     fn bulk(&self) -> Result<Vec<Figure>> {
         let load = Bulk::new(BULK_BATCHES)?;
         let mut figures = Vec::new();
         for (protocol, port) in PORTS {
             let rounds = self.alternate(|broker| load.pass(broker, protocol))?;
-            let what = format!("bulk produce, {port}, broker CPU");
+            let what = format!("bulk produce, {port}, broker CPU, one processor");
             let cpu = Pass::cpu_seconds_per_gigabyte;
             figures.push(figure("P1", what, &rounds, cpu, "s/GB"));
         }
