@@ -3,7 +3,7 @@
 //!
 //! `STRAND_FAULT_CYCLES` sets how often each test injects a fault (unless set: once; the mixed test and those of queues twice),
 //! `STRAND_TEST_SEED` repeats a run's choices, `STRAND_FAULTS` names those that the mixed test is to choose from (all unless set).
-//! The load is four times as high if `STRAND_TEST_BINARY` and `STRAND_SHIPPED_BINARY` name the same optimised binary.
+//! Producers rest less between batches if `STRAND_TEST_BINARY` and `STRAND_SHIPPED_BINARY` name the same optimised binary.
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 

@@ -19,8 +19,8 @@ pub struct JumpingClock {
 }
 
 impl JumpingClock {
-    /// Gives a broker that does not run a clock of its own. It then runs the dynamically linked `strand`, whatever
-    /// `STRAND_TEST_BINARY` says: the static one loads no library. That one is not optimised, so it gets slow timers.
+    /// Gives a broker that does not run a clock of its own. A static binary loads no library, so whatever
+    /// `STRAND_TEST_BINARY` says, the broker then runs the unoptimised, dynamically linked `strand`, with slow timers.
     #[track_caller]
     pub fn install(cluster: &mut Cluster, id: u32) -> Self {
         let home = tempfile::tempdir().expect("a temporary directory");
