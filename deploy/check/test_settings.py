@@ -128,6 +128,10 @@ class Supervisors(unittest.TestCase):
             (published,) = (ports for ports in service["ports"] if ports.endswith(":7702"))
             self.assertTrue(published.startswith("127.0.0.1:"), published)
 
+    def test_compose_starts_the_brokers_again_after_a_reboot(self):
+        for service in COMPOSED_BROKERS.values():
+            self.assertEqual(service["restart"], "unless-stopped")
+
     def test_compose_lets_brokers_open_many_files(self):
         for service in COMPOSED_BROKERS.values():
             self.assertEqual(service["ulimits"]["nofile"], {"soft": 65536, "hard": 65536})

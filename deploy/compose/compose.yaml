@@ -46,7 +46,8 @@ x-broker: &broker
     - --kafka-listeners=inside=0.0.0.0:29092
     - --advertise-kafka-listeners=inside={hostname}:29092
     - --shutdown-timeout=30s
-  restart: on-failure
+  # Not on-failure: a broker exits with 0 when its machine shuts down, and would stay down after the reboot.
+  restart: unless-stopped
   # Longer than the 30 s that a broker may take to finish in-flight requests.
   stop_grace_period: 60s
   # Each partition and each connection takes an open file. Docker Engine 29 gives containers 1,024 (moby/moby#51485).

@@ -48,12 +48,15 @@ class Broker:
 class Cluster:
     """Three brokers that are ready; each keeps its ports and its data when it is killed and started again."""
 
-    def __init__(self):
+    def __init__(self, *flags, links=None):
+        """With `links`, the brokers reach each other through those `PeerLinks`."""
         self.home = tempfile.TemporaryDirectory(prefix="strandline-clients-")
         peers, grpc, kafka = (free_addresses(3) for _ in range(3))
+        listened, advertised = (links.listened, links.advertised) if links else (peers, peers)
         self.kafka = ",".join(kafka)
+        shared = ["--cluster-peers", ",".join(advertised), *flags]
         self.flags = [
-            ["--id", str(id), "--peer", peers[id], "--cluster-peers", ",".join(peers), "--grpc", grpc[id], "--kafka", kafka[id]]
+            ["--id", str(id), "--peer", listened[id], "--advertise-peer", advertised[id], "--grpc", grpc[id], "--kafka", kafka[id], *shared]
             for id in range(3)
         ]
         self.processes = [self.start(id) for id in range(3)]

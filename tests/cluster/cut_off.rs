@@ -123,6 +123,42 @@ fn strand_gets_around_a_leader_that_is_cut_off_though_that_is_its_only_address()
     network.rejoin(old, &others);
 }
 
+#[test]
+fn a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broker() {
+    const NAME: &str =
+        "cut_off::a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broker";
+    let Some((network, cluster)) = cluster_in_network(NAME) else {
+        return;
+    };
+    let old = cluster.await_leader(TOPIC, 0);
+    let (next, third) = ((old + 1) % 3, (old + 2) % 3);
+    let pass = |via: u32, line: &str| {
+        let server = cluster.grpc(via);
+        let run = |arguments: &[&str], stdin: &[u8]| {
+            let ran = strand(&[arguments, &["--server", &server]].concat(), stdin).ok();
+            println!("{} took {:?}", ran.command, ran.took);
+            assert!(ran.took < MOVED_WITHIN, "{ran}");
+            ran.text()
+        };
+        run(&["produce", TOPIC], line.as_bytes());
+        let consume = [
+            "consume",
+            TOPIC,
+            "--group",
+            "g",
+            "--from-beginning",
+            "--until-end",
+        ];
+        assert_eq!(run(&consume, b""), line);
+    };
+    pass(next, "before\n");
+    network.cut(next, old);
+    pass(next, "at one end\n");
+    pass(old, "at the other\n");
+    network.cut(third, old);
+    pass(old, "it hears no broker\n");
+}
+
 /// Three brokers with the topic, each in a network of its own; `None` where the test runs in another process, or not at all.
 fn cluster_in_network(test: &str) -> Option<(Network, Cluster)> {
     let network = Network::inside(test, 3).unwrap_or_else(|reason| {

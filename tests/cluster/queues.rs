@@ -2,9 +2,10 @@
 
 mod amqp;
 
+use serde_json::json;
 use strandline_client::{CallError, QueueOptions, Reason};
 use strandline_tests::harness::{
-    Cluster, QUEUE_LOGS, QueueCalls, TIMEOUT, eventually, numbered, partition_of,
+    Broker, Cluster, Plan, QUEUE_LOGS, QueueCalls, TIMEOUT, eventually, numbered, partition_of,
 };
 
 use crate::released::{FIRST_RELEASE, LAST_RELEASE};
@@ -78,6 +79,29 @@ fn queues_are_enabled_beside_the_last_release_and_keep_their_messages_when_all_g
         cluster.restart(id);
         assert_eq!(through(&cluster, id).consume(5), numbered(messages));
     }
+}
+
+#[test]
+fn a_dry_run_at_the_last_release_compares_names_and_warns_that_nothing_is_checked() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let Some(released) = LAST_RELEASE.binary(&home, "a dry run at an older broker") else {
+        return;
+    };
+    let broker = Broker::start_as(Plan {
+        binary: Some(released),
+        ..Plan::default()
+    });
+    broker.strand(&["queue", "create", "old"]).ok();
+    let queues = [("/", "old"), ("/", "new"), ("other", "old")];
+    let file = json!({
+        "vhosts": [{"name": "/"}, {"name": "other"}],
+        "queues": queues.map(|(vhost, name)| json!({"vhost": vhost, "name": name})),
+    });
+    let dry_run = ["exchange", "import", "-", "--dry-run", "--json"];
+    let ran = broker.strand_in(&dry_run, file.to_string().as_bytes()).ok();
+    assert_eq!(ran.stderr.matches("too old to check").count(), 1);
+    let counts = &ran.json()["counts"]["queues"];
+    assert_eq!([&counts["created"], &counts["existed"]], [2, 1]);
 }
 
 #[test]

@@ -17,6 +17,7 @@ COOKIE, PASSWORD = "__Host-strand-session", "correct horse: battery"
 class SignInTest(BrowserTest):
     brokers: Cluster
     ca: str
+    cookie: str
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -33,6 +34,10 @@ class SignInTest(BrowserTest):
             brokers.add_user(user, PASSWORD)
             brokers.run(f"security allow {user} read topic news")
         brokers.run("security allow reader describe group readers")
+        brokers.add_user("team:ada", PASSWORD)
+        form = {"name": "team:ada", "password": PASSWORD}
+        signed_in = ask(brokers.console(0, scheme="https"), "/sign-in", {"Sec-Fetch-Site": "same-origin"}, form, cls.ca)
+        cls.cookie = signed_in.headers["Set-Cookie"].partition("=")[0]
 
     def origin(self, broker: int = 0) -> str:
         return self.brokers.console(broker, scheme="https")
@@ -51,15 +56,18 @@ class SignInTest(BrowserTest):
         visitor.follow(element("button", "Sign in"), status)
 
     def cookies(self, visitor: MouseVisitor) -> list[dict[str, object]]:
-        return [one for one in visitor.tab.call("Network.getCookies")["cookies"] if one["name"] == COOKIE]
+        return [one for one in visitor.tab.call("Network.getCookies")["cookies"] if one["name"] == self.cookie]
 
     def ask_as(self, secret: object, path: str, form: dict[str, str] | None = None, broker: int = 0) -> Reply:
-        headers = {"Cookie": f"{COOKIE}={secret}", "Sec-Fetch-Site": "same-origin"}
+        headers = {"Cookie": f"{self.cookie}={secret}", "Sec-Fetch-Site": "same-origin"}
         return ask(self.origin(broker), path, headers, form, self.ca)
 
     def assert_ends(self, secret: object) -> None:
         for broker in range(3):
             wait_until("the session has ended", lambda: self.ask_as(secret, "/topics", broker=broker).status == 303)  # noqa: B023
+
+    def test_the_cookie_has_the_clusters_id(self) -> None:
+        self.assertRegex(self.cookie, rf"^{COOKIE}-[0-9a-f]{{32}}$")
 
     def test_nothing_is_shown_without_a_session(self) -> None:
         plain = ask(self.brokers.console(), "/topics?find=n")

@@ -1,5 +1,7 @@
 //! Damaged files: the broker rebuilds what it can, names the rest, and never serves wrong bytes.
 
+mod every_file;
+
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::path::PathBuf;
@@ -116,6 +118,7 @@ fn a_flipped_bit_is_named_with_its_file_and_never_served_nor_cut() {
     let message = error["error"].as_str().unwrap();
     let name = damaged.file_name().unwrap().to_str().unwrap();
     assert!(message.contains(name), "{name} is not in: {message}");
+    assert!(message.contains("strand log repair"), "{message}");
     assert_eq!(get(broker.http(), "/healthz").unwrap().status, 200);
     assert_eq!(
         broker

@@ -4,7 +4,9 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
-use strandline_tests::harness::{Broker, Plan, SmallFileSystem, eventually, get, is_root, skip};
+use strandline_tests::harness::{
+    Ballast, Broker, Plan, SmallFileSystem, eventually, get, is_root, skip,
+};
 
 const TOPIC: &str = "filling";
 
@@ -113,7 +115,7 @@ fn a_full_disk_refuses_produce_serves_reads_and_recovers_without_restart() {
 }
 
 #[test]
-fn a_broker_starts_and_serves_reads_on_a_disk_that_is_full() {
+fn a_broker_starts_serves_reads_and_deletes_on_a_disk_that_is_full_to_the_last_byte() {
     let small = is_root().then(|| SmallFileSystem::mount(64)).flatten();
     let Some(small) = small else {
         return skip(
@@ -121,7 +123,7 @@ fn a_broker_starts_and_serves_reads_on_a_disk_that_is_full() {
             "mounting a small file system needs root",
         );
     };
-    ballast(&small.path().join("ballast"), 30);
+    ballast(&small.path().join("other"), 30);
     let data = small.path().join("data");
     let mut broker = Broker::start_as(Plan {
         data: Some(data),
@@ -137,7 +139,19 @@ fn a_broker_starts_and_serves_reads_on_a_disk_that_is_full() {
         ])
         .ok();
     let (acknowledged, _) = fill(&broker);
+    let mut rest = Ballast::fill(small.path());
     broker.kill();
+    rest.top_up();
     broker.restart();
     assert_read(&broker, acknowledged);
+    rest.top_up();
+    broker.terminate();
+    rest.top_up();
+    broker.restart();
+    rest.top_up();
+    broker.strand(&["topic", "delete", TOPIC, "--yes"]).ok();
+    eventually("a new topic takes records", || {
+        let ran = broker.strand_in(&["produce", "next", "--timeout", "3s"], &lines(0, 10));
+        (ran.code == 0).then_some(())
+    });
 }

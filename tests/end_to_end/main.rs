@@ -28,3 +28,4 @@ mod retention;
 mod security;
 mod shared_client;
 mod system_calls;
+mod typed_values;

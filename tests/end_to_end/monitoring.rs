@@ -1,7 +1,7 @@
 //! Sizes, lag, disks and findings on the command line.
 
 use serde_json::{Value, json};
-use strandline_tests::harness::{Broker, Ran, eventually};
+use strandline_tests::harness::{AmqpClient, Broker, Ran, eventually, get};
 
 #[track_caller]
 fn strand(broker: &Broker, line: &str) -> Ran {
@@ -141,5 +141,172 @@ fn a_single_broker_reports_its_disk_and_cannot_be_decommissioned() {
             plan.contains(&format!("{needy} would have no quorum")),
             "{plan}"
         );
+    }
+}
+
+#[test]
+fn a_topic_is_described_with_its_own_and_its_main_configs_unless_all_are_asked_for() {
+    let broker = Broker::start();
+    strand(&broker, "topic create t --config segment.bytes=65536").ok();
+    let short = strand(&broker, "topic describe t").ok().text();
+    assert!(short.lines().count() < 15, "{short}");
+    assert!(
+        short.contains("segment.bytes") && short.contains("retention.ms"),
+        "{short}"
+    );
+    let all = strand(&broker, "topic describe t --all-configs")
+        .ok()
+        .text();
+    assert!(
+        all.contains("cleanup.policy") && !short.contains("cleanup.policy"),
+        "{all}"
+    );
+}
+
+#[test]
+fn a_value_on_the_command_line_is_used_or_refused() {
+    let broker = with_topics();
+    strand(&broker, "queue create mail").ok();
+    for (line, code, words) in [
+        ("topic list --on 9", 3, "no broker 9"),
+        ("cluster moves --of 9", 3, "no broker 9"),
+        ("group list --topic ordres", 0, "ordres"),
+        (
+            "topic create t --config retention.ms=1 --config retention.ms=2",
+            2,
+            "two values",
+        ),
+        (
+            "topic alter audit --config retention.ms=1 --unset retention.ms",
+            2,
+            "both",
+        ),
+        (
+            "topic alter audit --config retention.ms=1 --partitions 2",
+            4,
+            "the configs were changed",
+        ),
+        (
+            "queue create q --argument a=1 --argument a=2",
+            2,
+            "two values",
+        ),
+        ("queue send mail hello --priority 3", 4, "no priorities"),
+        (
+            "queue connections close 1 --vhost /",
+            3,
+            "vhost '/' has no connection 1",
+        ),
+        (
+            "bench produce audit --records 1 --partitions 8",
+            0,
+            "--partitions 3",
+        ),
+        (
+            "bench produce audit --records 1 --durability page-cache",
+            0,
+            "--durability fsync",
+        ),
+        ("completions bash", 0, "--server has no effect"),
+    ] {
+        let ran = strand(&broker, line).exits(code);
+        assert!(ran.stderr.contains(words), "{ran}");
+    }
+    let validated = strand(&broker, "topic reassign audit --replicas 0 --validate-only").ok();
+    assert!(
+        validated.text().ends_with("nothing was moved\n"),
+        "{validated}"
+    );
+}
+
+#[test]
+fn a_form_of_the_console_refuses_what_it_would_ignore_or_could_not_do() {
+    let broker = with_topics();
+    for (path, words) in [
+        ("/topics/Orders?from=newest&at=3", "or clear the field"),
+        (
+            "/group/reset?name=g&to=earliest&offset=3",
+            "belongs to another choice",
+        ),
+        (
+            "/create-queue?name=q&start=latest",
+            "a window has a first record",
+        ),
+        ("/create-queue?name=amq.q", "are reserved"),
+        ("/create-queue?name=q&lease=1ms", "100 ms to 12 hours"),
+        (
+            "/change-topic?topic=audit&partitions=2000000000",
+            "This change is not possible",
+        ),
+        ("/create-user?name=u&roles=a%0Ab", "role"),
+    ] {
+        strand(&broker, "group reset-offsets g --topic Orders --to-latest").ok();
+        let page = get(broker.http(), path).unwrap();
+        assert!(
+            page.status >= 400 && page.body.contains(words),
+            "{path}: {page:?}"
+        );
+    }
+    let page = get(broker.http(), "/change-topic?topic=audit&partitions=4").unwrap();
+    assert!(page.body.contains("Add 1 partition"), "{page:?}");
+}
+
+#[test]
+fn the_console_finds_a_key_in_any_partition_and_is_no_traffic() {
+    let broker = with_topics();
+    for partition in ["0", "1", "2"] {
+        let produce = [
+            "produce",
+            "audit",
+            "--key-separator",
+            ":",
+            "--partition",
+            partition,
+        ];
+        broker.strand_in(&produce, b"k:wanted\nother:x\n").ok();
+    }
+    let page = get(broker.http(), "/topics/audit?key=k").unwrap().body;
+    assert!(page.contains("Found 3 in 6 records"), "{page}");
+    let fetched = |records: u64| {
+        let series =
+            format!("strandline_topic_fetched_records_total{{topic=\"audit\"}} {records}\n");
+        let metrics = get(broker.http(), "/metrics").unwrap().body;
+        assert!(metrics.contains(&series), "{metrics}");
+    };
+    fetched(0);
+    strand(&broker, "consume audit --from-beginning --until-end").ok();
+    fetched(6);
+}
+
+#[test]
+fn a_queue_shows_only_what_applies_to_its_kind() {
+    let broker = Broker::start();
+    strand(&broker, "queue create log --argument x-queue-type=stream").ok();
+    let listed = strand(&broker, "queue list").ok().text();
+    let words: Vec<_> = listed.split_whitespace().collect();
+    assert!(
+        words.join(" ").ends_with("log stream 0 - - - ? -"),
+        "{listed}"
+    );
+    let counts = &strand(&broker, "queue describe log --json").ok().json()["counts"];
+    assert!(
+        counts["bytes"].is_null() && counts["consumers"].is_null(),
+        "{counts}"
+    );
+
+    strand(&broker, "queue create mail").ok();
+    let described = strand(&broker, "queue describe mail").ok().text();
+    assert!(
+        described.contains("30s (not for AMQP consumers"),
+        "{described}"
+    );
+    let mut owner = AmqpClient::connect(broker.amqp());
+    owner.declare("own", true);
+    for (path, words) in [
+        ("/queue?name=mail", "An AMQP consumer holds a message until"),
+        ("/queue/purge?name=own", "Only the connection that declared"),
+    ] {
+        let page = get(broker.http(), path).unwrap();
+        assert!(page.body.contains(words), "{path}: {page:?}");
     }
 }

@@ -150,9 +150,17 @@ fn a_directory_of_a_newer_format_is_refused() {
     let text = fs::read_to_string(&identity).unwrap();
     let newer = text.replacen("strandline-data 3\n", "strandline-data 99\n", 1);
     assert_ne!(newer, text);
-    fs::write(&identity, newer).unwrap();
-    let refused = fails_to_start(&["--data", broker.data().to_str().unwrap()]).exits(7);
-    assert!(refused.stderr.contains("99"), "{}", refused.stderr);
+    // With the checksum of a known format, the number is damage.
+    for (text, is_damage) in [(format!("{newer}added 1\n"), false), (newer, true)] {
+        fs::write(&identity, text).unwrap();
+        let said = fails_to_start(&["--data", broker.data().to_str().unwrap()])
+            .exits(7)
+            .stderr;
+        assert!(
+            said.contains("99") && said.contains("damaged") == is_damage,
+            "{said}"
+        );
+    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 use strandline_client::{CallError, QueueOptions, Reason, Timestamp};
 use strandline_tests::harness::{
     Broker, Cluster, JumpingClock, Plan, QUEUE_LOGS, QueueCalls, SmallFileSystem, TIMEOUT,
-    eventually, is_root, numbered, segment_files, skip, values_of,
+    eventually, get, is_root, numbered, segment_files, skip, values_of,
 };
 
 const QUEUE: &str = "jobs";
@@ -33,6 +33,48 @@ fn kill_and_restart(broker: &mut Broker) -> QueueCalls {
     broker.kill();
     broker.restart();
     QueueCalls::connect(broker.grpc(), QUEUE)
+}
+
+#[test]
+fn dropped_messages_are_logged_and_shown_by_reason_also_after_a_crash() {
+    let mut broker = Broker::start();
+    for line in [
+        "queue create jobs --max-length 2 --ttl 1s --dead-letters discard",
+        "queue send jobs 1 2 3 4 5",
+    ] {
+        broker.strand(&line.split(' ').collect::<Vec<_>>()).ok();
+    }
+    let describe = |broker: &Broker| broker.strand(&["queue", "describe", QUEUE]).ok().text();
+    eventually("the drops are shown and logged", || {
+        let is_shown = describe(&broker).contains("\ndropped: 2 expired, 3 overflow\n");
+        let is_line = |line: &str| {
+            line.contains("a queue has dropped messages") && line.contains("3 overflow")
+        };
+        (is_shown && broker.log().lines().any(is_line)).then_some(())
+    });
+    kill_and_restart(&mut broker);
+    let described = broker
+        .strand(&["queue", "describe", QUEUE, "--json"])
+        .ok()
+        .json();
+    assert_eq!(
+        described["dropped"],
+        serde_json::json!({"expired": 2, "overflow": 3})
+    );
+    for (path, expected) in [
+        ("/queue?name=jobs", "3 overflow, 2 expired"),
+        (
+            "/metrics",
+            "strandline_queues_dropped_total{reason=\"expired\"} 2\n",
+        ),
+        (
+            "/metrics/partitions",
+            "queue=\"jobs\",reason=\"overflow\"} 3\n",
+        ),
+    ] {
+        let page = get(broker.http(), path).unwrap().body;
+        assert!(page.contains(expected), "{page}");
+    }
 }
 
 #[test]

@@ -59,6 +59,7 @@ const UNBOXED: &[(&str, &[&str])] = &[
             "propose",
             "propose_here",
             "catch_up",
+            "await_applied_at",
             "confirm",
             "stops_serving",
         ],

@@ -40,6 +40,17 @@ const ARROWS: &[(&str, &[&str])] = &[
         "queue-service",
         &["broker", "replication", "metadata", "queues", "topology"],
     ),
+    (
+        "salvage",
+        &[
+            "replication",
+            "segment-log",
+            "metadata",
+            "groups",
+            "queues",
+            "topology",
+        ],
+    ),
     ("readable", &[]),
     ("web-console", &["rpc", "readable"]),
     (
@@ -92,6 +103,8 @@ const ARROWS: &[(&str, &[&str])] = &[
             "kafka-listener",
             "amqp-listener",
             "web-console",
+            "readable",
+            "salvage",
         ],
     ),
     ("strandline-client", &["rpc"]),

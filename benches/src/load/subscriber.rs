@@ -36,6 +36,7 @@ async fn read(load: &CatchUp<'_>, server: Route) -> Result<Pass> {
         credit_bytes: CREDIT_BYTES,
         format: RecordFormat::Encoded.into(),
         isolation: IsolationLevel::ReadUncommitted.into(),
+        is_browsing: false,
     })))?)?;
     let (mut received, mut owed) = (0, 0);
     while received < bytes {

@@ -2,11 +2,14 @@
 
 mod confirms;
 mod consume;
+mod consumer_arguments;
 mod consumers;
 mod deliver;
 mod exchanges;
+mod feed;
 mod held;
 mod methods;
+mod prefetch;
 mod publish;
 mod queues;
 mod transaction;
@@ -14,15 +17,18 @@ mod transaction;
 use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, ShortText};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use queue_service::Settlement;
+use tokio::time::timeout;
 use uuid::Uuid;
 
 use crate::client::AmqpClient;
-use crate::fault::{AmqpFault, PUBLISH_IDS};
+use crate::fault::{AmqpFault, PUBLISH_IDS, URGENT_WAIT_MAX};
 use crate::inbox::{ChannelCommand, ChannelInbox, CommandBatch};
 use crate::meters::CountedInGauge;
 use crate::reply_to::ReplyConsumer;
@@ -37,8 +43,6 @@ pub(crate) struct AmqpChannel {
     number: u16,
     /// The queue that an empty name stands for.
     last_queue: Option<Arc<str>>,
-    /// The limit for consumers that start from now on; 0 is none.
-    prefetch: u16,
     publishes: PendingPublishes,
     /// `None` unless the channel is transactional.
     transaction: Option<Box<AmqpTransaction>>,
@@ -53,7 +57,6 @@ impl AmqpChannel {
         Self {
             number,
             last_queue: None,
-            prefetch: 0,
             publishes: PendingPublishes::default(),
             transaction: None,
             consumers: ChannelConsumers::default(),
@@ -65,11 +68,20 @@ impl AmqpChannel {
     }
 
     /// Runs until a [`ChannelCommand::Close`] or a fault. Then waits until the channel's publishes are stored, and its
-    /// deliveries are settled or returned.
+    /// deliveries are settled or returned. After a fault that wait is bounded, because the client must learn of it.
     pub(crate) async fn run(&mut self, inbox: &ChannelInbox) -> Result<(), AmqpFault> {
         let served = self.serve(inbox).await;
+        let limit = match &served {
+            Ok(()) => Duration::MAX,
+            Err(fault) if fault.is_urgent => URGENT_WAIT_MAX,
+            Err(_) => self.client.listener.settings.stall_max,
+        };
+        if served.as_ref().is_err_and(AmqpFault::sends_away) {
+            self.client.is_sent_away.store(true, Relaxed);
+        }
         // Boxed, as is every step that an idle channel does not take, to keep this future small.
-        match (served, Box::pin(self.close()).await) {
+        let closed = Box::pin(timeout(limit, self.close())).await;
+        match (served, closed.unwrap_or(Ok(()))) {
             (Err(first), Err(later)) if later.code.closes_connection() => {
                 Err(if first.code.closes_connection() {
                     first
@@ -84,6 +96,7 @@ impl AmqpChannel {
     async fn serve(&mut self, inbox: &ChannelInbox) -> Result<(), AmqpFault> {
         loop {
             let may_deliver = !self.held.is_full();
+            self.consumers.count_held(self.held.of_consumers());
             let began = self.transaction.as_ref().and_then(|open| open.began);
             tokio::select! {
                 batch = inbox.take() => {
@@ -97,10 +110,7 @@ impl AmqpChannel {
                 }
                 read = self.consumers.next(&self.client, self.number), if may_deliver => self.deliver(read)?,
                 fault = transaction::overdue(began, &self.client), if began.is_some() => return Err(fault),
-                source = self.held.next_timeout(self.number) => {
-                    let source = source?;
-                    Box::pin(self.time_out(source)).await?;
-                }
+                source = self.held.next_timeout(self.number) => return Err(self.timed_out(&*source?)),
             }
         }
     }

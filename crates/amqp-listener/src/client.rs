@@ -1,7 +1,9 @@
 //! What the channels of one connection share.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use broker::{Broker, Caller, with_busy_time};
@@ -12,9 +14,11 @@ use queue_service::{ConnectionOwner, ExchangePath, QueuePath};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
+use crate::declared::DeclaredQueues;
 use crate::fault::AmqpFault;
 use crate::listener::AmqpProtocolListener;
 use crate::output::AmqpOutput;
+use crate::warnings::{AmqpWarningKind, log_field};
 
 /// The most consumers of one connection.
 pub(crate) const CONSUMERS_MAX: usize = 10_000;
@@ -43,6 +47,9 @@ pub(crate) struct AmqpClient {
     pub(crate) longest_timeout: Mutex<Duration>,
     /// One permit per consumer.
     pub(crate) consumers: Arc<Semaphore>,
+    pub(crate) declared: Mutex<DeclaredQueues>,
+    /// Set when the broker closes the connection for a reason of its own, such as a shutdown.
+    pub(crate) is_sent_away: AtomicBool,
 }
 
 impl AmqpClient {
@@ -84,6 +91,24 @@ impl AmqpClient {
         let nanos = u64::try_from(busy.as_nanos()).unwrap_or(u64::MAX);
         session.charge(&self.client_id, QuotaKey::RequestTime, nanos);
         output
+    }
+
+    /// Logs the arguments that RabbitMQ's clients may send, but that have no effect.
+    pub(crate) fn log_unused(&self, method: &'static str, on: impl Display, arguments: &[String]) {
+        if !arguments.is_empty()
+            && let Some(count) = (self.listener.warnings).admit(AmqpWarningKind::Unused(method))
+        {
+            let (user, on) = (log_field(&self.user), log_field(on));
+            let arguments = log_field(arguments.join(", "));
+            tracing::warn!(
+                user,
+                method,
+                on,
+                arguments,
+                count,
+                "an AMQP client's arguments have no effect"
+            );
+        }
     }
 
     pub(crate) fn queue_path(&self, name: &str) -> QueuePath {

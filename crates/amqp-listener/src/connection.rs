@@ -50,6 +50,7 @@ pub(crate) struct AmqpConnection<'a, 's> {
     /// While set, nothing is read: a quota is used up, or the connection is blocked.
     resume_at: Option<Instant>,
     is_blocked: bool,
+    has_published: bool,
 }
 
 /// A channel number that is in use.
@@ -77,6 +78,7 @@ impl<'a, 's> AmqpConnection<'a, 's> {
             ticks: ConnectionTicks::new(&opened.client),
             resume_at: None,
             is_blocked: false,
+            has_published: false,
             client: opened.client,
         })
     }
@@ -123,6 +125,11 @@ impl<'a, 's> AmqpConnection<'a, 's> {
                     }
                     QueueConnectionEvent::Close { reason } => {
                         return Err(AmqpFault::new(ReplyCode::ConnectionForced, reason).into());
+                    }
+                    QueueConnectionEvent::CutOff => {
+                        if let Some(reason) = self.client.queues().cut_off_reason() {
+                            return Err(AmqpFault::lost_contact(reason).into());
+                        }
                     }
                 },
                 read = self.intake.read(memory), if self.resume_at.is_none() => {

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::io;
+use std::time::Duration;
 
 use amqp_wire::{AmqpDecodeError, AmqpMethod, ReplyCode};
 use broker::{AccessDenied, LoginError};
@@ -11,6 +12,9 @@ use thiserror::Error;
 /// The class id and method id of `basic.publish`.
 pub(crate) const PUBLISH_IDS: (u16, u16) = (60, 40);
 
+/// How long a close waits for the broker after an urgent fault.
+pub(crate) const URGENT_WAIT_MAX: Duration = Duration::from_millis(250);
+
 /// The content of a `channel.close` or `connection.close`. The code decides which of the two it is.
 #[derive(Debug, Error)]
 #[error("{code} - {text}")]
@@ -18,7 +22,9 @@ pub(crate) struct AmqpFault {
     pub(crate) code: ReplyCode,
     text: String,
     /// The class id and method id of the cause.
-    ids: Option<(u16, u16)>,
+    pub(crate) ids: Option<(u16, u16)>,
+    /// Whether the other brokers do not answer, so that the close must not wait for them.
+    pub(crate) is_urgent: bool,
 }
 
 /// Why a connection ends.
@@ -42,11 +48,26 @@ impl AmqpFault {
             code,
             text: text.to_string(),
             ids: None,
+            is_urgent: false,
         }
     }
 
     pub(crate) fn precondition(text: impl Display) -> Self {
         Self::new(ReplyCode::PreconditionFailed, text)
+    }
+
+    /// Sends the client to another broker at once.
+    pub(crate) fn lost_contact(text: impl Display) -> Self {
+        Self {
+            is_urgent: true,
+            ..Self::new(ReplyCode::ConnectionForced, text)
+        }
+    }
+
+    /// Whether the broker closes the connection for a reason of its own, such as a shutdown, a lost quorum or a full disk.
+    pub(crate) fn sends_away(&self) -> bool {
+        use ReplyCode::{ConnectionForced, InternalError, ResourceError};
+        matches!(self.code, ConnectionForced | InternalError | ResourceError)
     }
 
     /// Names the method that caused the fault, unless one is named already.
@@ -112,12 +133,15 @@ impl From<QueueError> for AmqpFault {
             QueueError::Unsupported { .. } => ReplyCode::NotImplemented,
             QueueError::NoSpace { .. } => ReplyCode::ResourceError,
             // Clients reconnect after this code, and restore their consumers.
-            QueueError::SessionLost => ReplyCode::ConnectionForced,
+            QueueError::SessionLost => return Self::lost_contact(error),
             QueueError::NotEnabled(_)
             | QueueError::Unavailable { .. }
             | QueueError::OutcomeUnknown { .. } => ReplyCode::InternalError,
         };
-        Self::new(code, error)
+        Self {
+            is_urgent: code == ReplyCode::InternalError,
+            ..Self::new(code, error)
+        }
     }
 }
 

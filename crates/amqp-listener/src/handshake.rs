@@ -7,6 +7,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, FieldTable, FieldValue, FramePayload, PROTOCOL_HEADER, ReplyCode};
@@ -25,6 +26,10 @@ use crate::input::AmqpInput;
 use crate::listener::AmqpProtocolListener;
 use crate::login::{AmqpLogin, log_in, mechanisms};
 use crate::output::AmqpOutput;
+
+/// The release whose behaviour the listener follows. Clients such as NServiceBus refuse a lower `version`. The `product`
+/// must not be RabbitMQ: kombu would then expect that `basic.qos` does not reach a running consumer.
+const RABBITMQ_VERSION: &str = "4.2.0";
 
 const CHANNEL_MAX: u16 = 2047;
 /// The specification's minimum, and the default of amqplib 0.10.5 and earlier. RabbitMQ 4.1 refuses those clients.
@@ -117,6 +122,8 @@ impl AmqpHandshake<'_, '_> {
             takes_blocked: has_capability(&properties, "connection.blocked"),
             longest_timeout: Mutex::new(self.listener.settings.consumer_timeout),
             consumers: Arc::new(Semaphore::new(CONSUMERS_MAX)),
+            declared: Mutex::default(),
+            is_sent_away: AtomicBool::new(false),
         });
         self.output.send(0, &AmqpMethod::ConnectionOpenOk);
         Ok(Box::new(OpenedAmqpConnection {
@@ -210,6 +217,10 @@ impl AmqpHandshake<'_, '_> {
             return Err(unexpected(&method, "connection.open"));
         };
         let queues = &self.listener.queues;
+        if let Some(reason) = queues.cut_off_reason() {
+            let fault = AmqpFault::lost_contact(reason);
+            return Err(fault.caused_by(method.ids()).into());
+        }
         // With a stale topology, the connection would drop messages as unroutable.
         let fault = match queues.refresh_topology().await {
             Err(error) => AmqpFault::from(error),
@@ -271,6 +282,7 @@ fn server_properties(cluster_name: &str) -> FieldTable {
         ("information", text("Licensed under Apache-2.0")),
         ("platform", text("Rust")),
         ("product", text("Strandline")),
-        ("version", text(env!("CARGO_PKG_VERSION"))),
+        ("strandline_version", text(env!("CARGO_PKG_VERSION"))),
+        ("version", text(RABBITMQ_VERSION)),
     ])
 }

@@ -14,6 +14,7 @@
 mod channel;
 mod client;
 mod connection;
+mod declared;
 mod fault;
 mod handshake;
 mod inbox;
@@ -24,6 +25,7 @@ mod meters;
 mod output;
 mod reply_to;
 mod settings;
+mod warnings;
 
 pub use listener::AmqpProtocolListener;
 pub use settings::AmqpListenerSettings;

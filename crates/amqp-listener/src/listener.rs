@@ -20,6 +20,7 @@ use crate::input::AmqpInput;
 use crate::meters::{AmqpMeters, CountedInGauge};
 use crate::output::AmqpOutput;
 use crate::settings::AmqpListenerSettings;
+use crate::warnings::{AmqpWarningKind, AmqpWarnings, log_field};
 
 /// Serves AMQP 0-9-1 connections. The caller accepts them.
 pub struct AmqpProtocolListener {
@@ -27,6 +28,7 @@ pub struct AmqpProtocolListener {
     pub(crate) queues: Arc<QueueService>,
     pub(crate) settings: AmqpListenerSettings,
     pub(crate) meters: AmqpMeters,
+    pub(crate) warnings: AmqpWarnings,
     /// The addresses of this broker's consumers of direct replies.
     pub(crate) reply_addresses: Mutex<HashSet<Bytes>>,
 }
@@ -39,6 +41,7 @@ impl AmqpProtocolListener {
             queues,
             settings,
             meters: AmqpMeters::default(),
+            warnings: AmqpWarnings::default(),
             reply_addresses: Mutex::default(),
         })
     }
@@ -66,7 +69,7 @@ impl AmqpProtocolListener {
         let writing = async {
             let error = output.write_to(&socket, &self.settings).await;
             if error.kind() == ErrorKind::OutOfMemory {
-                log_end(peer, &AmqpConnectionEnd::Dropped(error.to_string()));
+                self.log_end(peer, &AmqpConnectionEnd::Dropped(error.to_string()));
             }
             // The connection still executes the methods that it has read.
             output.close();
@@ -79,7 +82,7 @@ impl AmqpProtocolListener {
             end = writing => end,
         };
         socket.notify_close();
-        log_end(peer, &end);
+        self.log_end(peer, &end);
     }
 
     async fn converse(
@@ -110,12 +113,22 @@ impl AmqpProtocolListener {
         Box::pin(finish(&mut input, output, &end, &self.settings)).await;
         end
     }
-}
 
-fn log_end(peer: SocketAddr, reason: &AmqpConnectionEnd) {
-    match reason.is_usual() {
-        true => tracing::debug!(%peer, %reason, "an AMQP client's connection is closed"),
-        false => tracing::warn!(%peer, %reason, "an AMQP client's connection is closed"),
+    fn log_end(&self, peer: SocketAddr, end: &AmqpConnectionEnd) {
+        let code = match end {
+            AmqpConnectionEnd::Closed(fault) => Some(fault.code.number()),
+            _ => None,
+        };
+        let (reason, kind) = (log_field(end), AmqpWarningKind::ConnectionClosed(code));
+        match (!end.is_usual())
+            .then(|| self.warnings.admit(kind))
+            .flatten()
+        {
+            Some(count) => {
+                tracing::warn!(%peer, reason, count, "an AMQP client's connection is closed")
+            }
+            None => tracing::debug!(%peer, reason, "an AMQP client's connection is closed"),
+        }
     }
 }
 

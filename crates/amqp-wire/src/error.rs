@@ -101,7 +101,7 @@ pub enum AmqpFieldError {
     /// The number of bytes after the last field.
     #[error("{0} bytes follow the last field")]
     TrailingBytes(usize),
-    /// A method's short string is not UTF-8.
+    /// A method's short string, other than a routing key, is not UTF-8.
     #[error("a short string is not UTF-8")]
     NotUtf8,
     /// A table value's type byte.

@@ -19,6 +19,7 @@ mod method;
 mod primitives;
 mod properties;
 mod reply_code;
+mod routing_key;
 mod short_text;
 mod table;
 
@@ -32,6 +33,7 @@ pub use frame::{AmqpFrame, BASIC_CLASS, FRAME_OVERHEAD_BYTES, FramePayload, PROT
 pub use method::AmqpMethod;
 pub use properties::BasicProperties;
 pub use reply_code::ReplyCode;
+pub use routing_key::RoutingKey;
 pub use short_text::{SHORT_STRING_BYTES_MAX, ShortText};
 pub use table::value::FieldValue;
 pub use table::{FieldTable, TABLE_DEPTH_MAX};

@@ -12,7 +12,7 @@ use std::fmt;
 use bytes::{Bytes, BytesMut};
 
 use crate::primitives::expect_end;
-use crate::{AmqpDecodeError, FieldTable, ShortText};
+use crate::{AmqpDecodeError, FieldTable, RoutingKey, ShortText};
 use argument::{MethodArgument, PackedBits};
 use declare::amqp_methods;
 
@@ -82,12 +82,12 @@ amqp_methods! {
     ExchangeDeleteOk = 40, 21, "exchange.delete-ok", [];
     /// Routes from the exchange `source` to the exchange `destination`.
     ExchangeBind = 40, 30, "exchange.bind", [u16]
-        { destination: ShortText, source: ShortText, routing_key: ShortText, no_wait: bool, arguments: FieldTable };
+        { destination: ShortText, source: ShortText, routing_key: RoutingKey, no_wait: bool, arguments: FieldTable };
     /// The binding exists.
     ExchangeBindOk = 40, 31, "exchange.bind-ok", [];
     /// Removes a binding between exchanges.
     ExchangeUnbind = 40, 40, "exchange.unbind", [u16]
-        { destination: ShortText, source: ShortText, routing_key: ShortText, no_wait: bool, arguments: FieldTable };
+        { destination: ShortText, source: ShortText, routing_key: RoutingKey, no_wait: bool, arguments: FieldTable };
     /// The binding does not exist any more. The method id is 51, not 41.
     ExchangeUnbindOk = 40, 51, "exchange.unbind-ok", [];
 
@@ -100,7 +100,7 @@ amqp_methods! {
     QueueDeclareOk = 50, 11, "queue.declare-ok", [] { queue: ShortText, message_count: u32, consumer_count: u32 };
     /// Routes from an exchange to a queue.
     QueueBind = 50, 20, "queue.bind", [u16]
-        { queue: ShortText, exchange: ShortText, routing_key: ShortText, no_wait: bool, arguments: FieldTable };
+        { queue: ShortText, exchange: ShortText, routing_key: RoutingKey, no_wait: bool, arguments: FieldTable };
     /// The binding exists.
     QueueBindOk = 50, 21, "queue.bind-ok", [];
     /// Drops a queue's ready messages.
@@ -113,7 +113,7 @@ amqp_methods! {
     QueueDeleteOk = 50, 41, "queue.delete-ok", [] { message_count: u32 };
     /// Removes a queue's binding. It has no `no_wait`.
     QueueUnbind = 50, 50, "queue.unbind", [u16]
-        { queue: ShortText, exchange: ShortText, routing_key: ShortText, arguments: FieldTable };
+        { queue: ShortText, exchange: ShortText, routing_key: RoutingKey, arguments: FieldTable };
     /// The binding does not exist any more.
     QueueUnbindOk = 50, 51, "queue.unbind-ok", [];
 
@@ -134,18 +134,18 @@ amqp_methods! {
     BasicCancelOk = 60, 31, "basic.cancel-ok", [] { consumer_tag: ShortText };
     /// Sends a message to an exchange.
     BasicPublish = 60, 40, "basic.publish", [u16]
-        { exchange: ShortText, routing_key: ShortText, mandatory: bool, immediate: bool };
+        { exchange: ShortText, routing_key: RoutingKey, mandatory: bool, immediate: bool };
     /// Gives an unroutable mandatory message back to its publisher.
     BasicReturn = 60, 50, "basic.return", []
-        { reply_code: u16, reply_text: ShortText, exchange: ShortText, routing_key: ShortText };
+        { reply_code: u16, reply_text: ShortText, exchange: ShortText, routing_key: RoutingKey };
     /// Sends a message to a consumer.
     BasicDeliver = 60, 60, "basic.deliver", []
-        { consumer_tag: ShortText, delivery_tag: u64, redelivered: bool, exchange: ShortText, routing_key: ShortText };
+        { consumer_tag: ShortText, delivery_tag: u64, redelivered: bool, exchange: ShortText, routing_key: RoutingKey };
     /// Asks for one message without waiting.
     BasicGet = 60, 70, "basic.get", [u16] { queue: ShortText, no_ack: bool };
     /// One message, and the number of ready messages left.
     BasicGetOk = 60, 71, "basic.get-ok", []
-        { delivery_tag: u64, redelivered: bool, exchange: ShortText, routing_key: ShortText, message_count: u32 };
+        { delivery_tag: u64, redelivered: bool, exchange: ShortText, routing_key: RoutingKey, message_count: u32 };
     /// The queue has no ready message.
     BasicGetEmpty = 60, 72, "basic.get-empty", [ShortText];
     /// Acknowledges a delivery or confirms a publish; with `multiple`, all earlier ones too.

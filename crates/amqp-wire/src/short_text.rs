@@ -1,4 +1,4 @@
-//! The short strings of methods: names, routing keys, consumer tags.
+//! The short strings of methods: names, consumer tags, reply texts.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use crate::cluster_gossip::ClusterGossip;
 use crate::coordinators::CoordinatorShards;
 use crate::fetch::FetchBudget;
+use crate::gossip::ClusterSpace;
 use crate::meters::BrokerMeters;
 use crate::partitions::PartitionTable;
 use crate::producer_ids::ProducerIds;
@@ -31,6 +32,7 @@ pub struct Broker {
     pub(crate) replication: Arc<Replication>,
     pub(crate) metadata: StateGroup<ClusterMachine>,
     pub(crate) gossip: Arc<dyn ClusterGossip>,
+    pub(crate) space: ClusterSpace,
     pub(crate) partitions: PartitionTable,
     pub(crate) produce_budget: ByteBudget,
     pub(crate) fetch_budget: FetchBudget,

@@ -1,6 +1,7 @@
 //! Cluster administration and description.
 
 mod change;
+mod contact;
 mod describe;
 mod faults;
 pub(crate) mod leaders;

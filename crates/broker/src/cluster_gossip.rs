@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use metadata::format::FORMAT_VERSION;
-use model::{BrokerId, GroupId, ReplicaId, Term, TopicId};
+use model::{BrokerId, DiskHeadroom, GroupId, ReplicaId, Term, TopicId};
 use replication::PEER_FORMAT;
 
 /// What gossip says about other brokers. It may be stale; only a group's leader is authoritative.
@@ -83,6 +83,10 @@ pub struct BrokerLoad {
     pub replicas_max: Option<u64>,
     /// Bytes that are free on its disk; earlier versions do not say.
     pub free_bytes: Option<u64>,
+    /// What may still be written to its disk; earlier versions do not say.
+    pub headroom: Option<DiskHeadroom>,
+    /// Whether its waiting messages have reached their memory budget.
+    pub is_queue_memory_full: bool,
 }
 
 /// Where a broker is.

@@ -1,5 +1,7 @@
 //! Gossips this broker's leaderships and load to all peers until shutdown.
 
+mod space;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,30 +11,31 @@ use crate::Broker;
 use crate::cluster::leaders;
 use crate::cluster_gossip::LeaderView;
 
+pub(crate) use space::{ClusterSpace, PLENTY_BYTES};
+
 /// How often leaderships are published.
 const INTERVAL: Duration = Duration::from_millis(500);
-
-/// The load is published every this many intervals.
-const LOAD_EVERY: u32 = 10;
 
 /// Gossip about deleted topics is dropped every this many intervals.
 const SWEEP_EVERY: u32 = 60;
 
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let mut round = 0;
-    loop {
-        publish_leaderships(&broker);
-        if round % LOAD_EVERY == 0 {
-            broker.gossip.publish_load(broker.load());
+    let leaderships = async {
+        let mut round = 0_u32;
+        loop {
+            publish_leaderships(&broker);
+            if round.is_multiple_of(SWEEP_EVERY) {
+                sweep(&broker);
+            }
+            round = round.wrapping_add(1);
+            tokio::time::sleep(INTERVAL).await;
         }
-        if round % SWEEP_EVERY == 0 {
-            sweep(&broker);
-        }
-        round = round.wrapping_add(1);
-        tokio::select! {
-            () = tokio::time::sleep(INTERVAL) => {}
-            () = broker.wait_for_shutdown() => return,
-        }
+    };
+    tokio::select! {
+        biased;
+        () = broker.wait_for_shutdown() => {}
+        () = leaderships => {}
+        () = space::run(&broker) => {}
     }
 }
 

@@ -46,7 +46,7 @@ mod topics;
 
 // Types in the broker's results and errors, re-exported so that users need not depend on their crates.
 pub use credentials::sasl::SaslMechanism;
-pub use credentials::scram::from_salted_password;
+pub use credentials::scram::{from_salted_password, is_salted_here};
 pub use metadata::access::{check_credential, check_quota, check_rule};
 pub use metadata::plan::TopicWarning;
 pub use metadata::{

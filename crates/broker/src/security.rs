@@ -16,12 +16,15 @@ mod caller;
 mod change;
 mod denied;
 mod header;
+mod jwt;
 mod lists;
 mod login;
 mod login_error;
 mod login_queue;
+mod marks;
 mod origin;
 mod pattern;
+mod plaintext;
 mod question;
 mod quota;
 mod refresh;
@@ -30,18 +33,20 @@ mod sasl;
 mod session;
 mod session_token;
 mod text;
+mod warnings;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use boxed::boxed;
-use credentials::JwtVerifier;
 use model::Clock;
 use parking_lot::RwLock;
 
 use crate::Broker;
 use crate::meters::SecurityMeters;
 use audit::AuditLog;
+use jwt::JwtIssuer;
 use login_queue::LoginQueue;
 use quota::QuotaBuckets;
 use refresh::SharedRefresh;
@@ -79,7 +84,8 @@ pub(crate) struct BrokerSecurity {
     buckets: QuotaBuckets,
     logins: LoginQueue,
     refresh: SharedRefresh,
-    jwt: RwLock<Option<Arc<JwtVerifier>>>,
+    jwt: RwLock<JwtIssuer>,
+    allows_plaintext_passwords: AtomicBool,
 }
 
 impl BrokerSecurity {
@@ -99,6 +105,7 @@ impl BrokerSecurity {
             logins: LoginQueue::new(),
             refresh: SharedRefresh::default(),
             jwt: RwLock::default(),
+            allows_plaintext_passwords: AtomicBool::new(false),
         }
     }
 }
@@ -119,10 +126,5 @@ impl Broker {
     pub async fn closed_changed(&self, from: bool) -> bool {
         self.security.applied.wait_for_closed(!from).await;
         !from
-    }
-
-    /// Sets or replaces the verifier of JWTs. Existing sessions last until their JWT expires.
-    pub fn set_jwt_verifier(&self, verifier: Arc<JwtVerifier>) {
-        *self.security.jwt.write() = Some(verifier);
     }
 }

@@ -97,11 +97,17 @@ pub struct BrokerSettings {
     /// `offsets.retention.minutes`: how long a group's offsets are kept after their last use. Bounds:
     /// [`BrokerSettings::OFFSETS_RETENTION`].
     pub offsets_retention: Duration,
+    /// The memory for committed offsets, in equal shares for the coordinators; growth beyond it is refused. Bounds:
+    /// [`BrokerSettings::OFFSETS_MEMORY`].
+    pub offsets_memory_max: u64,
     /// How many partitions' members are changed at a time. Default 64, bounds [`BrokerSettings::PARALLEL_OPENS`].
     pub parallel_moves_max: usize,
     /// How long a broker's silent session with a queue's log, and its exclusive queues, outlive the contact with it. Default
     /// 10 s. Only tests shorten it: with different values on two brokers, a message could have two holders.
     pub queue_session_timeout: Duration,
+    /// The memory of waiting messages at which publishers are stopped, in bytes. Bounds:
+    /// [`BrokerSettings::QUEUE_MEMORY`].
+    pub queue_memory_max: u64,
     /// The cluster key and the lifetime of sessions. Default: no key, no limit.
     pub security: SecuritySettings,
 }
@@ -125,9 +131,15 @@ impl BrokerSettings {
     pub const SCRUB_INTERVAL_DEFAULT: Duration = Duration::from_secs(24 * 60 * 60);
     /// Default of `scrub_bytes_per_second`.
     pub const SCRUB_RATE_DEFAULT: u64 = 32 << 20;
+    /// Default of `offsets_memory_max`.
+    pub const OFFSETS_MEMORY_DEFAULT: u64 = groups::OFFSETS_MEMORY_DEFAULT;
     /// Default of `offsets_retention`.
     pub const OFFSETS_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+    /// Default of `queue_memory_max`.
+    pub const QUEUE_MEMORY_DEFAULT: u64 = 512 << 20;
 
+    /// Bounds of `queue_memory_max`.
+    pub const QUEUE_MEMORY: RangeInclusive<u64> = 64 << 10..=1 << 40;
     /// Bounds of `default_partitions`.
     pub const PARTITIONS: RangeInclusive<u32> = 1..=10_000;
     /// Bounds of the bytes in flight. The largest batch must fit.
@@ -145,6 +157,8 @@ impl BrokerSettings {
     /// Bounds of `producer_expiry`.
     pub const PRODUCER_EXPIRY: RangeInclusive<Duration> =
         Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 60 * 60);
+    /// Bounds of `offsets_memory_max`.
+    pub const OFFSETS_MEMORY: RangeInclusive<u64> = 1 << 20..=64 << 30;
     /// Bounds of `offsets_retention`.
     pub const OFFSETS_RETENTION: RangeInclusive<Duration> =
         Duration::from_secs(1)..=Duration::from_secs(3660 * 24 * 60 * 60);
@@ -174,8 +188,10 @@ impl BrokerSettings {
             parallel_opens_max: 16,
             leader_balance_after: Duration::from_secs(30),
             offsets_retention: Self::OFFSETS_RETENTION_DEFAULT,
+            offsets_memory_max: Self::OFFSETS_MEMORY_DEFAULT,
             parallel_moves_max: 64,
             queue_session_timeout: Duration::from_secs(10),
+            queue_memory_max: Self::QUEUE_MEMORY_DEFAULT,
             security: SecuritySettings::default(),
         }
     }

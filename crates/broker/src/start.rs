@@ -54,6 +54,7 @@ impl StartingBroker {
     ) -> Result<Self, StartError> {
         let formation = settings.formation;
         let metadata = metadata::open(&replication, &gossip, formation).await?;
+        metadata.set_freeing_commands(ClusterMachine::frees_space);
         let access = metadata.read(ClusterMachine::access);
         let security = BrokerSecurity::new(access, clock.clone(), &settings.security);
         let broker = Arc::new(Broker {
@@ -61,6 +62,7 @@ impl StartingBroker {
             fetch_budget: FetchBudget::new(settings.fetch_bytes_in_flight_max),
             surveys: [(); 2].map(|()| Arc::new(Semaphore::new(SURVEYS_MAX))),
             producer_ids: ProducerIds::default(),
+            space: gossip::ClusterSpace::default(),
             partitions: PartitionTable::new(),
             auto_creation: tokio::sync::Mutex::default(),
             placing: PendingPlacements::default(),

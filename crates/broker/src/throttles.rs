@@ -58,11 +58,35 @@ impl Broker {
         broker: Option<BrokerId>,
         rates: BTreeMap<Throttle, Option<u64>>,
     ) -> Result<(), ChangeError> {
-        if rates
-            .iter()
-            .all(|(throttle, rate)| self.throttle(broker, *throttle) == *rate)
-        {
-            return Ok(());
+        match self.plan_throttles(broker, &rates) {
+            Some(command) => self.change(command).await.map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// Validates [`Broker::set_throttles`] without changing anything.
+    pub fn check_throttles(
+        &self,
+        broker: Option<BrokerId>,
+        rates: &BTreeMap<Throttle, Option<u64>>,
+    ) -> Result<(), ChangeError> {
+        if let Some(command) = self.plan_throttles(broker, rates) {
+            self.check_all_read(command.least_version())?;
+            self.state(ClusterState::clone).apply(&command)?;
+        }
+        Ok(())
+    }
+
+    /// `None` if nothing would change.
+    fn plan_throttles(
+        &self,
+        broker: Option<BrokerId>,
+        rates: &BTreeMap<Throttle, Option<u64>>,
+    ) -> Option<Command> {
+        let is_set =
+            |(throttle, rate): (&Throttle, &Option<u64>)| self.throttle(broker, *throttle) == *rate;
+        if rates.iter().all(is_set) {
+            return None;
         }
         let (mut set, mut remove) = (BTreeMap::new(), BTreeSet::new());
         for (throttle, rate) in rates {
@@ -71,14 +95,11 @@ impl Broker {
                 None => drop(remove.insert(throttle.name().to_owned())),
             }
         }
-        let command = UpdateBrokerConfigs {
+        Some(Command::UpdateBrokerConfigs(UpdateBrokerConfigs {
             broker,
             set,
             remove,
-        };
-        self.change(Command::UpdateBrokerConfigs(command))
-            .await
-            .map(drop)
+        }))
     }
 }
 

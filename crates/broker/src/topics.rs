@@ -90,6 +90,8 @@ pub struct PartitionDetails {
     pub epoch: u64,
     /// Bytes on this broker's disk.
     pub bytes: u64,
+    /// Whether the offsets are those of a replica here that leads or is in sync. Otherwise they are zero or may be behind.
+    pub has_current_offsets: bool,
     /// Why it does not serve here, where it does not.
     pub problem: Option<At<PartitionError>>,
     /// The replicas that may have forgotten, or have lost, what they acknowledged before a power cut.

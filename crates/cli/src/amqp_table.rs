@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 use strandline_client::{AmqpTable, AmqpValue};
 
 use crate::arguments::KeyValueArg;
+use crate::failure::{CliError, ExitKind};
 use crate::output::escaped;
 
 /// A value that is valid JSON has that type, and any other is text.
@@ -15,6 +16,21 @@ pub(crate) fn from_pairs(pairs: Vec<KeyValueArg>) -> AmqpTable {
         Err(_) => (key, AmqpValue::Text(value)),
     };
     pairs.into_iter().map(entry).collect()
+}
+
+/// Adds the entry that `option` stands for. Fails if a pair gives its key another value.
+pub(crate) fn insert_option(
+    table: &mut AmqpTable,
+    option: &str,
+    key: &str,
+    value: AmqpValue,
+) -> Result<(), CliError> {
+    if table.get(key).is_some_and(|given| *given != value) {
+        let message = format!("{option} and `{key}` give two values; keep one");
+        return Err(CliError::new(ExitKind::Usage, "USAGE", message));
+    }
+    table.insert(key.to_owned(), value);
+    Ok(())
 }
 
 pub(crate) fn from_json(object: Map<String, Value>) -> AmqpTable {

@@ -3,15 +3,17 @@
 mod global;
 mod parsers;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
-use clap::{Parser, Subcommand};
+use clap::parser::ValueSource;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 pub(crate) use global::{GlobalArgs, OutputFormat};
 pub(crate) use model::vocabulary::size as byte_count;
 pub(crate) use parsers::{
-    KeyValueArg, Separator, assignment, broker, brokers, duration, one_of, separator,
+    KeyValueArg, Separator, assignment, broker, brokers, distinct_keys, duration, one_of, separator,
 };
 
 use crate::commands::{
@@ -19,6 +21,7 @@ use crate::commands::{
     security, topic,
 };
 use crate::failure::{CliError, ExitKind};
+use crate::output::notice;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -72,7 +75,7 @@ pub(crate) enum CliCommand {
 
 /// Parses the process's arguments. Returns an exit code if there is nothing to run.
 pub(crate) fn parse() -> Result<Cli, ExitCode> {
-    Cli::try_parse().map_err(|error| {
+    parse_from(std::env::args_os()).map_err(|error| {
         if matches!(
             error.kind(),
             ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
@@ -86,6 +89,30 @@ pub(crate) fn parse() -> Result<Cli, ExitCode> {
         let text = text.strip_prefix("error: ").unwrap_or(&text).trim_end();
         CliError::new(ExitKind::Usage, "USAGE", text).report(OutputFormat::Json)
     })
+}
+
+/// Also refuses global options that contradict each other, and warns of those without effect. Environment variables are not
+/// meant for one command, and so are never reported.
+fn parse_from(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
+    let mut command = Cli::command();
+    let matches = command.try_get_matches_from_mut(words)?;
+    let cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+    let is_typed = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
+    if is_typed("output") && matches.get_one("output") != Some(&cli.global.format()) {
+        let message = "--json contradicts --output table; keep one";
+        return Err(command.error(ErrorKind::ArgumentConflict, message));
+    }
+    let reason = match &cli.command {
+        CliCommand::Broker(_) | CliCommand::Dev(_) => "a broker listens on --grpc and has an --id",
+        CliCommand::Log(_) | CliCommand::Completions(_) => "this command asks no broker",
+        CliCommand::Security(command) if command.is_offline() => "this command asks no broker",
+        _ => return Ok(cli),
+    };
+    // Released programs accept these options, and a broker must not fail to start after an upgrade.
+    for option in ["server", "profile"].into_iter().filter(|id| is_typed(id)) {
+        notice(&format!("warning: --{option} has no effect: {reason}"));
+    }
+    Ok(cli)
 }
 
 /// Whether a command line that does not parse requests JSON.

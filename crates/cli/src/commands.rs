@@ -30,7 +30,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), CliError> {
         return outcome;
     }
     match cli.command {
-        CliCommand::Broker(command) => broker::run(command),
+        CliCommand::Broker(command) => broker::run(command, format),
         CliCommand::Dev(args) => dev::run(&args),
         CliCommand::Completions(args) => completions::run(&args),
         CliCommand::Log(command) => log::run(&command, format),

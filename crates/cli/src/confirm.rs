@@ -18,7 +18,7 @@ pub(crate) fn require_confirmation(
 
 /// Prompts on the terminal and returns whether the answer is yes.
 pub(crate) fn is_confirmed(question: &str) -> Result<bool, CliError> {
-    eprint!("{question} [y/N] ");
+    eprint!("{} [y/N] ", readable::visible_lines(question));
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).map_err(|error| {
         CliError::new(

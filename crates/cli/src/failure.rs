@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
+use readable::{visible_json, visible_lines};
 use serde::Serialize;
 use strandline_client::Operation;
 
@@ -110,7 +111,7 @@ impl CliError {
     /// Writes the failure to stderr and returns the exit code.
     pub(crate) fn report(&self, format: OutputFormat) -> ExitCode {
         let line = match format {
-            OutputFormat::Table => format!("error: {}", self.message),
+            OutputFormat::Table => format!("error: {}", visible_lines(&self.message)),
             OutputFormat::Json => serde_json::to_string(&CliErrorJson {
                 error: &self.message,
                 reason: &self.reason,
@@ -120,7 +121,7 @@ impl CliError {
             .unwrap_or_else(|_| self.message.clone()),
         };
         // A write error on stderr cannot be reported.
-        let _ = writeln!(io::stderr(), "{line}");
+        let _ = writeln!(io::stderr(), "{}", visible_json(&line));
         ExitCode::from(self.exit as u8)
     }
 }

@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind, Write};
 
 use comfy_table::{ContentArrangement, Table, presets};
+use readable::{visible, visible_json, visible_lines};
 use serde::Serialize;
 
 use crate::failure::{CliError, ExitKind};
@@ -18,8 +19,9 @@ pub(crate) fn write_bytes(bytes: &[u8]) -> Result<(), CliError> {
     }
 }
 
+/// Escapes deceptive characters, except line feeds: pass a name through [`escaped`] first.
 pub(crate) fn write_line(line: &str) -> Result<(), CliError> {
-    write_bytes(format!("{line}\n").as_bytes())
+    write_bytes(format!("{}\n", visible_lines(line)).as_bytes())
 }
 
 /// Writes a JSON value on a line of its own.
@@ -31,7 +33,7 @@ pub(crate) fn write_json(value: &impl Serialize) -> Result<(), CliError> {
             format!("cannot write JSON: {error}"),
         )
     })?;
-    write_line(&line)
+    write_line(&visible_json(&line))
 }
 
 /// Writes rows under headings, in columns as wide as they need to be.
@@ -53,7 +55,7 @@ pub(crate) fn table_text<const COLUMNS: usize>(
         .set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(headings);
     rows.into_iter().for_each(|row| {
-        table.add_row(row);
+        table.add_row(row.map(|cell| escaped(&cell)));
     });
     table.column_iter_mut().for_each(|column| {
         column.set_padding((0, 2));
@@ -74,20 +76,13 @@ pub(crate) fn quantity(number: u64, noun: &str) -> String {
     }
 }
 
-/// Text that others wrote, with its control characters escaped for a terminal.
+/// Text that others wrote, with the characters escaped that would deceive a terminal's reader.
 pub(crate) fn escaped(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character.is_control() {
-            true => shown.extend(character.escape_debug()),
-            false => shown.push(character),
-        }
-    }
-    shown
+    visible(text).into_owned()
 }
 
 /// Writes a line to stderr, for people.
 pub(crate) fn notice(line: &str) {
     // A write error on stderr cannot be reported.
-    let _ = writeln!(io::stderr(), "{line}");
+    let _ = writeln!(io::stderr(), "{}", visible_lines(line));
 }

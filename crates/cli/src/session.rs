@@ -9,8 +9,9 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::arguments::OutputFormat;
-use crate::failure::CliError;
+use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, write_json, write_line};
+use crate::waiting::answered;
 
 /// How long an address may take to accept a connection before the next one is tried.
 const CONNECT_WAIT: Duration = Duration::from_millis(300);
@@ -43,6 +44,17 @@ impl CliSession {
     /// Discovers the other brokers for failover. If that fails, the client keeps the given addresses.
     pub(crate) async fn discover_brokers(&self) {
         let _ = timeout(BROKERS_WAIT, self.client.learn_brokers()).await;
+    }
+
+    /// Fails if the cluster has no such broker, which as a filter would select nothing.
+    pub(crate) async fn require_broker(&self, id: u32) -> Result<(), CliError> {
+        let brokers = answered(self.admin().list_brokers()).await?;
+        if brokers.iter().any(|broker| broker.id.get() == id) {
+            return Ok(());
+        }
+        let message =
+            format!("the cluster has no broker {id}; `strand cluster brokers` lists them");
+        Err(CliError::new(ExitKind::NotFound, "UNKNOWN_BROKER", message).with("broker", id))
     }
 
     pub(crate) fn admin(&self) -> Admin {

@@ -1,6 +1,6 @@
 //! Formats the brokers' samples. An unknown value is `?` in a table and `null` in JSON.
 
-use readable::{byte_rate, count, listed, moment, rate, size};
+use readable::{byte_rate, count, missing_by_cause, moment, rate, size};
 use serde_json::{Value, json};
 use strandline_client::{SummaryCoverage, SummaryList, SummaryRates, Timestamp};
 
@@ -8,6 +8,11 @@ use crate::output::notice;
 
 pub(crate) fn known<T>(value: Option<T>, format: impl FnOnce(T) -> String) -> String {
     value.map_or_else(|| "?".to_owned(), format)
+}
+
+/// Every digit, without separators.
+pub(crate) fn known_number(number: Option<u64>) -> String {
+    known(number, |number| number.to_string())
 }
 
 pub(crate) fn known_count(number: Option<u64>) -> String {
@@ -44,13 +49,9 @@ pub(crate) fn beginning(since: Timestamp, is_bound: bool, now: Timestamp) -> Str
 
 /// Warns on stderr of missing brokers and groups.
 pub(crate) fn warn_of_gaps(coverage: &SummaryCoverage) {
-    let missing = &coverage.missing_brokers;
-    if !missing.is_empty() {
-        let plural = if missing.len() == 1 { "" } else { "s" };
-        let ids = listed(missing, missing.len() as i64, missing.len());
-        notice(&format!(
-            "warning: no figures from broker{plural} {ids}: no response, or an older version"
-        ));
+    let (slow, outdated) = (&coverage.slow_brokers, &coverage.outdated_brokers);
+    for (brokers, cause) in missing_by_cause(&coverage.missing_brokers, slow, outdated) {
+        notice(&format!("warning: no figures from {brokers}: {cause}"));
     }
     if coverage.lacks_coordinator {
         notice("warning: some groups are missing: they have no coordinator");

@@ -31,8 +31,10 @@ const KEYS_MAX: usize = 64;
 pub struct JwtSettings {
     /// The value of `iss`.
     pub issuer: String,
-    /// The value of `aud`, or one of its values.
+    /// The value of the audience claim, or one of its values.
     pub audience: String,
+    /// The top-level claim that holds the audience, usually `aud`.
+    pub audience_claim: String,
     /// The top-level claim that holds the user name.
     pub user_claim: String,
 }

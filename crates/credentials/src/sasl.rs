@@ -24,20 +24,20 @@ pub enum SaslMechanism {
 }
 
 impl SaslMechanism {
-    /// Those offered to a Kafka client. Those that send the secret itself need TLS.
-    pub fn for_kafka(is_encrypted: bool) -> Vec<Self> {
+    /// Those offered to a Kafka client. Those that send the secret itself only if the connection may carry secrets.
+    pub fn for_kafka(accepts_secrets: bool) -> Vec<Self> {
         let mut offered: Vec<_> = ScramMechanism::ALL
             .iter()
             .copied()
             .map(Self::Scram)
             .collect();
-        if is_encrypted {
+        if accepts_secrets {
             offered.extend([Self::Plain, Self::OauthBearer]);
         }
         offered
     }
 
-    /// Those offered to an AMQP client. PLAIN is offered without TLS too, for `guest`.
+    /// Those offered to an AMQP client. PLAIN is always offered, so that its refusal can say why.
     pub fn for_amqp(has_certificate: bool) -> Vec<Self> {
         let mut offered = vec![Self::Plain, Self::AmqpPlain];
         offered.extend(has_certificate.then_some(Self::External));

@@ -33,6 +33,14 @@ pub fn credential(
     Ok(from_salted_password(mechanism, salt, ITERATIONS, &salted))
 }
 
+/// Whether [`credential`] has made it, and not a Kafka client. The size of the salt tells: Java's client sends about 26
+/// bytes, librdkafka 64 and franz-go 24.
+pub fn is_salted_here(credential: &ScramCredential) -> bool {
+    credential.iterations == ITERATIONS
+        && credential.salt.len() == SALT_BYTES
+        && !credential.salt.iter().all(u8::is_ascii_graphic)
+}
+
 /// The credential for a password that the client has salted itself (KIP-554).
 pub fn from_salted_password(
     mechanism: ScramMechanism,

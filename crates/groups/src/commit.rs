@@ -77,10 +77,10 @@ impl CommitOffsets {
         let mut deleted = BTreeSet::new();
         for (named, new) in &self.offsets {
             let checked = self.check(round, named, new);
-            results.push(checked.map(|partition| {
+            results.push(checked.and_then(|partition| {
                 let Some(offset) = new.offset else {
                     deleted.insert(partition);
-                    return;
+                    return Ok(());
                 };
                 let kept = OffsetAndMetadata {
                     offset,
@@ -88,7 +88,15 @@ impl CommitOffsets {
                     metadata: new.metadata.clone(),
                     at: round.time,
                 };
+                let (stored, is_first) = (round.stored(&self.group), committed.is_empty());
+                let reserved = (round.offset_budget).reserve(stored, (&partition, &kept), is_first);
+                reserved.map_err(|limit| CommitError::OverBudget {
+                    topic: named.0.clone(),
+                    partition: named.1,
+                    limit,
+                })?;
                 committed.push((partition, kept));
+                Ok(())
             }));
         }
         round.forget(&self.group, deleted);

@@ -11,6 +11,9 @@ use super::round::CoordinatorRound;
 use super::state::StoredGroup;
 use crate::GroupError;
 
+/// How long a group without members and offsets stays listed. Kafka deletes one within ten minutes.
+const BLANK_GROUP_RETENTION: Duration = Duration::from_secs(2 * 60);
+
 /// Deletes a group that has no members, with all that it has committed.
 #[derive(Clone, Debug)]
 pub struct DeleteGroup {
@@ -39,8 +42,8 @@ impl CoordinatorRequest for DeleteGroup {
 }
 
 /// Deletes expired offsets and those of deleted topics. An offset does not expire while members subscribe to its topic;
-/// otherwise it expires `retention` after its commit, or after the group became empty if that is later. A group that
-/// has been empty for `retention` is deleted with its last offset. Share groups do not expire, as in Kafka.
+/// otherwise it expires `retention` after its commit, or after the group became empty if that is later. An empty
+/// group is deleted with its last offset. Share groups do not expire, as in Kafka.
 pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Duration) {
     for (name, kept) in &round.state.groups {
         if round.is_full() {
@@ -48,8 +51,12 @@ pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Durati
             return;
         }
         let old = old_offsets(round, kept, retention);
-        let is_idle = kept.group.is_empty() && kept.group.empty_since.plus(retention) <= round.time;
-        if is_idle && !kept.group.is_share() && old.len() == kept.offsets.len() {
+        let group = &kept.group;
+        let unused_from = group.empty_since.plus(retention.min(BLANK_GROUP_RETENTION));
+        // A member that was issued its id is about to join.
+        let is_idle =
+            group.is_empty() && group.classic.issued.is_empty() && unused_from <= round.time;
+        if is_idle && !group.is_share() && old.len() == kept.offsets.len() {
             tracing::info!(group = %name, "deleted an expired group");
             round.remove(name);
         } else {
@@ -75,7 +82,8 @@ fn old_offsets(
             one.at
         };
         let is_used = !group.is_empty() && is_wanted(of);
-        round.cluster.was_deleted(of.topic) || (!is_used && used.plus(retention) <= round.time)
+        // A coordinator's metadata is at least as new as that of every commit.
+        round.cluster.topic(of.topic).is_none() || (!is_used && used.plus(retention) <= round.time)
     };
     kept.offsets
         .iter()

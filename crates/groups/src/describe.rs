@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use model::{GroupName, MemberId};
 
+use super::classic::embedded::{CONSUMER_TYPE, decode_assignment};
 use super::consumer::MemberSettings;
 use super::group::{GroupProtocol, GroupRecord, GroupState};
 use super::offsets::OffsetAndMetadata;
@@ -50,8 +51,8 @@ pub struct MemberDescription {
     pub settings: MemberSettings,
     /// The member epoch, or a classic group's generation.
     pub epoch: u32,
-    /// The owned partitions, including those being revoked. Empty in a classic group, whose assignments are opaque,
-    /// and in a share group.
+    /// The owned partitions, including those being revoked. Empty in a share group, and in a classic group whose
+    /// members are no consumers.
     pub assigned: BTreeSet<NamedPartition>,
     /// The target assignment.
     pub target: BTreeSet<NamedPartition>,
@@ -143,8 +144,13 @@ fn members(
         (id.clone(), described)
     });
     let protocol = group.classic.protocol.as_deref().unwrap_or_default();
+    let has_consumers = group.classic.protocol_type == CONSUMER_TYPE;
     let classic = group.classic.members.iter().map(|(id, one)| {
+        let assigned = has_consumers.then(|| decode_assignment(&one.assignment));
+        let mut assigned = assigned.flatten().unwrap_or_default();
+        assigned.retain(|named| round.partition(named).is_some());
         let described = MemberDescription {
+            assigned,
             settings: one.settings(BTreeSet::new()),
             is_classic: true,
             epoch: group.epoch,

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::describe::{GroupOverview, listing};
-use super::state::{CoordinatorEntry, CoordinatorState};
+use super::state::{CoordinatorChange, CoordinatorEntry, CoordinatorState};
 
 const VERSION: u8 = 1;
 
@@ -53,6 +53,13 @@ impl GroupsMachine {
         } else {
             SUPERSEDED
         }))
+    }
+
+    /// Whether an entry does nothing but delete groups or offsets.
+    pub fn only_deletes(command: &[u8]) -> bool {
+        use CoordinatorChange::{Forget, Remove};
+        let deletes = |change: &_| matches!(change, Forget { .. } | Remove { .. });
+        decode(command).is_ok_and(|entry: CoordinatorEntry| entry.changes.iter().all(deletes))
     }
 
     /// Encodes the whole state.

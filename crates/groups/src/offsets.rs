@@ -3,8 +3,19 @@
 use model::{Offset, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::GroupsMachine;
+
 /// The longest metadata of a committed offset, in bytes: `offset.metadata.max.bytes`, as in Kafka.
 pub const COMMIT_METADATA_BYTES_MAX: usize = 4_096;
+
+/// Default of the memory for the committed offsets of all coordinators, in bytes.
+pub const OFFSETS_MEMORY_DEFAULT: u64 = 256 << 20;
+
+/// The memory of an offset without its metadata, in a tree whose nodes are half full.
+const OFFSET_BYTES: u64 = 2 * size_of::<(crate::PartitionId, OffsetAndMetadata)>() as u64;
+
+/// The memory of a group with offsets: its name, its record and its tree's first node.
+pub(crate) const GROUP_WITH_OFFSETS_BYTES: u64 = 1 << 10;
 
 /// A committed offset.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,4 +28,18 @@ pub struct OffsetAndMetadata {
     pub metadata: String,
     /// The commit time.
     pub at: Timestamp,
+}
+
+impl OffsetAndMetadata {
+    /// Its approximate memory.
+    pub(crate) fn bytes(&self) -> u64 {
+        OFFSET_BYTES + self.metadata.len() as u64
+    }
+}
+
+impl GroupsMachine {
+    /// The approximate memory of all committed offsets.
+    pub fn offset_bytes(&self) -> u64 {
+        self.groups().offset_bytes
+    }
 }

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::PartitionId;
 use super::group::GroupRecord;
+use super::offset_budget::OffsetBudget;
 use super::offsets::OffsetAndMetadata;
 use super::state::{CoordinatorChange, CoordinatorState, StoredGroup, changes};
 use crate::GroupError;
@@ -29,6 +30,7 @@ pub(crate) struct CoordinatorRound<'a> {
     pub(crate) time: Timestamp,
     /// Whether a broker runs the first release, which cannot coordinate a group with members of both protocols.
     pub(crate) is_first_release: &'a dyn Fn(BrokerId) -> bool,
+    pub(crate) offset_budget: OffsetBudget,
     touched: BTreeMap<GroupName, TouchedGroup>,
     /// Changes other than those in `touched`, in order.
     changes: Vec<CoordinatorChange>,
@@ -55,6 +57,8 @@ pub(crate) struct RoundOutcome {
     pub(crate) changes: Vec<CoordinatorChange>,
     /// The groups whose members or assignments changed.
     pub(crate) changed: BTreeSet<GroupName>,
+    /// How many offsets did not fit the budget.
+    pub(crate) refused_offsets: u64,
 }
 
 impl<'a> CoordinatorRound<'a> {
@@ -63,6 +67,7 @@ impl<'a> CoordinatorRound<'a> {
         cluster: &'a ClusterState,
         (now, time): (Instant, Timestamp),
         is_first_release: &'a dyn Fn(BrokerId) -> bool,
+        offset_bytes_max: u64,
     ) -> Self {
         Self {
             state,
@@ -70,6 +75,7 @@ impl<'a> CoordinatorRound<'a> {
             now,
             time,
             is_first_release,
+            offset_budget: OffsetBudget::of(state, offset_bytes_max),
             touched: BTreeMap::new(),
             changes: Vec::new(),
             bytes: 0,
@@ -282,6 +288,7 @@ impl<'a> CoordinatorRound<'a> {
             version: self.state.version,
             changes: self.changes,
             changed: BTreeSet::new(),
+            refused_offsets: self.offset_budget.refused,
         };
         for (name, TouchedGroup { before, now, .. }) in self.touched {
             debug_assert_eq!(now.broken_invariant(), None, "{name}: {now:?}");

@@ -10,17 +10,40 @@ use serde::{Deserialize, Serialize};
 
 use super::PartitionId;
 use super::group::GroupRecord;
-use super::offsets::OffsetAndMetadata;
+use super::offsets::{GROUP_WITH_OFFSETS_BYTES, OffsetAndMetadata};
 
 pub(crate) use change::{CoordinatorChange, CoordinatorEntry, changes};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "CoordinatorSnapshot")]
 pub(crate) struct CoordinatorState {
     /// The number of applied entries. An entry decided against another version is ignored.
     pub(crate) version: u64,
     /// The newest metadata log index that any decision used.
     pub(crate) metadata: u64,
     pub(crate) groups: BTreeMap<GroupName, StoredGroup>,
+    /// The sum of [`StoredGroup::offset_bytes`].
+    #[serde(skip)]
+    pub(crate) offset_bytes: u64,
+}
+
+/// The stored fields of [`CoordinatorState`], in the same order.
+#[derive(Deserialize)]
+struct CoordinatorSnapshot {
+    version: u64,
+    metadata: u64,
+    groups: BTreeMap<GroupName, StoredGroup>,
+}
+
+impl From<CoordinatorSnapshot> for CoordinatorState {
+    fn from(stored: CoordinatorSnapshot) -> Self {
+        Self {
+            version: stored.version,
+            metadata: stored.metadata,
+            offset_bytes: stored.groups.values().map(StoredGroup::offset_bytes).sum(),
+            groups: stored.groups,
+        }
+    }
 }
 
 /// A group and its committed offsets.
@@ -28,6 +51,18 @@ pub(crate) struct CoordinatorState {
 pub(crate) struct StoredGroup {
     pub(crate) group: Arc<GroupRecord>,
     pub(crate) offsets: BTreeMap<PartitionId, OffsetAndMetadata>,
+}
+
+impl StoredGroup {
+    /// The approximate memory of its offsets.
+    fn offset_bytes(&self) -> u64 {
+        let each = self.offsets.values().map(OffsetAndMetadata::bytes);
+        self.base_bytes() + each.sum::<u64>()
+    }
+
+    fn base_bytes(&self) -> u64 {
+        u64::from(!self.offsets.is_empty()) * GROUP_WITH_OFFSETS_BYTES
+    }
 }
 
 impl CoordinatorState {
@@ -51,14 +86,27 @@ impl CoordinatorState {
                 group.apply(Arc::make_mut(&mut kept.group));
             }
             CoordinatorChange::Commit { name, offsets } => {
-                self.groups.entry(name).or_default().offsets.extend(offsets);
+                let kept = self.groups.entry(name).or_default();
+                self.offset_bytes -= kept.base_bytes();
+                for (partition, offset) in offsets {
+                    self.offset_bytes += offset.bytes();
+                    let old = kept.offsets.insert(partition, offset);
+                    self.offset_bytes -= old.map_or(0, |old| old.bytes());
+                }
+                self.offset_bytes += kept.base_bytes();
             }
             CoordinatorChange::Forget { name, partitions } => {
                 if let Some(kept) = self.groups.get_mut(&name) {
-                    kept.offsets.retain(|of, _| !partitions.contains(of));
+                    self.offset_bytes -= kept.base_bytes();
+                    let gone = partitions.iter().filter_map(|of| kept.offsets.remove(of));
+                    self.offset_bytes -= gone.map(|old| old.bytes()).sum::<u64>();
+                    self.offset_bytes += kept.base_bytes();
                 }
             }
-            CoordinatorChange::Remove { name } => drop(self.groups.remove(&name)),
+            CoordinatorChange::Remove { name } => {
+                let gone = self.groups.remove(&name);
+                self.offset_bytes -= gone.map_or(0, |kept| kept.offset_bytes());
+            }
         }
     }
 }

@@ -42,7 +42,9 @@ pub struct RoundInputs<'a> {
     pub time: Timestamp,
     /// How long the offsets of a group without members are kept.
     pub offsets_retention: Duration,
-    /// Whether a broker runs the first release, or did when it was last seen.
+    /// The most memory of this coordinator's committed offsets.
+    pub offset_bytes_max: u64,
+    /// Whether a broker may run the first release.
     pub is_first_release: &'a dyn Fn(BrokerId) -> bool,
 }
 
@@ -50,6 +52,11 @@ pub struct RoundInputs<'a> {
 pub struct DecidedRound(RoundOutcome);
 
 impl DecidedRound {
+    /// How many offsets were refused for lack of memory.
+    pub fn refused_offsets(&self) -> u64 {
+        self.0.refused_offsets
+    }
+
     /// Encodes the changes as one entry; `None` without changes. `metadata` is the applied index of the metadata.
     pub fn entry(&mut self, metadata: u64) -> Result<Option<Bytes>, ChangeError> {
         if self.0.changes.is_empty() {
@@ -142,6 +149,7 @@ impl CoordinatorTenure {
             inputs.cluster,
             (now, inputs.time),
             inputs.is_first_release,
+            inputs.offset_bytes_max,
         );
         if self.known_version != Some(state.version) {
             // A member may have joined in an entry whose outcome was unknown.
@@ -152,8 +160,14 @@ impl CoordinatorTenure {
             self.pending_targets = to_aim.map(|(name, _)| name.clone()).collect();
         }
         if now >= self.next_expiry {
-            self.next_expiry = now + EXPIRY_INTERVAL;
             expire_offsets(&mut round, inputs.offsets_retention);
+            // A full round has left some for the next pass.
+            self.next_expiry = now
+                + if round.is_full() {
+                    TICK
+                } else {
+                    EXPIRY_INTERVAL
+                };
         }
         self.sessions.expire(&mut round);
         let mut work = self.wake(now);

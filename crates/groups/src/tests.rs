@@ -4,6 +4,7 @@ mod classic;
 mod commits;
 mod limits;
 mod members;
+mod memory;
 mod mixed;
 mod share;
 mod stage;

@@ -1,6 +1,7 @@
 //! The `Exchange` service.
 
 mod bindings;
+mod check;
 mod definitions;
 mod publish;
 mod vhosts;
@@ -59,6 +60,7 @@ served! {
     "SetPolicy" set_policy(SetPolicyRequest) -> SetPolicyResponse => put_policy;
     "DeletePolicy" delete_policy(DeletePolicyRequest) -> DeletePolicyResponse => remove_policy;
     "ListPolicies" list_policies(ListPoliciesRequest) -> ListPoliciesResponse => policies;
+    "CheckDefinitions" check_definitions(CheckDefinitionsRequest) -> CheckDefinitionsResponse => rehearse;
     "ListConnections" list_connections(ListConnectionsRequest) -> ListConnectionsResponse => connection_page;
     "CloseConnection" close_connection(CloseConnectionRequest) -> CloseConnectionResponse => disconnect;
 }

@@ -1,7 +1,7 @@
 //! The `Monitor` service: every broker samples what it holds, and the responding broker merges the samples.
 //!
 //! ```text
-//! brokers ── disks and partitions ──▶ cluster, topics ─┐
+//! brokers ── disks, logs, queues ───▶ cluster, topics ─┐
 //! groups ─── the lag of consumer groups ───────────────┴─▶ findings
 //! previews ── what a drain or a decommission would do
 //! series: history in memory     cache: when to sample again     listing: search, order and pages
@@ -30,12 +30,13 @@ use grpc_api::numbers::broker_id;
 use grpc_api::{GrpcApiSettings, StreamStopper, served};
 use model::Clock;
 use queue_service::QueueService;
+use rpc::v1;
 use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::monitor_server::Monitor;
 use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
-use tonic::Status;
 use tonic::transport::Channel;
+use tonic::{Code, Status};
 
 pub use groups::GroupLag;
 
@@ -72,6 +73,7 @@ pub(crate) struct MonitorService {
     /// The runtime of [`GrpcMonitor::run`].
     background: OnceLock<Handle>,
     broker: Arc<Broker>,
+    queues: Arc<QueueService>,
     clock: Arc<dyn Clock>,
     interval: Duration,
     /// Has this broker's own rights, and shares no connection with clients' forwarded calls.
@@ -96,6 +98,7 @@ impl MonitorService {
             this: this.clone(),
             background: OnceLock::new(),
             broker,
+            queues: Arc::clone(queues),
             clock,
             interval: settings.monitor_interval,
             forward,
@@ -134,12 +137,12 @@ impl MonitorService {
         }
     }
 
-    /// Calls the other reachable brokers concurrently. Returns their responses by id, and the sorted ids of those that
-    /// are unreachable, failed or took too long.
+    /// Calls the other reachable brokers concurrently. Returns their responses by id, and a coverage that names those
+    /// that are unreachable, failed or took too long.
     async fn ask_peers<T, F>(
         &self,
         ask: impl Fn(MonitorClient<Channel>) -> F,
-    ) -> (BTreeMap<i32, T>, Vec<i32>)
+    ) -> (BTreeMap<i32, T>, v1::SampleCoverage)
     where
         F: Future<Output = Result<T, Status>>,
     {
@@ -159,7 +162,7 @@ impl MonitorService {
             }
         }
         let results = join_all(calls).await;
-        let mut responses = BTreeMap::new();
+        let (mut responses, mut coverage) = (BTreeMap::new(), v1::SampleCoverage::default());
         for (peer, result) in asked.into_iter().zip(results) {
             match result.unwrap_or_else(|_| Err(Status::deadline_exceeded("no response"))) {
                 Ok(response) => {
@@ -168,11 +171,17 @@ impl MonitorService {
                 Err(status) => {
                     tracing::debug!(broker = peer, %status, "sample not received, leaving it out");
                     missing.push(peer);
+                    match status.code() {
+                        Code::DeadlineExceeded => coverage.slow_brokers.push(peer),
+                        Code::Unimplemented => coverage.outdated_brokers.push(peer),
+                        _ => {}
+                    }
                 }
             }
         }
         missing.sort_unstable();
-        (responses, missing)
+        coverage.missing_brokers = missing;
+        (responses, coverage)
     }
 }
 
@@ -195,6 +204,7 @@ served! {
     "GetGroupHistory" get_group_history(GetGroupHistoryRequest) -> GetGroupHistoryResponse => group_history;
     "PreviewDrain" preview_drain(PreviewDrainRequest) -> PreviewDrainResponse => drain_preview;
     "PreviewDecommission" preview_decommission(PreviewDecommissionRequest) -> PreviewDecommissionResponse => decommission_preview;
+    "PreviewPartitions" preview_partitions(PreviewPartitionsRequest) -> PreviewPartitionsResponse => partitions_preview;
     "GetBrokerSample" get_broker_sample(GetBrokerSampleRequest) -> GetBrokerSampleResponse => broker_sample;
     "GetGroupSample" get_group_sample(GetGroupSampleRequest) -> GetGroupSampleResponse => group_sample;
 }

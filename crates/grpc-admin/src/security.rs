@@ -14,6 +14,7 @@ use std::time::Duration;
 use broker::{AccessChange, AccessChangeError, AccessChanged, Broker, Caller};
 use grpc_api::forward::Forwarder;
 use grpc_api::meters::Meter;
+use grpc_api::numbers::broker_id;
 use grpc_api::{access, failure};
 use model::Clock;
 use model::access::UserName;
@@ -44,15 +45,16 @@ impl SecurityService {
         }
     }
 
+    /// Also returns the brokers that have not confirmed the change.
     async fn change(
         &self,
         caller: &Caller,
         change: AccessChange,
-    ) -> Result<AccessChanged, v1::Error> {
+    ) -> Result<(AccessChanged, Vec<i32>), v1::Error> {
         let changed = self.broker.change_access(caller, change).await;
         let changed = changed.map_err(not_changed)?;
-        self.spread().await;
-        Ok(changed)
+        let pending = self.broker.spread_access().await;
+        Ok((changed, pending.into_iter().map(broker_id).collect()))
     }
 }
 

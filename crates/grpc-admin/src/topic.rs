@@ -3,11 +3,13 @@
 pub(crate) mod describe;
 mod forwarded;
 pub(crate) mod requests;
+mod statistics;
 
 use std::sync::Arc;
 
 use broker::{Broker, TopicDetails};
 use grpc_api::access::GrpcCaller;
+use grpc_api::deadline::Deadline;
 use grpc_api::forward::{Forwarder, LeaderHints};
 use grpc_api::{failure, page, served};
 use model::access::{Operation, Resource};
@@ -68,21 +70,25 @@ impl TopicService {
         &self,
         caller: &GrpcCaller,
         request: v1::GetTopicRequest,
+        deadline: Deadline,
     ) -> Result<v1::GetTopicResponse, v1::Error> {
         let name = requests::allowed_name(caller, Operation::Describe, &request.name).await?;
         let topic = self
             .broker
             .topic(&name)
             .map_err(|error| failure::change(&error))?;
-        let topic = Some(visible(caller, topic));
+        let mut topic = visible(caller, topic);
+        self.complete_statistics(caller, std::slice::from_mut(&mut topic), deadline)
+            .await;
         caller.check_still_admitted()?;
-        Ok(v1::GetTopicResponse { topic })
+        Ok(v1::GetTopicResponse { topic: Some(topic) })
     }
 
     async fn list(
         &self,
         caller: &GrpcCaller,
         request: v1::ListTopicsRequest,
+        deadline: Deadline,
     ) -> Result<v1::ListTopicsResponse, v1::Error> {
         caller.check_admitted()?;
         let page::Page { mut after, size } = page::read(&request)?;
@@ -98,13 +104,17 @@ impl TopicService {
             (after, limit) = (found.next_after, SCAN_TOPICS);
             tokio::task::yield_now().await;
         }
-        caller.check_still_admitted()?;
         let has_more = topics.len() > size;
         topics.truncate(size);
         let last = topics.last().filter(|_| has_more);
+        let next_page_token = last.map(|last| page::token(&last.name)).unwrap_or_default();
+        let mut topics: Vec<_> = topics.into_iter().map(describe::topic).collect();
+        self.complete_statistics(caller, &mut topics, deadline)
+            .await;
+        caller.check_still_admitted()?;
         Ok(v1::ListTopicsResponse {
-            next_page_token: last.map(|last| page::token(&last.name)).unwrap_or_default(),
-            topics: topics.into_iter().map(describe::topic).collect(),
+            topics,
+            next_page_token,
         })
     }
 
@@ -204,8 +214,8 @@ fn visible(caller: &GrpcCaller, mut topic: TopicDetails) -> v1::TopicInfo {
 served! {
     impl Topic for TopicService by call_refreshed {}
     "CreateTopic" create_topic(CreateTopicRequest) -> CreateTopicResponse => create;
-    "GetTopic" get_topic(GetTopicRequest) -> GetTopicResponse => get;
-    "ListTopics" list_topics(ListTopicsRequest) -> ListTopicsResponse => list;
+    "GetTopic" get_topic(GetTopicRequest) -> GetTopicResponse => get(deadline);
+    "ListTopics" list_topics(ListTopicsRequest) -> ListTopicsResponse => list(deadline);
     "UpdateTopic" update_topic(UpdateTopicRequest) -> UpdateTopicResponse => update;
     "DeleteTopic" delete_topic(DeleteTopicRequest) -> DeleteTopicResponse => delete;
     "CreatePartitions" create_partitions(CreatePartitionsRequest) -> CreatePartitionsResponse => grow;

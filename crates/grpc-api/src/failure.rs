@@ -242,6 +242,11 @@ pub(crate) fn commit(error: &CommitError) -> v1::Error {
             said.with("bytes", bytes)
                 .with("limit", COMMIT_METADATA_BYTES_MAX)
         }
+        CommitError::OverBudget {
+            topic,
+            partition,
+            limit,
+        } => at(Reason::GroupTooLarge, error, (topic, *partition)).with("limit", limit),
     }
 }
 

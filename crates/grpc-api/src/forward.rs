@@ -4,6 +4,7 @@ mod by_target;
 mod channels;
 pub(crate) mod headers;
 mod leader_stream;
+mod watched;
 
 use std::collections::HashMap;
 use std::iter;
@@ -119,9 +120,9 @@ impl Forwarder {
     /// A forwarder with new connections and the rights of this broker.
     pub fn new(broker: Arc<Broker>, settings: &GrpcApiSettings) -> Self {
         Self {
+            channels: Arc::new(Channels::new(&broker, settings.tls.clone())),
+            batch_channels: Arc::new(Channels::new(&broker, settings.tls.clone())),
             broker,
-            channels: Arc::new(Channels::new(settings.tls.clone())),
-            batch_channels: Arc::new(Channels::new(settings.tls.clone())),
             message_bytes_max: settings.message_bytes_max,
             client: None,
         }

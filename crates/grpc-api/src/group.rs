@@ -6,10 +6,11 @@ mod reset;
 mod responses;
 mod rights;
 mod routing;
+mod share;
 
 use std::sync::Arc;
 
-use broker::{Broker, FetchOffsets, GroupDetails, LeaveGroup, NamedPartition};
+use broker::{Broker, FetchOffsets, GroupDetails, GroupProtocol, LeaveGroup, NamedPartition};
 use futures_util::FutureExt;
 use model::access::{Operation, Resource};
 use model::{Clock, GroupName, MemberId};
@@ -246,8 +247,15 @@ impl GroupService {
         let group =
             rights::allowed_group(&caller, Operation::Describe, &call.message.group).await?;
         let here = async {
-            let found = self.broker.describe_group(group.clone()).await?;
-            let partitions = self.lags(&found, deadline).await;
+            let mut found = self.broker.describe_group(group.clone()).await?;
+            let partitions = match found.listing.kind {
+                GroupProtocol::Share => {
+                    self.describe_share_group(&mut found, deadline)
+                        .boxed()
+                        .await
+                }
+                _ => self.lags(&found, deadline).await,
+            };
             Ok(responses::description(
                 found,
                 partitions,

@@ -2,7 +2,7 @@
 
 mod arguments;
 mod dead_letters;
-mod definitions;
+pub mod definitions;
 mod deliver;
 pub mod describe;
 pub mod fields;

@@ -25,6 +25,12 @@ pub(crate) enum KafkaCloseReason {
         "no memory to buffer a response of {0} bytes: other clients are not reading theirs; raise request_bytes_max if they are only slow"
     )]
     NoMemory(usize),
+    /// A new connection's request would have to wait for a quota, and the memory for waiting requests is exhausted.
+    #[error(
+        "the client is over its quota, and no memory is free for its request to wait; keep connections open, or raise \
+         the quota"
+    )]
+    OverQuota,
     #[error("this is not Kafka's protocol but looks like {0}")]
     OtherProtocol(&'static str),
     #[error(
@@ -41,8 +47,14 @@ pub(crate) enum KafkaCloseReason {
     /// The session has ended, or the broker cannot decide about the client yet.
     #[error("{0}")]
     NoSession(LoginError),
-    #[error("the SASL mechanism {asked:?} is not offered on this connection; use one of {offered}")]
-    SaslMechanism { asked: String, offered: String },
+    #[error(
+        "the SASL mechanism {asked:?} is not offered on this connection; use one of {offered}{remedy}"
+    )]
+    SaslMechanism {
+        asked: String,
+        offered: String,
+        remedy: &'static str,
+    },
     #[error("unexpected {api} request: {reason}")]
     SaslState {
         api: &'static str,
@@ -80,6 +92,8 @@ impl KafkaCloseReason {
                 | Self::Gone
                 | Self::Idle(_)
                 | Self::LoginFailed(_)
+                | Self::SaslMechanism { .. }
+                | Self::SaslState { .. }
                 | Self::NoSession(LoginError::Busy | LoginError::NotJoined)
         )
     }

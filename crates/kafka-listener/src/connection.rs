@@ -24,6 +24,7 @@ use crate::handlers::{KafkaHandlerState, answer, api_versions};
 use crate::listener::{KafkaClientInfo, KafkaProtocolListener};
 use crate::login::KafkaLogin;
 use crate::reply::KafkaReply;
+use crate::rights::EarlierDebts;
 use crate::send::CAN_SEND;
 use responses::PendingKafkaResponse;
 
@@ -49,6 +50,7 @@ struct KafkaReadState {
     frames: KafkaFrameReader,
     handlers: KafkaHandlerState,
     has_had_request: bool,
+    debts: EarlierDebts,
 }
 
 /// A connection moving to the core that receives most of its batches.
@@ -70,6 +72,7 @@ struct ReceivedKafkaRequest {
     body: WireReader,
     /// Memory reserved for the decoded request.
     _memory: ByteShare,
+    memory_bytes: usize,
     may_wait: bool,
     oversized: Option<usize>,
 }
@@ -95,6 +98,7 @@ impl KafkaConnection {
                     share_sessions,
                 },
                 has_had_request: false,
+                debts: EarlierDebts::default(),
             },
             results,
         }
@@ -244,6 +248,11 @@ impl ConnectionIo<'_> {
         }
         let mut asked = self.admit(frame).await?;
         let (api, version) = (asked.api, asked.header.version);
+        let client_id = asked.header.client_id.as_deref().unwrap_or_default();
+        let debt = (state.debts).wait_before(api, state.handlers.login.caller(), client_id);
+        if !debt.is_zero() {
+            Box::pin(self.pay_debt(&mut asked, debt)).await?;
+        }
         let correlation_id = asked.header.correlation_id;
         // Other requests wait for all earlier responses, so an offset lookup sees the batches sent before it.
         let wanted = match api {
@@ -262,6 +271,21 @@ impl ConnectionIo<'_> {
             _permit: permit,
         };
         Ok((response, call.throttle_time()))
+    }
+
+    /// Holds a request back, in the memory for waiting ones. A client that leaves does not end the wait: its batch with
+    /// `acks=0` must still be written.
+    async fn pay_debt(
+        &self,
+        asked: &mut ReceivedKafkaRequest,
+        debt: Duration,
+    ) -> Result<(), KafkaCloseReason> {
+        if !asked.may_wait {
+            let waiting = self.listener.settings.memory.try_wait(asked.memory_bytes);
+            asked._memory = waiting.ok_or(KafkaCloseReason::OverQuota)?;
+        }
+        let _ = timeout(debt, self.listener.broker.wait_for_shutdown()).await;
+        Ok(())
     }
 
     /// Parses the header and reserves memory for decoding the body.
@@ -289,6 +313,7 @@ impl ConnectionIo<'_> {
             header,
             api,
             body: body.with_memory_max(memory + MEMORY_MIN),
+            memory_bytes: memory,
             may_wait: waiting.is_some(),
             oversized: frame.oversized,
             _memory: match waiting {

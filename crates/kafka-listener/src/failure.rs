@@ -201,6 +201,7 @@ pub(crate) const fn commit(error: &CommitError) -> ErrorCode {
             ErrorCode::StaleMemberEpoch
         }
         CommitError::MetadataTooLarge { .. } => ErrorCode::OffsetMetadataTooLarge,
+        CommitError::OverBudget { .. } => ErrorCode::InvalidCommitOffsetSize,
     }
 }
 

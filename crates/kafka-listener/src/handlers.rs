@@ -40,6 +40,7 @@ mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
 mod join_group;
+mod kafka_topic_configs;
 mod leave_group;
 mod list_config_resources;
 mod list_groups;
@@ -61,9 +62,10 @@ mod sync_group;
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use broker::{PartitionReader, ProduceSession, with_busy_time};
-use kafka_wire::{Api, ApiRequest, Wire, WireReader, WireWriter, messages};
+use kafka_wire::{Api, ApiRequest, ErrorCode, Wire, WireReader, WireWriter, messages};
 use model::access::QuotaKey;
 
 use crate::call::KafkaRequestContext;
@@ -76,6 +78,11 @@ use crate::share_sessions::ShareSessions;
 pub(crate) trait KafkaHandler: ApiRequest {
     /// Handles the request. Errors are codes in the response.
     fn handle(self, call: &KafkaRequestContext) -> impl Future<Output = Self::Response> + Send;
+
+    /// For a response that lacks a leader: how long the client may keep asking here. See [`crate::patience`].
+    fn patience(_response: &Self::Response, _call: &KafkaRequestContext) -> Option<Duration> {
+        None
+    }
 }
 
 /// What handlers keep between the requests of one connection.
@@ -141,7 +148,12 @@ where
     if needs_fresh_metadata(R::API) && call.caller.is_admitted() {
         call.broker.refresh_metadata().await;
     }
-    encode::<R>(request.handle(call).await, call)
+    let response = request.handle(call).await;
+    let patience = R::patience(&response, call);
+    Ok(match (encode::<R>(response, call)?, patience) {
+        (KafkaReply::Ready(body), Some(patience)) => KafkaReply::Leaderless(body, patience),
+        (reply, _) => reply,
+    })
 }
 
 fn encode<R: ApiRequest>(
@@ -152,6 +164,33 @@ fn encode<R: ApiRequest>(
     let mut written = WireWriter::default();
     response.write(&mut written, R::API.form(call.version))?;
     Ok(KafkaReply::Ready(written))
+}
+
+/// The response to a JoinGroup or SyncGroup whose body was discarded. No group may hold that much.
+fn refuse_oversized(api: Api, call: &KafkaRequestContext) -> Result<KafkaReply, KafkaCloseReason> {
+    use messages::join_group::{JoinGroupRequest, JoinGroupResponse};
+    use messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
+
+    call.caller.nothing_to_check();
+    let error_code = ErrorCode::GroupMaxSizeReached.into();
+    match api {
+        Api::JoinGroup => {
+            let response = JoinGroupResponse {
+                error_code,
+                // Old versions have no null.
+                protocol_name: Some(String::new()),
+                ..JoinGroupResponse::default()
+            };
+            encode::<JoinGroupRequest>(response, call)
+        }
+        _ => encode::<SyncGroupRequest>(
+            SyncGroupResponse {
+                error_code,
+                ..SyncGroupResponse::default()
+            },
+            call,
+        ),
+    }
 }
 
 /// Whether clients send this API before they are logged in. Charging it would throttle all of them as one user.
@@ -203,6 +242,7 @@ macro_rules! handled {
         ) -> Result<KafkaReply, KafkaCloseReason> {
             match api {
                 Api::Produce => produce::submit(body, call, &mut state.session).await,
+                Api::JoinGroup | Api::SyncGroup if call.oversized.is_some() => refuse_oversized(api, call),
                 Api::Fetch => fetch::answer(read(body, call.version)?, call, &mut state.reader).await,
                 Api::ShareFetch => Box::pin(share_fetch::answer(read(body, call.version)?, call, &state.share_sessions)).await,
                 Api::ShareAcknowledge => {

@@ -27,6 +27,7 @@ mod memory;
 mod meters;
 mod nodes;
 mod numbers;
+mod patience;
 mod reply;
 mod rights;
 mod self_probe;

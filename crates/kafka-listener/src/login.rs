@@ -10,7 +10,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{Broker, Caller, ClientOrigin, LoginError, SaslExchange, SaslStep};
+use broker::{Broker, Caller, ClientOrigin, LoginError, SaslExchange, SaslMechanism, SaslStep};
 use bytes::Bytes;
 use kafka_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use kafka_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
@@ -27,6 +27,7 @@ const MECHANISM_CHARS_MAX: usize = 20;
 const LIFETIME_MS_MAX: i64 = i32::MAX as i64;
 
 pub(crate) struct KafkaLogin {
+    broker: Arc<Broker>,
     origin: ClientOrigin,
     caller: Caller,
     /// Whether `caller` comes from a SASL login.
@@ -41,6 +42,7 @@ pub(crate) struct KafkaLogin {
 impl KafkaLogin {
     pub(crate) async fn new(broker: &Arc<Broker>, origin: ClientOrigin) -> Self {
         Self {
+            broker: broker.clone(),
             caller: broker.caller_after_refresh(&origin).await,
             origin,
             has_logged_in: false,
@@ -64,7 +66,7 @@ impl KafkaLogin {
         if self.exchange.is_some() {
             return match api {
                 Api::SaslHandshake | Api::SaslAuthenticate => Ok(self.caller.clone()),
-                _ => Err(unexpected(api, "a SASL login is in progress")),
+                _ => Err(self.reported(unexpected(api, "a SASL login is in progress"))),
             };
         }
         match self.caller.for_request(api.name()) {
@@ -110,6 +112,12 @@ impl KafkaLogin {
                     .take(MECHANISM_CHARS_MAX)
                     .collect(),
                 offered: offered.join(", "),
+                remedy: match needs_tls(&request.mechanism) {
+                    true => {
+                        ", connect with TLS, or start the brokers with --allow-plaintext-passwords"
+                    }
+                    false => "",
+                },
             })
         };
         let code = match begun {
@@ -118,7 +126,7 @@ impl KafkaLogin {
                 self.is_bare = call.version == 0;
                 ErrorCode::None
             }
-            Err(reason) => self.fail(reason),
+            Err(reason) => self.fail(self.reported(reason)),
         };
         SaslHandshakeResponse {
             error_code: code.into(),
@@ -172,10 +180,8 @@ impl KafkaLogin {
 
     async fn step(&mut self, message: &[u8]) -> Result<Vec<u8>, KafkaCloseReason> {
         let Some(mut exchange) = self.exchange.take() else {
-            return Err(unexpected(
-                Api::SaslAuthenticate,
-                "send SaslHandshake first",
-            ));
+            let early = unexpected(Api::SaslAuthenticate, "send SaslHandshake first");
+            return Err(self.reported(early));
         };
         let step = exchange.step(message).await.map_err(|error| match error {
             LoginError::Busy | LoginError::NotJoined => KafkaCloseReason::NoSession(error),
@@ -192,15 +198,20 @@ impl KafkaLogin {
                     let reason = format!(
                         "this connection is logged in as {before}; open a new one to log in as {now}"
                     );
-                    return Err(KafkaCloseReason::LoginFailed(LoginError::Rejected {
-                        reason,
-                    }));
+                    let other_user = KafkaCloseReason::LoginFailed(LoginError::Rejected { reason });
+                    return Err(self.reported(other_user));
                 }
                 self.caller = caller;
                 self.has_logged_in = true;
                 Ok(reply)
             }
         }
+    }
+
+    /// Audits a refusal that no [`SaslExchange`] has seen.
+    fn reported(&self, reason: KafkaCloseReason) -> KafkaCloseReason {
+        (self.broker).report_refused_login(&self.origin, "SASL", &reason);
+        reason
     }
 
     fn has_expired(&self) -> bool {
@@ -219,6 +230,10 @@ impl KafkaLogin {
         self.failure = Some(reason);
         code
     }
+}
+
+fn needs_tls(mechanism: &str) -> bool {
+    (SaslMechanism::for_kafka(true).iter()).any(|known| known.name() == mechanism)
 }
 
 const fn unexpected(api: Api, reason: &'static str) -> KafkaCloseReason {

@@ -13,6 +13,8 @@ pub(crate) struct KafkaMeters {
     seconds: [OnceLock<Histogram>; API_KEYS],
     /// Connections closed because of a client error.
     pub(crate) dropped: Counter,
+    /// Connections closed so that the client asks another broker.
+    pub(crate) sent_away: Counter,
     connections: Gauge,
 }
 
@@ -21,6 +23,7 @@ impl Default for KafkaMeters {
         let meters = Self {
             seconds: [const { OnceLock::new() }; API_KEYS],
             dropped: counter!("strandline_kafka_connections_dropped_total"),
+            sent_away: counter!("strandline_kafka_connections_sent_away_total"),
             connections: gauge!("strandline_kafka_open_connections"),
         };
         // Register one series now, so that the metric exists before the first client connects.

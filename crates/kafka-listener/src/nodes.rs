@@ -39,6 +39,13 @@ pub(crate) fn all(call: &KafkaRequestContext) -> Vec<Node> {
     known.filter_map(Node::of).collect()
 }
 
+/// The brokers that [`all`] leaves out.
+pub(crate) fn fenced(call: &KafkaRequestContext, reachable: &[Node]) -> Vec<Node> {
+    let known = call.broker.all_kafka_nodes(call.listener.as_deref());
+    let known = known.into_iter().filter_map(Node::of);
+    known.filter(|node| !reachable.contains(node)).collect()
+}
+
 /// The endpoints of the leaders that a response names.
 pub(crate) fn endpoints(
     broker: &Broker,

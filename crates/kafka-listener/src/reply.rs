@@ -11,6 +11,8 @@ use crate::send::{ResponseMemory, SendfileSources};
 pub(crate) enum KafkaReply {
     /// An encoded response.
     Ready(WireWriter),
+    /// An encoded response that lacks a leader which another broker may know, and how long the client may keep asking here.
+    Leaderless(WireWriter, Duration),
     /// A SASL token with its length and no header, as after version 0 of SaslHandshake.
     SaslToken(Bytes),
     Fetched(FetchReply),

@@ -4,6 +4,7 @@
 //! name's syntax is validated earlier. The rights and error codes are Kafka's.
 
 mod changes;
+mod debts;
 
 use std::fmt::Display;
 
@@ -16,6 +17,7 @@ use crate::call::KafkaRequestContext;
 use crate::numbers;
 
 pub(crate) use changes::{TopicChangeQuota, audit};
+pub(crate) use debts::EarlierDebts;
 
 /// Whether an API's handler must consult the caller's rights.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -172,7 +174,9 @@ pub(crate) fn topic(
 }
 
 /// Resolves a topic's id and checks a right on it. The id of a topic that the caller may not describe counts as
-/// unknown. Refusing unknown ids instead would make clients fail when their topic is recreated.
+/// unknown, except to read or write it: clients retry an unknown id for ever, so one that loses its right would never
+/// learn why. Ids cannot be guessed, and that refusal has no name. Refusing unknown ids too would make clients fail
+/// when their topic is recreated.
 pub(crate) fn topic_of_id(
     call: &KafkaRequestContext,
     operation: Operation,
@@ -185,6 +189,9 @@ pub(crate) fn topic_of_id(
     match check(call, operation, Resource::topic(topic.as_str())) {
         Ok(()) => Ok(topic),
         Err(refusal) if is_visible(call, topic.as_str()) => Err(refusal),
+        Err(refusal) if matches!(operation, Operation::Read | Operation::Write) => {
+            Err(refusal.code.into())
+        }
         Err(_) => Err(ErrorCode::UnknownTopicId.into()),
     }
 }

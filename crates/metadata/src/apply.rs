@@ -48,6 +48,7 @@ impl ClusterState {
             Command::FormClosedCluster(command) => self.form_closed_cluster(command),
             Command::ChangeAccess(change) => self.change_access(change),
             Command::EnableQueues(command) => self.enable_queues(command),
+            Command::PaceQueues => self.pace_queues(),
         };
         debug_assert_eq!(self.broken_after_command(), None, "after {command:?}");
         result

@@ -50,6 +50,8 @@ pub enum Command {
     ChangeAccess(AccessChange),
     /// Enables queues permanently, and creates the topic of their logs.
     EnableQueues(EnableQueues),
+    /// Allows paced commands in the logs of queues, permanently.
+    PaceQueues,
 }
 
 /// See [`Command::EnableQueues`]. Once queues are enabled it changes nothing, whatever it holds.

@@ -22,6 +22,7 @@ pub enum CommandReply {
         cluster: ClusterId,
     },
     LimitsSet,
+    QueuesPaced,
     BrokerRegistered {
         replica: ReplicaId,
         /// The replica id of the disk that this one replaces.

@@ -5,6 +5,7 @@
 
 mod credential;
 mod finding;
+mod flaw;
 mod named;
 mod principal;
 mod quota;
@@ -19,8 +20,8 @@ pub use principal::{
 };
 pub use quota::{QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate};
 pub use rule::{
-    AccessRule, CLUSTER_RESOURCE, Operation, PatternFilter, PatternType, Permission, Resource,
-    ResourceType, RuleFilter, WILDCARD,
+    AccessRule, CLUSTER_RESOURCE, METRICS_RESOURCE, Operation, PatternFilter, PatternType,
+    Permission, Resource, ResourceType, RuleFilter, TOPICS_ONLY_MARK, WILDCARD,
 };
 
 #[cfg(test)]

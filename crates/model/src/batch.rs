@@ -42,6 +42,9 @@ pub const HEADER_BYTES: usize = 61;
 /// The size of `base_offset` and `batch_length`, which `batch_length` does not count.
 pub const LENGTH_PREFIX_BYTES: usize = 12;
 
+/// The most offsets that one batch can span.
+pub const OFFSETS_PER_BATCH_MAX: u32 = i32::MAX as u32;
+
 /// Where the bytes that the CRC covers begin.
 pub const CRC_COVERS_FROM: usize = 21;
 

@@ -1,22 +1,14 @@
 //! Ties a stream's `Hello` to its certificate, and reports peers whose cluster key is missing or different.
 
-use std::collections::HashMap;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use model::BrokerId;
 use model::access::ClientCertificate;
-use parking_lot::Mutex;
-use tls::Socket;
-use tokio::time::{Instant, sleep};
+use tls::{RefusalLimiter, Socket};
+use tokio::time::sleep;
 
 use crate::{Hello, PeerSettings};
-
-/// A refusal is logged once in this time.
-const REPEAT_AFTER: Duration = Duration::from_secs(60);
-/// Limit on the distinct refusals that are logged in that time.
-const LOGGED_MAX: usize = 32;
 
 /// The broker of the other end's certificate; `None` in plaintext.
 pub(crate) fn certified_broker(socket: &Socket) -> Option<BrokerId> {
@@ -57,38 +49,13 @@ pub(crate) async fn until_tls_works(
 
 /// Logs the connections that the peer port refuses before their `Hello`, at a bounded rate.
 #[derive(Default)]
-pub(crate) struct KeyRefusalLog(Mutex<HashMap<String, Instant>>);
+pub(crate) struct KeyRefusalLog(RefusalLimiter);
 
 impl KeyRefusalLog {
     /// `reason` names the host but not the port, which differs with each attempt.
     pub(crate) fn log(&self, reason: String) {
-        if self.admit(&reason, Instant::now()) {
-            tracing::warn!(reason, "a connection to the peer port was refused");
+        if let Some(skipped) = self.0.admit(&reason) {
+            tracing::warn!(reason, skipped, "a connection to the peer port was refused");
         }
-    }
-
-    fn admit(&self, reason: &str, now: Instant) -> bool {
-        let mut logged = self.0.lock();
-        logged.retain(|_, at| now.duration_since(*at) < REPEAT_AFTER);
-        let is_admitted = logged.len() < LOGGED_MAX && !logged.contains_key(reason);
-        if is_admitted {
-            logged.insert(reason.to_owned(), now);
-        }
-        is_admitted
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn refusals_are_logged_once_a_minute_and_only_a_few_of_them() {
-        let (log, now) = (KeyRefusalLog::default(), Instant::now());
-        assert!(log.admit("no key", now));
-        assert!(!log.admit("no key", now));
-        let others = (0..1_000).filter(|host| log.admit(&format!("host {host}"), now));
-        assert_eq!(others.count(), LOGGED_MAX - 1);
-        assert!(log.admit("no key", now + REPEAT_AFTER));
     }
 }

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use model::{BrokerId, GroupId, ReplicaId};
+use model::{BrokerId, DiskHeadroom, GroupId, ReplicaId};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -49,6 +49,10 @@ pub struct GossipedLoad {
     pub replicas_max: Option<u64>,
     /// Free bytes on its disk; `None` from older versions.
     pub free_bytes: Option<u64>,
+    /// What may still be written to its disk; `None` from older versions.
+    pub headroom: Option<DiskHeadroom>,
+    /// Whether its waiting messages have reached their memory budget.
+    pub is_queue_memory_full: bool,
 }
 
 /// The latest reported leader of each group, and the load of each broker.

@@ -25,6 +25,9 @@ use crate::wire::PeerFrame;
 
 /// An attempt or stream that lasts this long resets the backoff.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(1);
+/// For this long after its stream has ended, a peer that drops connections may just be stopping.
+const STOPPING_MAX: Duration = Duration::from_secs(1);
+
 /// The reason given to remaining callers of a removed peer.
 const FORGOTTEN: &str = "its broker is disconnected and not a member of the cluster";
 
@@ -55,6 +58,39 @@ enum LinkEnd {
     Forgotten,
 }
 
+/// Decides which failures of a link are logged: each reason once, and none that only a stopping peer causes.
+#[derive(Default)]
+struct LinkFailureLog {
+    logged: String,
+    stream_ended: Option<Instant>,
+    has_attempt_failed: bool,
+}
+
+impl LinkFailureLog {
+    /// A peer that closes its port drops the connection in progress, just as one with another cluster key drops all. So
+    /// after a stream has ended, only attempts that keep failing are logged.
+    fn admits(&mut self, reason: &str, was_up: bool, now: Instant) -> bool {
+        if was_up {
+            // A stream that lasted is an outage of its own, whatever ended the last one.
+            if self
+                .stream_ended
+                .is_some_and(|ended| now - ended >= STOPPING_MAX)
+            {
+                self.logged.clear();
+            }
+            (self.stream_ended, self.has_attempt_failed) = (Some(now), false);
+        } else if let Some(ended) = self.stream_ended {
+            let is_first = !std::mem::replace(&mut self.has_attempt_failed, true);
+            if is_first || now - ended < STOPPING_MAX {
+                return false;
+            }
+        }
+        let is_new = reason != self.logged;
+        reason.clone_into(&mut self.logged);
+        is_new
+    }
+}
+
 impl PeerLink {
     pub(crate) fn new(broker: BrokerId, shared: &PeerContext) -> Arc<Self> {
         Arc::new(Self {
@@ -83,7 +119,7 @@ impl PeerLink {
         let mut stopped = shared.stop.subscribe();
         let mut jitter = Jitter::new(shared.settings.jitter_seed ^ u64::from(self.broker.get()));
         let mut wait = limits.backoff_min;
-        let mut said = String::new();
+        let mut log = LinkFailureLog::default();
         loop {
             let began = Instant::now();
             let ended = tokio::select! {
@@ -111,10 +147,10 @@ impl PeerLink {
                 }
             };
             self.counters.failures.fetch_add(1, Ordering::Relaxed);
+            let was_up = self.outbox.is_up();
             self.down(&shared, &reason);
-            if reason != said {
+            if log.admits(&reason, was_up, Instant::now()) {
                 tracing::warn!(broker = %self.broker, reason, "no connection");
-                said = reason;
             }
             tokio::select! {
                 () = sleep(next) => {}
@@ -279,8 +315,11 @@ impl PeerLink {
             PeerFrame::Hello(hello) if closed.is_encrypted() => closed.record(hello.is_closed),
             PeerFrame::Refusal { reason } => return Err(LinkEnd::Refused(reason)),
             other => {
+                // Only its kind: the rest may be records.
+                let frame = format!("{other:?}");
+                let kind = frame.split(['(', ' ']).next().unwrap_or_default();
                 return Err(LinkEnd::Failed(format!(
-                    "unexpected frame on a reply stream: {other:?}"
+                    "unexpected frame on a reply stream: {kind}"
                 )));
             }
         }
@@ -305,4 +344,26 @@ async fn next_change(watch: &mut tokio::sync::watch::Receiver<u64>, gather: Dura
     }
     sleep(gather).await;
     watch.mark_unchanged();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dropped_connections_are_logged_only_if_they_outlast_a_stop() {
+        let (mut log, now) = (LinkFailureLog::default(), Instant::now());
+        assert!(log.admits("refused", false, now));
+        assert!(log.admits("closed", true, now));
+        assert!(!log.admits("dropped: another key?", false, now));
+        assert!(!log.admits("dropped: another key?", false, now));
+        let later = now + STOPPING_MAX;
+        assert!(log.admits("dropped: another key?", false, later));
+        assert!(!log.admits("dropped: another key?", false, later));
+
+        // The first attempt may wait in the backlog of a peer that stops slowly.
+        assert!(log.admits("closed", true, later));
+        assert!(!log.admits("dropped: another key?", false, later + STOPPING_MAX));
+        assert!(log.admits("refused", false, later + STOPPING_MAX));
+    }
 }

@@ -47,6 +47,8 @@ pub enum QueueConnectionEvent {
     },
     /// An operator closes the connection.
     Close { reason: String },
+    /// Close, unless [`QueueService::cut_off_reason`] has passed meanwhile.
+    CutOff,
 }
 
 /// A direct reply's share of its connection's budget and of the broker's, until this is dropped.
@@ -81,6 +83,13 @@ impl Default for ConnectionRegistry {
 }
 
 impl ConnectionRegistry {
+    pub(crate) fn notify_cut_off(&self) {
+        for connection in self.open.lock().values() {
+            // It fails only for a connection that is being dropped.
+            let _ = connection.mailbox.send(QueueConnectionEvent::CutOff);
+        }
+    }
+
     pub(crate) fn is_open(&self, number: u64) -> bool {
         self.open.lock().contains_key(&number)
     }

@@ -3,12 +3,17 @@
 use std::sync::Arc;
 
 use boxed::boxed;
+use futures_util::future::try_join_all;
 use model::PartitionIndex;
 use queues::{MessageId, MessageRun, QueueOperation};
 use topology::QueueDefinition;
 
+use crate::logs::{LogPoint, QueueLogId};
 use crate::operate::check_not_stream;
 use crate::{DeadLetter, QueueError, QueueService};
+
+/// The runs of dead letters that one command redrives.
+const REDRIVE_RUNS_MAX: u32 = 5_000;
 
 /// Dead letters by partition and id; `None` selects all.
 type Selection<'a> = Option<&'a [(PartitionIndex, MessageId)]>;
@@ -51,7 +56,42 @@ impl QueueService {
         queue: &Arc<QueueDefinition>,
         which: Selection<'_>,
     ) -> Result<u64, QueueError> {
-        self.with_dead(queue, which, QueueOperation::Redrive).await
+        if which.is_some() {
+            return self.with_dead(queue, which, QueueOperation::Redrive).await;
+        }
+        check_not_stream(queue, "dead letters")?;
+        let logs = self.logs_of(queue)?;
+        let counts = try_join_all(logs.iter().map(|log| self.redrive_all_in(log, queue))).await?;
+        Ok(counts.into_iter().sum())
+    }
+
+    /// Redrives in pieces, so that the log's other queues go on. A letter that dies again meanwhile stays dead.
+    async fn redrive_all_in(
+        self: &Arc<Self>,
+        log: &QueueLogId,
+        queue: &Arc<QueueDefinition>,
+    ) -> Result<u64, QueueError> {
+        let redrive =
+            |which| self.operate(queue, vec![(log.clone(), QueueOperation::Redrive(which))]);
+        self.queue_link(log).flushed().await;
+        let (mut from, mut total) = (MessageId(0), 0);
+        // No message has a higher id.
+        let last = MessageId(self.offset_in(log, LogPoint::End).await?.get());
+        while from < last {
+            let end = self
+                .after_dead_runs(log, queue.number, from, REDRIVE_RUNS_MAX)
+                .await?;
+            let end = end.map_or(last, |end| end.min(last));
+            let runs = (from.0..end.0)
+                .step_by(u32::MAX as usize)
+                .map(|first| MessageRun {
+                    first: MessageId(first),
+                    count: u32::try_from(end.0 - first).unwrap_or(u32::MAX),
+                });
+            total += redrive(Some(runs.collect())).await?;
+            from = end;
+        }
+        Ok(total)
     }
 
     /// Drops dead letters, and returns their number.

@@ -1,7 +1,9 @@
 //! Declares a queue.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::sync::Arc;
+use std::time::Duration;
 
 use boxed::boxed;
 use broker::{BROKERS_WAIT_MAX, ChangeError, TopicPlanner};
@@ -11,15 +13,17 @@ use metadata::config::in_stored_form;
 use metadata::{MetadataRefusal, TopicSpec};
 use model::{Offset, PartitionIndex, TopicId, TopicName};
 use queues::QueueOperation;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use topology::{
-    QueueDeclaration, QueueDefinition, QueueStorage, TopologyChange, TopologyErrorKind,
-    WantedStorage, WindowStart,
+    AmqpMessage, ConnectionOwner, QueueAdmission, QueueDeclaration, QueueDefinition, QueueStorage,
+    TopologyChange, TopologyErrorKind, TopologyRehearsal, WantedStorage, WindowStart,
 };
 
 use crate::logs::{LogPoint, QueueLogId};
 use crate::operate::{is_stream, not_enabled_here};
 use crate::{QueueError, QueueService};
+
+const LOCK_RETRY: Duration = Duration::from_millis(200);
 
 impl QueueService {
     /// Creates a queue, or checks that the existing one is equivalent. Also returns whether it is new.
@@ -28,14 +32,84 @@ impl QueueService {
         self: &Arc<Self>,
         declaration: QueueDeclaration,
     ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
-        self.confirm_topology().await?;
-        if let Some(queue) = self.topology(|known| known.redeclared(&declaration))?
-            && self.survives(&queue).boxed().await?
-        {
-            Box::pin(self.spread_topology()).await;
-            return Ok((queue, false));
+        let mut may_retry = true;
+        loop {
+            let created = match self.admit(&declaration).boxed().await? {
+                QueueAdmission::Existing(queue) if self.survives(&queue).boxed().await? => {
+                    Box::pin(self.spread_topology()).await;
+                    return Ok((queue, false));
+                }
+                QueueAdmission::Existing(_) => continue,
+                QueueAdmission::New(stored, wanted) => self.create(stored, wanted).boxed().await,
+            };
+            // A concurrent declaration may have taken the queue's name, or its topic's.
+            if !(matches!(created, Err(QueueError::Topology(_))) && mem::take(&mut may_retry)) {
+                return created;
+            }
         }
-        let wanted = declaration.wanted_storage()?;
+    }
+
+    /// Whether a declaration would create a queue after those of `rehearsal`, or why it would be refused.
+    #[boxed]
+    pub async fn rehearse_queue(
+        self: &Arc<Self>,
+        rehearsal: &mut TopologyRehearsal,
+        declaration: &QueueDeclaration,
+    ) -> Result<bool, QueueError> {
+        match self.topology(|known| rehearsal.admit_queue(known, declaration))? {
+            None => return Ok(false),
+            Some(WantedStorage::List) => {}
+            Some(WantedStorage::Stream {
+                topic,
+                is_own: true,
+                ..
+            }) => match self.adoptable_topic(&topic, false).await {
+                Err(QueueError::Topology(it)) if it.kind == TopologyErrorKind::UnknownTopic => {}
+                found => drop(found?),
+            },
+            Some(WantedStorage::Window { topic, .. } | WantedStorage::Stream { topic, .. }) => {
+                self.partitions_of(&topic).await?;
+            }
+        }
+        rehearsal.add_queue(declaration)?;
+        Ok(true)
+    }
+
+    /// While the queue is exclusive to a connection that does not answer, waits for its deletion. The declarer is then
+    /// usually the owner, which has lost its broker.
+    async fn admit(
+        self: &Arc<Self>,
+        declaration: &QueueDeclaration,
+    ) -> Result<QueueAdmission, QueueError> {
+        // A new leader of the topology starts the timeout again.
+        let deadline = Instant::now() + 2 * self.broker.settings().queue_session_timeout;
+        let path = &declaration.path;
+        loop {
+            self.confirm_topology().await?;
+            let (admitted, owner) = self.topology(|known| {
+                let current = known.queue(&path.vhost, &path.name).ok();
+                let owner = current.and_then(|queue| queue.declared.owner);
+                (known.admit_queue(declaration), owner)
+            });
+            match owner.filter(|owner| declaration.owner != Some(*owner)) {
+                Some(owner) if Instant::now() < deadline && !self.answers(owner).await => {
+                    sleep(LOCK_RETRY).await;
+                }
+                _ => return Ok(admitted?),
+            }
+        }
+    }
+
+    /// Whether a connection of any broker is open. It drops a direct reply for channel 0.
+    async fn answers(self: &Arc<Self>, connection: ConnectionOwner) -> bool {
+        (self.publish_reply(connection, 0, AmqpMessage::default())).await
+    }
+
+    async fn create(
+        self: &Arc<Self>,
+        declaration: QueueDeclaration,
+        wanted: WantedStorage,
+    ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
         let storage = self.provide_storage(wanted).boxed().await?;
         let path = declaration.path.clone();
         let change = TopologyChange::DeclareQueue {
@@ -176,6 +250,14 @@ impl QueueService {
             }
             Err(error) => return Err(QueueError::unavailable(error)),
         };
+        self.adoptable_topic(topic, is_new).await
+    }
+
+    async fn adoptable_topic(
+        self: &Arc<Self>,
+        topic: &TopicName,
+        is_new: bool,
+    ) -> Result<TopicId, QueueError> {
         let (id, logs) = self.partitions_of(topic).await?;
         if id == stream_topic_id(id)
             && let [log] = &logs[..]

@@ -47,6 +47,7 @@ impl QueueService {
         self: &Arc<Self>,
         change: TopologyChange,
     ) -> Result<TopologyOutcome, QueueError> {
+        let change = change.in_stored_form()?;
         self.confirm_topology().await?;
         if let Some(answer) = self.topology(|known| known.answer_without_change(&change)) {
             let outcome = answer?;

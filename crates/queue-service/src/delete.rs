@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use boxed::boxed;
 use metadata::Command;
-use queues::{OperationRefusal, QueueNumber, QueueOperation};
+use queues::{OperationRefusal, QueueOperation};
 use topology::{QueueDefinition, QueueStorage, TopologyChange};
 
 use crate::operate::{check_not_stream, is_stream, refused};
@@ -30,7 +30,8 @@ impl QueueService {
             Err(QueueError::Deleted { .. }) => 0,
             checked => checked?,
         };
-        self.delete_unused_queues(vec![queue.number]).await?;
+        let change = TopologyChange::DeleteQueues(vec![queue.number]);
+        self.propose_topology(&change).await?;
         if let QueueStorage::Stream {
             id, is_own: true, ..
         } = &queue.storage
@@ -56,6 +57,12 @@ impl QueueService {
         if_unused: bool,
         if_empty: bool,
     ) -> Result<u64, QueueError> {
+        if if_unused {
+            check_not_stream(
+                queue,
+                "deletion only if unused, because its readers are not counted",
+            )?;
+        }
         let has_condition = if_unused || if_empty;
         if has_condition && queue.topic().is_none() {
             let close = QueueOperation::Delete {
@@ -73,15 +80,6 @@ impl QueueService {
             return Err(refused(queue, OperationRefusal::NotEmpty));
         }
         Ok(waiting)
-    }
-
-    /// Removes queues from the topology.
-    pub(crate) async fn delete_unused_queues(
-        self: &Arc<Self>,
-        queues: Vec<QueueNumber>,
-    ) -> Result<(), QueueError> {
-        let change = TopologyChange::DeleteQueues(queues);
-        self.propose_topology(&change).await.map(drop)
     }
 
     /// Drops the messages that are not held, and returns their number. A window's records stay in their topic.

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use boxed::boxed;
 use broker::{BROKERS_WAIT_MAX, ChangeError, StateGroupFounding, StateGroupId, StateGroupSlot};
+use metadata::Command;
+use metadata::format::PACED_QUEUES_SINCE;
 use model::name::QUEUE_LOGS_TOPIC;
 use model::{TopicId, TopicName};
 use replication::StateGroup;
@@ -17,6 +19,9 @@ use crate::machine::TopologyMachine;
 
 /// How long enabling waits for this broker's registration, and for the topology's leader.
 const ENABLE_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// How long a command waits for the permission to be paced.
+const PACING_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Poll interval while the topology has no known leader.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -130,6 +135,22 @@ impl QueueService {
         Ok(())
     }
 
+    /// Whether every broker reads paced commands, now and later. It raises the metadata's format if it can.
+    pub(crate) async fn allow_pacing(&self) -> bool {
+        if self.broker.metadata_version() >= PACED_QUEUES_SINCE {
+            return true;
+        }
+        let raised = timeout(PACING_WAIT_MAX, self.broker.change(Command::PaceQueues)).await;
+        let is_raised = matches!(raised, Ok(Ok(_)));
+        if is_raised {
+            tracing::info!(
+                metadata_format = PACED_QUEUES_SINCE,
+                "queues now do large changes in steps"
+            );
+        }
+        is_raised
+    }
+
     /// `None` while queues are not enabled.
     pub(crate) fn queue_logs(&self) -> Option<QueueLogsTopic> {
         self.broker.state(|state| {
@@ -178,7 +199,10 @@ impl QueueService {
                 .open_state_group(TOPOLOGY, Some(founders.clone()))
                 .await
             {
-                Ok(group) => return self.topology.slot.set(group),
+                Ok(group) => {
+                    group.set_freeing_commands(TopologyMachine::frees_space);
+                    return self.topology.slot.set(group);
+                }
                 Err(reason) => {
                     if self.topology.slot.set_problem(&reason) {
                         tracing::error!(group = TOPOLOGY.name, %reason, "the topology of queues is not opened, retrying every 5 s");

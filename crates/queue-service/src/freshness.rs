@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use boxed::boxed;
 use futures_util::future::join_all;
+use model::ReplicaId;
 use parking_lot::Mutex;
 use replication::StateGroup;
 use tokio::time::{Instant, sleep, timeout};
@@ -42,6 +43,7 @@ pub(crate) struct TopologyFreshness {
     failed_at: Mutex<Option<Instant>>,
     /// The highest version for which this broker has waited at the others.
     spread: AtomicU64,
+    is_cut_off: AtomicBool,
 }
 
 impl QueueService {
@@ -135,6 +137,49 @@ impl QueueService {
                 is_following.store(false, Ordering::Release);
             }
         }
+    }
+
+    /// Why AMQP clients should use another broker, if this one has been without a majority of the others for a while.
+    pub fn cut_off_reason(&self) -> Option<&'static str> {
+        let is_cut_off = &self.queue_clients.freshness.is_cut_off;
+        is_cut_off.load(Ordering::Acquire).then_some(
+            "this broker has lost contact with a majority of the brokers; connect to another one",
+        )
+    }
+
+    /// Closes the connections while this broker is cut off, before the others end its sessions and delete its exclusive
+    /// queues. Never returns.
+    pub(crate) async fn watch_majority(&self) {
+        let group = self.topology_opened().await;
+        // Leaves time for noticing the silence, and for telling the clients.
+        let silence_max = self.broker.settings().queue_session_timeout * 2 / 5;
+        let is_cut_off = &self.queue_clients.freshness.is_cut_off;
+        let mut silent_since = None;
+        loop {
+            sleep(CONTACT_CHECK_INTERVAL).await;
+            let asked = Instant::now();
+            // Without a leader alone, as on full disks, consumers may still go on.
+            if group.hears_leader() || self.reaches_majority(group).await {
+                silent_since = None;
+                is_cut_off.store(false, Ordering::Release);
+            } else if silent_since.get_or_insert(asked).elapsed() >= silence_max {
+                if !is_cut_off.swap(true, Ordering::AcqRel) {
+                    tracing::warn!("no majority of the brokers answers, closing AMQP connections");
+                }
+                self.queue_clients.connections.notify_cut_off();
+            }
+        }
+    }
+
+    async fn reaches_majority(&self, group: &StateGroup<TopologyMachine>) -> bool {
+        let voters = group.members().voters;
+        let answers = |voter: ReplicaId| async move {
+            voter == self.broker.replica()
+                || timeout(SPREAD_WAIT_MAX, self.await_topology_at(voter, 0)).await == Ok(true)
+        };
+        let asked: Vec<_> = voters.iter().copied().map(answers).collect();
+        let reached = join_all(asked).await.into_iter().filter(|it| *it).count();
+        voters.is_empty() || reached > voters.len() / 2
     }
 
     /// Waits until this version is applied here. If that takes too long, publishes catch up first.

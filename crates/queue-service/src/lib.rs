@@ -7,11 +7,13 @@
 //! A *list* lives in one partition of the queue logs' topic, a *window* in every partition of its own topic. A *stream*
 //! is a topic read by offset. Any broker serves any queue.
 
+mod alarms;
 mod connections;
 mod dead_letters;
 mod declare;
 mod definitions;
 mod delete;
+mod drops;
 mod enable;
 mod freshness;
 mod logs;
@@ -35,9 +37,9 @@ mod share_groups;
 
 // Types in results and errors, re-exported so that users need not depend on their crates.
 pub use queues::{
-    ConsumerTerms, DeadLetterPolicy, DeathReason, HandedRun, LeaseClaim, LeaseFault, LeaseRun,
-    LeaseTerm, MessageId, MessageRun, OwnerTag, QueueCounts, QueueNumber, QueueOverflow,
-    QueueSettings, Settlement,
+    ConsumerTerms, DeadLetterPolicy, DeathReason, DropCounts, DropReason, HandedRun, LeaseClaim,
+    LeaseFault, LeaseRun, LeaseTerm, MessageId, MessageRun, OwnerTag, QueueCounts, QueueNumber,
+    QueueOverflow, QueueSettings, Settlement,
 };
 pub use topology::*;
 

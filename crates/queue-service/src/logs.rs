@@ -6,7 +6,7 @@
 //!    │  call ── protocol                         finds the leader: this broker or a peer
 //!    ▼
 //! service ── read ── reader, cache               answers requests at the leader
-//! leader ── maintain ── forward, mover           timers, sessions, dead letters, disk space
+//! leader ── resume, maintain ── forward, mover   outages, timers, sessions, dead letters, disk space
 //! ```
 
 mod append;
@@ -27,6 +27,7 @@ mod read;
 mod reader;
 mod records;
 mod requests;
+mod resume;
 mod round;
 mod service;
 mod session;
@@ -54,10 +55,12 @@ pub use losses::SessionLosses;
 pub(crate) use protocol::LogPoint;
 pub use requests::DeadLetter;
 pub(crate) use requests::LeasedRecords;
+pub(crate) use round::split_settlement;
 pub(crate) use service::QueuePeerService;
 pub use stats::QueueStats;
 pub(crate) use ticket::RoundTicket;
 
+use crate::alarms::MemoryWatch;
 use crate::{QueueError, QueueService};
 
 /// How long an operation waits for a leader's answer.
@@ -172,8 +175,11 @@ impl QueueService {
 pub(crate) async fn run_logs(service: Arc<QueueService>) {
     let logs = &service.queue_logs;
     let scanning = async {
+        let mut memory = MemoryWatch::default();
+        memory.scan(&service);
         service.topology_opened().await;
         loop {
+            memory.scan(&service);
             leader::take_over_all(&service);
             logs.links.write().retain(|_, link| link.strong_count() > 0);
             logs.turns.forget_finished();

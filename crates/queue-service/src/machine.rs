@@ -1,11 +1,17 @@
 //! The queue engine and the topology as Raft groups replicate them.
 
 use bytes::Bytes;
-use model::Offset;
 use model::batch::BatchHeader;
+use model::{Offset, SpaceDebt};
 use queues::{QueueCommand, QueueEngine};
 use replication::{AttachedMachine, StateMachine};
 use topology::{Topology, TopologyChange, encode_topology_answer};
+
+/// What a message causes if it is taken and settled alone: two entries, and their share of the checkpoints.
+const CONSUMING_BYTES: u64 = 256;
+
+/// What it adds as a dead letter: its history in headers, and the entries that store and remove it.
+const FORWARDING_BYTES: u64 = 512;
 
 /// The engine of one partition. A command's result is an encoded `ActionOutcome`.
 #[derive(Debug, Default)]
@@ -26,6 +32,16 @@ impl AttachedMachine for QueueMachine {
         self.0.advance_log_start(wanted)
     }
 
+    fn debt(&self) -> SpaceDebt {
+        SpaceDebt {
+            consuming: self.0.list_messages().saturating_mul(CONSUMING_BYTES),
+            forwarding: self
+                .0
+                .forwardable_messages()
+                .saturating_mul(FORWARDING_BYTES),
+        }
+    }
+
     fn freeze(&self) -> Box<dyn FnOnce() -> Bytes + Send> {
         let engine = self.0.clone();
         Box::new(move || engine.encode())
@@ -40,6 +56,24 @@ impl AttachedMachine for QueueMachine {
 /// The state of the topology group. A command's result is an encoded `TopologyAnswer`.
 #[derive(Default)]
 pub(crate) struct TopologyMachine(pub(crate) Topology);
+
+impl TopologyMachine {
+    /// Whether a change must pass on a full disk. A policy may set a time to live or a length limit.
+    pub(crate) fn frees_space(command: &[u8]) -> bool {
+        use TopologyChange::{
+            DeleteExchange, DeletePolicy, DeleteQueues, DeleteVhost, SetPolicy, Unbind,
+        };
+        matches!(
+            TopologyChange::decode(command),
+            Ok(DeleteVhost(_)
+                | DeleteQueues(_)
+                | DeleteExchange { .. }
+                | Unbind(_)
+                | SetPolicy(_)
+                | DeletePolicy { .. })
+        )
+    }
+}
 
 impl StateMachine for TopologyMachine {
     fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {

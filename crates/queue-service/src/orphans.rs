@@ -22,6 +22,7 @@ pub(crate) async fn run_topology(service: Arc<QueueService>) {
         biased;
         () = service.broker.wait_for_shutdown() => {}
         () = service.watch_topology_leader() => {}
+        () = service.watch_majority() => {}
         () = sweep(&service) => {}
     }
 }
@@ -29,6 +30,16 @@ pub(crate) async fn run_topology(service: Arc<QueueService>) {
 async fn sweep(service: &Arc<QueueService>) {
     let group = service.topology_opened().await;
     while service.refresh_topology().await.is_err() {}
+    service.topology(|known| {
+        for policy in known.untyped_policies() {
+            let (vhost, policy) = (&*policy.vhost, &*policy.name);
+            tracing::warn!(
+                vhost,
+                policy,
+                "a policy with keys for one queue type also matches the other; set it again"
+            );
+        }
+    });
     let mut unreachable = BTreeMap::new();
     let unreachable_max = service.broker.settings().queue_session_timeout;
     loop {

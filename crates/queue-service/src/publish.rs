@@ -4,12 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use model::PartitionIndex;
 use model::partitioner::partition_for_key;
-use parking_lot::Mutex;
-use tokio::time::Instant;
+use model::{PartitionIndex, SpacePriority};
 use topology::{AmqpMessage, Publication, QueueDefinition, QueueStorage};
 
 use crate::logs::{QueueLogId, RoundTicket};
@@ -21,11 +18,6 @@ pub const MESSAGE_BYTES_MAX: u64 = 16 << 20;
 
 /// A key and headers may add this much to the largest body.
 const ENVELOPE_BYTES_MAX: u64 = 512 << 10;
-
-/// Publishers are asked to pause below this much free disk space.
-const FREE_BYTES_MIN: u64 = 8 << 20;
-
-const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(crate) type Queues = Vec<Arc<QueueDefinition>>;
 
@@ -74,10 +66,6 @@ impl PublishTicket {
     }
 }
 
-/// The last look at the free disk space.
-#[derive(Default)]
-pub(crate) struct DiskAlarm(Mutex<Option<(Instant, Option<u64>)>>);
-
 impl QueueService {
     /// Where a message goes. It is declared unroutable only by a current topology, and is not routed by one that has
     /// lost its leader.
@@ -96,11 +84,32 @@ impl QueueService {
         Ok(self.topology(|known| known.route(vhost, message))?)
     }
 
+    /// Refuses messages for lists while the waiting ones are over their memory budget. For clients that
+    /// [`QueueService::queues_blocked`] cannot pause.
+    pub fn check_queue_memory(&self, publications: &[Publication]) -> Result<(), QueueError> {
+        let mut queues = publications.iter().flat_map(|one| &one.queues);
+        match self.memory_alarm() {
+            Some(reason) if queues.any(|queue| queue.topic().is_none()) => {
+                Err(QueueError::NoSpace { reason })
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Queues a message for writing, after those of earlier calls. Waits only for memory.
     pub async fn publish(self: &Arc<Self>, publications: &[Publication]) -> PublishTicket {
+        self.publish_as(SpacePriority::Producing, publications)
+            .await
+    }
+
+    pub(crate) async fn publish_as(
+        self: &Arc<Self>,
+        priority: SpacePriority,
+        publications: &[Publication],
+    ) -> PublishTicket {
         let mut ticket = PublishTicket::default();
         for publication in publications {
-            if let Err(error) = self.write(publication, &mut ticket).await {
+            if let Err(error) = self.write(publication, priority, &mut ticket).await {
                 ticket.refusal = Some(Box::new(error));
             }
         }
@@ -110,6 +119,7 @@ impl QueueService {
     async fn write(
         self: &Arc<Self>,
         publication: &Publication,
+        priority: SpacePriority,
         ticket: &mut PublishTicket,
     ) -> Result<(), QueueError> {
         check(publication)?;
@@ -117,13 +127,20 @@ impl QueueService {
             && let QueueStorage::List { log } = queue.storage
         {
             let link = self.queue_link(&self.log_of(queue, log)?);
-            ticket.push(link.enqueue(&publication.queues, publication).await);
+            ticket.push(
+                link.enqueue(&publication.queues, publication, priority)
+                    .await,
+            );
             return Ok(());
         }
         for (log, queues) in self.lists_by_log(publication)? {
-            ticket.push(self.queue_link(&log).enqueue(&queues, publication).await);
+            ticket.push(
+                self.queue_link(&log)
+                    .enqueue(&queues, publication, priority)
+                    .await,
+            );
         }
-        self.write_to_topics(publication, ticket).await;
+        self.write_to_topics_as(priority, publication, ticket).await;
         Ok(())
     }
 
@@ -146,6 +163,16 @@ impl QueueService {
         publication: &Publication,
         ticket: &mut PublishTicket,
     ) {
+        self.write_to_topics_as(SpacePriority::Producing, publication, ticket)
+            .await;
+    }
+
+    async fn write_to_topics_as(
+        self: &Arc<Self>,
+        priority: SpacePriority,
+        publication: &Publication,
+        ticket: &mut PublishTicket,
+    ) {
         let mut written = BTreeSet::new();
         for queue in &publication.queues {
             if queue.topic().is_some_and(|(_, id)| written.insert(id)) {
@@ -155,7 +182,7 @@ impl QueueService {
                     log = self.partition_for(queue, publication);
                 }
                 match log {
-                    Ok(log) => ticket.push(self.append_to(&log, publication).await),
+                    Ok(log) => ticket.push(self.append_to(&log, publication, priority).await),
                     Err(error) => ticket.refusal = Some(Box::new(error)),
                 }
             }
@@ -188,16 +215,6 @@ impl QueueService {
             }
         };
         self.log_of(queue, partition)
-    }
-
-    /// Why publishers should pause, if this broker's disk is nearly full.
-    pub fn queues_blocked(&self) -> Option<String> {
-        let now = Instant::now();
-        let mut last = self.queue_clients.disk.0.lock();
-        last.take_if(|(at, _)| now.duration_since(*at) >= DISK_CHECK_INTERVAL);
-        let (_, free) = last.get_or_insert_with(|| (now, self.broker.replication().free_bytes()));
-        let free = free.filter(|free| *free < FREE_BYTES_MIN)?;
-        Some(format!("low on disk: {free} bytes are free"))
     }
 }
 

@@ -89,6 +89,10 @@ impl WindowPuller {
         }
     }
 
+    pub(crate) fn partition_count(&self) -> usize {
+        self.partitions.len()
+    }
+
     pub(crate) fn set_limit(&self, limit: u32) {
         let holding = &self.shared.holding;
         holding.send_modify(|holding| holding.limit = limit);

@@ -8,13 +8,14 @@ use broker::{Broker, StartingBroker};
 use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout_at};
 
+use crate::alarms::QueueLogHosts;
 use crate::connections::ConnectionRegistry;
+use crate::drops::DropLog;
 use crate::enable::TopologyGroup;
 use crate::freshness::TopologyFreshness;
 use crate::logs::{QueueLogs, QueuePeerService, run_logs};
 use crate::machine::QueueMachine;
 use crate::orphans::run_topology;
-use crate::publish::DiskAlarm;
 use crate::stream::ReadAheadBudget;
 
 /// The queues, exchanges and share groups as one broker serves them.
@@ -25,6 +26,7 @@ pub struct QueueService {
     pub(crate) topology: TopologyGroup,
     pub(crate) queue_logs: QueueLogs,
     pub(crate) queue_clients: QueueClients,
+    pub(crate) drops: DropLog,
 }
 
 /// What a broker keeps for its own clients of queues.
@@ -34,7 +36,7 @@ pub(crate) struct QueueClients {
     pub(crate) freshness: TopologyFreshness,
     /// Spreads keyless messages and takes over a topic's partitions.
     pub(crate) turn: AtomicU32,
-    pub(crate) disk: DiskAlarm,
+    pub(crate) hosts: QueueLogHosts,
     pub(crate) read_ahead: ReadAheadBudget,
 }
 
@@ -47,6 +49,7 @@ impl QueueService {
             topology: TopologyGroup::default(),
             queue_logs: QueueLogs::default(),
             queue_clients: QueueClients::default(),
+            drops: DropLog::default(),
         });
         let weak = Arc::downgrade(&service);
         starting.attach_to_logs::<QueueMachine>();

@@ -12,7 +12,7 @@ use queues::{
 use topology::{QueueDefinition, QueueStorage};
 
 use crate::freshness::REFRESH_WAIT_MAX;
-use crate::logs::RoundTicket;
+use crate::logs::{RoundTicket, split_settlement};
 use crate::operate::{metadata_lags, refused};
 use crate::{QueueError, QueueService};
 
@@ -82,7 +82,7 @@ impl SettleTicket {
         &mut self,
         service: &Arc<QueueService>,
         partition: PartitionIndex,
-        what: QueueOperation,
+        mut what: QueueOperation,
     ) {
         if !service.has_partition(&self.queue, partition) {
             let may_be_new = |id| !service.broker.state(|state| state.was_deleted(id));
@@ -97,8 +97,14 @@ impl SettleTicket {
         }
         match service.log_of(&self.queue, partition) {
             Ok(log) => {
-                let ticket = service.queue_link(&log).submit(&self.queue, what);
-                self.pending.push((partition, ticket));
+                let link = service.queue_link(&log);
+                // Each part has a ticket, so that all faults are reported.
+                while let Some(part) = split_settlement(&mut what) {
+                    self.pending
+                        .push((partition, link.submit(&self.queue, part)));
+                }
+                self.pending
+                    .push((partition, link.submit(&self.queue, what)));
             }
             Err(error) => self.error = Some(error),
         }

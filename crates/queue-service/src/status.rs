@@ -7,7 +7,7 @@ use std::time::Duration;
 use boxed::boxed;
 use futures_util::future::{join_all, try_join_all};
 use model::PartitionIndex;
-use queues::{QueueCounts, QueueOperation};
+use queues::QueueCounts;
 use tokio::time::timeout;
 use topology::{QueueDefinition, QueueStorage};
 
@@ -56,14 +56,78 @@ impl QueueService {
         }
         self.queue_link(log).flushed().await;
         let numbers = [queue.number];
-        let mut counts = self.counts_in(log, &numbers).await?.pop().flatten();
-        if counts.is_none() && queue.topic().is_some() {
-            // The window has not reached this partition yet.
-            let touch = vec![(log.clone(), QueueOperation::Touch)];
-            self.operate(queue, touch).await?;
-            counts = self.counts_in(log, &numbers).await?.pop().flatten();
+        let counts = self.counts_in(log, &numbers).await?.pop().flatten();
+        if let (None, QueueStorage::Window { starts, .. }) = (&counts, &queue.storage) {
+            // The window has not reached this partition yet. Counting must not write, so this is what it will find.
+            let declared = starts.get(log.partition.get() as usize).copied();
+            let start = self.offset_in(log, LogPoint::Start).await?;
+            let end = self.offset_in(log, LogPoint::End).await?;
+            let start = declared.unwrap_or(start).min(end).max(start);
+            return Ok(QueueCounts {
+                ready: end.since(start),
+                window_start: Some(start),
+                ..QueueCounts::default()
+            });
         }
         Ok(counts.unwrap_or_default())
+    }
+
+    /// The counts of windows in each of their partitions, with one request per partition. A log that does not answer within
+    /// `wait_max` gives an error.
+    #[boxed]
+    pub async fn window_counts(
+        self: &Arc<Self>,
+        windows: &[Arc<QueueDefinition>],
+        wait_max: Duration,
+    ) -> Vec<Vec<(PartitionIndex, Result<QueueCounts, QueueError>)>> {
+        let mut by_log = BTreeMap::<_, Vec<usize>>::new();
+        for (at, window) in windows.iter().enumerate() {
+            // A window whose topic is deleted has no partitions.
+            for log in self.logs_of(window).unwrap_or_default() {
+                by_log.entry(log).or_default().push(at);
+            }
+        }
+        let mut calls = Vec::new();
+        for (log, indexes) in &by_log {
+            let windows = indexes.iter().map(|at| &windows[*at]).collect();
+            calls.push(timeout(wait_max, self.count_windows_in(log, windows)));
+        }
+        let answers = join_all(calls).await;
+        let mut all = vec![Vec::new(); windows.len()];
+        for ((log, indexes), answer) in by_log.iter().zip(answers) {
+            let answer = answer.unwrap_or_else(|_| {
+                let reason = format!(
+                    "no leader of partition {} of `{}` answered within {wait_max:?}; try again",
+                    log.partition, log.topic
+                );
+                Err(QueueError::Unavailable { reason })
+            });
+            for (position, at) in indexes.iter().enumerate() {
+                let counts = answer.as_ref().map(|counts| counts[position]);
+                all[*at].push((log.partition, counts.map_err(Clone::clone)));
+            }
+        }
+        all
+    }
+
+    /// Only reads, unless a window has not reached the partition yet.
+    async fn count_windows_in(
+        self: &Arc<Self>,
+        log: &QueueLogId,
+        windows: Vec<&Arc<QueueDefinition>>,
+    ) -> Result<Vec<QueueCounts>, QueueError> {
+        let numbers: Vec<_> = windows.iter().map(|window| window.number).collect();
+        let mut all = Vec::with_capacity(windows.len());
+        for (window, counts) in windows
+            .into_iter()
+            .zip(self.counts_in(log, &numbers).await?)
+        {
+            all.push(match counts {
+                Some(counts) => counts,
+                None => self.count_in(log, window).await?,
+            });
+        }
+        Ok(all)
     }
 
     /// The counts of many queues, with one request per queue log; `None` where a log does not answer.
@@ -130,5 +194,6 @@ fn add(sum: QueueCounts, one: &QueueCounts) -> QueueCounts {
         dead_total: sum.dead_total + one.dead_total,
         oldest_age: sum.oldest_age.max(one.oldest_age),
         window_start: None,
+        dropped: sum.dropped.plus(&one.dropped),
     }
 }

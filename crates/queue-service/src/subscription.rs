@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use boxed::boxed;
 use futures_util::FutureExt;
-use queues::ConsumerTerms;
+use model::PartitionIndex;
+use queues::{ConsumerTerms, LeaseTerm};
 use tokio::time::sleep;
 use topology::QueueDefinition;
 
@@ -18,6 +19,9 @@ use crate::{QueueDelivery, QueueError, QueueService};
 /// A consumer outlasts a log without a leader, and asks it again this often.
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
+/// How long messages wait for a consumer that cannot take them, before others get them.
+const HOLD_BACK_MAX: Duration = Duration::from_millis(100);
+
 /// A consumer. Dropping it detaches it and returns the messages that were not read; those that were stay held.
 pub struct QueueSubscription {
     service: Arc<QueueService>,
@@ -25,6 +29,12 @@ pub struct QueueSubscription {
     /// Dropped before `unread`, so that returned messages go to other consumers.
     source: MessageFeed,
     unread: UnreadRuns,
+    /// The client's terms.
+    terms: ConsumerTerms,
+    /// Whether the limit in force is 1, because a message has its last attempt.
+    is_isolating: bool,
+    /// That limit stays until the message's partition has had its turn, or for this many takes from the window's others.
+    awaited: Option<(PartitionIndex, usize)>,
     /// Why the consumer has ended.
     ended: Option<QueueError>,
 }
@@ -59,6 +69,9 @@ impl QueueService {
             queue: queue.clone(),
             source,
             unread: UnreadRuns::new(self, queue, &log, Vec::new()),
+            terms,
+            is_isolating: false,
+            awaited: None,
             ended: None,
         })
     }
@@ -76,11 +89,61 @@ impl QueueSubscription {
     ) -> Result<Vec<QueueDelivery>, QueueError> {
         loop {
             self.fill().await?;
+            if !self.isolate_last_attempts() {
+                continue;
+            }
             match self.unread.read(count, bytes_max).await {
                 Ok(deliveries) if deliveries.is_empty() => {}
                 Err(error) if error.is_transient() => sleep(RETRY_INTERVAL).await,
                 outcome => return outcome,
             }
+        }
+    }
+
+    /// Under timed leases a message gets its last attempt alone: one that stops its worker would take all others with it.
+    /// Returns whether the unread messages may be delivered.
+    fn isolate_last_attempts(&mut self) -> bool {
+        if self.terms.lease == LeaseTerm::Session || self.terms.limit <= 1 {
+            return true;
+        }
+        let has_last = self.unread.has_last_attempt();
+        let is_isolating = has_last || self.awaited.is_some();
+        let was_isolating = std::mem::replace(&mut self.is_isolating, is_isolating);
+        if is_isolating != was_isolating {
+            self.set_limit(self.terms.limit);
+        }
+        // They were handed out under the higher limit.
+        let is_crowded = has_last && (!was_isolating || self.unread.len() > 1);
+        if is_crowded {
+            self.unread.release();
+            if let MessageFeed::Window(puller) = &self.source {
+                // Each other partition may have a take under way, and be ahead in line for the next.
+                self.awaited = Some((self.unread.partition(), 2 * puller.partition_count()));
+            }
+        }
+        !is_crowded
+    }
+
+    /// Takes back the last messages that [`Self::next`] has just returned. They come first again.
+    pub fn put_back(&mut self, deliveries: Vec<QueueDelivery>) {
+        self.unread.put_back(deliveries);
+    }
+
+    /// Stands in for [`Self::next`] while the client may get no message, and the limit says so. Messages that were
+    /// handed out before return to the queue after a moment. Resolves when the subscription ends. Cancel-safe.
+    #[boxed]
+    pub async fn hold_back(&mut self) -> QueueError {
+        loop {
+            if let Err(error) = self.fill().await {
+                return error;
+            }
+            sleep(HOLD_BACK_MAX).await;
+            // All must return together, or later messages would overtake these.
+            self.unread.flushed().await;
+            if let Err(error) = self.fill().await {
+                return error;
+            }
+            self.unread.release();
         }
     }
 
@@ -91,6 +154,11 @@ impl QueueSubscription {
             MessageFeed::Window(puller) => {
                 if self.unread.is_empty() {
                     self.unread = puller.next().await?;
+                    let awaited = self
+                        .awaited
+                        .filter(|(it, _)| *it != self.unread.partition());
+                    self.awaited =
+                        awaited.and_then(|(it, takes)| Some((it, takes.checked_sub(1)?)));
                 }
                 return Ok(());
             }
@@ -112,6 +180,12 @@ impl QueueSubscription {
 
     /// Changes how many messages the consumer may hold.
     pub fn set_limit(&mut self, limit: u32) {
+        self.terms.limit = limit;
+        let limit = if self.is_isolating {
+            limit.min(1)
+        } else {
+            limit
+        };
         match &self.source {
             MessageFeed::List(consumer) => consumer.set_limit(limit),
             MessageFeed::Window(puller) => puller.set_limit(limit),

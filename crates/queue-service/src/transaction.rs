@@ -64,13 +64,50 @@ impl QueueService {
         }
         published.wait().await?;
         let mut settled = PublishTicket::default();
+        let mut joined = Vec::new();
         for (link, own, operations, ended_sessions) in settling {
             let writes = link.transact(&own, operations, Some(ended_sessions));
-            for write in writes.await? {
-                settled.push(write);
+            let mut writes = writes.await?.into_iter();
+            joined.extend(own.into_iter().zip(writes.by_ref()));
+            writes.for_each(|write| settled.push(write));
+        }
+        let mut missed = Vec::new();
+        for ((queues, publication), write) in joined {
+            write.wait().await;
+            match write.stored() {
+                Err(QueueError::Deleted { .. }) => missed.push(Publication {
+                    queues: self.successors(&queues)?,
+                    ..publication.clone()
+                }),
+                stored => stored?,
             }
         }
+        // Their settlements have applied in the same round, so failing now would lose the work.
+        self.publish(&missed).await.wait().await?;
         settled.wait().await
+    }
+
+    /// The lists that have taken the names of deleted ones.
+    fn successors(&self, queues: &Queues) -> Result<Queues, QueueError> {
+        self.topology(|known| {
+            let mut successors = Vec::new();
+            for old in queues.iter().filter(|old| known.was_deleted(old.number)) {
+                match known.queue(&old.path().vhost, &old.path().name) {
+                    Ok(new) if new.topic().is_none() => successors.push(new.clone()),
+                    Err(_) if old.delays_for.is_none() => {}
+                    // Writing to a topic needs a right that nothing has checked.
+                    _ => {
+                        let reason = format!(
+                            "{} was replaced during the commit and lacks the transaction's messages; the \
+                             acknowledgements have applied",
+                            old.path()
+                        );
+                        return Err(QueueError::Refused { reason });
+                    }
+                }
+            }
+            Ok(successors)
+        })
     }
 
     fn has_deleted_target(&self, enqueues: &[(Queues, &Publication)]) -> bool {

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use model::PartitionIndex;
 use model::batch::Record;
-use queues::{HandedRun, LeaseClaim, LeaseRun, MessageId, Settlement};
+use queues::{HandedRun, LeaseClaim, LeaseRun, MessageId, MessageRun, Settlement};
 use topology::QueueDefinition;
 
 use crate::logs::{LeasedRecords, QueueLogId};
@@ -54,6 +55,10 @@ impl UnreadRuns {
         }
     }
 
+    pub(crate) fn partition(&self) -> PartitionIndex {
+        self.log.partition
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.runs.is_empty()
     }
@@ -64,8 +69,39 @@ impl UnreadRuns {
         counts.sum()
     }
 
+    /// Whether one of them dies if it fails again.
+    pub(crate) fn has_last_attempt(&self) -> bool {
+        (self.runs.iter()).any(|run| self.queue.settings.is_last_attempt(run.failures))
+    }
+
     pub(crate) fn extend(&mut self, runs: Vec<HandedRun>) {
         self.runs.extend(runs);
+    }
+
+    /// Makes the last messages of the last read unread again.
+    pub(crate) fn put_back(&mut self, deliveries: Vec<QueueDelivery>) {
+        for delivery in deliveries.into_iter().rev() {
+            if let LeaseClaim::Serial(serial) = delivery.lease.claim {
+                let first = delivery.lease.message;
+                self.runs.push_front(HandedRun {
+                    messages: MessageRun { first, count: 1 },
+                    serial,
+                    failures: delivery.failures,
+                    is_redelivered: delivery.is_redelivered,
+                });
+            }
+        }
+    }
+
+    /// Resolves once the earlier operations on the log are answered.
+    pub(crate) fn flushed(&self) -> BoxFuture<'static, ()> {
+        let link = self.service.queue_link(&self.log);
+        async move { link.flushed().await }.boxed()
+    }
+
+    /// Returns the messages to the queue.
+    pub(crate) fn release(&mut self) {
+        *self = Self::new(&self.service, &self.queue, &self.log, Vec::new());
     }
 
     /// Reads the first messages, and leaves out those whose leases have ended. Cancel-safe.
@@ -149,8 +185,6 @@ fn first_messages(runs: &VecDeque<HandedRun>, mut count: u32) -> Vec<HandedRun> 
 
 #[cfg(test)]
 mod tests {
-    use queues::MessageRun;
-
     use super::*;
 
     fn run(first: u64, count: u32, serial: u32) -> HandedRun {

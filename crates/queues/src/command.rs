@@ -19,6 +19,9 @@ pub struct QueueCommand {
     pub log_start: Offset,
     /// What to do then.
     pub action: QueueAction,
+    /// Whether the action leaves work on many runs to the following ticks. Format 2 says so.
+    #[serde(skip)]
+    pub is_paced: bool,
 }
 
 /// What an entry does.
@@ -109,7 +112,7 @@ pub enum QueueOperation {
     ReleaseOwner(OwnerTag),
     /// Drops all ready and delayed messages. Replies `Count`.
     Purge,
-    /// Drops dead messages: these, or all. Replies `Count`.
+    /// Drops dead messages: these, or all. Replies `Count`. See also [`DropReason::removal`](crate::DropReason::removal).
     RemoveDead(Option<Vec<MessageRun>>),
     /// Makes dead messages ready, without failures or expiry: these, or all. Replies `Count`.
     Redrive(Option<Vec<MessageRun>>),

@@ -1,7 +1,9 @@
 //! The state machine: applies batches and commands to the queues and sessions of one log.
 
 mod check;
+mod footprint;
 mod index;
+mod pace;
 mod read;
 mod snapshot;
 
@@ -13,19 +15,20 @@ use model::{Offset, ReplicaId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use self::index::{QueueIndexes, QueueMarks};
+pub use self::pace::LARGE_STEP_RUNS;
 use crate::planted::{self, QueueBug};
 use crate::queue::{EngineQueue, WindowCursor};
 use crate::records::RecordTable;
 use crate::runs::ALL_IDS;
 use crate::session::{ConsumerNotices, EngineSession};
-use crate::step::QueueStep;
+use crate::step::{QueueStep, UnfinishedWork};
 use crate::{
-    ActionOutcome, BatchClaim, MessageSource, OperationRefusal, OperationReply, QueueAction,
-    QueueCommand, QueueNumber, QueueOperation, QueueSessionId, QueueSettings, SessionEvent,
-    SessionRound,
+    ActionOutcome, BatchClaim, DropCounts, MessageSource, OperationRefusal, OperationReply,
+    QueueAction, QueueCommand, QueueNumber, QueueOperation, QueueSessionId, QueueSettings,
+    SessionEvent, SessionRound,
 };
 
-/// The limit of runs and queues whose timers one command handles. The rest stay due.
+/// The limit of runs and queues whose timers one command handles. The rest stay due. It also limits a paced command.
 pub(crate) const TIMER_STEPS_MAX: u32 = 10_000;
 
 /// The queues of one log. Equal inputs lead to equal states. A clone shares its memory and takes constant time.
@@ -35,8 +38,13 @@ pub struct QueueEngine {
     sessions: OrdMap<ReplicaId, Arc<EngineSession>>,
     queues: OrdMap<QueueNumber, Arc<EngineQueue>>,
     records: RecordTable,
-    /// Messages that lists have dropped all at once, and whose records are not released yet. None of them is held.
+    /// Messages that lists have dropped all at once, and whose records are not released yet.
     dropped: Vector<Arc<EngineQueue>>,
+    /// Only of queues that have dropped a message by a rule. No outcome depends on them.
+    drops: OrdMap<QueueNumber, DropCounts>,
+    unfinished: OrdSet<(QueueNumber, UnfinishedWork)>,
+    /// How many more runs the paced command that is being applied may change.
+    runs_left: Option<u32>,
     indexes: QueueIndexes,
     /// At least the queues that the end of each replica's session changes.
     visited: OrdSet<(ReplicaId, QueueNumber)>,
@@ -89,8 +97,12 @@ impl QueueEngine {
         self.follow_log_start(command.log_start, &mut notices);
         self.run_timers(&mut notices);
         let dropped = self.dropped.len();
+        self.runs_left = command.is_paced.then_some(TIMER_STEPS_MAX);
         let outcome = match &command.action {
-            QueueAction::Tick => ActionOutcome::Applied,
+            QueueAction::Tick => {
+                self.resume_unfinished(&mut notices);
+                ActionOutcome::Applied
+            }
             QueueAction::Open(session) => self.open(*session, &mut notices),
             QueueAction::Round(round) => self.round(round, &mut notices),
             QueueAction::End(session) => {
@@ -99,6 +111,7 @@ impl QueueEngine {
             }
             QueueAction::Moved { batch, from } => self.moved(*batch, from),
         };
+        self.runs_left = None;
         if self.dropped.len() > dropped || matches!(command.action, QueueAction::Tick) {
             self.release_dropped();
         }
@@ -152,7 +165,8 @@ impl QueueEngine {
             let waiting = first
                 .cut_waiting(ALL_IDS, |_| u64::MAX)
                 .map(|run| run.ids());
-            match waiting.or_else(|| Some(first.dead.cut(ALL_IDS)?.ids())) {
+            let found = waiting.or_else(|| Some(first.dead.cut(ALL_IDS)?.ids()));
+            match found.or_else(|| Some(first.held.cut(ALL_IDS)?.ids())) {
                 Some(ids) => self.records.release(ids),
                 None => drop(self.dropped.pop_front()),
             }
@@ -241,9 +255,12 @@ impl QueueEngine {
             }
             _ => {}
         }
+        self.defer_trim(number, operation);
+        let spared = self.runs_left.take_if(|_| !pace::is_paceable(operation));
         let result = self.change(number, notices, |step| {
             step.operate(session, operation, batch)
         });
+        self.runs_left = self.runs_left.or(spared);
         let reply = result.ok_or(OperationRefusal::UnknownQueue)??;
         match operation {
             QueueOperation::Attach(..) | QueueOperation::Take { .. } => {
@@ -293,6 +310,7 @@ impl QueueEngine {
             let marks = QueueMarks::of(&queue);
             self.indexes.update(number, marks, QueueMarks::default());
         }
+        self.drops.remove(&number);
         for replica in self.sessions.keys() {
             self.visited.remove(&(*replica, number));
         }
@@ -333,6 +351,9 @@ impl QueueEngine {
             queue,
             records: &mut self.records,
             dropped: &mut self.dropped,
+            drops: &mut self.drops,
+            unfinished: &mut self.unfinished,
+            runs_left: self.runs_left,
             notices,
             now: self.position.now,
             log_start: self.position.log_start,
@@ -340,6 +361,7 @@ impl QueueEngine {
         };
         let result = change(&mut step);
         step.dispatch();
+        self.runs_left = step.runs_left;
         self.indexes.update(number, before, QueueMarks::of(queue));
         Some(result)
     }

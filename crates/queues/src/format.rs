@@ -7,7 +7,8 @@
 //! ```
 //!
 //! Postcard writes fields and variants by position, so the order of declarations in this crate is part of the format.
-//! `engine/snapshot.rs` lists the fields of a snapshot.
+//! `engine/snapshot.rs` lists the fields of a snapshot. The version is 1, except in a paced command, and in a snapshot
+//! that was taken before such a command's work was done: there it is 2.
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -16,13 +17,16 @@ use thiserror::Error;
 
 use crate::{ActionOutcome, QueueCommand};
 
-const VERSION: u8 = 1;
+pub(crate) const VERSION: u8 = 1;
+pub(crate) const VERSION_PACED: u8 = 2;
 
 /// Why bytes are not a command or a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum QueueFormatError {
     /// A newer broker wrote them.
-    #[error("queue data has format {found}, but this broker reads only {VERSION}: upgrade it")]
+    #[error(
+        "queue data has format {found}, but this broker reads only up to {VERSION_PACED}: upgrade it"
+    )]
     UnknownVersion {
         /// The first byte.
         found: u8,
@@ -47,19 +51,30 @@ pub enum QueueFormatError {
 impl QueueCommand {
     /// The payload of a log entry.
     pub fn encode(&self) -> Bytes {
-        encode(self)
+        encode(
+            if self.is_paced {
+                VERSION_PACED
+            } else {
+                VERSION
+            },
+            self,
+        )
     }
 
     /// Reads what [`Self::encode`] wrote.
     pub fn decode(bytes: &[u8]) -> Result<Self, QueueFormatError> {
-        decode(bytes)
+        let is_paced = is_paced(bytes);
+        Ok(Self {
+            is_paced,
+            ..decode(bytes)?
+        })
     }
 }
 
 impl ActionOutcome {
     /// The response to a proposal.
     pub fn encode(self) -> Bytes {
-        encode(&self)
+        encode(VERSION, &self)
     }
 
     /// Reads what [`Self::encode`] wrote.
@@ -68,16 +83,20 @@ impl ActionOutcome {
     }
 }
 
-pub(crate) fn encode(value: &impl Serialize) -> Bytes {
+pub(crate) fn is_paced(bytes: &[u8]) -> bool {
+    bytes.first() == Some(&VERSION_PACED)
+}
+
+pub(crate) fn encode(version: u8, value: &impl Serialize) -> Bytes {
     // Postcard fails only on a full buffer or a list of unknown length. Neither occurs here, and no bytes never decode.
-    let bytes = postcard::to_extend(value, vec![VERSION]);
+    let bytes = postcard::to_extend(value, vec![version]);
     bytes.unwrap_or_default().into()
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, QueueFormatError> {
     let truncated = QueueFormatError::Malformed(postcard::Error::DeserializeUnexpectedEnd);
     let (&found, body) = bytes.split_first().ok_or(truncated)?;
-    if found != VERSION {
+    if !(VERSION..=VERSION_PACED).contains(&found) {
         return Err(QueueFormatError::UnknownVersion { found });
     }
     match postcard::take_from_bytes(body).map_err(QueueFormatError::Malformed)? {

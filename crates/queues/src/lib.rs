@@ -16,6 +16,7 @@
 
 mod command;
 mod consumers;
+mod drops;
 mod engine;
 mod event;
 mod format;
@@ -38,7 +39,8 @@ pub use command::{
     BatchClaim, ConsumerTerms, EnqueueRun, LeaseTerm, MessageTaker, QueueAction, QueueCommand,
     QueueOperation, SessionRound, Settlement,
 };
-pub use engine::QueueEngine;
+pub use drops::{DropCounts, DropReason};
+pub use engine::{LARGE_STEP_RUNS, QueueEngine};
 pub use event::{ActionOutcome, LeaseFault, OperationRefusal, OperationReply, SessionEvent};
 pub use format::QueueFormatError;
 pub use id::{
@@ -46,4 +48,4 @@ pub use id::{
     QueueSessionId,
 };
 pub use settings::{DeadLetterPolicy, DeathReason, MessageSource, QueueOverflow, QueueSettings};
-pub use status::{DeadRun, LocatedRun, QueueCounts};
+pub use status::{DeadRun, IdleQueue, LocatedRun, QueueCounts};

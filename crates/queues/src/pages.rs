@@ -59,6 +59,14 @@ impl<T: PageEntry> PagedSet<T> {
         pages.map(|page| page.entries.len()).sum()
     }
 
+    /// The bytes of its pages. Takes one step per page.
+    pub(crate) fn memory(&self) -> usize {
+        let pages = self.pages.iter().flat_map(|pages| pages.iter());
+        let of_page =
+            |page: &SharedPage<T>| size_of_val(page) + page.entries.capacity() * size_of::<T>();
+        pages.map(|page| of_page(page)).sum()
+    }
+
     pub(crate) fn first(&self) -> Option<T> {
         self.pages.as_ref()?.front()?.entries.front().copied()
     }

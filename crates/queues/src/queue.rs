@@ -10,7 +10,7 @@ use crate::consumers::ConsumerTable;
 use crate::message::{DeadState, DelayedState, HeldState, LeaseTrigger, QueuedMessage};
 use crate::ready::{ReadyLevels, ReadyRun};
 use crate::runs::{ALL_IDS, RunMap, StateRun, saturate};
-use crate::{LeaseClaim, QueueCounts, QueueSessionId, QueueSettings};
+use crate::{DropCounts, LeaseClaim, QueueCounts, QueueSessionId, QueueSettings};
 
 /// The limit of a window's dead messages. The lowest offsets are dropped first.
 pub(crate) const WINDOW_DEAD_MAX: u64 = 100_000;
@@ -163,7 +163,12 @@ impl EngineQueue {
         timers.into_iter().flatten().min()
     }
 
-    pub(crate) fn counts(&self, now: Timestamp, high_watermark: u64) -> QueueCounts {
+    pub(crate) fn counts(
+        &self,
+        now: Timestamp,
+        high_watermark: u64,
+        dropped: DropCounts,
+    ) -> QueueCounts {
         QueueCounts {
             ready: self.ready_count(high_watermark),
             delayed: self.delayed.count(),
@@ -177,6 +182,7 @@ impl EngineQueue {
             dead_total: self.totals.dead,
             oldest_age: self.oldest_age(now).filter(|_| self.window.is_none()),
             window_start: self.window_start(),
+            dropped,
         }
     }
 

@@ -15,7 +15,7 @@ pub(crate) type ReadyRun = StateRun<QueuedMessage>;
 pub(crate) struct ReadyLevels(Vec<RunMap<QueuedMessage>>);
 
 impl ReadyLevels {
-    pub(crate) fn levels(&self) -> impl Iterator<Item = &RunMap<QueuedMessage>> {
+    pub(crate) fn levels(&self) -> impl DoubleEndedIterator<Item = &RunMap<QueuedMessage>> {
         self.0.iter()
     }
 

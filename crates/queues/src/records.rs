@@ -67,6 +67,11 @@ impl RecordTable {
         &self.live
     }
 
+    /// Its bytes. Takes one step per page.
+    pub(crate) fn memory(&self) -> usize {
+        self.live.memory() + self.moved.memory()
+    }
+
     /// The longest head of `ids` whose records are consecutive, or `None` if `ids` is empty.
     pub(crate) fn locate(&self, ids: Range<u64>) -> Option<StateRun<RecordShift>> {
         let run = match self.moved.within(ids.clone()).next() {

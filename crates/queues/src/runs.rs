@@ -114,6 +114,16 @@ impl<S: RunState> RunMap<S> {
         self.weight
     }
 
+    /// Takes one step per page.
+    pub(crate) fn run_count(&self) -> u64 {
+        self.runs.len() as u64
+    }
+
+    /// The bytes of its runs and their index. Takes one step per page.
+    pub(crate) fn memory(&self) -> usize {
+        self.runs.memory() + self.index.memory()
+    }
+
     pub(crate) fn first(&self) -> Option<StateRun<S>> {
         self.runs.first()
     }
@@ -156,6 +166,11 @@ impl<S: RunState> RunMap<S> {
     pub(crate) fn first_by_key(&self, limit: S::Key) -> Option<StateRun<S>> {
         let (_, first) = self.index.first().filter(|(key, _)| *key <= limit)?;
         self.runs.get(first)
+    }
+
+    /// The keys from `from` on, ascending; one for each run that has it.
+    pub(crate) fn keys_from(&self, from: S::Key) -> impl Iterator<Item = S::Key> + '_ {
+        self.index.iter_from((from, 0)).map(|(key, _)| key)
     }
 
     /// The first run that has this key.

@@ -36,6 +36,40 @@ pub struct QueueSettings {
     pub unused_after: Option<Duration>,
 }
 
+impl QueueSettings {
+    /// Whether a message that has failed before dies at its next failure.
+    pub fn is_last_attempt(&self, failures: u32) -> bool {
+        failures > 0
+            && self
+                .failures_max
+                .is_some_and(|most| failures >= most.saturating_sub(1))
+    }
+
+    /// How many of `wanted` messages to hand out together, so that one that always fails takes no others with it. As in
+    /// Kafka's share groups, the size halves with each failure from half the delivery limit on, and a last attempt
+    /// goes alone. `runs` gives the count and the failures of the next messages.
+    pub fn take_size(&self, wanted: u32, runs: impl Iterator<Item = (u32, u32)>) -> u32 {
+        let Some(most) = self.failures_max else {
+            return wanted;
+        };
+        let (mut size, mut before) = (wanted, 0_u32);
+        for (count, failures) in runs {
+            if before >= size {
+                break;
+            }
+            let halvings = failures.saturating_sub(most.div_ceil(2).max(2) - 1);
+            let allowed = match self.is_last_attempt(failures) {
+                true => 1,
+                false => wanted.checked_shr(halvings).unwrap_or(0).max(1),
+            };
+            // Messages before this run need not wait for it.
+            size = size.min(allowed.max(before));
+            before = before.saturating_add(count);
+        }
+        size
+    }
+}
+
 /// What a full queue does with a new message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueueOverflow {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use model::Offset;
 use serde::{Deserialize, Serialize};
 
-use crate::{DeathReason, MessageRun};
+use crate::{DeathReason, DropCounts, MessageRun, QueueNumber};
 
 /// A queue's counts in one log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +34,18 @@ pub struct QueueCounts {
     pub oldest_age: Option<Duration>,
     /// The first offset of a window that is neither accepted nor dead.
     pub window_start: Option<Offset>,
+    /// Messages that a rule has dropped. Brokers exchange them apart from the rest.
+    #[serde(skip)]
+    pub dropped: DropCounts,
+}
+
+/// A queue without consumers that expires unless it is used.
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IdleQueue {
+    pub number: QueueNumber,
+    pub unused_after: Duration,
+    pub is_auto_delete: bool,
 }
 
 /// Messages and where their records are.

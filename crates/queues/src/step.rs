@@ -9,8 +9,9 @@ mod settle;
 use std::ops::Range;
 use std::sync::Arc;
 
-use imbl::Vector;
+use imbl::{OrdMap, OrdSet, Vector};
 use model::Timestamp;
+use serde::{Deserialize, Serialize};
 
 use crate::consumers::ConsumerKey;
 use crate::message::{LeaseTrigger, PackedTtl, QueuedMessage};
@@ -19,8 +20,8 @@ use crate::records::RecordTable;
 use crate::runs::{ALL_IDS, ids_of};
 use crate::session::{ConsumerNotice, ConsumerNotices};
 use crate::{
-    DeathReason, MessageRun, OperationRefusal, OperationReply, QueueNumber, QueueOperation,
-    QueueSessionId, QueueSettings, Settlement,
+    DeathReason, DropCounts, DropReason, MessageRun, OperationRefusal, OperationReply, QueueNumber,
+    QueueOperation, QueueSessionId, QueueSettings, Settlement,
 };
 
 /// A queue and the parts of the engine that changing it affects.
@@ -29,10 +30,25 @@ pub(crate) struct QueueStep<'a> {
     pub(crate) queue: &'a mut EngineQueue,
     pub(crate) records: &'a mut RecordTable,
     pub(crate) dropped: &'a mut Vector<Arc<EngineQueue>>,
+    pub(crate) drops: &'a mut OrdMap<QueueNumber, DropCounts>,
+    pub(crate) unfinished: &'a mut OrdSet<(QueueNumber, UnfinishedWork)>,
+    /// How many more runs it may hand out, trim or fail. `None` is no limit.
+    pub(crate) runs_left: Option<u32>,
     pub(crate) notices: &'a mut ConsumerNotices,
     pub(crate) now: Timestamp,
     pub(crate) log_start: u64,
     pub(crate) high_watermark: u64,
+}
+
+/// What a paced command has left to the ticks, which do it in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum UnfinishedWork {
+    /// Handing ready messages to consumers.
+    Dispatch,
+    /// Killing the messages above a length limit.
+    Trim,
+    /// Failing the deliveries of a session that has ended.
+    Session(QueueSessionId),
 }
 
 type OperationResult = Result<OperationReply, OperationRefusal>;
@@ -54,7 +70,11 @@ impl QueueStep<'_> {
             } => self.delete(*if_unused, *if_empty),
             // The leader forwards the dead letters of an unused queue until it is deleted.
             Op::RemoveDead(which) if !self.queue.is_unused || self.queue.dead.count() > 0 => {
-                Ok(for_dead(which.as_deref(), |ids| self.drop_dead(ids)))
+                let count = for_dead(which.as_deref(), |ids| self.drop_dead(ids));
+                if let Some(reason) = which.as_deref().and_then(DropReason::of_removal) {
+                    self.count_dropped(reason, count);
+                }
+                Ok(OperationReply::Count(count))
             }
             Op::RemoveDead(_) => Err(OperationRefusal::UnknownQueue),
             _ if self.queue.is_unused => Err(OperationRefusal::UnknownQueue),
@@ -76,7 +96,10 @@ impl QueueStep<'_> {
             Op::Detach(number) => self.detach((session, *number)),
             Op::Take { count, taker } => self.take(session, *count, *taker),
             Op::Purge => Ok(OperationReply::Count(self.purge())),
-            Op::Redrive(which) => Ok(for_dead(which.as_deref(), |ids| self.redrive(ids))),
+            Op::Redrive(which) => {
+                let count = for_dead(which.as_deref(), |ids| self.redrive(ids));
+                Ok(OperationReply::Count(count))
+            }
             Op::ResetWindow(to) => self.reset_window(*to),
         }
     }
@@ -104,6 +127,31 @@ impl QueueStep<'_> {
             self.kill(run, DeathReason::Expired);
         }
         self.queue.is_unused |= self.queue.unused_at().is_some_and(|at| at <= self.now);
+    }
+
+    /// Continues work that is no longer listed as unfinished. Dispatching follows every change anyway.
+    pub(crate) fn resume(&mut self, work: UnfinishedWork) {
+        match work {
+            UnfinishedWork::Dispatch => {}
+            UnfinishedWork::Trim => self.drop_head(),
+            UnfinishedWork::Session(session) => self.end_session(session),
+        }
+    }
+
+    fn is_unfinished(&self, work: UnfinishedWork) -> bool {
+        self.unfinished.contains(&(self.number, work))
+    }
+
+    fn leave_unfinished(&mut self, work: UnfinishedWork) {
+        self.unfinished.insert((self.number, work));
+    }
+
+    fn is_exhausted(&self) -> bool {
+        self.runs_left == Some(0)
+    }
+
+    fn spend_run(&mut self) {
+        self.runs_left = self.runs_left.map(|left| left.saturating_sub(1));
     }
 
     fn configure(&mut self, revision: u64, settings: &QueueSettings) -> OperationReply {
@@ -138,15 +186,12 @@ impl QueueStep<'_> {
     }
 }
 
-/// Applies `action` to the named ids, or to all, and replies with the sum of its counts.
-fn for_dead(
-    which: Option<&[MessageRun]>,
-    mut action: impl FnMut(Range<u64>) -> u64,
-) -> OperationReply {
-    OperationReply::Count(match which {
+/// Applies `action` to the named ids, or to all, and adds up its counts.
+fn for_dead(which: Option<&[MessageRun]>, mut action: impl FnMut(Range<u64>) -> u64) -> u64 {
+    match which {
         Some(runs) => runs.iter().map(|run| action(ids_of(*run))).sum(),
         None => action(ALL_IDS),
-    })
+    }
 }
 
 fn add_to(total: &mut u64, count: u32) {

@@ -3,10 +3,12 @@
 mod chaos;
 mod collections;
 mod consumers;
+mod drops;
 mod formats;
 mod leases;
 mod lists;
 mod naive;
+mod pace;
 mod random;
 mod scale;
 mod sessions;
@@ -38,6 +40,7 @@ struct TestLog {
     /// Whether the twin is not restored before every command.
     keeps_twin: bool,
     is_unchecked: bool,
+    is_paced: bool,
     now: i64,
     end: u64,
     /// Each session's last round and last event.
@@ -65,6 +68,7 @@ impl TestLog {
 
     fn apply(&mut self, action: QueueAction) -> ActionOutcome {
         let command = QueueCommand {
+            is_paced: self.is_paced,
             now: Timestamp::from_millis(self.now),
             log_start: Offset::ZERO,
             action,

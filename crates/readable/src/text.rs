@@ -32,6 +32,38 @@ pub fn visible(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
+/// Like [`visible`], for text whose line feeds are its own.
+pub fn visible_lines(text: &str) -> Cow<'_, str> {
+    replaced(text, |character| character.escape_debug().to_string())
+}
+
+/// JSON with the same value, whose [deceptive](is_deceptive) characters are escapes. It may be several lines.
+pub fn visible_json(json: &str) -> Cow<'_, str> {
+    // They are all in the Basic Multilingual Plane, and compact JSON has them only in strings.
+    replaced(json, |character| format!("\\u{:04x}", u32::from(character)))
+}
+
+/// Prometheus' text format, whose label values show their deceptive characters as [`visible`] does.
+pub fn visible_metrics(text: &str) -> Cow<'_, str> {
+    replaced(text, |character| format!("\\{}", character.escape_debug()))
+}
+
+/// Replaces the deceptive characters other than line feeds.
+fn replaced(text: &str, escape: fn(char) -> String) -> Cow<'_, str> {
+    let is_replaced = |character: char| character != '\n' && is_deceptive(character);
+    if !text.contains(is_replaced) {
+        return Cow::Borrowed(text);
+    }
+    let mut shown = String::with_capacity(text.len());
+    for character in text.chars() {
+        match is_replaced(character) {
+            true => shown.push_str(&escape(character)),
+            false => shown.push(character),
+        }
+    }
+    Cow::Owned(shown)
+}
+
 /// The text as one word of a shell command, on one line.
 pub fn shell_word(text: &str) -> String {
     let is_plain = |one: char| one.is_ascii_alphanumeric() || "._-/:=@,+".contains(one);
@@ -47,6 +79,14 @@ pub fn shell_word(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn lines_json_and_metrics_keep_their_syntax() {
+        let text = "a\u{202e}\u{1b}\nü";
+        assert_eq!(visible_lines(text), "a\\u{202e}\\u{1b}\nü");
+        assert_eq!(visible_json(text), "a\\u202e\\u001b\nü");
+        assert_eq!(visible_metrics(text), "a\\\\u{202e}\\\\u{1b}\nü");
+    }
 
     #[test]
     fn only_deceptive_characters_become_escapes() {

@@ -3,8 +3,8 @@
 use std::any::Any;
 
 use bytes::Bytes;
-use model::Offset;
 use model::batch::BatchHeader;
+use model::{Offset, SpaceDebt};
 
 /// A pure state machine beside a partition's records. A partition gets one at its first command, and from then on the
 /// machine sees every committed batch, command and log start, in log order, on every replica.
@@ -22,6 +22,11 @@ pub trait AttachedMachine: Any + Send + Sync {
     /// Returns how far the log start may advance towards `wanted`. `wanted` is the same on every replica, at most the
     /// high watermark, and may be below an earlier one.
     fn log_start(&mut self, wanted: Offset) -> Offset;
+
+    /// The disk space that its messages still need. Called after each round of applying, so it must be cheap.
+    fn debt(&self) -> SpaceDebt {
+        SpaceDebt::default()
+    }
 
     /// Captures the state while applying is paused, so it must be cheap. The result encodes it on a blocking thread.
     fn freeze(&self) -> Box<dyn FnOnce() -> Bytes + Send>;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{LogIndex, ReplicaId, Term};
-use segment_log::{CheckpointError, JournalError, NoSpace, OpenLogError};
+use segment_log::{CheckpointError, JournalError, NoSpace, OpenLogError, REPAIR_ADVICE};
 use thiserror::Error;
 
 /// Why the groups of a data directory cannot be opened.
@@ -31,10 +31,10 @@ pub enum OpenGroupError {
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
     /// Damage was found beyond the part that opening a log checks.
-    #[error("the group's log is damaged: {source}")]
+    #[error("the group's log is damaged: {source}; without another replica, {REPAIR_ADVICE}")]
     Damaged { file: PathBuf, source: io::Error },
     /// The snapshot is unusable, and no checkpoint can replace it.
-    #[error("{} cannot be used: {reason}; the log holds the entries from {first} only, so the state before must come from another replica", file.display())]
+    #[error("{} cannot be used: {reason}; the log holds the entries from {first} only, so the state before must come from another replica; without one, {REPAIR_ADVICE}", file.display())]
     StateLost {
         /// The snapshot, relative to the data directory.
         file: PathBuf,
@@ -47,8 +47,8 @@ pub enum OpenGroupError {
     Contents { source: io::Error },
     /// The votes were lost, or are older than the log.
     #[error(
-        "the group at {} has entries of term {term}, but no vote: this replica has forgotten whom it voted for; put the \
-         file `votes` back as it was, or start with an empty data directory, which other replicas fill",
+        "the group at {} has entries of term {term}, but no vote in it: this replica has forgotten whom it voted for, \
+         because the file `votes` is cut short or outdated; {REPAIR_ADVICE}",
         path.display()
     )]
     VoteLost {
@@ -74,7 +74,7 @@ pub enum OpenGroupError {
     },
     /// A power cut may have lost entries that were acknowledged before their sync.
     #[error(
-        "the replica here may have forgotten records that it acknowledged before a power cut (durability `page-cache`), and takes no part until a leader has given them back: {state}"
+        "the replica here may have forgotten records that it acknowledged before a power cut (durability `page-cache`, or a damaged append journal), and takes no part until a leader has given them back: {state}"
     )]
     InDoubt {
         /// The run of the data directory in which the doubt arose.

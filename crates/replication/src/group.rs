@@ -11,6 +11,7 @@ mod open;
 mod propose;
 mod reconfigure;
 mod resume;
+mod space;
 mod transfer;
 mod uses;
 mod wake;

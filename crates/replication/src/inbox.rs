@@ -6,6 +6,7 @@ mod heartbeats;
 mod hibernate;
 mod others;
 mod parts;
+mod space;
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};

@@ -359,6 +359,7 @@ impl Keeper {
         for (base, state) in waiting {
             let (shared, frozen) = (self.shared.clone(), state.clone());
             let stored = move || {
+                shared.log.set_state_bytes(frozen.len());
                 shared.skips_checkpoint(base, frozen.len())
                     || shared.store_checkpoint(base, &frozen)
             };

@@ -24,6 +24,7 @@ mod inbox;
 mod keeper;
 mod log_group;
 mod members;
+pub mod offline;
 pub mod process;
 mod producers;
 mod pulse;
@@ -61,6 +62,6 @@ pub use status::{GroupEnds, GroupStatus};
 // Types in this crate's interface, re-exported so that callers need not depend on `segment-log`.
 pub use segment_log::disk::unmap_free_heap;
 pub use segment_log::{
-    FetchedBatches, FilePart, Log, LogSettings, NoSpace, OpenLogError, ReadFromError, ReadLogError,
-    SegmentDamage, SegmentInfo, SyncFailed, TermEnd, planted,
+    FetchedBatches, FilePart, Log, LogSettings, NoSpace, OpenLogError, REPAIR_ADVICE,
+    ReadFromError, ReadLogError, SegmentDamage, SegmentInfo, SyncFailed, TermEnd, planted,
 };

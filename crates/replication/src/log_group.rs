@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use boxed::boxed;
 use model::batch::Batch;
-use model::{Offset, ReplicaId, Term, Timestamp};
+use model::{Offset, ReplicaId, SpacePriority, Term, Timestamp};
 use segment_log::planted::{self, Bug};
 use segment_log::{FetchedBatches, Log, ReadFromError, ReadLogError, SegmentInfo};
 use tokio::runtime::Handle;
@@ -55,11 +55,16 @@ impl Admission<'_> {
         self,
         batch: Batch,
         expected: Option<Offset>,
+        priority: SpacePriority,
         sink: &Arc<dyn AnswerSink>,
         tag: u64,
     ) -> Result<(), ProposeError> {
         // Inside Raft a full disk would be final.
-        let space = self.group.shared.log.reserve(batch.total_bytes() as u64)?;
+        let space = self
+            .group
+            .shared
+            .log
+            .reserve_as(priority, batch.total_bytes() as u64)?;
         let proposer = Proposer::Stream {
             sink: sink.clone(),
             tag,
@@ -108,7 +113,9 @@ impl LogGroup {
         tag: u64,
     ) -> Result<(), ProposeError> {
         let admitted = self.admit(batch.total_bytes() as u64).await?;
-        admitted.propose(batch, expected, sink, tag).await
+        admitted
+            .propose(batch, expected, SpacePriority::Producing, sink, tag)
+            .await
     }
 
     /// Advances the log start to `to`, capped at the high watermark and by the attached machine, and expires producers

@@ -11,6 +11,7 @@ use std::cell::Cell;
 use std::collections::hash_map::RandomState;
 use std::future::Future;
 use std::hash::BuildHasher;
+use std::time::Duration;
 
 use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
@@ -45,6 +46,19 @@ where
         return process.spawn(task);
     }
     home.spawn(task)
+}
+
+/// The CPU time of all threads so far. `None` without Linux's `/proc`, and in a simulated process.
+pub fn cpu_time() -> Option<Duration> {
+    #[cfg(feature = "testing")]
+    if simulated::current().is_some() {
+        return None;
+    }
+    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
+    // User and system time are the 12th and 13th field after the program's name, in hundredths of a second.
+    let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
+    let ticks: Option<u64> = times.map(|time| time.parse::<u64>().ok()).sum();
+    Some(Duration::from_millis(ticks? * 10))
 }
 
 tokio::task_local! {

@@ -17,12 +17,14 @@ pub(crate) mod wire;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
 use peers::{GroupInbox, PeerReply, PeerRequest, Peers, Registration, ReplySlot};
 use tokio_util::sync::CancellationToken;
 
+use crate::group_handle::GroupHandle;
 use crate::process;
 use crate::settings::ReplicationSettings;
 
@@ -85,6 +87,15 @@ impl Pulses {
     fn remove_unused(&self, contact: &Arc<Contact>) -> bool {
         let mut contacts = self.contacts.lock();
         Arc::strong_count(contact) == 2 && contacts.remove(&contact.replica).is_some()
+    }
+}
+
+impl GroupHandle {
+    /// Time since a replica's broker last answered a pulse of this one, whatever the group. A cut or a pause shows here
+    /// seconds before the connection closes. `None` if no partition needs pulses to that broker.
+    pub fn broker_silence(&self, replica: ReplicaId) -> Option<Duration> {
+        let contacts = self.group.instances.pulses.contacts.lock();
+        contacts.get(&replica)?.unanswered_for()
     }
 }
 

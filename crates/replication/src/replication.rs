@@ -182,7 +182,9 @@ impl Replication {
         let directory = path.clone();
         let remove = move || remove_files(&around, &directory, &key);
         let removed = process::blocking(remove).await;
-        self.groups.lock().open.remove(&path);
+        let mut groups = self.groups.lock();
+        groups.open.remove(&path);
+        groups.readmitted.remove(&path);
         removed.unwrap_or_else(|error| Err(RemoveGroupError::Crashed(error.to_string())))
     }
 
@@ -252,15 +254,7 @@ impl Replication {
         others: OtherReplicas,
         suspects: Vec<PathBuf>,
     ) {
-        let what = RecoveringReplica {
-            context: self.around.clone(),
-            home: self.next_home(),
-            group: GroupId::State(id),
-            path: state_path(name),
-            key: state_key(name),
-            settings: state_group::log_settings(),
-            others,
-        };
+        let what = self.recovering_state(id, name, others);
         self.repair_group(what, suspects).await;
     }
 
@@ -301,17 +295,39 @@ impl Replication {
         others: OtherReplicas,
         (since, accepted): (u64, u64),
     ) {
-        let path = log_path(topic, partition);
-        let task = DoubtTask::new(since, accepted);
         let what = RecoveringReplica {
             context: self.around.clone(),
             home: self.next_home(),
             group: GroupId::Log { topic, partition },
-            path: path.clone(),
+            path: log_path(topic, partition),
             key: log_key(topic, partition),
             settings,
             others,
         };
+        self.readmit_group(what, DoubtTask::new(since, accepted));
+    }
+
+    /// The same for the state group number `id` at `state/<name>`, which only damage to the append journal puts in
+    /// doubt. Its loss is never accepted.
+    pub fn readmit_state_group(&self, id: u16, name: &str, others: OtherReplicas, since: u64) {
+        let what = self.recovering_state(id, name, others);
+        self.readmit_group(what, DoubtTask::new(since, 0));
+    }
+
+    fn recovering_state(&self, id: u16, name: &str, others: OtherReplicas) -> RecoveringReplica {
+        RecoveringReplica {
+            context: self.around.clone(),
+            home: self.next_home(),
+            group: GroupId::State(id),
+            path: state_path(name),
+            key: state_key(name),
+            settings: state_group::log_settings(),
+            others,
+        }
+    }
+
+    fn readmit_group(&self, what: RecoveringReplica, task: Arc<DoubtTask>) {
+        let path = what.path.clone();
         let free = self.frees(path.clone());
         let (readmitted, key) = (self.groups.clone(), path.clone());
         let mut groups = self.groups.lock();
@@ -471,18 +487,18 @@ pub(crate) fn state_path(name: &str) -> PathBuf {
     Path::new("state").join(name)
 }
 
-fn log_path(topic: TopicId, partition: PartitionIndex) -> PathBuf {
+pub(crate) fn log_path(topic: TopicId, partition: PartitionIndex) -> PathBuf {
     Path::new("partitions")
         .join(topic.to_string())
         .join(partition.to_string())
 }
 
-fn log_key(topic: TopicId, partition: PartitionIndex) -> Vec<u8> {
+pub(crate) fn log_key(topic: TopicId, partition: PartitionIndex) -> Vec<u8> {
     let partition = partition.get().to_be_bytes();
     [&b"p"[..], topic.as_bytes(), &partition].concat()
 }
 
-fn state_key(name: &str) -> Vec<u8> {
+pub(crate) fn state_key(name: &str) -> Vec<u8> {
     [b"s", name.as_bytes()].concat()
 }
 

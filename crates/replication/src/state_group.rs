@@ -91,29 +91,46 @@ impl<M: StateMachine> StateGroup<M> {
         else {
             return self.serves() && self.is_confirmed();
         };
+        let caught_up = async {
+            let (index, is_current) = self.applied_index_of(leader, within).await?;
+            while self.applied_index() < index {
+                sleep(CATCH_UP_INTERVAL).await;
+            }
+            Some(is_current)
+        };
+        timeout(within, caught_up).await == Ok(Some(true))
+    }
+
+    /// Waits up to `within` until another replica has applied what this one has now, and returns whether it has.
+    pub async fn await_applied_at(&self, other: ReplicaId, within: Duration) -> bool {
+        let wanted = self.applied_index();
+        let applied = async {
+            let mut pause = CATCH_UP_INTERVAL;
+            while (self.applied_index_of(other, within).await).is_none_or(|(at, _)| at < wanted) {
+                sleep(pause).await;
+                pause = (pause * 2).min(within / 20);
+            }
+        };
+        timeout(within, applied).await.is_ok()
+    }
+
+    /// Another replica's applied index, and whether it leads under a lease.
+    async fn applied_index_of(
+        &self,
+        other: ReplicaId,
+        within: Duration,
+    ) -> Option<(LogIndex, bool)> {
         let request = PeerRequest {
             group: self.group.id,
             kind: RequestKind::AppliedIndex,
             head: Bytes::new(),
             entries: Vec::new(),
         };
-        let caught_up = async {
-            let reply = self
-                .group
-                .peers
-                .call(leader, request, within)
-                .await
-                .ok()?
-                .await
-                .ok()?;
-            let index = LogIndex::new(u64::from_be_bytes(*reply.head.first_chunk()?));
-            while self.applied_index() < index {
-                sleep(CATCH_UP_INTERVAL).await;
-            }
-            // Older versions send only the index.
-            Some(reply.head.get(size_of::<u64>()) != Some(&0))
-        };
-        timeout(within, caught_up).await == Ok(Some(true))
+        let queued = self.group.peers.call(other, request, within).await;
+        let reply = queued.ok()?.await.ok()?;
+        let index = LogIndex::new(u64::from_be_bytes(*reply.head.first_chunk()?));
+        // Older versions send only the index.
+        Some((index, reply.head.get(size_of::<u64>()) != Some(&0)))
     }
 
     /// Has a quorum confirm that this replica leads, so its applied state is at least as new as anything a leader has

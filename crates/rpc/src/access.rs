@@ -62,11 +62,25 @@ impl From<&AccessRule> for v1::Rule {
             host: host_text(rule.host),
             operation: rule.operation.code().into(),
             deny: rule.permission == Permission::Deny,
+            topics_only: false,
         }
     }
 }
 
 impl v1::Rule {
+    /// The rule and, if it has `topics_only`, its [mark](AccessRule::topics_only_mark).
+    pub fn to_model_with_mark(&self) -> Result<Vec<AccessRule>, InvalidField> {
+        let rule = self.to_model()?;
+        match (self.topics_only, rule.topics_only_mark()) {
+            (false, _) => Ok(vec![rule]),
+            (true, Some(mark)) => Ok(vec![rule, mark]),
+            (true, None) => {
+                let expected = "false, unless the rule is on the topics `*`";
+                Err(InvalidField::new("topics_only", true, expected))
+            }
+        }
+    }
+
     /// Validates each field's form.
     pub fn to_model(&self) -> Result<AccessRule, InvalidField> {
         let resource = resource(self.resource_type, &self.name)?;

@@ -8,9 +8,15 @@
 //! Files are named `appends.<run>.<number of frames before it>`; see [`frame`] for the format. A clean shutdown leaves
 //! none. Files from runs before the previous one are deleted unread: a version without the journal has changed the logs
 //! since.
+//!
+//! Damage never stops a start. Replay corrects a single flipped bit and skips other bad frames; [`coverage`] says how
+//! the logs that needed them are found.
 
+mod coverage;
 mod files;
 mod frame;
+mod replay;
+mod scan;
 mod write_back;
 
 use std::collections::BTreeSet;
@@ -31,7 +37,9 @@ use crate::runs::Runs;
 use crate::segment::SegmentName;
 use crate::space::{Ballast, SpaceBudget};
 
+pub(crate) use coverage::{JournalFlawKind, JournalPosition};
 use files::{JournalFiles, LogsOfFile, StoredJournal};
+pub(crate) use replay::{JournalReplay, SegmentWrites};
 use write_back::SegmentWriter;
 
 /// Delay before retrying a file that could not be freed.
@@ -84,9 +92,7 @@ impl AppendJournal {
         noted: Arc<RecordedEnds>,
         ballast: Arc<Ballast>,
     ) -> Result<Self, JournalError> {
-        let found = files::find(&*disk).map_err(io_error)?;
-        let is_old = |stored: &StoredJournal| runs.last().is_some_and(|last| stored.run < last);
-        let (old, of_last): (Vec<_>, Vec<_>) = found.into_iter().partition(is_old);
+        let (old, of_last) = left_by_crash(&*disk, runs.last()).map_err(io_error)?;
         if !old.is_empty() {
             tracing::error!(
                 "an earlier version ran after an unclean stop and ignored the append journal, deleting it; after a power cut, the last acknowledged records may be lost"
@@ -98,11 +104,23 @@ impl AppendJournal {
             noted,
             ballast,
         };
-        if !of_last.is_empty() {
+        let covered = segments.noted.covered();
+        let covered_of_last = covered.filter(|covered| covered.is_current(runs.last()));
+        if !of_last.is_empty() || covered_of_last.is_some() {
             tracing::info!("not stopped cleanly: writing back the last appends");
-            segments.write_back(&of_last, |_| true)?;
-            files::delete(&*segments.disk, &of_last).map_err(io_error)?;
+            let hides_entries = segments.write_back(&of_last, covered_of_last, |_| true)?;
+            if hides_entries && runs.follows_power_cut() {
+                tracing::error!(
+                    "a power cut and damage to the append journal may have lost records acknowledged in the last 100 ms; replicas are restored from their leaders, sole replicas start with what they hold"
+                );
+                runs.doubt_all(segments.noted.logs())?;
+            }
         }
+        if covered.is_some() {
+            segments.noted.cover(None)?;
+            segments.sync_ends()?;
+        }
+        files::delete(&*segments.disk, &of_last).map_err(io_error)?;
         Ok(Self {
             settings,
             segments,
@@ -112,12 +130,13 @@ impl AppendJournal {
         })
     }
 
-    /// Makes the writes of several logs durable with one sync. On error, the logs must sync their own files.
+    /// Makes the writes of several logs durable with one sync, and returns the position after them. On error, the
+    /// logs must sync their own files.
     pub(crate) fn commit(
         &self,
         writes: &[JournaledWrite<'_>],
         budget: &SpaceBudget,
-    ) -> io::Result<()> {
+    ) -> io::Result<Option<JournalPosition>> {
         let disk = &*self.segments.disk;
         let mut files = self.files.lock();
         let mut is_due = files.begin_if_full(disk, self.settings.file_bytes)?;
@@ -135,7 +154,16 @@ impl AppendJournal {
         if is_due {
             self.changed.notify_all();
         }
-        appended
+        appended.map(|()| files.end())
+    }
+
+    /// Records that the ends of all writes below `position` are recorded.
+    pub(crate) fn cover(&self, position: JournalPosition) {
+        let files = self.files.lock();
+        if files.freed_below <= Some(position) {
+            // Fails only for a value that is too long.
+            let _ = self.segments.noted.cover(Some(position));
+        }
     }
 
     /// Whether the journal holds valid records of this log.
@@ -169,7 +197,8 @@ impl AppendJournal {
         {
             let _freeing = self.freeing.lock();
             let stored = self.files.lock().stored();
-            self.segments.write_back(&stored, |wanted| wanted == log)?;
+            self.segments
+                .write_back(&stored, None, |wanted| wanted == log)?;
         }
         Ok(self.invalidate(log)?)
     }
@@ -233,12 +262,34 @@ impl AppendJournal {
         if !unsynced.is_empty() {
             let stored = self.files.lock().stored();
             let is_unsynced = |log: &Path| unsynced.contains(log);
-            self.segments.write_back(&stored, is_unsynced)?;
+            self.segments.write_back(&stored, None, is_unsynced)?;
         }
+        self.uncover(&stored)?;
         files::delete(&*self.segments.disk, &[stored]).map_err(io_error)?;
         self.files.lock().drop_oldest();
         Ok(())
     }
+
+    /// Durably moves the covered position out of the oldest file. Otherwise the next start would report it missing.
+    fn uncover(&self, oldest: &StoredJournal) -> Result<(), JournalError> {
+        let (noted, end) = (&self.segments.noted, oldest.at(u64::MAX));
+        let mut files = self.files.lock();
+        files.freed_below = Some(end);
+        if noted.covered().is_some_and(|covered| covered < end) {
+            noted.cover(files.after_oldest())?;
+        }
+        drop(files);
+        self.segments.sync_ends()
+    }
+}
+
+/// The files of runs before `last_run`, and the others.
+pub(crate) fn left_by_crash(
+    disk: &dyn Disk,
+    last_run: Option<u64>,
+) -> io::Result<(Vec<StoredJournal>, Vec<StoredJournal>)> {
+    let found = files::find(disk)?.into_iter();
+    Ok(found.partition(|stored| !stored.at(0).is_current(last_run)))
 }
 
 fn io_error(source: io::Error) -> JournalError {

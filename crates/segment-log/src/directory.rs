@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 
-use model::Clock;
+use model::{Clock, DiskHeadroom};
 use parking_lot::Mutex;
 
 use crate::append_journal::{AppendJournal, AppendJournalSettings};
@@ -78,7 +78,7 @@ pub(crate) struct DirectoryContext {
     pub(crate) budget: Arc<SpaceBudget>,
     pub(crate) meters: DiskMeters,
     pub(crate) writable: WritableFiles,
-    ballast: Arc<Ballast>,
+    pub(crate) ballast: Arc<Ballast>,
     /// The logs that have a preallocated next segment file, oldest first.
     pub(crate) spares: Mutex<VecDeque<Weak<LogInner>>>,
     logs: Mutex<BTreeMap<PathBuf, Weak<LogInner>>>,
@@ -113,8 +113,8 @@ impl LogDirectory {
             recorded_ends: noted,
             runs,
             deletions: Deletions::open(disk.clone())?,
+            budget: Arc::new(SpaceBudget::of(&*disk, ballast.clone())),
             ballast,
-            budget: Arc::new(SpaceBudget::of(&*disk)),
             meters: DiskMeters::new(),
             writable: WritableFiles::new(settings.writable_files_max),
             disk,
@@ -236,7 +236,13 @@ impl LogDirectory {
         self.shared
             .invalidate_appends(path)
             .map_err(JournalError::from)?;
-        self.shared.recorded_ends.lower(path, None)?;
+        self.shared.budget.forget(path);
+        while let Err(error) = self.shared.recorded_ends.lower(path, None) {
+            let is_transient = matches!(&error, JournalError::Failed(failed) if !failed.is_final);
+            if !(is_transient && self.shared.ballast.release_step()) {
+                return Err(error.into());
+            }
+        }
         let removed = self.shared.deletions.remove_log(path);
         removed.map_err(|source| OpenLogError::Io {
             path: path.to_owned(),
@@ -296,6 +302,21 @@ impl LogDirectory {
     /// Without sync threads: registers a callback for when flush work is pending. Only the first call has an effect.
     pub fn on_flush_work(&self, owner: OnFlushWork) {
         self.shared.queue.set_owner(owner);
+    }
+
+    /// What each priority may still write, by the last query of the filesystem and the reservations since.
+    pub fn headroom(&self) -> DiskHeadroom {
+        self.shared.budget.headroom()
+    }
+
+    /// Like [`LogDirectory::headroom`], after a new query. `None` if the disk does not answer.
+    pub fn measure_headroom(&self) -> Option<DiskHeadroom> {
+        self.shared.budget.measure_headroom(&*self.shared.disk)
+    }
+
+    /// The bytes of all reservations since the directory was opened.
+    pub fn reserved_total(&self) -> u64 {
+        self.shared.budget.reserved_total()
     }
 
     /// The underlying disk, for files other than logs.
@@ -372,9 +393,11 @@ impl DirectoryContext {
 
     /// Runs a small write. On a full disk, releases the ballast and retries.
     pub(crate) fn with_ballast<T>(&self, write: impl Fn() -> io::Result<T>) -> io::Result<T> {
-        match write() {
-            Err(error) if is_full(&error) && self.release_ballast() => write(),
-            outcome => outcome,
+        loop {
+            match write() {
+                Err(error) if is_full(&error) && self.ballast.release_step() => {}
+                outcome => return outcome,
+            }
         }
     }
 

@@ -24,6 +24,7 @@ mod real;
 mod simulated;
 mod traits;
 
+pub use crate::space::with_start_ballast;
 pub use durable::{
     create_file_durably, read_small_file, remove_file_durably, replace_file_durably,
 };

@@ -10,6 +10,9 @@ use thiserror::Error;
 
 use crate::journal::JournalError;
 
+/// The remedy for damage that stops a broker.
+pub const REPAIR_ADVICE: &str = "stop the broker and run `strand log repair --data DIR`, which keeps all that can be kept and names what is lost";
+
 /// A write or sync failed.
 #[derive(Clone, Debug, Error)]
 #[error("{}: {reason}; {}", file.display(), self.remedy())]
@@ -91,7 +94,7 @@ pub enum OpenError {
 #[derive(Debug, Error)]
 pub enum OpenLogError {
     /// Data below the durable end is damaged. Nothing was changed.
-    #[error("{} is damaged at byte {byte}: {reason}; the entries from {first_missing} below {noted_end} were durable and must be copied from a replica", file.display())]
+    #[error("{} is damaged at byte {byte}: {reason}; the entries from {first_missing} below {noted_end} were durable and must be copied from a replica; without one, {REPAIR_ADVICE}", file.display())]
     Damaged {
         /// The file, relative to the data directory.
         file: PathBuf,

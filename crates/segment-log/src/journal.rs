@@ -8,9 +8,9 @@
 //! ```
 //! Each sync appends one frame. A crash can tear only the last one, because a frame is
 //! synced before the next is written: a bad frame followed by another, valid or not, is damage. So is a bad first
-//! one, which was synced before the file got its name. Zeros are reserved ahead of the frames, so that a full
-//! disk does not fail writes at once. Opening and growing past [`COMPACT_BYTES`] rewrite the file. It does not know
-//! what keys and values mean.
+//! one, which was synced before the file got its name. A single flipped bit in any frame is corrected. Zeros are
+//! reserved ahead of the frames, so that a full disk does not fail writes at once. Opening and growing far past
+//! its keys' needs rewrite the file. It does not know what keys and values mean.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
@@ -22,8 +22,9 @@ use parking_lot::Mutex;
 use thiserror::Error;
 
 use crate::disk::{Disk, DiskFile, durable};
-use crate::error::{SyncFailed, is_transient};
-use crate::small_file::{self, FRAME_BYTES};
+use crate::error::{REPAIR_ADVICE, SyncFailed, is_transient};
+use crate::flipped_bit::correct_frame;
+use crate::small_file;
 
 mod frame;
 #[cfg(test)]
@@ -35,11 +36,13 @@ use frame::{decode_records, encode_records};
 pub const KEY_BYTES_MAX: usize = 64;
 /// The longest value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 1024;
-/// File size above which the journal is compacted, in bytes.
-pub const COMPACT_BYTES: u64 = 8 << 20;
 
+/// A journal is compacted once it has this many bytes for each key, within the next two bounds.
+const COMPACT_BYTES_PER_KEY: u64 = 4 << 10;
+const COMPACT_BYTES_MIN: u64 = 256 << 10;
+const COMPACT_BYTES_MAX: u64 = 8 << 20;
 const MAGIC: [u8; 4] = *b"SLj1";
-const FILE_BYTES_MAX: usize = 1 << 30;
+pub(crate) const FILE_BYTES_MAX: usize = 1 << 30;
 /// Bytes preallocated after the frames: enough for the ends or votes of over a thousand logs.
 const AHEAD_BYTES: u64 = 128 << 10;
 
@@ -48,7 +51,7 @@ pub type Values = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// A journal is damaged before its tail, so durable values are lost.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-#[error("{} is damaged at byte {byte}, its durable values are lost: treat this disk as replaced, start with an empty one", file.display())]
+#[error("{} is damaged at byte {byte}, its durable values are lost; {REPAIR_ADVICE}", file.display())]
 pub struct JournalDamaged {
     /// The journal, relative to the data directory.
     pub file: PathBuf,
@@ -63,11 +66,7 @@ pub enum JournalError {
     #[error(transparent)]
     Damaged(#[from] JournalDamaged),
     /// The journal is missing, although it is created before any log.
-    #[error(
-        "{} is missing although logs exist, so its durable values are lost; restore it unchanged, or start with \
-         an empty data directory, which other replicas fill",
-        file.display()
-    )]
+    #[error("{} is missing although logs exist, so its durable values are lost; {REPAIR_ADVICE}", file.display())]
     Lost {
         /// The journal, relative to the data directory.
         file: PathBuf,
@@ -141,7 +140,10 @@ impl KeyedJournal {
                 byte: 0,
             }));
         }
-        let stored = stored.unwrap_or_default();
+        let mut stored = stored.unwrap_or_default();
+        for byte in correct_flipped_bits(&mut stored) {
+            tracing::error!(file = %path.display(), byte, "corrected a flipped bit in a journal; nothing is lost, check the disk");
+        }
         let (latest, sound) = replay(path, &stored)?;
         let (file, end) = rewrite(&*disk, path, &latest)
             .or_else(|error| match stored.get(..sound) {
@@ -216,15 +218,19 @@ impl KeyedJournal {
     }
 
     fn write(&self, writer: &mut JournalWriter, pending: &Values) -> Result<(), SyncFailed> {
-        let frame = small_file::encode(MAGIC, &encode_records(pending));
+        let frame = encode(pending);
         apply(&mut writer.latest, pending.clone());
         let end = writer.end + frame.len() as u64;
-        if end > COMPACT_BYTES && !writer.is_new {
+        let allowed = writer.latest.len() as u64 * COMPACT_BYTES_PER_KEY;
+        if end > allowed.clamp(COMPACT_BYTES_MIN, COMPACT_BYTES_MAX) && !writer.is_new {
             match rewrite(&*self.disk, &self.path, &writer.latest) {
                 Ok((file, end)) => {
                     // The old file is unlinked and must not receive further frames, even if the next step fails.
                     (writer.file, writer.end, writer.is_new) = (file, end, true);
-                    return self.sync_name(writer);
+                    self.sync_name(writer)?;
+                    // On a nearly full disk, only the old file's blocks make room for this.
+                    reserve_ahead(&*writer.file, end);
+                    return Ok(());
                 }
                 // Keep appending to the old file while space lasts.
                 Err(error) if is_transient(&error) => {}
@@ -288,7 +294,7 @@ fn reserve_ahead(file: &dyn DiskFile, end: u64) {
 
 /// Replaces the journal with a one-frame file whose name is not durable yet. On error the old file remains.
 fn rewrite(disk: &dyn Disk, path: &Path, latest: &Values) -> io::Result<(Arc<dyn DiskFile>, u64)> {
-    let bytes = small_file::encode(MAGIC, &encode_records(latest));
+    let bytes = encode(latest);
     let file = durable::replace_file(disk, path, &bytes)?;
     let end = bytes.len() as u64;
     reserve_ahead(&*file, end);
@@ -340,8 +346,44 @@ pub(crate) fn replay(path: &Path, bytes: &[u8]) -> Result<(Values, usize), Journ
 
 /// The records and length of the frame at the start of `bytes`, if it is valid.
 fn valid_frame(bytes: &[u8]) -> Option<(Values, usize)> {
-    let length = bytes.get(4..8)?.first_chunk::<4>()?;
-    let length = (u32::from_be_bytes(*length) as usize).checked_add(FRAME_BYTES)?;
-    let payload = small_file::decode(MAGIC, bytes.get(..length)?).ok()?;
+    let (payload, length) = small_file::first_frame(MAGIC, bytes)?;
     Some((decode_records(payload)?, length))
+}
+
+/// One frame, which is also a whole journal.
+pub(crate) fn encode(values: &Values) -> Vec<u8> {
+    small_file::encode(MAGIC, &encode_records(values))
+}
+
+/// Corrects each frame that has one flipped bit, up to the first other bad frame. Returns the corrected bytes.
+pub(crate) fn correct_flipped_bits(bytes: &mut [u8]) -> Vec<usize> {
+    let is_plausible = |payload: &[u8]| {
+        let fits = |(key, value): (&Vec<u8>, &Vec<u8>)| {
+            (1..=KEY_BYTES_MAX).contains(&key.len()) && value.len() <= VALUE_BYTES_MAX
+        };
+        decode_records(payload).is_some_and(|records| records.iter().all(fits))
+    };
+    let (mut at, mut corrected) = (0, Vec::new());
+    while let Some(rest) = bytes.get_mut(at..) {
+        if let Some((_, length)) = small_file::first_frame(MAGIC, rest) {
+            at += length;
+        } else if let Some(byte) = correct_frame(MAGIC, rest, is_plausible) {
+            corrected.push(at + byte);
+        } else {
+            break;
+        }
+    }
+    corrected
+}
+
+/// The latest values in all valid frames, also in those after damage.
+pub(crate) fn values_around_damage(bytes: &[u8]) -> Values {
+    let (mut at, mut latest) = (0, Values::new());
+    while let Some(rest) = bytes.get(at..) {
+        let frame = rest.starts_with(&MAGIC).then(|| valid_frame(rest));
+        let (records, length) = frame.flatten().unwrap_or((Values::new(), 1));
+        apply(&mut latest, records);
+        at += length;
+    }
+    latest
 }

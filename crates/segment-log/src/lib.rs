@@ -8,6 +8,7 @@
 //!   ├─ Log ────── append, read, truncate, purge, recover     <log>/start, terms, snapshot
 //!   ├─ LogRepair  a damaged log: finds missing entries and restores them
 //!        └─ segments  <20-digit base offset>.<base log index>.log  (+ .index, + .checkpoint)
+//! salvage ────── offline: rewrites the damaged logs of a sole replica
 //! ```
 
 mod append_journal;
@@ -17,6 +18,7 @@ pub mod disk;
 pub mod dump;
 pub mod error;
 mod file_part;
+mod flipped_bit;
 mod flusher;
 #[doc(hidden)]
 #[cfg(feature = "testing")]
@@ -29,6 +31,7 @@ pub mod planted;
 mod recorded_ends;
 mod repair;
 mod runs;
+pub mod salvage;
 mod segment;
 mod small_file;
 mod space;
@@ -41,8 +44,8 @@ pub use append_journal::AppendJournalSettings;
 pub use directory::{LogDirectory, LogDirectorySettings};
 pub use dump::{DumpError, DumpedBatch, dump};
 pub use error::{
-    AppendError, CheckpointError, OpenError, OpenLogError, PurgeError, ReadFromError, ReadLogError,
-    SyncFailed, TruncateError, is_transient,
+    AppendError, CheckpointError, OpenError, OpenLogError, PurgeError, REPAIR_ADVICE,
+    ReadFromError, ReadLogError, SyncFailed, TruncateError, is_transient,
 };
 pub use file_part::FilePart;
 pub use flusher::{FlushWork, OnFlushWork};

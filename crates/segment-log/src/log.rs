@@ -18,6 +18,7 @@ mod read_by_offset;
 mod read_by_time;
 mod read_to_send;
 mod recover;
+mod reserve;
 mod roll;
 mod seal;
 mod spare;
@@ -186,7 +187,7 @@ impl Drop for LogInner {
         if self.state.get_mut().failed.is_none() {
             self.record_unsynced();
         }
-        self.shared.budget.log_closed();
+        self.shared.budget.log_closed(&self.path);
     }
 }
 

@@ -1,6 +1,7 @@
 //! The journal of recorded ends. Everything below a log's recorded end is durable, so bad data there is damage.
 //!
 //! Key: the log's directory, hashed if too long. Value: `u64 end index, u64 end offset`.
+//! The key `\0appends` holds a [`JournalPosition`], which earlier versions ignore.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,18 +9,36 @@ use std::sync::Arc;
 use model::{LogIndex, Offset};
 use parking_lot::Mutex;
 
+use crate::append_journal::JournalPosition;
 use crate::disk::Disk;
 use crate::journal::{JournalError, KEY_BYTES_MAX, KeyedJournal, Values};
 use crate::planted::{self, Bug};
 use crate::small_file::PayloadReader;
 
 pub(crate) const NOTED_ENDS_FILE: &str = "noted-ends";
+/// No path begins with a zero byte.
+pub(crate) const COVERED_KEY: &[u8] = b"\0appends";
 
 /// An exclusive end of a log, as index and offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct EndPosition {
     pub(crate) index: LogIndex,
     pub(crate) offset: Offset,
+}
+
+impl EndPosition {
+    pub(crate) fn encode(self) -> Vec<u8> {
+        let fields = [self.index.get(), self.offset.get()];
+        fields.map(u64::to_be_bytes).concat()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut fields = PayloadReader(bytes);
+        Some(Self {
+            index: LogIndex::new(fields.u64()?),
+            offset: Offset::new(fields.u64()?),
+        })
+    }
 }
 
 pub(crate) struct RecordedEnds {
@@ -38,20 +57,30 @@ impl RecordedEnds {
     }
 
     pub(crate) fn of(&self, log: &Path) -> Option<EndPosition> {
+        EndPosition::decode(self.latest.lock().get(&key(log))?)
+    }
+
+    /// The keys of all logs.
+    pub(crate) fn logs(&self) -> Vec<Vec<u8>> {
         let latest = self.latest.lock();
-        let mut fields = PayloadReader(latest.get(&key(log))?);
-        Some(EndPosition {
-            index: LogIndex::new(fields.u64()?),
-            offset: Offset::new(fields.u64()?),
-        })
+        let logs = latest.keys().filter(|key| *key != COVERED_KEY);
+        logs.cloned().collect()
+    }
+
+    /// How far the ends cover the append journal; `None` if it has no file.
+    pub(crate) fn covered(&self) -> Option<JournalPosition> {
+        JournalPosition::decode(self.latest.lock().get(COVERED_KEY)?)
+    }
+
+    /// Sets [`RecordedEnds::covered`]. It becomes durable with the next sync, and so no earlier than the ends.
+    pub(crate) fn cover(&self, position: Option<JournalPosition>) -> Result<(), JournalError> {
+        let value = position.map_or_else(Vec::new, JournalPosition::encode);
+        self.put(COVERED_KEY.to_vec(), value)
     }
 
     /// Records a durable end. The record becomes durable with the next sync.
     pub(crate) fn record(&self, log: &Path, end: EndPosition) -> Result<(), JournalError> {
-        let value = [end.index.get(), end.offset.get()]
-            .map(u64::to_be_bytes)
-            .concat();
-        self.put(log, value)
+        self.put(key(log), end.encode())
     }
 
     /// Durably lowers a recorded end, before bytes above it change. `None` removes the log. On error the old end
@@ -64,7 +93,7 @@ impl RecordedEnds {
             Some(_) if planted::has(Bug::KeepNotedEnd) => return Ok(()),
             Some(end) if noted <= end => return Ok(()),
             Some(end) => self.record(log, end)?,
-            None => self.put(log, Vec::new())?,
+            None => self.put(key(log), Vec::new())?,
         }
         self.journal.sync().inspect_err(|_| {
             // Restore it, or a retry would assume it is lowered although the file may disagree. An existing key is
@@ -77,8 +106,7 @@ impl RecordedEnds {
         self.journal.sync()
     }
 
-    fn put(&self, log: &Path, value: Vec<u8>) -> Result<(), JournalError> {
-        let key = key(log);
+    fn put(&self, key: Vec<u8>, value: Vec<u8>) -> Result<(), JournalError> {
         let mut latest = self.latest.lock();
         self.journal.append(&key, &value)?;
         if value.is_empty() {

@@ -48,6 +48,7 @@ use survey::SurveyedSegment;
 pub use ends::AdoptError;
 pub use error::{FillError, RepairError};
 pub use rebuild::Filled;
+pub(crate) use tolerant_file::TolerantFile;
 
 /// Entries that should be durable but are unreadable. Any replica with the same indexes and terms can supply copies.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -16,7 +16,8 @@
 //! acknowledgements, regardless of its current setting. It is *in doubt* if a power cut was detected after the run in
 //! its key. Doubt is therefore derived, and needs no write to begin or persist: every start finds it until
 //! [`Runs::mark_complete`] records that the log is complete again or the loss is accepted. Logs that always synced
-//! before acknowledging have no key and are never in doubt; nor are logs created after the power cut.
+//! before acknowledging have no key and are never in doubt; nor are logs created after the power cut. The exception
+//! is a power cut together with damage to the append journal, which gives every log a key ([`Runs::doubt_all`]).
 //!
 //! A run ends cleanly only if all such logs are synced, including those that a killed earlier run left unsynced and
 //! this run has not opened.
@@ -33,7 +34,7 @@ use crate::journal::{JournalError, KeyedJournal, Values};
 use crate::recorded_ends::key;
 use crate::small_file::PayloadReader;
 
-const RUNS_FILE: &str = "runs";
+pub(crate) const RUNS_FILE: &str = "runs";
 /// No path begins with a zero byte.
 const RUN_KEY: &[u8] = b"\0run";
 const VERSION: u8 = 1;
@@ -114,6 +115,21 @@ impl Runs {
 
     pub(crate) fn number(&self) -> u64 {
         self.run.number
+    }
+
+    pub(crate) fn follows_power_cut(&self) -> bool {
+        self.run.power_cut_at == self.run.number
+    }
+
+    /// Durably puts the logs with these keys in doubt since the power cut before this run. Blocks.
+    pub(crate) fn doubt_all(&self, logs: Vec<Vec<u8>>) -> Result<(), JournalError> {
+        let mut lax = self.acks_before_sync.lock();
+        for log in logs {
+            self.journal.append(&log, &0_u64.to_be_bytes())?;
+            lax.insert(log, 0);
+        }
+        drop(lax);
+        self.journal.sync()
     }
 
     /// The run since which a log is in doubt, if it is.
@@ -213,6 +229,11 @@ impl Runs {
         }
         Ok(())
     }
+}
+
+/// The number of the run that wrote these values.
+pub(crate) fn last_run(stored: &Values) -> Option<u64> {
+    Some(RunRecord::decode(stored.get(RUN_KEY)?)?.number)
 }
 
 fn logs_acking_before_sync(stored: &Values) -> BTreeMap<Vec<u8>, u64> {

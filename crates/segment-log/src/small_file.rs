@@ -82,6 +82,34 @@ pub(crate) fn decode(magic: [u8; 4], bytes: &[u8]) -> Result<&[u8], SmallFileErr
     Ok(payload)
 }
 
+/// The length of the frame at the start of `bytes`, according to its header.
+pub(crate) fn framed_length(bytes: &[u8]) -> Option<usize> {
+    let length = bytes.get(4..)?.first_chunk::<4>()?;
+    (u32::from_be_bytes(*length) as usize).checked_add(FRAME_BYTES)
+}
+
+/// The payload and length of the frame at the start of `bytes`, if it is valid.
+pub(crate) fn first_frame(magic: [u8; 4], bytes: &[u8]) -> Option<(&[u8], usize)> {
+    let length = framed_length(bytes)?;
+    Some((decode(magic, bytes.get(..length)?).ok()?, length))
+}
+
+/// Whether a frame ends in a zero where another byte would match its checksum.
+pub(crate) fn lacks_last_byte(frame: &[u8]) -> bool {
+    let Some((head, [payload @ .., 0])) = frame.split_first_chunk::<FRAME_BYTES>() else {
+        return false;
+    };
+    let (covered, stored) = head.split_at(8);
+    let mut hasher = crc32fast::Hasher::new();
+    hasher.update(covered);
+    hasher.update(payload);
+    (1..=u8::MAX).any(|last| {
+        let mut hasher = hasher.clone();
+        hasher.update(&[last]);
+        hasher.finalize().to_be_bytes() == stored
+    })
+}
+
 fn checksum(magic: [u8; 4], length: [u8; 4], payload: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(&magic);

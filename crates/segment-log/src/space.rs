@@ -2,27 +2,33 @@
 //!
 //! Each data directory has one budget: the free space last reported by the filesystem, less what was reserved,
 //! zero-filled or staged since. The filesystem is queried again after an eighth of that space, or 1 MiB, is claimed,
-//! because other processes also fill the disk.
+//! because other processes also fill the disk. Each [`SpacePriority`] leaves space for the higher ones: see [`floors`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use model::{DiskHeadroom, LogIndex, SpaceDebt, SpacePriority};
 use parking_lot::Mutex;
 use thiserror::Error;
 
 use crate::disk::Disk;
 
 mod ballast;
+mod floors;
+mod overdrafts;
 
 pub(crate) use ballast::Ballast;
+pub use ballast::with_start_ballast;
+use floors::{LogDemand, SpaceFloors};
+use overdrafts::Overdrafts;
 
-/// Kept free for Raft's own entries, journals, indexes and term tables, in bytes: this, and more per open log.
-const SLACK_BYTES: u64 = 1 << 20;
-/// One block for an entry and one for a small file.
-const SLACK_BYTES_PER_LOG: u64 = 8 << 10;
+/// The slack covers smaller checkpoints.
+const LARGE_STATE_BYTES: u64 = 64 << 10;
+/// Preallocation leaves this much to producers: the append journal keeps its space until a file is full.
+const AHEAD_MARGIN_BYTES: u64 = 16 << 20;
 /// The most bytes claimed between two queries of the filesystem.
 const REFRESH_BYTES_MAX: u64 = 1 << 20;
 
@@ -34,7 +40,7 @@ pub struct NoSpace {
     pub needed: u64,
     /// Free bytes, less other reservations.
     pub free: u64,
-    /// Bytes kept free for the logs' own small writes.
+    /// Bytes kept free for writes of a higher priority.
     pub kept_back: u64,
     /// The log, relative to the data directory.
     pub path: PathBuf,
@@ -81,6 +87,7 @@ pub(crate) struct SpaceBudget {
     state: Mutex<BudgetState>,
     unwritten: AtomicU64,
     logs: AtomicU64,
+    ballast: Arc<Ballast>,
     /// Whether `refused` is non-empty; read by every write.
     has_refused: AtomicBool,
 }
@@ -96,49 +103,56 @@ struct BudgetState {
     claimed: u64,
     /// Bytes in outstanding reservations.
     reserved: u64,
+    /// Bytes of all reservations so far.
+    reserved_total: u64,
+    /// Only the logs that have needed one.
+    accounts: BTreeMap<PathBuf, LogAccount>,
+    floors: SpaceFloors,
+    overdrafts: Overdrafts,
+}
+
+#[derive(Debug, Default)]
+struct LogAccount {
+    demand: LogDemand,
+    /// The first index and the number of sealed segments for which the largest segment is known.
+    sealed: Option<(LogIndex, usize)>,
 }
 
 impl SpaceBudget {
     /// Creates a budget from the current free space.
-    pub(crate) fn of(disk: &dyn Disk) -> Self {
-        let free = free_bytes(disk).unwrap_or(0);
+    pub(crate) fn of(disk: &dyn Disk, ballast: Arc<Ballast>) -> Self {
+        let free = disk.free_bytes().unwrap_or(0);
         let state = BudgetState {
             free,
             ..BudgetState::default()
         };
         Self {
             state: Mutex::new(state),
+            ballast,
             ..Self::default()
         }
     }
 
+    /// Reserves space for the copy of a segment that is being repaired.
     pub(crate) fn reserve(
         self: &Arc<Self>,
         disk: &dyn Disk,
         log: &Path,
         bytes: u64,
     ) -> Result<SpaceReservation, NoSpace> {
-        self.reserve_above(self.slack(), disk, log, bytes)
+        self.reserve_between([SpacePriority::Moving; 2], disk, log, bytes)
     }
 
-    /// May take half of the slack. The other half and the ballast remain for the writes that delete segments.
-    pub(crate) fn reserve_from_slack(
+    /// Reserves space down to the mean of two priorities' floors.
+    pub(crate) fn reserve_between(
         self: &Arc<Self>,
-        disk: &dyn Disk,
-        log: &Path,
-        bytes: u64,
-    ) -> Result<SpaceReservation, NoSpace> {
-        self.reserve_above(self.slack() / 2, disk, log, bytes)
-    }
-
-    fn reserve_above(
-        self: &Arc<Self>,
-        kept_back: u64,
+        [priority, other]: [SpacePriority; 2],
         disk: &dyn Disk,
         log: &Path,
         bytes: u64,
     ) -> Result<SpaceReservation, NoSpace> {
         let mut state = self.state.lock();
+        let kept_back = (self.floor(&state, priority) + self.floor(&state, other)) / 2;
         self.refresh_if_due(&mut state, disk, bytes);
         if !state.has(bytes, kept_back) {
             // Space may have been freed since the last query.
@@ -146,7 +160,14 @@ impl SpaceBudget {
         }
         // The retry of a pending write detects when space is back. Without one, the next batch must probe.
         let is_refused = state.refused.contains(log) && self.unwritten.load(Ordering::Relaxed) > 0;
-        if is_refused || !state.has(bytes, kept_back) {
+        let mut fits = !is_refused && state.has(bytes, kept_back);
+        if fits {
+            state.overdrafts.renew(priority);
+        } else if !is_refused {
+            let cover = self.cover(&state);
+            fits = state.overdrafts.take(priority, log, bytes, cover);
+        }
+        if !fits {
             let free = state.free.saturating_sub(state.claimed);
             return Err(NoSpace {
                 needed: bytes,
@@ -157,10 +178,75 @@ impl SpaceBudget {
         }
         state.claimed += bytes;
         state.reserved += bytes;
+        state.reserved_total += bytes;
         Ok(SpaceReservation {
             budget: self.clone(),
             bytes,
         })
+    }
+
+    /// The headroom after a new query. `None` if the disk does not answer.
+    pub(crate) fn measure_headroom(&self, disk: &dyn Disk) -> Option<DiskHeadroom> {
+        let has_answered = self.refresh(&mut self.state.lock(), disk);
+        has_answered.then(|| self.headroom())
+    }
+
+    /// What each priority may still write.
+    pub(crate) fn headroom(&self) -> DiskHeadroom {
+        let state = self.state.lock();
+        let free = state.free.saturating_sub(state.claimed);
+        let cover = self.cover(&state);
+        DiskHeadroom(std::array::from_fn(|rank| {
+            let priority = SpacePriority::ALL[rank];
+            let above_floor = free.saturating_sub(self.floor(&state, priority));
+            above_floor.max(state.overdrafts.left(priority, cover))
+        }))
+    }
+
+    pub(crate) fn reserved_total(&self) -> u64 {
+        self.state.lock().reserved_total
+    }
+
+    /// `largest` scans the segments, so it is called only if `sealed` has changed.
+    pub(crate) fn set_debt(
+        &self,
+        log: &Path,
+        debt: SpaceDebt,
+        sealed: (LogIndex, usize),
+        active_bytes: u64,
+        largest: impl FnOnce() -> u64,
+    ) {
+        self.state.lock().change(log, |account| {
+            let demand = &mut account.demand;
+            demand.largest_segment = match account.sealed.replace(sealed) == Some(sealed) {
+                true => demand.largest_segment.max(active_bytes),
+                false => largest(),
+            };
+            demand.holds_messages |= debt.consuming > 0;
+            demand.debt = debt;
+        });
+    }
+
+    pub(crate) fn set_state_bytes(&self, log: &Path, bytes: u64) {
+        let bytes = if bytes < LARGE_STATE_BYTES { 0 } else { bytes };
+        let mut state = self.state.lock();
+        if bytes > 0 || state.accounts.contains_key(log) {
+            state.change(log, |account| account.demand.state = bytes);
+        }
+    }
+
+    pub(crate) fn holds_messages(&self, log: &Path) -> bool {
+        self.demand_of(log).holds_messages
+    }
+
+    pub(crate) fn has_large_state(&self, log: &Path) -> bool {
+        self.demand_of(log).state > 0
+    }
+
+    fn demand_of(&self, log: &Path) -> LogDemand {
+        let state = self.state.lock();
+        let account = state.accounts.get(log);
+        account.map(|account| account.demand).unwrap_or_default()
     }
 
     /// Records whether a write failed for lack of space.
@@ -182,7 +268,10 @@ impl SpaceBudget {
     pub(crate) fn take_ahead(&self, disk: &dyn Disk, bytes: u64) -> bool {
         let mut state = self.state.lock();
         self.refresh_if_due(&mut state, disk, bytes);
-        let fits = state.has(bytes, self.slack());
+        let fits = state.has(
+            bytes,
+            self.floor(&state, SpacePriority::Producing) + AHEAD_MARGIN_BYTES,
+        );
         if fits {
             state.claimed += bytes;
         }
@@ -207,16 +296,33 @@ impl SpaceBudget {
         self.logs.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn log_closed(&self) {
+    pub(crate) fn log_closed(&self, log: &Path) {
         self.logs.fetch_sub(1, Ordering::Relaxed);
+        self.forget(log);
+    }
+
+    /// Drops all that is known of a log, and stops keeping space free for it.
+    pub(crate) fn forget(&self, log: &Path) {
+        self.record_write(log, &Ok(()));
+        let mut state = self.state.lock();
+        state.overdrafts.forget(log);
+        if let Some(account) = state.accounts.remove(log) {
+            state.floors.replace(account.demand, LogDemand::default());
+        }
     }
 
     pub(crate) fn open_logs(&self) -> u64 {
         self.logs.load(Ordering::Relaxed)
     }
 
-    fn slack(&self) -> u64 {
-        SLACK_BYTES + SLACK_BYTES_PER_LOG * self.open_logs()
+    fn floor(&self, state: &BudgetState, priority: SpacePriority) -> u64 {
+        state.floors.of(priority, self.open_logs())
+    }
+
+    /// The unclaimed space if the ballast were released.
+    fn cover(&self, state: &BudgetState) -> u64 {
+        let all = state.free.saturating_add(self.ballast.bytes());
+        all.saturating_sub(state.claimed)
     }
 
     /// Queries the filesystem again if enough was claimed since the last query.
@@ -227,10 +333,12 @@ impl SpaceBudget {
         }
     }
 
-    fn refresh(&self, state: &mut BudgetState, disk: &dyn Disk) {
-        // Treat a failed query as a full disk, so that nothing is admitted that could then fail.
-        state.free = free_bytes(disk).unwrap_or(0);
+    /// Returns whether the disk has answered. If not it counts as full, so that nothing is admitted that could then fail.
+    fn refresh(&self, state: &mut BudgetState, disk: &dyn Disk) -> bool {
+        let free = disk.free_bytes().ok();
+        state.free = free.unwrap_or(0);
         state.claimed = state.reserved + self.unwritten.load(Ordering::Relaxed);
+        free.is_some()
     }
 }
 
@@ -238,6 +346,16 @@ impl BudgetState {
     fn has(&self, bytes: u64, kept_back: u64) -> bool {
         let needed = self.claimed.saturating_add(bytes);
         needed.saturating_add(kept_back) <= self.free
+    }
+
+    fn change(&mut self, log: &Path, change: impl FnOnce(&mut LogAccount)) {
+        let account = match self.accounts.get_mut(log) {
+            Some(account) => account,
+            None => self.accounts.entry(log.to_owned()).or_default(),
+        };
+        let old = account.demand;
+        change(account);
+        self.floors.replace(old, account.demand);
     }
 }
 
@@ -247,19 +365,26 @@ pub(crate) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), StorageFull | QuotaExceeded)
 }
 
-fn free_bytes(disk: &dyn Disk) -> io::Result<u64> {
-    disk.free_bytes()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::disk::SimulatedDisk;
 
     #[test]
+    fn a_disk_that_does_not_answer_admits_nothing_and_has_no_known_headroom() {
+        let simulated = SimulatedDisk::new(1);
+        let disk = simulated.mount();
+        let budget = Arc::new(SpaceBudget::of(&*disk, Arc::default()));
+        assert!(budget.measure_headroom(&*disk).is_some());
+        simulated.crash();
+        assert_eq!(budget.measure_headroom(&*disk), None);
+        assert!(budget.reserve(&*disk, "log".as_ref(), 100).is_err());
+    }
+
+    #[test]
     fn beyond_a_quota_a_log_takes_nothing_until_its_write_succeeds() {
         let disk = SimulatedDisk::new(1).mount();
-        let budget = Arc::new(SpaceBudget::of(&*disk));
+        let budget = Arc::new(SpaceBudget::of(&*disk, Arc::default()));
         let reserve = || budget.reserve(&*disk, "log".as_ref(), 100).map(drop);
         let waiting = budget.unwritten(100);
         budget.record_write("log".as_ref(), &Err(io::ErrorKind::QuotaExceeded.into()));
@@ -269,6 +394,9 @@ mod tests {
         assert_eq!(reserve(), Ok(()));
         budget.record_write("log".as_ref(), &Err(io::ErrorKind::QuotaExceeded.into()));
         drop(waiting);
-        assert_eq!(reserve(), Ok(()), "its log was deleted");
+        assert_eq!(reserve(), Ok(()), "no write is pending");
+        budget.forget("log".as_ref());
+        assert!(budget.state.lock().refused.is_empty());
+        assert!(!budget.has_refused.load(Ordering::Relaxed));
     }
 }

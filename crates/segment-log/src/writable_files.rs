@@ -27,7 +27,15 @@ impl WritableFiles {
 
     /// Adds a log that is not listed.
     pub(crate) fn add(&self, log: Weak<LogInner>) {
-        self.logs.lock().push_back(log);
+        let mut logs = self.logs.lock();
+        if logs.len() == logs.capacity() {
+            // The entry of a dropped log keeps that log's allocation.
+            logs.retain(|log| log.strong_count() > 0);
+            // So that as many logs are added before the next sweep as this one kept.
+            let kept = logs.len();
+            logs.reserve(kept);
+        }
+        logs.push_back(log);
     }
 
     /// Closes the files above the limit. A file that cannot be synced stays open, and the next call tries another. The
@@ -47,5 +55,19 @@ impl WritableFiles {
     fn pop_excess(&self) -> Option<Weak<LogInner>> {
         let mut logs = self.logs.lock();
         (logs.len() > self.max).then(|| logs.pop_front())?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dropped_logs_do_not_pile_up() {
+        let files = WritableFiles::new(NonZeroUsize::MAX);
+        for _ in 0..1_000 {
+            files.add(Weak::new());
+        }
+        assert!(files.logs.lock().len() <= 8);
     }
 }

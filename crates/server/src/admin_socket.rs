@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use futures_util::stream;
 use grpc_api::GrpcOrigin;
+use tls::RefusalLimiter;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::time::sleep;
 use tonic::body::Body;
@@ -99,6 +100,7 @@ fn as_admin(mut request: Request<Body>) -> Request<Body> {
 /// Returns the next connection of this user or root. Some systems ignore a socket's mode, and anyone may loosen it.
 async fn accept(listener: &UnixListener) -> UnixStream {
     let owner = rustix::process::geteuid().as_raw();
+    let refusals = RefusalLimiter::default();
     loop {
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
@@ -112,9 +114,12 @@ async fn accept(listener: &UnixListener) -> UnixStream {
         if user == Some(owner) || user == Some(ROOT) {
             return stream;
         }
-        tracing::debug!(
-            user,
-            "closing another user's connection to the admin socket"
-        );
+        if let Some(skipped) = refusals.admit(&format!("{user:?}")) {
+            tracing::warn!(
+                user,
+                skipped,
+                "closing another user's connection to the admin socket"
+            );
+        }
     }
 }

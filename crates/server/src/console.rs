@@ -24,6 +24,7 @@ pub(crate) fn build(
         cluster_name: settings.cluster_name.clone(),
         broker: settings.id,
         has_tls: tls.is_enabled(),
+        allows_plaintext_passwords: settings.security.allow_plaintext_passwords,
     };
     Some(Arc::new(Console::new(console, clock)))
 }
@@ -38,7 +39,8 @@ pub(crate) fn log_address(settings: &Settings, mut http: SocketAddr, is_closed: 
         SocketAddr::V4(_) => http.set_ip(Ipv4Addr::LOCALHOST.into()),
         SocketAddr::V6(_) => http.set_ip(Ipv6Addr::LOCALHOST.into()),
     }
-    let scheme = if is_closed { "https" } else { "http" };
+    let needs_tls = is_closed && !settings.security.allow_plaintext_passwords;
+    let scheme = if needs_tls { "https" } else { "http" };
     tracing::info!("the console is at {scheme}://{http}");
     if audience == ConsoleAudience::Everyone && !is_closed {
         tracing::warn!(

@@ -4,6 +4,7 @@
 //! <data>/strandline        the identity: format, disk id, broker, start counter, cluster, replica, epoch
 //! <data>/strandline.lock   locked by the running broker, holds its process id
 //! <data>/closed            exists while the cluster is closed
+//! <data>/damaged/<n>/      the files that the n-th offline repair has replaced, and its report
 //! <data>/admin.sock        the admin socket of the running broker
 //! <data>/…                 votes, logs, journals: replication's and segment-log's
 //! ```
@@ -13,6 +14,7 @@ mod closed;
 mod error;
 mod identity;
 mod lock;
+mod repair;
 mod stored;
 
 use std::fs;
@@ -22,12 +24,14 @@ use std::sync::Arc;
 
 use model::{Clock, DiskEpoch, DiskId};
 use segment_log::disk::{Disk, RealDisk, read_small_file, remove_file_durably};
+use segment_log::salvage::UNFINISHED_FILE;
 
 pub(crate) use closed::{CLOSED_FILE, ClosedFile};
 pub use error::DirectoryError;
 pub(crate) use identity::{ClusterBinding, FORMAT as DIRECTORY_FORMAT};
 use identity::{Epoch, Identity, IdentityDecodeError};
 use lock::DirectoryLock;
+pub use repair::{RepairDirectoryError, repair_directory};
 pub(crate) use stored::StoredIdentity;
 
 const IDENTITY_FILE: &str = "strandline";
@@ -59,6 +63,13 @@ impl DataDirectory {
             .map_err(io("create the directory"))?;
         refuse_foreign(path)?;
         let lock = DirectoryLock::take(path, LOCK_FILE)?;
+        if disk
+            .exists(Path::new(UNFINISHED_FILE))
+            .map_err(io("list it"))?
+        {
+            let path = path.to_owned();
+            return Err(DirectoryError::UnfinishedRepair { path });
+        }
         let read = read_small_file(&*disk, Path::new(IDENTITY_FILE), identity::BYTES_MAX);
         let stored = read.map_err(io("read its identity file"))?;
         let stored = stored.map(|bytes| Identity::decode(&bytes)).transpose();
@@ -216,6 +227,13 @@ fn refuse_foreign(path: &Path) -> Result<(), DirectoryError> {
             "lost+found" | LOCK_FILE | "strandline.tmp" => {}
             _ => strangers.push(name),
         }
+    }
+    let has = |name: &str| strangers.iter().any(|found| found == name);
+    if has("noted-ends") && has("votes") || has(UNFINISHED_FILE) {
+        return Err(DirectoryError::Damaged {
+            file: path.join(IDENTITY_FILE),
+            reason: "the file is missing".to_owned(),
+        });
     }
     // Report the smallest name, so that the error is deterministic.
     match strangers.into_iter().min() {

@@ -1,7 +1,7 @@
 //! The HTTP port: `/metrics`, `/metrics/partitions`, `/healthz`, `/startedz`, `/readyz`, and the console at all other paths.
 //!
-//! It serves plaintext and TLS. Health needs no login; metrics that name a topic or group need Describe on the cluster.
-//! The console has its own gate.
+//! It serves plaintext and TLS. Health needs no login; metrics that name a topic or group need Describe on the cluster
+//! or on the topic `/metrics`. The console has its own gate.
 
 mod accept;
 mod access;
@@ -170,6 +170,7 @@ async fn console(
         has_certificate: client.logins.origin().certificate.is_some(),
         is_cluster_closed: (shown.health.broker())
             .map_or(shown.assume_closed, |broker| broker.is_closed()),
+        cluster: (shown.health.broker()).and_then(|broker| broker.cluster_id()),
         origin,
         responses: activity
             .map(|activity| activity.responses.clone())

@@ -36,13 +36,14 @@ mod wiring;
 
 pub use admin_socket::AdminSocketError;
 pub use args::BrokerArgs;
-pub use data_directory::DirectoryError;
+pub use data_directory::{DirectoryError, RepairDirectoryError, repair_directory};
 pub use listen::BindError;
 pub use membership::MembershipError;
 pub use open_files::raise_open_files_limit;
 pub use process::{ReadyBroker, serve};
 pub use run::run;
 pub use run_error::RunError;
+pub use salvage::{OfflineRepairError, RepairReport, RepairVerdict};
 pub use security::{ExposureError, JwtKeyFileError};
 pub use settings::{
     JwtProvider, ListenAddress, LogFormat, ServerSecurity, SettingSource, Settings, SettingsError,

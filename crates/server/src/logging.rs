@@ -1,11 +1,14 @@
 //! Logs to stderr through `tracing`, as text or JSON. Panics are logged too.
 
+mod visible;
+
 use std::io::IsTerminal;
 use std::sync::Once;
 
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
+use self::visible::{VisibleFields, VisibleJsonLines};
 use crate::settings::LogFormat;
 
 /// Log targets of earlier releases and their current paths. The first match applies.
@@ -50,6 +53,15 @@ const SPLIT_TARGETS: &[(&str, &str)] = &[
     ("grpc_api", "grpc_admin"),
 ];
 
+/// The modules of openraft that log an error, some with the whole request, when a call or a response meets an instance that
+/// has shut down. That happens in every stop and whenever a partition hibernates. Its core logs why an instance failed.
+const QUIET_TARGETS: [&str; 4] = [
+    "openraft::core::heartbeat::worker",
+    "openraft::core::sm::handle",
+    "openraft::raft",
+    "openraft::storage::callback",
+];
+
 /// Starts logging. A second call in one process (a test) keeps the first configuration.
 pub(crate) fn start(directives: &str, format: LogFormat) {
     let logging = tracing_subscriber::fmt()
@@ -59,18 +71,22 @@ pub(crate) fn start(directives: &str, format: LogFormat) {
     let _ = match format {
         LogFormat::Text => logging
             .with_ansi(std::io::stderr().is_terminal())
+            .fmt_fields(VisibleFields)
             .try_init(),
-        LogFormat::Json => logging.json().flatten_event(true).try_init(),
+        LogFormat::Json => logging
+            .json()
+            .flatten_event(true)
+            .with_writer(|| VisibleJsonLines(std::io::stderr()))
+            .try_init(),
     };
     log_panics();
 }
 
-/// Builds the filter. openraft logs an error when a heartbeat response arrives after its instance shut down, which
-/// happens whenever a partition hibernates, so that module is off unless a directive names it. The audit log
-/// does not follow the level, except for `off`.
+/// Builds the filter. [`QUIET_TARGETS`] are off unless a directive names them. The audit log does not follow the level,
+/// except for `off`.
 fn filter(directives: &str) -> EnvFilter {
     // Of two directives for one target the later wins, so `peers` overrides what it inherits.
-    let mut all = vec!["openraft::core::heartbeat::worker=off".to_owned()];
+    let mut all = Vec::from(QUIET_TARGETS.map(|target| format!("{target}=off")));
     let mut levels = directives
         .split(',')
         .filter_map(|directive| directive.parse::<LevelFilter>().ok());
@@ -154,6 +170,23 @@ mod tests {
         assert_eq!(logs_errors("info,openraft=warn"), (false, true));
         let asked = "info,openraft::core::heartbeat::worker=error";
         assert_eq!(logs_errors(asked), (true, true));
+    }
+
+    #[test]
+    fn a_call_to_a_stopped_raft_instance_is_no_error_unless_asked_for() {
+        for (directives, expected) in [
+            ("info,openraft=error", false),
+            ("openraft::raft=error", true),
+        ] {
+            let subscriber = tracing_subscriber::registry().with(filter(directives));
+            let enabled = tracing::subscriber::with_default(subscriber, || {
+                [
+                    tracing::enabled!(target: "openraft::raft::raft_inner", Level::ERROR),
+                    tracing::enabled!(target: "openraft::raft::stream_append", Level::ERROR),
+                ]
+            });
+            assert_eq!(enabled, [expected; 2], "{directives}");
+        }
     }
 
     #[test]

@@ -17,6 +17,7 @@ use ::peers::PeerStats;
 use grpc_admin::GroupLag;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use queue_service::QueueService;
+use readable::visible_metrics;
 
 use histograms::{HistogramRecorder, Histograms};
 use text::MetricWriter;
@@ -54,7 +55,11 @@ impl Metrics {
             let broker = service.broker();
             // First, because it updates counters that are rendered below.
             broker::render(&mut text, &broker.stats());
-            queues::render(&mut text, &service.queue_stats());
+            queues::render(
+                &mut text,
+                &service.queue_stats(),
+                service.dropped_with_queues(),
+            );
             let help = "1 while the cluster refuses what no rule allows.";
             let closed = u64::from(broker.is_closed());
             MetricWriter::begin(&mut text, "strandline_cluster_closed", "gauge", help)
@@ -69,7 +74,7 @@ impl Metrics {
         self.histograms.render(&mut text);
         disk::render(&mut text, shown.data);
         process::render(&mut text);
-        text
+        visible_metrics(&text).into_owned()
     }
 }
 
@@ -79,7 +84,7 @@ pub(crate) fn render_partitions(service: &QueueService, lags: &[GroupLag]) -> St
     broker::render_partitions(&mut text, &service.broker().stats());
     groups::render_partitions(&mut text, lags);
     queues::render_each(&mut text, &service.queue_stats());
-    text
+    visible_metrics(&text).into_owned()
 }
 
 fn install() -> Result<Metrics, String> {
@@ -101,5 +106,6 @@ fn install() -> Result<Metrics, String> {
         metrics::counter!("strandline_tls_handshakes_total", "outcome" => outcome).increment(0);
     }
     metrics::gauge!("strandline_jwt_keys_invalid").set(0.0);
+    metrics::gauge!("strandline_jwt_keys_stale").set(0.0);
     Ok(metrics)
 }

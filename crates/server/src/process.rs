@@ -29,7 +29,7 @@ use crate::health::Health;
 use crate::http::{self, HttpState};
 use crate::listen::{BoundListener, reject_clients_during_startup};
 use crate::metrics::Metrics;
-use crate::security::{self, ExposedListener, JwtKeyFile};
+use crate::security::{self, ExposedListener, JwtKeys};
 use crate::settings::Settings;
 use crate::storage::{Storage, count};
 use crate::{RunError, console};
@@ -125,7 +125,7 @@ struct BrokerProcess {
     clock: Arc<dyn Clock>,
     health: Arc<Health>,
     tls: BrokerTls,
-    jwt_keys: Option<JwtKeyFile>,
+    jwt_keys: Option<JwtKeys>,
     /// `None` if it is off.
     console: Option<Arc<Console>>,
     /// Whether the data directory had the `closed` file at the start.
@@ -142,7 +142,7 @@ impl BrokerProcess {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock);
         let tls = security::load_tls(&settings, clock.now())?;
         let jwt = settings.security.jwt.as_ref();
-        let jwt_keys = jwt.map(JwtKeyFile::load).transpose()?;
+        let jwt_keys = jwt.map(JwtKeys::load).transpose()?;
         let directory = DataDirectory::open(&settings.data, settings.id, &*clock)?;
         let sockets = Sockets::bind(&settings)?;
         let exposed = sockets.exposed();

@@ -7,17 +7,18 @@ use tokio::runtime::Builder;
 
 use crate::open_files::raise_open_files_limit;
 use crate::process::{ReadyBroker, serve};
-use crate::settings::print::print_config;
+use crate::settings::print::{print_config, print_config_json};
 use crate::settings::sources::Sources;
 use crate::settings::{Settings, variables};
 use crate::signals::Signals;
 use crate::{BrokerArgs, RunError, logging};
 
-/// Runs a broker until SIGTERM or SIGINT. Prints the ready line once it serves.
+/// Runs a broker until SIGTERM or SIGINT. Prints the ready line once it serves. `prints_json` selects the format of
+/// `--print-config`.
 ///
 /// # Errors
 /// [`RunError::exit_code`] gives the process's exit code.
-pub fn run(args: BrokerArgs) -> Result<(), RunError> {
+pub fn run(args: BrokerArgs, prints_json: bool) -> Result<(), RunError> {
     let environment = |name: &str| std::env::var_os(name);
     let sources = Sources::gather(&args.flags, &environment)?;
     let settings = Settings::resolve(&sources)?;
@@ -27,7 +28,10 @@ pub fn run(args: BrokerArgs) -> Result<(), RunError> {
         for warning in warnings {
             writeln!(std::io::stderr(), "warning: {warning}")?;
         }
-        let config = print_config(&sources)?;
+        let config = match prints_json {
+            true => print_config_json(&sources)?,
+            false => print_config(&sources)?,
+        };
         return Ok(std::io::stdout().write_all(config.as_bytes())?);
     }
     logging::start(&settings.log_level, settings.log_format);

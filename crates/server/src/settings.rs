@@ -22,6 +22,7 @@ use std::time::Duration;
 
 pub use error::SettingsError;
 pub use kind::ListenAddress;
+pub(crate) use security::JwtKeySource;
 pub use security::{JwtProvider, ServerSecurity, default_admin_socket};
 pub use sources::SettingSource;
 
@@ -89,6 +90,7 @@ pub struct Settings {
     pub retention_check_interval: Duration,
     pub producer_expiry: Duration,
     pub offsets_retention: Duration,
+    pub offsets_memory_max: u64,
     pub amqp_consumer_timeout: Duration,
     pub scrub_interval: Duration,
     pub scrub_bytes_per_second: u64,
@@ -98,6 +100,7 @@ pub struct Settings {
     pub produce_bytes_in_flight_max: u64,
     pub fetch_bytes_max: u64,
     pub fetch_bytes_in_flight_max: u64,
+    pub queue_memory_max: u64,
     pub fetch_wait_max: Duration,
     pub uncommitted_bytes_max: u64,
     pub replicas_max: u64,
@@ -166,6 +169,7 @@ impl Settings {
             retention_check_interval: sources.value(&table::RETENTION_CHECK_INTERVAL)?,
             producer_expiry: sources.value(&table::PRODUCER_EXPIRY)?,
             offsets_retention: sources.value(&table::OFFSETS_RETENTION)?,
+            offsets_memory_max: sources.value(&table::OFFSETS_MEMORY_MAX)?,
             amqp_consumer_timeout: sources.value(&table::AMQP_CONSUMER_TIMEOUT)?,
             scrub_interval: sources.value(&table::SCRUB_INTERVAL)?,
             scrub_bytes_per_second: sources.value(&table::SCRUB_BYTES_PER_SECOND)?,
@@ -176,6 +180,7 @@ impl Settings {
             produce_bytes_in_flight_max: sources.value(&table::PRODUCE_BYTES_IN_FLIGHT_MAX)?,
             fetch_bytes_max: sources.value(&table::FETCH_BYTES_MAX)?,
             fetch_bytes_in_flight_max: sources.value(&table::FETCH_BYTES_IN_FLIGHT_MAX)?,
+            queue_memory_max: sources.value(&table::QUEUE_MEMORY_MAX)?,
             fetch_wait_max: sources.value(&table::FETCH_WAIT_MAX)?,
             uncommitted_bytes_max: sources.value(&table::UNCOMMITTED_BYTES_MAX)?,
             replicas_max: sources.value(&table::REPLICAS_MAX)?,

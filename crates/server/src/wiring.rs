@@ -60,10 +60,12 @@ pub(crate) fn broker_settings(
         produce_bytes_in_flight_max: settings.produce_bytes_in_flight_max,
         fetch_bytes_max: settings.fetch_bytes_max,
         fetch_bytes_in_flight_max: settings.fetch_bytes_in_flight_max,
+        queue_memory_max: settings.queue_memory_max,
         fetch_wait_max: settings.fetch_wait_max,
         retention_interval: settings.retention_check_interval,
         producer_expiry: settings.producer_expiry,
         offsets_retention: settings.offsets_retention,
+        offsets_memory_max: settings.offsets_memory_max,
         scrub_interval: settings.scrub_interval,
         scrub_bytes_per_second: settings.scrub_bytes_per_second,
         ..BrokerSettings::new(identity)

@@ -77,12 +77,19 @@ pub struct Admin {
     client: Client,
     /// Of queues, exchanges and policies. Empty is `/`.
     vhost: String,
+    /// See [`Admin::pending_brokers`].
+    pending: access::PendingBrokers,
 }
 
 impl Admin {
     pub(crate) fn new(client: Client) -> Self {
         let vhost = String::new();
-        Self { client, vhost }
+        let pending = access::PendingBrokers::default();
+        Self {
+            client,
+            vhost,
+            pending,
+        }
     }
 
     /// Selects the vhost for queues, exchanges and policies. The default is `/`.

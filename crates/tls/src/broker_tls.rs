@@ -15,6 +15,8 @@ use tokio::net::{TcpStream, ToSocketAddrs};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use crate::certified_sockets::CertifiedSockets;
+use crate::client_failures::ClientFailureLog;
 use crate::configs::TlsConfigs;
 use crate::files::TlsFiles;
 use crate::handshake::{self, HandshakeThreads, TlsHandshakeError, TlsPort};
@@ -47,6 +49,8 @@ struct BrokerTlsState {
     files: Mutex<TlsFiles>,
     configs: RwLock<Arc<TlsConfigs>>,
     plain: PlainSockets,
+    certified: CertifiedSockets,
+    client_failures: ClientFailureLog,
     // Separate queues: a flood on one kind of port delays neither the other kind nor this broker's dials.
     client_threads: HandshakeThreads,
     peer_threads: HandshakeThreads,
@@ -72,6 +76,8 @@ impl BrokerTls {
             files: Mutex::new(files),
             configs: RwLock::new(Arc::new(configs)),
             plain: PlainSockets::default(),
+            certified: CertifiedSockets::default(),
+            client_failures: ClientFailureLog::default(),
             client_threads: HandshakeThreads::new(CLIENT_THREADS),
             peer_threads: HandshakeThreads::new(BROKER_THREADS),
             dial_threads: HandshakeThreads::new(BROKER_THREADS),
@@ -79,7 +85,7 @@ impl BrokerTls {
     }
 
     /// Reads the files again, renews the broker's certificate when it is due, and sets the gauges. Blocks. A bad file
-    /// is logged and keeps its previous contents. Existing connections are not affected.
+    /// is logged and keeps its previous contents. Connections whose CA was removed are cut.
     pub fn reload(&self, now: Timestamp) {
         if !self.is_enabled() {
             return;
@@ -87,6 +93,10 @@ impl BrokerTls {
         let mut files = self.0.files.lock();
         if let Some(configs) = files.reload(now) {
             *self.0.configs.write() = Arc::new(configs);
+            let connections = self.0.certified.cut_untrusted(&self.configs());
+            if connections > 0 {
+                tracing::warn!(connections, "cut the connections whose CA was removed");
+            }
         }
         files.report(&self.configs(), now);
     }
@@ -229,9 +239,12 @@ impl BrokerTls {
         if first != [HANDSHAKE_RECORD] {
             return Ok(Socket::plain(stream));
         }
-        let port = TlsPort::Client(protocols);
-        let accepted = self.accept_tls(stream, port, &self.0.client_threads).await;
-        accepted.map_err(with_client)
+        let (host, port) = (stream.peer_addr()?.ip(), stream.local_addr()?.port());
+        let threads = &self.0.client_threads;
+        let accepted = self
+            .accept_tls(stream, TlsPort::Client(protocols), threads)
+            .await;
+        (self.0.client_failures).report(host.to_canonical(), port, accepted)
     }
 
     async fn accept_tls(
@@ -240,11 +253,13 @@ impl BrokerTls {
         port: TlsPort,
         threads: &HandshakeThreads,
     ) -> Result<Socket, TlsHandshakeError> {
+        let configs = self.configs();
         // Boxed, or its several KiB would be part of every connection's task.
-        let accepted = Box::pin(handshake::accept(stream, port, self.configs(), threads)).await;
+        let accepting = Box::pin(handshake::accept(stream, port, configs.clone(), threads));
+        let accepted = accepting.await;
         let outcome = if accepted.is_ok() { "ok" } else { "failed" };
         counter!("strandline_tls_handshakes_total", "outcome" => outcome).increment(1);
-        accepted
+        accepted.inspect(|socket| self.track_certified(socket, &configs))
     }
 
     async fn dial_tls(&self, stream: TcpStream, address: &str) -> io::Result<Socket> {
@@ -259,6 +274,7 @@ impl BrokerTls {
             );
             return Err(io::Error::new(ErrorKind::TimedOut, reason));
         };
+        let connected = connected.inspect(|socket| self.track_certified(socket, &configs));
         connected.map_err(|error| {
             let is_plain = matches!(error, TlsHandshakeError::Tls(rustls::Error::InvalidMessage(_)));
             if is_plain || error.is_disconnect() {
@@ -277,6 +293,18 @@ impl BrokerTls {
             false => "the cluster is closed",
         };
         denied(format!("{problem}. Plaintext is refused because {cause}"))
+    }
+
+    /// A reload during the handshake has missed the socket, so it is checked here.
+    fn track_certified(&self, socket: &Socket, verified_by: &Arc<TlsConfigs>) {
+        let Some(end) = socket.other_end() else {
+            return;
+        };
+        self.0.certified.track(end);
+        let current = self.configs();
+        if !Arc::ptr_eq(&current, verified_by) {
+            end.cut_unless_trusted(&current);
+        }
     }
 
     fn tracked(&self, stream: TcpStream) -> io::Result<Socket> {
@@ -340,23 +368,6 @@ fn between_brokers(address: &str, error: TlsHandshakeError) -> io::Error {
              clocks"
         ),
     })
-}
-
-/// Explains a failed handshake with a client.
-fn with_client(error: TlsHandshakeError) -> io::Error {
-    let remedy = match error {
-        TlsHandshakeError::Io(error) => return error,
-        TlsHandshakeError::Tls(rustls::Error::InvalidCertificate(_)) => {
-            "; a client's certificate must be X.509 version 3, current, fit for client authentication, and signed by \
-             the cluster key or by `tls_client_ca`"
-        }
-        TlsHandshakeError::Tls(rustls::Error::AlertReceived(_)) => {
-            "; check that the client trusts this broker's CA and uses a name in its certificate"
-        }
-        _ => "",
-    };
-    let reason = format!("the TLS handshake failed: {error}{remedy}");
-    io::Error::new(ErrorKind::InvalidData, reason)
 }
 
 fn denied(reason: String) -> io::Error {

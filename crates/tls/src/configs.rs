@@ -92,11 +92,11 @@ impl TlsConfigs {
     pub(crate) fn identify(
         &self,
         chain: &[CertificateDer<'static>],
+        now: UnixTime,
     ) -> Result<Option<ClientCertificate>, rustls::Error> {
         let Some((leaf, intermediates)) = chain.split_first() else {
             return Ok(None);
         };
-        let now = UnixTime::now();
         if let Some(cluster) = &self.cluster
             && cluster.verifier.verify_client_cert(leaf, &[], now).is_ok()
         {

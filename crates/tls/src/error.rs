@@ -70,6 +70,8 @@ pub enum TlsError {
         "`tls_client_ca` has no effect without TLS; also set `cluster_key` or `tls_certificate`"
     )]
     ClientCaWithoutTls,
+    #[error("this system has no root certificates; install them, or name the server's CA")]
+    NoSystemRoots,
     #[error("cannot issue a certificate: {0}")]
     Issue(#[from] rcgen::Error),
     #[error("cannot set up TLS: {0}")]

@@ -240,6 +240,12 @@ impl PemSource {
     }
 }
 
+/// The CAs in a file.
+pub(crate) fn read_authorities(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let read = read_file(path).and_then(|(blocks, _)| client_authorities(&blocks));
+    read.map_err(|problem| in_files(path.display().to_string(), problem))
+}
+
 /// Returns the file's blocks, and whether everyone may read it.
 fn read_file(path: &Path) -> Result<(PemBlocks, bool), TlsError> {
     // Opening a pipe would block.

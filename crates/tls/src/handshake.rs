@@ -5,13 +5,14 @@ use std::io::{self, ErrorKind, Read};
 use std::sync::Arc;
 
 use model::access::ClientCertificate;
-use rustls::pki_types::ServerName;
+use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::{AcceptedAlert, Acceptor, ClientHello};
 use rustls::{ClientConnection, Connection, ServerConfig};
 use thiserror::Error;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 
+use crate::certified_sockets::CertifiedEnd;
 use crate::configs::{ClusterConfigs, TlsConfigs};
 use crate::socket::NonBlockingTcp;
 use crate::{BROKER_NAME, Socket, identity};
@@ -91,15 +92,18 @@ pub(crate) async fn accept(
     let connection = begun.await?.map_err(|refusal| refuse(&tcp, *refusal))?;
     let connection = complete(&tcp, Connection::Server(connection), threads).await?;
     let chain = connection.peer_certificates().unwrap_or_default().to_vec();
-    let owner = if chain.is_empty() {
-        None
+    let now = UnixTime::now();
+    let (owner, chain) = if chain.is_empty() {
+        (None, chain)
     } else {
-        threads.run(move || configs.identify(&chain)).await??
+        let identify = move || configs.identify(&chain, now).map(|owner| (owner, chain));
+        threads.run(identify).await??
     };
     if matches!(port, TlsPort::Peer) && !matches!(owner, Some(ClientCertificate::Broker(_))) {
         return Err(TlsHandshakeError::NotABroker);
     }
-    Ok(Socket::encrypted(tcp, connection, owner))
+    let other_end = owner.map(|owner| CertifiedEnd::new(&tcp, owner, chain, now));
+    Ok(Socket::encrypted(tcp, connection, other_end.transpose()?))
 }
 
 /// The client's side, between brokers.
@@ -114,18 +118,19 @@ pub(crate) async fn connect(
     let connection = Connection::Client(begun.await??);
     let connection = complete(&tcp, connection, threads).await?;
     // This configuration trusts the cluster key alone.
-    let leaf = connection.peer_certificates().unwrap_or_default().first();
-    let owner = leaf.and_then(|leaf| identity::of_cluster_key(leaf));
-    if !matches!(owner, Some(ClientCertificate::Broker(_))) {
+    let chain = connection.peer_certificates().unwrap_or_default().to_vec();
+    let owner = (chain.first()).and_then(|leaf| identity::of_cluster_key(leaf));
+    let Some(owner @ ClientCertificate::Broker(_)) = owner else {
         return Err(TlsHandshakeError::NotABroker);
-    }
+    };
     if !offered.was_sent() {
         return Err(TlsHandshakeError::NotTrusted);
     }
-    Ok(Socket::encrypted(tcp, connection, owner))
+    let other_end = CertifiedEnd::new(&tcp, owner, chain, UnixTime::now())?;
+    Ok(Socket::encrypted(tcp, connection, Some(other_end)))
 }
 
-async fn complete(
+pub(crate) async fn complete(
     tcp: &TcpStream,
     mut connection: Connection,
     threads: &HandshakeThreads,

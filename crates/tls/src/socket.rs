@@ -12,6 +12,7 @@ use model::access::ClientCertificate;
 use rustls::Connection;
 use tokio::net::TcpStream;
 
+use crate::certified_sockets::CertifiedEnd;
 use crate::plain_sockets::SocketCutoff;
 pub(crate) use session::NonBlockingTcp;
 use session::TlsSession;
@@ -54,9 +55,9 @@ impl Socket {
     pub(crate) fn encrypted(
         tcp: TcpStream,
         connection: Connection,
-        certificate: Option<ClientCertificate>,
+        other_end: Option<Arc<CertifiedEnd>>,
     ) -> Self {
-        let layer = SocketLayer::Tls(Box::new(TlsSession::new(connection, certificate)));
+        let layer = SocketLayer::Tls(Box::new(TlsSession::new(connection, other_end)));
         Self { tcp, layer }
     }
 
@@ -72,8 +73,18 @@ impl Socket {
 
     /// The owner of the other end's verified certificate. `None` if it showed none, or one that names no valid user.
     pub fn certificate(&self) -> Option<&ClientCertificate> {
+        self.other_end().map(|end| &end.owner)
+    }
+
+    /// Whether the other end's certificate is valid, but names no user.
+    pub(crate) fn has_nameless_certificate(&self) -> bool {
+        self.other_end().is_none()
+            && matches!(&self.layer, SocketLayer::Tls(session) if session.has_chain())
+    }
+
+    pub(crate) fn other_end(&self) -> Option<&Arc<CertifiedEnd>> {
         match &self.layer {
-            SocketLayer::Tls(session) => session.certificate.as_ref(),
+            SocketLayer::Tls(session) => session.other_end.as_ref(),
             SocketLayer::Plain | SocketLayer::UntilClosed(_) => None,
         }
     }
@@ -182,7 +193,10 @@ impl SocketLayer {
         match self {
             Self::Plain => Ok(None),
             Self::UntilClosed(cutoff) => cutoff.check().map(|()| None),
-            Self::Tls(session) => Ok(Some(&**session)),
+            Self::Tls(session) => {
+                (session.other_end.as_deref()).map_or(Ok(()), CertifiedEnd::check)?;
+                Ok(Some(&**session))
+            }
         }
     }
 }

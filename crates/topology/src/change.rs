@@ -62,6 +62,16 @@ pub enum TopologyChange {
     },
 }
 
+impl TopologyChange {
+    /// The change to propose for a client's. See [`TopologyPolicy::in_stored_form`].
+    pub fn in_stored_form(self) -> Result<Self, TopologyError> {
+        match self {
+            Self::SetPolicy(policy) => policy.in_stored_form().map(Self::SetPolicy),
+            other => Ok(other),
+        }
+    }
+}
+
 /// The result of an accepted change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopologyOutcome {

@@ -44,6 +44,23 @@ impl ExchangeDefinition {
         })
     }
 
+    /// The names of the arguments that are stored without effect.
+    pub fn unused_arguments(&self) -> Vec<String> {
+        let is_delayed = self.kind == ExchangeKind::DelayedMessage;
+        let keys = self.arguments.iter().map(|(key, _)| key);
+        keys.filter(|key| key != ALTERNATE_EXCHANGE && !(is_delayed && key == DELAYED_TYPE))
+            .map(|key| String::from_utf8_lossy(&key).into_owned())
+            .collect()
+    }
+
+    /// Whether it routes by the arguments of its bindings.
+    pub fn matches_arguments(&self) -> bool {
+        matches!(
+            self.routing_kind(),
+            ExchangeKind::Headers | ExchangeKind::JmsTopic
+        )
+    }
+
     /// Checks a client's declaration of a new exchange.
     pub(crate) fn validate(&self) -> Result<(), TopologyError> {
         let path = &self.path;

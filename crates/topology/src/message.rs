@@ -1,21 +1,28 @@
 //! An AMQP message as a record, and any record as an AMQP message.
 //!
 //! ```text
-//! key          the header x-partition-key, if the message has one
-//! value        the body
-//! header amqp  u8 length, exchange; u8 length, routing key; the property flags and list as they were received
+//! key                 the header x-partition-key, if the message has one
+//! value               the body
+//! header amqp         u8 length, exchange; u8 length, routing key in UTF-8; the property flags and list as received
+//! header amqp-key     the routing key as received, if that is not UTF-8
+//! header amqp-bcc     a field table with BCC, if the message may be routed again
+//! header amqp-deaths  a field table whose keys are the queues that it has died in since it was published or
+//!                     rejected, if it may die again
 //! ```
 //! A record without a valid header `amqp` comes from Kafka or gRPC. Its headers become the message's, and its key
 //! becomes `x-partition-key`.
 
-use amqp_wire::SHORT_STRING_BYTES_MAX;
+use amqp_wire::{RoutingKey, SHORT_STRING_BYTES_MAX, ShortText};
 use bytes::Bytes;
 use model::batch::{Record, RecordHeader};
 use serde::{Deserialize, Serialize};
 
 use crate::{BasicProperties, FieldTable, FieldValue};
 
-pub(crate) const ENVELOPE_HEADER: &[u8] = b"amqp";
+const ENVELOPE_HEADER: &[u8] = b"amqp";
+const KEY_HEADER: &[u8] = b"amqp-key";
+pub(crate) const BCC_HEADER: &[u8] = b"amqp-bcc";
+pub(crate) const DEATHS_HEADER: &[u8] = b"amqp-deaths";
 pub(crate) const PARTITION_KEY: &str = "x-partition-key";
 
 /// Flags that announce no property.
@@ -31,7 +38,7 @@ const ENTRY_OVERHEAD_BYTES: usize = 6;
 pub struct AmqpMessage {
     /// The exchange that it was published to; UTF-8.
     pub exchange: Bytes,
-    /// Its routing key; UTF-8.
+    /// Its routing key; any bytes.
     pub routing_key: Bytes,
     /// The property flags and list, as received. The router takes no bytes at all as no properties.
     pub properties: Bytes,
@@ -63,7 +70,10 @@ impl AmqpMessage {
     fn unpack(record: &Record) -> Option<Self> {
         let mut rest = header_of(record, ENVELOPE_HEADER)?.clone();
         let exchange = split_text(&mut rest)?;
-        let routing_key = split_text(&mut rest)?;
+        let key_text = split_text(&mut rest)?;
+        let received = header_of(record, KEY_HEADER);
+        let received = received.filter(|key| key.len() <= SHORT_STRING_BYTES_MAX);
+        let routing_key = received.cloned().unwrap_or(key_text);
         BasicProperties::decode(&rest).ok()?;
         Some(Self {
             exchange,
@@ -74,8 +84,26 @@ impl AmqpMessage {
     }
 }
 
-/// The header `amqp`. The exchange and the routing key must fit a short string.
-pub(crate) fn envelope(exchange: &[u8], routing_key: &[u8], properties: &[u8]) -> RecordHeader {
+/// Whether a record header is one of those that hold the parts of an AMQP message.
+pub fn is_amqp_record_header(key: &[u8]) -> bool {
+    [ENVELOPE_HEADER, KEY_HEADER, BCC_HEADER, DEATHS_HEADER].contains(&key)
+}
+
+/// The headers `amqp` and `amqp-key`. The exchange and the routing key must fit a short string.
+pub(crate) fn envelope_headers(message: &AmqpMessage, properties: &[u8]) -> Vec<RecordHeader> {
+    let (exchange, key) = (&message.exchange, &message.routing_key);
+    if str::from_utf8(key).is_ok() {
+        return vec![envelope(exchange, key, properties)];
+    }
+    let text = ShortText::from(&*RoutingKey::text_of(key));
+    let received = RecordHeader {
+        key: Bytes::from_static(KEY_HEADER),
+        value: Some(key.clone()),
+    };
+    vec![envelope(exchange, text.as_bytes(), properties), received]
+}
+
+fn envelope(exchange: &[u8], routing_key: &[u8], properties: &[u8]) -> RecordHeader {
     let properties = if properties.is_empty() {
         NO_PROPERTIES
     } else {

@@ -1,5 +1,8 @@
 //! Policies: settings for all queues or exchanges whose names match a pattern.
 
+mod look_around;
+mod stored_form;
+
 use std::sync::Arc;
 
 use regex::bytes::{Regex, RegexBuilder};
@@ -33,7 +36,8 @@ pub struct TopologyPolicy {
     pub vhost: Arc<str>,
     /// Its name. Among equal priorities, the first name applies.
     pub name: Arc<str>,
-    /// A regular expression that must match somewhere in a name. The only look-around is a leading `^(?!…)`.
+    /// A regular expression that must match somewhere in a name. In the stored form, the only look-around is a leading
+    /// `^(?!…)`.
     pub pattern: String,
     /// `all`, `queues`, `exchanges`, `classic_queues`, `quorum_queues` or `streams`.
     pub apply_to: String,
@@ -140,14 +144,6 @@ fn compile(pattern: &str) -> Result<(Regex, Option<Regex>), String> {
             "the pattern has {bytes} bytes; use at most {PATTERN_BYTES_MAX}"
         ));
     }
-    let build = |pattern: &str| {
-        RegexBuilder::new(pattern)
-            .unicode(false)
-            .size_limit(REGEX_BYTES_MAX)
-            .dfa_size_limit(REGEX_BYTES_MAX)
-            .build()
-            .map_err(|error| format!("the pattern is not a supported regular expression: {error}"))
-    };
     // `^(?!amq\.).*` is a common policy, and `regex` has no look-ahead. The group ends at the first parenthesis
     // that gives a valid expression.
     let split = pattern.strip_prefix("^(?!").and_then(|rest| {
@@ -163,4 +159,13 @@ fn compile(pattern: &str) -> Result<(Regex, Option<Regex>), String> {
         }
         _ => Ok((build(pattern)?, None)),
     }
+}
+
+fn build(pattern: &str) -> Result<Regex, String> {
+    RegexBuilder::new(pattern)
+        .unicode(false)
+        .size_limit(REGEX_BYTES_MAX)
+        .dfa_size_limit(REGEX_BYTES_MAX)
+        .build()
+        .map_err(|error| format!("the pattern is not a supported regular expression: {error}"))
 }

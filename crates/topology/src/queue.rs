@@ -1,5 +1,6 @@
 //! Queues: what a client declares, and the definition that results.
 
+pub(crate) mod admission;
 pub(crate) mod arguments;
 pub(crate) mod settings;
 pub(crate) mod storage;
@@ -50,7 +51,7 @@ pub struct QueueDefinition {
     pub number: QueueNumber,
     /// Counts from 1 and grows when a policy or a config changes the fields below.
     pub revision: u64,
-    /// Its first declaration.
+    /// Its first declaration, in the stored form. See [`Self::declared_arguments`].
     pub declared: QueueDeclaration,
     /// Where its messages are.
     pub storage: QueueStorage,

@@ -21,7 +21,7 @@ use crate::{
     AmqpMessage, BindingTarget, ExchangeKind, Publication, QueueDefinition, Topology, TopologyError,
 };
 use budget::{RouteBudget, SEARCH_STEPS};
-use parsed::ParsedMessage;
+use parsed::{ParsedMessage, QUEUE_DELAY};
 
 /// One hop of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl Topology {
     /// The records to write for a client's message; none if it is unroutable.
     ///
     /// # Errors
-    /// The exchange is missing or internal, or the expiration, `CC`, `BCC` or `x-strandline-delay` is invalid,
+    /// The exchange is missing or internal, or the expiration, `CC`, `BCC` or a delay is invalid,
     /// or matching the bindings takes too many steps.
     pub fn route(
         &self,
@@ -52,6 +52,15 @@ impl Topology {
         let (host, exchange) = self.entry_exchange(vhost, message)?;
         let parsed = ParsedMessage::published(message)?;
         let queues = RouteWalk::new(host, &parsed).queues_from(exchange)?;
+        if !parsed.delay.is_zero()
+            && let Some(queue) = queues.first()
+            && queues.iter().all(|queue| queue.topic().is_some())
+        {
+            return Err(TopologyError::invalid(format!(
+                "{} cannot delay the records of its topic; remove the header '{QUEUE_DELAY}'",
+                queue.path()
+            )));
+        }
         Ok(parsed.publications(queues, None))
     }
 
@@ -142,6 +151,9 @@ impl<'a> RouteWalk<'a> {
             if !std::ptr::eq(exchange, first) {
                 self.visit(exchange, budget);
             }
+        }
+        if self.delay.get() == Some(&None) {
+            self.message.check_exchange_delay()?;
         }
         budget.check()
     }

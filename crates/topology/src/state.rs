@@ -5,6 +5,7 @@
 
 mod edit;
 mod plan;
+pub(crate) mod rehearsal;
 mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -257,11 +258,16 @@ impl Topology {
         Some(&host.policies.get(queue.policy.as_ref()?)?.policy)
     }
 
-    /// A virtual host's policies, by name.
+    pub(crate) fn stored_policies(&self) -> impl Iterator<Item = &TopologyPolicy> {
+        let compiled = self.vhosts.values().flat_map(|host| host.policies.values());
+        compiled.map(|compiled| &compiled.policy)
+    }
+
+    /// A virtual host's policies as they were given, by name.
     pub fn policies(&self, vhost: &str) -> Vec<TopologyPolicy> {
         let policies = self.vhosts.get(vhost).map(|host| &host.policies);
         values_after(policies, None)
-            .map(|compiled| compiled.policy.clone())
+            .map(|compiled| compiled.policy.clone().into_given_form())
             .collect()
     }
 }

@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use boxed::boxed;
 use futures_util::StreamExt;
 use maud::html;
-use model::Clock;
+use model::{Clock, ClusterId};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
@@ -72,6 +72,8 @@ pub struct ConsoleConnection {
     pub has_certificate: bool,
     /// Whether the cluster is closed, or assumed to be.
     pub is_cluster_closed: bool,
+    /// `None` until the broker has joined its cluster.
+    pub cluster: Option<ClusterId>,
     /// The extensions by which the gRPC services recognise the connection.
     pub origin: Extensions,
     /// Counts the pages and streams in progress on it. Their total over all connections is bounded.
@@ -145,7 +147,8 @@ impl Console {
             Ok(host) => host.to_owned(),
             Err(refusal) => return refusal.page().respond(&head.headers),
         };
-        if connection.is_cluster_closed && !connection.is_encrypted {
+        let is_protected = connection.is_encrypted || self.settings.allows_plaintext_passwords;
+        if connection.is_cluster_closed && !is_protected {
             return session::demand_tls(&self.settings, &head.headers, &host, &address);
         }
         let headers = head.headers.clone();
@@ -182,9 +185,9 @@ impl Console {
         let (mut sender, receiver) = oneshot::channel();
         let is_post = head.method == Method::POST;
         runtime.spawn(async move {
-            let _counted = ResponseInProgress::new(connection.responses);
+            let _counted = ResponseInProgress::new(connection.responses.clone());
             let response = tokio::select! {
-                response = render(visit, head, body, connection.has_certificate) => response,
+                response = render(visit, head, body, &connection) => response,
                 () = sender.closed(), if !is_post => return,
             };
             drop(slot);
@@ -268,8 +271,13 @@ fn is_console_path(address: &PageAddress) -> bool {
         || first.is_none_or(|first| routes::FIRST_SEGMENTS.contains(&first))
 }
 
-async fn render(mut visit: Visit, head: Parts, body: Body, has_certificate: bool) -> Response {
-    let viewer = match session::identify(&mut visit, &head, has_certificate).await {
+async fn render(
+    mut visit: Visit,
+    head: Parts,
+    body: Body,
+    connection: &ConsoleConnection,
+) -> Response {
+    let viewer = match session::identify(&mut visit, &head, connection).await {
         Ok(viewer) => viewer,
         Err(response) => return *response,
     };

@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use axum::http::request::Parts;
+use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use maud::html;
 
@@ -59,7 +60,9 @@ pub(crate) fn check<'a>(
     if !is_local && !connection.is_cluster_closed && settings.audience == ConsoleAudience::Local {
         return Err(GateRefusal::NotLocal);
     }
-    let host = text(headers, "host").filter(|host| is_own_host(host, &settings.host_names));
+    // HTTP/2 has `:authority` in its place (RFC 9113 §8.3.1).
+    let host = text(headers, "host").or(head.uri.authority().map(Authority::as_str));
+    let host = host.filter(|host| is_own_host(host, &settings.host_names));
     let host = host.ok_or(GateRefusal::UnknownHost)?;
     let is_own_origin = text(headers, "origin").map(|origin| {
         let named = origin

@@ -13,11 +13,13 @@ use rpc::v1::{self, Operation};
 use tonic::Code;
 
 use crate::address::PageAddress;
+use crate::console::ConsoleConnection;
+use crate::cookies::SessionCookie;
 use crate::layout::{self, BarePage};
 use crate::reply::PageError;
 use crate::settings::ConsoleSettings;
 use crate::visit::{Visit, on_cluster};
-use crate::{cookies, gate, links};
+use crate::{gate, links};
 
 pub(crate) const SIGN_IN: &str = "/sign-in";
 pub(crate) const SIGN_OUT: &str = "/sign-out";
@@ -35,7 +37,7 @@ pub(crate) struct Viewer {
 pub(crate) async fn identify(
     visit: &mut Visit,
     head: &Parts,
-    has_certificate: bool,
+    connection: &ConsoleConnection,
 ) -> Result<Viewer, Box<Response>> {
     let (headers, is_post) = (&head.headers, head.method == Method::POST);
     let is_session_page = matches!(visit.address.path(), SIGN_IN | SIGN_OUT);
@@ -51,20 +53,21 @@ pub(crate) async fn identify(
             }),
         };
     }
+    let cookie = SessionCookie::new(connection.cluster, connection.is_encrypted, headers);
     if is_session_page {
         let response = match (visit.address.path() == SIGN_IN, is_post) {
-            (true, true) => sign_in::act(visit, headers).await,
+            (true, true) => sign_in::act(visit, headers, &cookie).await,
             (true, false) => sign_in::show(visit, headers),
-            (false, true) => sign_in::sign_out(visit, headers).await,
+            (false, true) => sign_in::sign_out(visit, headers, &cookie).await,
             (false, false) => layout::redirect("/"),
         };
         return Err(Box::new(response));
     }
-    let secret = cookies::session(headers);
+    let secret = cookie.get(headers);
     visit.api.authorization = secret
         .and_then(bearer)
         .or_else(|| headers.get(AUTHORIZATION).cloned());
-    if visit.api.authorization.is_none() && !has_certificate {
+    if visit.api.authorization.is_none() && !connection.has_certificate {
         return Err(Box::new(without_credentials(&visit.address, headers)));
     }
     let error = match viewer(visit, secret.is_some()).await {
@@ -79,7 +82,7 @@ pub(crate) async fn identify(
     }
     let to = sign_in_address(&visit.address).with_optional("ended", secret.map(|_| "yes"));
     let mut response = layout::redirect(&to.to_string());
-    cookies::clear_session(&mut response);
+    cookie.clear(&mut response);
     Err(Box::new(response))
 }
 
@@ -112,7 +115,14 @@ pub(crate) fn demand_tls(
         let port = if has_port { "" } else { ":80" };
         return layout::redirect(&format!("https://{host}{port}{address}"));
     };
-    let content = html! { p { "The cluster is closed, and accepts passwords and tokens only over TLS." } p { (remedy) } };
+    let content = html! {
+        p { "The cluster is closed, and accepts passwords and tokens only over TLS." }
+        p { (remedy) }
+        p {
+            "If a proxy or the network protects them, start the brokers with "
+            code { "--allow-plaintext-passwords" } " instead."
+        }
+    };
     BarePage::new(StatusCode::FORBIDDEN, "Signing in needs TLS", content).respond(headers)
 }
 

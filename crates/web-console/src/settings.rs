@@ -22,4 +22,6 @@ pub struct ConsoleSettings {
     pub broker: u32,
     /// Whether the port accepts TLS, which a sign-in needs.
     pub has_tls: bool,
+    /// Whether a sign-in may do without TLS.
+    pub allows_plaintext_passwords: bool,
 }

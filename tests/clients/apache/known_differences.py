@@ -63,12 +63,11 @@ KNOWN: dict[str, dict[str, str]] = {
         "topic configs/durability": "*'fsync'*",
         "topic configs/message.downconversion.enable": "*'true'*",
     },
-    "two configs of Kafka 4.4 are unknown": {
+    "two configs of Kafka 4.4 are not stored": {
         "topic configs/errors.deadletterqueue.group.enable": ABSENT,
         "topic configs/max.decompressed.message.bytes": ABSENT,
     },
     "values may have units": {"set retention.ms=7d": "done"},
-    "deleting an unknown config is rejected": {"delete unknown topic config": INVALID_CONFIG},
     "only the broker configs that apply to Strandline": {"types of broker configs/*": ABSENT},
     "only the replication throttles can be changed": {"set log.retention.ms of *": INVALID_REQUEST},
     "no configs of loggers": {"broker loggers": INVALID_REQUEST},

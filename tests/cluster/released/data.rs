@@ -6,7 +6,9 @@ use std::process::Command;
 
 use rpc::v1::CreateSessionRequest;
 use serde_json::{Value, json};
-use strandline_tests::harness::{Broker, Login, Plan, SecretFiles, new_cluster_key};
+use strandline_tests::harness::{
+    Broker, Login, Plan, QUEUE_LOGS, SecretFiles, eventually, new_cluster_key,
+};
 use tempfile::TempDir;
 
 use super::{FIRST_RELEASE, LAST_RELEASE, RELEASED_VERSION, Release, SHARED};
@@ -111,6 +113,55 @@ fn what_the_last_release_stored_before_it_was_killed_is_all_there_also_after_goi
     assert_eq!(broker.terminate().code, Some(0));
 
     assert_deliveries(&Broker::start_as(plan));
+}
+
+#[test]
+fn the_last_release_opens_queues_that_have_counted_drops_and_were_renewed() {
+    let home = TempDir::new().unwrap();
+    let Some(released) = LAST_RELEASE.binary(&home, "going back with dropped messages") else {
+        return;
+    };
+    let plan = Plan {
+        flags: vec!["--retention-check-interval=100ms".to_owned()],
+        data: Some(home.path().join("data")),
+        ..Plan::default()
+    };
+    let mut broker = Broker::start_as(plan.clone());
+    text_of(
+        &broker,
+        "queue create q --max-length 1 --dead-letters discard --argument x-expires=600000",
+    );
+    text_of(
+        &broker,
+        &format!("topic alter {QUEUE_LOGS} --config segment.bytes=65536"),
+    );
+    for _ in 0..12 {
+        text_of(&broker, &format!("queue send q {}", "x".repeat(20_000)));
+    }
+    eventually("the counts are in a checkpoint", || {
+        let logs = json_of(&broker, &format!("topic describe {QUEUE_LOGS}"));
+        let mut starts = logs["partitions"].as_array().unwrap().iter();
+        starts
+            .any(|log| log["log_start"].as_u64() > Some(2))
+            .then_some(())
+    });
+    // The restart renews the queue.
+    for (binary, dropped) in [
+        (None, json!({"overflow": 12})),
+        (Some(released), Value::Null),
+    ] {
+        assert_eq!(broker.terminate().code, Some(0));
+        broker = Broker::start_as(Plan {
+            binary,
+            ..plan.clone()
+        });
+        text_of(&broker, "queue send q last");
+        let queue = json_of(&broker, "queue describe q");
+        assert_eq!(
+            (&queue["counts"]["ready"], &queue["dropped"]),
+            (&json!(1), &dropped)
+        );
+    }
 }
 
 #[track_caller]

@@ -118,6 +118,14 @@ fn closing_names_the_broker_that_has_not_confirmed() {
         let error = ran.exits(5).json_error().to_string();
         error.contains("from broker 2, which").then_some(())
     });
+    let denied = eventually("a rule", || {
+        let ran = cluster.admin_at(0, &["security", "deny", "operator", "read", "topic", "t"]);
+        (ran.code == 0).then_some(ran)
+    });
+    assert!(
+        denied.stderr.contains("no confirmation from broker 2;"),
+        "{denied}"
+    );
 }
 
 /// Writes one record over a new connection. The error is the refusal's reason.

@@ -60,7 +60,15 @@ fn the_cluster_key_is_rotated_under_load_without_a_failed_request() {
         trusting(&old).principal_at(&cluster.grpc(id)).unwrap_err();
     }
     assert_app_was_never_refused(&cluster);
-    // Connections between brokers outlast a rotation, so only a restart shows that they accept the new key.
+    let has_cut = |id| {
+        cluster
+            .log(id)
+            .contains("cut the connections whose CA was removed")
+    };
+    assert!(
+        has_cut(0),
+        "the old key had authenticated the first connections between brokers"
+    );
     cluster.terminate(2);
     cluster.restart(2);
     load.finish();

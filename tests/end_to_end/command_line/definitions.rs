@@ -169,3 +169,38 @@ fn thousands_of_queues_of_one_vhost_go_where_the_option_says() {
     );
     assert_eq!(routed, json!([["q2999"]]));
 }
+
+#[test]
+fn a_dry_run_gives_the_verdict_of_the_import() {
+    let broker = Broker::start();
+    typed(&broker, "queue create differs").ok();
+    typed(&broker, "topic create taken").ok();
+    let policy =
+        |name, pattern| json!({"name": name, "pattern": pattern, "definition": {"max-length": 1}});
+    let stream = |name| json!({"name": name, "type": "stream"});
+    let binding = |name| json!({"source": "x", "destination": name, "destination_type": "queue"});
+    let mut queues = vec![
+        stream("app:events"),
+        stream("taken"),
+        json!({"name": "differs", "durable": false}),
+        json!({"name": "invalid", "arguments": {"x-expires": 0}}),
+    ];
+    // The bindings come in a later request than their ends.
+    queues.extend((0..500).map(|number| json!({"name": format!("q{number}")})));
+    let file = json!({
+        "policies": [policy("spares", r".*(?<!\.dlq)$"), policy("unsupported", "(?<=a)b")],
+        "exchanges": [{"name": "x", "type": "direct"}],
+        "queues": queues,
+        "bindings": (["app:events", "differs", "invalid", "q0"].map(binding)),
+    });
+    let [dry, real] = ["--dry-run", ""].map(|option| {
+        let command = format!("exchange import - --json {option}");
+        piped(&broker, &command, file.to_string().as_bytes())
+            .exits(4)
+            .json()
+    });
+    assert_eq!(counted(&real, "created"), [0, 1, 1, 501, 3]);
+    assert_eq!(counted(&real, "refused"), [0, 1, 0, 3, 1]);
+    assert_eq!(dry["counts"], real["counts"]);
+    assert_eq!(dry["refused"], real["refused"]);
+}

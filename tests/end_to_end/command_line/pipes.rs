@@ -30,7 +30,7 @@ fn records_that_an_exiting_reader_did_not_take_are_not_committed() {
 }
 
 #[test]
-fn a_reader_may_wait_for_the_end_before_it_reads() {
+fn a_reader_that_waits_for_the_end_gets_all_records_and_none_is_committed() {
     let broker = Broker::start();
     broker.strand_in(&["produce", "t"], b"a\nb\n").ok();
     let (mut consumer, pipes) = Running::spawn(broker.command(&IN_GROUP).stdout(Stdio::piped()));
@@ -39,6 +39,7 @@ fn a_reader_may_wait_for_the_end_before_it_reads() {
         std::io::read_to_string(pipes.stdout.unwrap()).unwrap(),
         "a\nb\n"
     );
+    assert_eq!(broker.strand(&IN_GROUP).ok().text(), "a\nb\n");
     assert_eq!(broker.strand(&IN_GROUP).ok().text(), "");
 }
 
@@ -60,4 +61,15 @@ fn until_the_end_each_record_of_many_partitions_is_fetched_once() {
         metrics.contains("\nstrandline_fetched_records_total 300\n"),
         "{metrics}"
     );
+}
+
+#[test]
+fn messages_that_a_silent_reader_left_in_the_pipe_are_not_acknowledged() {
+    const RECEIVE: [&str; 5] = ["queue", "receive", "q", "--ack", "--wait=30s"];
+    let broker = Broker::start();
+    broker.strand(&["queue", "create", "q"]).ok();
+    broker.strand(&["queue", "send", "q", "a"]).ok();
+    let (mut receiver, _unread) = Running::spawn(broker.command(&RECEIVE).stdout(Stdio::piped()));
+    assert_eq!(receiver.wait(TIMEOUT).unwrap().code(), Some(0));
+    assert_eq!(broker.strand(&RECEIVE).ok().text(), "a\n");
 }

@@ -212,3 +212,26 @@ fn validate_only_creates_nothing() {
         .ok();
     broker.strand(&["topic", "describe", "checked"]).exits(3);
 }
+
+#[test]
+fn a_config_without_effect_is_taken_with_a_warning_and_logged_once() {
+    let broker = Broker::start();
+    let run = |line: &str| broker.strand(&Vec::from_iter(line.split(' '))).ok().stderr;
+    let said = run("topic create t --config durability=page-cache --config flush.ms=100");
+    assert!(said.contains("warning: flush.ms: "), "{said}");
+    assert!(!said.contains("warning: durability"), "{said}");
+    for _ in 0..2 {
+        let said = run("topic alter t --config cleanup.policy=compact");
+        assert!(said.contains("compaction does not exist"), "{said}");
+        assert!(!said.contains("flush.ms"), "{said}");
+    }
+    run("topic alter t --config compression.type=zstd");
+    let log = broker.log();
+    let lines = log.lines().filter(|line| line.contains("not in force"));
+    let lines: Vec<_> = lines.collect();
+    let names = ["flush.ms", "cleanup.policy", "compression.type"];
+    assert_eq!(lines.len(), names.len(), "{log}");
+    for (line, name) in lines.iter().zip(names) {
+        assert!(line.contains(name), "{line}");
+    }
+}

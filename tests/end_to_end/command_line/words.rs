@@ -141,5 +141,7 @@ fn a_misspelled_variable_is_not_ignored_in_silence() {
         command.env(variable, "x");
         let said = run(command, b"", TIMEOUT).ok().stderr;
         assert!(said.contains(&format!("did you mean {meant}?")), "{said}");
+        let has_warned = said.contains("--server has no effect");
+        assert_eq!(has_warned, arguments[0] == "broker", "{said}");
     }
 }

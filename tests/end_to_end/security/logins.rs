@@ -1,10 +1,13 @@
 //! Every way to log in, through profiles and the Rust client, and credentials that must fail.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use kafka_wire::ErrorCode;
 use strandline_client::{Client, Profile};
-use strandline_tests::harness::{Login, SecretFiles, SecuredBroker, kafka};
+use strandline_tests::harness::{Login, SecretFiles, SecuredBroker, get_as, kafka};
 use tokio::runtime::Runtime;
 
 use super::issuers::{AUDIENCE, Authority, ISSUER, IdentityProvider};
@@ -123,6 +126,63 @@ fn a_password_counts_only_over_tls() {
     assert_eq!(plain(secured.tls(), "wrong"), failed);
     let not_offered = i16::from(ErrorCode::UnsupportedSaslMechanism);
     assert_eq!(plain(Login::default(), &password), not_offered);
+}
+
+#[test]
+fn a_setting_lets_a_password_count_without_tls() {
+    let secured = SecuredBroker::with(&["--allow-plaintext-passwords"]);
+    let (broker, password) = (&secured.broker, secured.add_user("team:app"));
+    secured.admin("security allow User:team:app describe cluster");
+    secured.strand_as("team:app", "security rules", b"").ok();
+    let login = Login::default().basic("team:app", &password);
+    assert_eq!(login.principal_at(broker.grpc()).unwrap(), "User:team:app");
+    for path in ["/metrics", "/topics"] {
+        assert_eq!(
+            get_as(broker.http(), path, &login).unwrap().status,
+            200,
+            "{path}"
+        );
+    }
+    let mut connection = login.connect(broker.kafka()).unwrap();
+    assert_eq!(
+        kafka::log_in(&mut connection, "team:app", &password).unwrap(),
+        0
+    );
+}
+
+#[test]
+fn a_jwt_of_the_providers_new_key_logs_in_at_once() {
+    let providers = [IdentityProvider::new(), IdentityProvider::new()];
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/keys", listener.local_addr().unwrap());
+    let keys = providers.each_ref().map(IdentityProvider::public_key);
+    // Each fetch gets the next key.
+    std::thread::spawn(move || {
+        for key in keys {
+            let (mut stream, mut head) =
+                (BufReader::new(listener.accept().unwrap().0), String::new());
+            while stream.read_line(&mut head).unwrap() > 2 {}
+            write!(stream.get_mut(), "HTTP/1.1 200 OK\r\n\r\n{key}").unwrap();
+        }
+    });
+    let flags = [
+        "--jwt-keys",
+        &url,
+        "--jwt-issuer",
+        ISSUER,
+        "--jwt-audience",
+        AUDIENCE,
+    ];
+    let secured = SecuredBroker::with(&flags);
+    secured.add_user("app");
+    let principal = |provider: &IdentityProvider| {
+        let login = secured.tls().bearer(&provider.jwt("app", AUDIENCE, 3_600));
+        login.principal_at(secured.broker.grpc())
+    };
+    for provider in &providers {
+        assert_eq!(principal(provider).unwrap(), "User:app");
+    }
+    assert_eq!(principal(&providers[0]).unwrap_err(), "NOT_PROVEN");
 }
 
 #[test]

@@ -22,3 +22,13 @@ fn a_producer_over_its_quota_is_slowed_down() {
     let read = secured.admin("consume orders --from-beginning --until-end");
     assert!(read.text() == large + "small\n");
 }
+
+#[test]
+fn a_quota_for_a_missing_user_comes_with_a_warning() {
+    let secured = SecuredBroker::with(&[]);
+    secured.add_user("app");
+    for (user, warns) in [("anonymous", true), ("ANONYMOUS", false), ("app", false)] {
+        let set = secured.admin(&format!("security quota set --user {user} --fetch 1MiB"));
+        assert_eq!(set.stderr.contains("there is no user"), warns, "{set}");
+    }
+}

@@ -92,6 +92,31 @@ fn a_hidden_topic_looks_like_a_missing_one() {
     assert!(!listed.text().contains("hidden"), "{listed}");
 }
 
+#[test]
+fn every_rule_is_listed_as_it_acts_and_can_be_revoked() {
+    let secured = SecuredBroker::with(&[]);
+    secured.add_user("app");
+    let added = secured.admin("security deny app all topic pay* --literal");
+    assert!(added.stderr.contains("has no effect"), "{added}");
+    secured.admin("security allow app read topic *");
+    let report = secured.admin("security report").text();
+    for part in ["no topic can be named `pay*`", "covers every queue"] {
+        assert!(report.contains(part), "{report}");
+    }
+    secured.admin("security allow app read topic * --topics-only");
+    let check = ["security", "check", "app", "read", "--queue", "mail"];
+    secured.broker.admin(&check).exits(4);
+    let listed = secured.admin("security rules app").text();
+    for part in ["pay* (literal)", "* (topics only)"] {
+        assert!(listed.contains(part), "{listed}");
+    }
+    for rule in ["all topic pay* --literal --deny", "read topic *"] {
+        let revoked = secured.admin(&format!("security revoke app {rule}"));
+        assert_eq!(revoked.text(), "1 rule removed\n");
+    }
+    assert_eq!(secured.admin("security rules app").text(), "no rules\n");
+}
+
 /// The arguments of the `strand` command that a refusal suggests.
 #[track_caller]
 fn remedy_in(refused: &Ran) -> String {

@@ -1,5 +1,7 @@
 //! Ports that require TLS, and an operator's certificate that changes while the broker runs.
 
+use std::io::Read;
+
 use strandline_tests::harness::{
     Broker, Login, SecretFiles, SecuredBroker, eventually, get, kafka,
 };
@@ -30,7 +32,27 @@ fn require_tls_refuses_plaintext_clients_whatever_their_rights_but_no_health_pro
     eventually("a log line about it", || {
         (broker.log().contains("refusing plaintext Kafka clients")).then_some(())
     });
+    assert!(broker.log().contains("refusing plaintext gRPC clients"));
     assert_eq!(get(broker.http(), "/healthz").unwrap().status, 200);
+}
+
+#[test]
+fn a_refused_certificate_is_logged_once_for_each_port() {
+    let secured = SecuredBroker::with(&[]);
+    let broker = &secured.broker;
+    let stranger = (secured.tls()).certificate(&Authority::new("other").for_user("app"));
+    for address in [broker.grpc(), broker.kafka(), broker.amqp(), broker.http()] {
+        for _ in 0..3 {
+            let mut connection = stranger.connect(address).unwrap();
+            connection.read_exact(&mut [0]).unwrap_err();
+        }
+        let port = format!("port={} ", address.rsplit_once(':').unwrap().1);
+        let is_it = |line: &&str| line.contains(&port) && line.contains("invalid peer certificate");
+        let lines = eventually("a log line about it", || {
+            Some(broker.log().lines().filter(is_it).count()).filter(|lines| *lines > 0)
+        });
+        assert_eq!(lines, 1, "{address}");
+    }
 }
 
 #[test]

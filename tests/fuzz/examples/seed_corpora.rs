@@ -256,6 +256,7 @@ fn queue_engine() -> Result<(), Box<dyn std::error::Error>> {
         QueueAction::Tick,
     ] {
         let command = QueueCommand {
+            is_paced: false,
             now: Timestamp::from_millis(1),
             log_start: Offset::ZERO,
             action,

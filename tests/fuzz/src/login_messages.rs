@@ -45,6 +45,7 @@ fn verifier(keys: &[u8]) -> Option<JwtVerifier> {
     let settings = JwtSettings {
         issuer: "issuer".to_owned(),
         audience: "audience".to_owned(),
+        audience_claim: "aud".to_owned(),
         user_claim: "sub".to_owned(),
     };
     JwtVerifier::new(keys, settings).ok()

@@ -20,6 +20,7 @@ pub fn run(data: &[u8]) {
     let ends = engine.sessions().into_iter().map(QueueAction::End);
     for action in ends.chain([QueueAction::Tick]) {
         let command = QueueCommand {
+            is_paced: false,
             now: engine.next_timer().unwrap_or(Timestamp::from_millis(0)),
             log_start: Offset::ZERO,
             action,

@@ -8,6 +8,7 @@ use queue_service::{PublishTicket, QueueError};
 
 use crate::client::AmqpClient;
 use crate::fault::{AmqpFault, PUBLISH_IDS};
+use crate::warnings::{AmqpWarningKind, log_field};
 
 /// A channel executes no further publish while this many are pending.
 const PENDING_MAX: usize = 32 << 10;
@@ -74,7 +75,8 @@ impl PendingPublishes {
     /// Confirms the leading publishes that have an outcome.
     ///
     /// # Errors
-    /// One without a confirm has failed. Only a full or deleted queue drops such a message silently, as in RabbitMQ.
+    /// One is too large or invalid, which a `basic.nack` could not say; or one without a confirm has failed. Only
+    /// a full or deleted queue drops such a message without an error, as in RabbitMQ.
     pub(super) fn report(&mut self, client: &AmqpClient, channel: u16) -> Result<(), AmqpFault> {
         let send = |run: ConfirmRun| client.output.send(channel, &run.method());
         let mut run: Option<ConfirmRun> = None;
@@ -85,10 +87,18 @@ impl PendingPublishes {
             self.pending.pop_front();
             if let Err(error) = &outcome {
                 client.listener.meters.refused.increment(1);
-                tracing::debug!(%error, "an AMQP message is not stored");
+                if let Some(count) = client.listener.warnings.admit(AmqpWarningKind::NotStored) {
+                    let (user, reason) = (log_field(&client.user), log_field(error));
+                    tracing::warn!(user, reason, count, "an AMQP message is not stored");
+                }
             }
             let is_stored = outcome.is_ok();
             match (number, outcome) {
+                (_, Err(error @ (QueueError::TooLarge { .. } | QueueError::Refused { .. }))) => {
+                    run.into_iter().for_each(send);
+                    self.stop_confirming();
+                    return Err(AmqpFault::from(error).caused_by(PUBLISH_IDS));
+                }
                 (Some(last), _) => {
                     if let Some(ended) = run.take_if(|run| run.is_stored != is_stored) {
                         send(ended);
@@ -111,6 +121,13 @@ impl PendingPublishes {
             self.pending.shrink_to(IDLE_CAPACITY);
         }
         Ok(())
+    }
+
+    /// A later confirm of several publishes would include the one that has failed.
+    fn stop_confirming(&mut self) {
+        self.pending
+            .iter_mut()
+            .for_each(|(number, _)| *number = None);
     }
 
     /// Waits for all publishes and reports them. Returns the first failure.

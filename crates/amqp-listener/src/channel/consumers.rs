@@ -6,35 +6,21 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use futures_util::future::{BoxFuture, join_all};
-use model::batch::Record;
-use queue_service::{MessageLease, QueueDelivery, QueueError, QueueSubscription, StreamCursor};
+use model::access::QuotaKey;
+use queue_service::{QueueError, QueueStorage};
 use tokio::sync::{Mutex, OwnedSemaphorePermit};
 use tokio::time::{Instant, sleep_until};
 
+use super::feed::{AmqpDelivery, ConsumerFeed};
 use super::held::DeliverySource;
+use super::prefetch::PrefetchLimits;
 use crate::client::AmqpClient;
 use crate::meters::CountedInGauge;
 use crate::output::OUTPUT_BYTES;
-
-/// How many messages a consumer without a prefetch limit may hold beyond those in the output.
-pub(super) const WINDOW_MESSAGES: u32 = 8_000;
+use crate::warnings::log_field;
 
 /// The most messages of one read.
 const READ_MESSAGES_MAX: u32 = 2_000;
-
-pub(super) enum ConsumerFeed {
-    Queue(Box<QueueSubscription>),
-    Stream(Box<StreamCursor>),
-}
-
-/// A message to deliver.
-pub(super) struct AmqpDelivery {
-    pub(super) record: Record,
-    /// `None` for a stream's message.
-    pub(super) lease: Option<MessageLease>,
-    pub(super) failures: u32,
-    pub(super) is_redelivered: bool,
-}
 
 /// One read of one consumer. An error ends the consumer.
 pub(super) struct ConsumerRead {
@@ -42,19 +28,12 @@ pub(super) struct ConsumerRead {
     pub(super) messages: Result<Vec<AmqpDelivery>, QueueError>,
 }
 
-/// What limits the messages that a consumer holds.
-pub(super) enum ConsumerCredit {
-    /// The queue applies a fixed limit.
-    Fixed,
-    /// The queue applies this limit, which follows the unacknowledged deliveries.
-    Sliding(u32),
-    /// The channel applies this limit to a stream.
-    Local(u32),
-}
-
 pub(super) struct AmqpConsumer {
     source: Arc<DeliverySource>,
-    credit: ConsumerCredit,
+    /// How many messages it may hold. Its queue applies this limit; for a stream the channel does.
+    limit: u32,
+    /// Whether the channel's limit is reached, so that the read in progress yields no message.
+    is_held_back: bool,
     /// The read in progress. It has locked the feed, and survives the channel's other events.
     reading: Option<BoxFuture<'static, Result<Vec<AmqpDelivery>, QueueError>>>,
     feed: Arc<Mutex<ConsumerFeed>>,
@@ -66,8 +45,11 @@ pub(super) struct ChannelConsumers {
     all: Vec<AmqpConsumer>,
     /// The index of the consumer that is polled first.
     turn: usize,
+    pub(super) prefetch: PrefetchLimits,
     /// Set while the fetch quota is used up.
     pub(super) throttled_until: Option<Instant>,
+    /// Whether the channel has taken over its client's earlier debt.
+    knows_debt: bool,
 }
 
 impl ChannelConsumers {
@@ -91,6 +73,30 @@ impl ChannelConsumers {
         Some(self.all.remove(at))
     }
 
+    /// Sets one of the limits, and passes it to the queues before any later command.
+    pub(super) fn set_prefetch(&mut self, count: u16, is_global: bool, held: u32) {
+        match is_global {
+            true => self.prefetch.global = count,
+            false => self.prefetch.each = count,
+        }
+        self.prefetch.held = held;
+        self.follow_prefetch();
+    }
+
+    /// Notes how many deliveries all consumers hold. Call it between any change of that and [`Self::next`].
+    pub(super) fn count_held(&mut self, held: u32) {
+        self.prefetch.held = held;
+        if self.prefetch.global > 0 {
+            self.follow_prefetch();
+        }
+    }
+
+    fn follow_prefetch(&mut self) {
+        for consumer in &mut self.all {
+            consumer.follow(self.prefetch);
+        }
+    }
+
     /// See [`AmqpConsumer::pause`].
     pub(super) fn pause(&mut self) {
         self.all.iter_mut().for_each(AmqpConsumer::pause);
@@ -102,7 +108,12 @@ impl ChannelConsumers {
     }
 
     /// Waits until the fetch quota allows a delivery. Cancel safe.
-    pub(super) async fn wait_for_quota(&mut self) {
+    pub(super) async fn wait_for_quota(&mut self, client: &AmqpClient) {
+        // A client must not shed its debt by opening another channel or connection.
+        if !mem::replace(&mut self.knows_debt, true) {
+            let debt = client.charge(QuotaKey::FetchBytes, 0);
+            self.throttled_until = debt.map(|debt| Instant::now() + debt);
+        }
         if let Some(until) = self.throttled_until {
             Box::pin(sleep_until(until)).await;
             self.throttled_until = None;
@@ -111,7 +122,7 @@ impl ChannelConsumers {
 
     /// Waits for room in the output and for a consumer's messages. Cancel safe.
     pub(super) async fn next(&mut self, client: &AmqpClient, channel: u16) -> ConsumerRead {
-        self.wait_for_quota().await;
+        self.wait_for_quota(client).await;
         loop {
             client.output.room(channel).await;
             let read = poll_fn(|context| match client.output.has_room() {
@@ -136,7 +147,7 @@ impl ChannelConsumers {
         for _ in 0..self.all.len() {
             self.turn = (self.turn + 1) % self.all.len();
             let consumer = &mut self.all[self.turn];
-            if let Poll::Ready(messages) = consumer.poll_read(context, client) {
+            if let Poll::Ready(messages) = consumer.poll_read(context, client, self.prefetch) {
                 let source = consumer.source.clone();
                 return Poll::Ready(ConsumerRead { source, messages });
             }
@@ -150,13 +161,14 @@ impl AmqpConsumer {
         client: &AmqpClient,
         source: DeliverySource,
         feed: ConsumerFeed,
-        credit: ConsumerCredit,
+        limit: u32,
         permit: OwnedSemaphorePermit,
     ) -> Self {
         let counted = CountedInGauge::new(&client.listener.meters.consumers);
         Self {
             source: Arc::new(source),
-            credit,
+            limit,
+            is_held_back: false,
             reading: None,
             feed: Arc::new(Mutex::new(feed)),
             _counted: (permit, counted),
@@ -166,9 +178,14 @@ impl AmqpConsumer {
     /// Takes its credit away before its deliveries are returned. They then keep their position in the queue for the next
     /// consumer, instead of coming back to this one.
     pub(super) fn pause(&mut self) {
+        self.with_feed(|feed| feed.set_limit(0));
+    }
+
+    /// Cancels the read in progress, which frees the feed.
+    fn with_feed(&mut self, change: impl FnOnce(&mut ConsumerFeed)) {
         self.reading = None;
         if let Ok(mut feed) = self.feed.try_lock() {
-            feed.set_limit(0);
+            change(&mut feed);
         }
     }
 
@@ -180,7 +197,10 @@ impl AmqpConsumer {
             && let Err(error) = subscription.cancel().await
         {
             // No further message is delivered either way.
-            tracing::debug!(%error, "cancelling an AMQP consumer failed");
+            tracing::debug!(
+                error = log_field(error),
+                "cancelling an AMQP consumer failed"
+            );
         }
     }
 
@@ -188,89 +208,72 @@ impl AmqpConsumer {
         (self.source.consumer.as_ref()).is_some_and(|own| *own == *tag)
     }
 
+    fn held(&self) -> u32 {
+        u32::try_from(Arc::strong_count(&self.source) - 1).unwrap_or(u32::MAX)
+    }
+
+    fn follow(&mut self, prefetch: PrefetchLimits) {
+        if self.source.is_no_ack {
+            return;
+        }
+        let limit = prefetch.limit_of(self.held(), self.limit);
+        if mem::replace(&mut self.limit, limit) != limit {
+            self.with_feed(|feed| feed.set_limit(limit));
+        }
+        let is_held_back = prefetch.allowance() == 0;
+        if mem::replace(&mut self.is_held_back, is_held_back) != is_held_back {
+            self.reading = None;
+        }
+    }
+
+    /// How many messages may be delivered now, as far as the queue does not see to that.
+    fn allowance(&self, prefetch: PrefetchLimits) -> u32 {
+        match self.source.queue.storage {
+            _ if self.source.is_no_ack => u32::MAX,
+            QueueStorage::Stream { .. } => self.limit.saturating_sub(self.held()),
+            _ => prefetch.allowance(),
+        }
+    }
+
     /// Pending without a waker while a stream's consumer is at its limit: an acknowledgement polls it again.
     fn poll_read(
         &mut self,
         context: &mut Context<'_>,
         client: &AmqpClient,
+        prefetch: PrefetchLimits,
     ) -> Poll<Result<Vec<AmqpDelivery>, QueueError>> {
         if self.reading.is_none() {
-            self.start_reading(client);
+            self.start_reading(client, prefetch);
         }
         let Some(reading) = &mut self.reading else {
             return Poll::Pending;
         };
-        let read = ready!(reading.as_mut().poll(context));
+        let mut read = ready!(reading.as_mut().poll(context));
         self.reading = None;
+        let allowance = self.allowance(prefetch) as usize;
+        if let Ok(messages) = &mut read
+            && messages.len() > allowance
+        {
+            self.with_feed(|feed| feed.put_back(messages.split_off(allowance)));
+        }
         Poll::Ready(read)
     }
 
-    fn start_reading(&mut self, client: &AmqpClient) {
-        let held = u32::try_from(Arc::strong_count(&self.source) - 1).unwrap_or(u32::MAX);
-        let (mut count, mut new_limit) = (READ_MESSAGES_MAX, None);
-        match &mut self.credit {
-            ConsumerCredit::Fixed => {}
-            ConsumerCredit::Sliding(limit) => {
-                let wanted = held.saturating_add(WINDOW_MESSAGES);
-                if wanted.abs_diff(*limit) >= WINDOW_MESSAGES / 2 {
-                    *limit = wanted;
-                    new_limit = Some(wanted);
-                }
-            }
-            ConsumerCredit::Local(limit) if held >= *limit => return,
-            ConsumerCredit::Local(limit) => count = count.min(*limit - held),
+    fn start_reading(&mut self, client: &AmqpClient, prefetch: PrefetchLimits) {
+        self.follow(prefetch);
+        let count = self.allowance(prefetch).min(READ_MESSAGES_MAX);
+        if count == 0 && !self.is_held_back {
+            return;
         }
         let by_quota = client.session.lock().fetch_bytes_max(&client.client_id);
         let bytes_max = by_quota.min(OUTPUT_BYTES as u64) as usize;
         let feed = self.feed.clone();
         self.reading = Some(Box::pin(async move {
             let mut feed = feed.lock().await;
-            if let Some(limit) = new_limit {
-                feed.set_limit(limit);
+            match count {
+                0 => Err(feed.hold_back().await),
+                _ => feed.next(count, bytes_max).await,
             }
-            feed.next(count, bytes_max).await
         }));
-    }
-}
-
-impl ConsumerFeed {
-    fn set_limit(&mut self, limit: u32) {
-        if let Self::Queue(subscription) = self {
-            subscription.set_limit(limit);
-        }
-    }
-
-    async fn next(
-        &mut self,
-        count: u32,
-        bytes_max: usize,
-    ) -> Result<Vec<AmqpDelivery>, QueueError> {
-        match self {
-            Self::Queue(subscription) => {
-                let deliveries = subscription.next(count, bytes_max).await?;
-                Ok(deliveries.into_iter().map(AmqpDelivery::from).collect())
-            }
-            Self::Stream(cursor) => {
-                let records = cursor.next(count, bytes_max).await?.into_iter();
-                let unleased = records.map(|(_, record)| AmqpDelivery {
-                    record,
-                    lease: None,
-                    failures: 0,
-                    is_redelivered: false,
-                });
-                Ok(unleased.collect())
-            }
-        }
-    }
-}
-
-impl From<QueueDelivery> for AmqpDelivery {
-    fn from(delivery: QueueDelivery) -> Self {
-        Self {
-            record: delivery.record,
-            lease: Some(delivery.lease),
-            failures: delivery.failures,
-            is_redelivered: delivery.is_redelivered,
-        }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use amqp_wire::{
-    AmqpMethod, BasicProperties, FieldValue, ReplyCode, ShortText, put_content, put_method,
+    AmqpMethod, BasicProperties, FieldValue, RoutingKey, ShortText, put_content, put_method,
 };
 use broker::Caller;
 use bytes::Bytes;
@@ -15,7 +15,8 @@ use queue_service::{
 use tokio::time::Instant;
 
 use super::AmqpChannel;
-use super::consumers::{AmqpDelivery, ConsumerRead};
+use super::consumers::ConsumerRead;
+use super::feed::AmqpDelivery;
 use super::held::{DeliverySource, HeldDelivery};
 use crate::fault::{AmqpFault, is_missing_queue};
 use crate::inbox::message_bytes;
@@ -67,7 +68,7 @@ impl AmqpChannel {
                 bytes += message_bytes(&message);
                 let (delivery_tag, redelivered) = (self.held.next_tag(), outgoing.is_redelivered);
                 let exchange = short_text(&message.exchange);
-                let routing_key = short_text(&message.routing_key);
+                let routing_key = RoutingKey::from_bytes(&message.routing_key);
                 let method = match source.consumer.clone() {
                     Some(consumer_tag) => AmqpMethod::BasicDeliver {
                         consumer_tag,
@@ -119,7 +120,7 @@ impl AmqpChannel {
             delivery_tag: self.held.next_tag(),
             redelivered: false,
             exchange: ShortText::default(),
-            routing_key: short_text(&message.routing_key),
+            routing_key: RoutingKey::from_bytes(&message.routing_key),
         };
         client.output.append(channel, |out, _| {
             put_method(out, channel, &method);
@@ -140,13 +141,8 @@ impl AmqpChannel {
         self.consumers.remove_of(source);
         if !is_missing_queue(error) {
             let text = format!("cannot deliver from {}: {error}", source.queue.path());
-            return Err(AmqpFault::new(ReplyCode::ConnectionForced, text));
+            return Err(AmqpFault::lost_contact(text));
         }
-        self.notify_cancel(source);
-        Ok(())
-    }
-
-    pub(super) fn notify_cancel(&self, source: &DeliverySource) {
         if let Some(consumer_tag) = source.consumer.clone()
             && self.client.takes_cancel
         {
@@ -155,6 +151,7 @@ impl AmqpChannel {
                 no_wait: true,
             });
         }
+        Ok(())
     }
 }
 

@@ -47,14 +47,20 @@ impl AmqpChannel {
             caller.check_exchange(Operation::Write, &alternate)?;
         }
         let audited = (!wanted.is_auto_delete).then(|| format!("declared {path}"));
-        let change = TopologyChange::DeclareExchange(ExchangeDefinition {
+        let exchange = ExchangeDefinition {
             path,
             kind,
             is_durable: wanted.is_durable,
             is_auto_delete: wanted.is_auto_delete,
             is_internal: wanted.is_internal,
             arguments: wanted.table.clone(),
-        });
+        };
+        (self.client).log_unused(
+            "exchange.declare",
+            &exchange.path,
+            &exchange.unused_arguments(),
+        );
+        let change = TopologyChange::DeclareExchange(exchange);
         self.change_topology(caller, change, audited).await
     }
 
@@ -118,6 +124,9 @@ impl AmqpChannel {
         change: TopologyChange,
         audited: Option<String>,
     ) -> Result<(), AmqpFault> {
+        if let TopologyChange::Bind(binding) = &change {
+            self.log_unmatched_arguments(binding);
+        }
         let changed = self.client.queues().change_topology(change).await;
         let is_unchanged = changed.as_ref().is_ok_and(|outcome| !outcome.is_changed);
         if let Some(audited) = audited.filter(|_| !is_unchanged) {
@@ -135,6 +144,20 @@ impl AmqpChannel {
             return Err(AmqpFault::new(ReplyCode::AccessRefused, text));
         }
         Ok(path)
+    }
+
+    fn log_unmatched_arguments(&self, binding: &ExchangeBinding) {
+        let source = &binding.source;
+        let is_unmatched = !binding.arguments.is_empty()
+            && self.client.queues().topology(|all| {
+                let exchange = all.exchange(&source.vhost, &source.name);
+                exchange.is_ok_and(|exchange| !exchange.matches_arguments())
+            });
+        if is_unmatched {
+            let keys = binding.arguments.iter();
+            let keys = keys.map(|(key, _)| String::from_utf8_lossy(&key).into_owned());
+            (self.client).log_unused("bind", source, &keys.collect::<Vec<_>>());
+        }
     }
 
     fn is_auto_delete(&self, path: &ExchangePath) -> bool {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::future::pending;
 use std::mem;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use amqp_wire::ShortText;
@@ -14,8 +15,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use queue_service::QueueService;
 use queue_service::{
-    LeaseFault, MessageLease, QueueDefinition, QueueError, QueueStorage, SessionLosses,
-    SettleTicket, Settlement,
+    LeaseFault, MessageLease, QueueDefinition, QueueError, SessionLosses, SettleTicket, Settlement,
 };
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -41,11 +41,13 @@ pub(super) struct DeliverySource {
     pub(super) is_no_ack: bool,
     /// How long a delivery may stay unacknowledged.
     pub(super) timeout: Duration,
+    /// Of a `basic.get` that is to be acknowledged: [`HeldDeliveries::gets`].
+    pub(super) _get: Option<Arc<()>>,
 }
 
 pub(super) struct HeldDelivery {
     pub(super) source: Arc<DeliverySource>,
-    /// `None` for a stream's message, and for one that was returned after its timeout.
+    /// `None` for a stream's message.
     pub(super) lease: Option<MessageLease>,
     /// The output position after its last frame.
     pub(super) end: u64,
@@ -56,6 +58,8 @@ pub(super) struct HeldDeliveries {
     client: Arc<AmqpClient>,
     losses: SessionLosses,
     last_tag: u64,
+    /// Each held `basic.get` has a clone.
+    pub(super) gets: Arc<()>,
     unacked: BTreeMap<u64, HeldDelivery>,
     /// Deliveries without acknowledgement. They are accepted once the socket has taken them.
     unwritten: VecDeque<HeldDelivery>,
@@ -80,6 +84,7 @@ impl HeldDeliveries {
             losses: client.queues().session_losses(),
             client,
             last_tag: 0,
+            gets: Arc::default(),
             unacked: BTreeMap::new(),
             unwritten: VecDeque::new(),
             uncommitted: Vec::new(),
@@ -91,6 +96,12 @@ impl HeldDeliveries {
 
     pub(super) fn is_full(&self) -> bool {
         self.unacked.len() + self.uncommitted.len() >= HELD_MAX
+    }
+
+    /// How many deliveries count towards the channel's prefetch limit, also those of cancelled consumers.
+    pub(super) fn of_consumers(&self) -> u32 {
+        let held = self.unacked.len() + self.uncommitted.len();
+        held.saturating_sub(Arc::strong_count(&self.gets) - 1) as u32
     }
 
     pub(super) fn next_tag(&mut self) -> u64 {
@@ -144,27 +155,30 @@ impl HeldDeliveries {
     /// Passes the gathered settlements to the broker.
     pub(super) fn submit(&mut self) {
         for (queue, leases, how) in mem::take(&mut self.unsubmitted) {
-            let queues = self.client.queues().clone();
+            let (queues, how) = (self.client.queues().clone(), self.counted(&queue, how));
             let ticket = queues.settle(&queue, &leases, how);
             let applied = apply(queues, ticket, (queue, leases, how));
             self.submitted.push(Box::pin(applied));
         }
     }
 
-    /// The settlements of the open transaction. Fails if it would remove a message that has returned after its timeout.
-    pub(super) fn uncommitted(&self) -> Result<Vec<LeaseSettlement>, AmqpFault> {
+    /// Makes a return use up an attempt where a limit was chosen, unless the broker is its cause. A default limit would
+    /// drop the messages of programs that have never had one.
+    fn counted(&self, queue: &QueueDefinition, how: Settlement) -> Settlement {
+        let counts = how == Settlement::Requeue
+            && !self.client.is_sent_away.load(Relaxed)
+            && (self.client.queues()).topology(|it| it.has_chosen_delivery_limit(queue.number));
+        if counts { Settlement::Fail(None) } else { how }
+    }
+
+    /// The settlements of the open transaction.
+    pub(super) fn uncommitted(&self) -> Vec<LeaseSettlement> {
         let mut settlements = Vec::new();
         for (_, delivery, how) in &self.uncommitted {
-            let queue = &delivery.source.queue;
-            if delivery.lease.is_none()
-                && matches!(how, Settlement::Accept | Settlement::Reject)
-                && !matches!(queue.storage, QueueStorage::Stream { .. })
-            {
-                return Err(lost_lease(queue));
-            }
-            add_settlement(&mut settlements, delivery, *how);
+            let how = self.counted(&delivery.source.queue, *how);
+            add_settlement(&mut settlements, delivery, how);
         }
-        Ok(settlements)
+        settlements
     }
 
     pub(super) fn forget_uncommitted(&mut self) {
@@ -180,18 +194,6 @@ impl HeldDeliveries {
     pub(super) fn requeue_unacked(&mut self) {
         for delivery in mem::take(&mut self.unacked).values() {
             add_settlement(&mut self.unsubmitted, delivery, Settlement::Requeue);
-        }
-        self.submit();
-    }
-
-    /// Returns the deliveries of one source. Their tags stay valid, so a late acknowledgement is no error.
-    pub(super) fn requeue_from(&mut self, source: &Arc<DeliverySource>) {
-        let uncommitted = self.uncommitted.iter_mut().map(|(_, delivery, _)| delivery);
-        for delivery in self.unacked.values_mut().chain(uncommitted) {
-            if Arc::ptr_eq(&delivery.source, source) {
-                add_settlement(&mut self.unsubmitted, delivery, Settlement::Requeue);
-                delivery.lease = None;
-            }
         }
         self.submit();
     }

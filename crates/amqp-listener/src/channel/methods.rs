@@ -1,6 +1,6 @@
 //! Maps each method to its action and its answer. Publishes and acknowledgements take a shorter way.
 
-use amqp_wire::{AmqpMethod, ReplyCode};
+use amqp_wire::{AmqpMethod, ReplyCode, RoutingKey};
 use broker::Caller;
 
 use super::AmqpChannel;
@@ -125,6 +125,7 @@ impl AmqpChannel {
             AmqpMethod::BasicConsume {
                 queue,
                 consumer_tag,
+                no_local,
                 no_ack,
                 exclusive,
                 arguments,
@@ -133,6 +134,7 @@ impl AmqpChannel {
                 let wanted = ConsumeArguments {
                     queue,
                     tag: consumer_tag,
+                    is_no_local: *no_local,
                     is_no_ack: *no_ack,
                     is_exclusive: *exclusive,
                     table: arguments,
@@ -165,13 +167,13 @@ impl AmqpChannel {
             AmqpMethod::ChannelFlow { active: true } => AmqpMethod::ChannelFlowOk { active: true },
             AmqpMethod::ChannelFlow { active: false } => return not_implemented("active=false"),
             AmqpMethod::AccessRequest { .. } => AmqpMethod::AccessRequestOk { ticket: 1 },
-            // Like RabbitMQ 4.3, this treats a global limit as one per consumer.
             AmqpMethod::BasicQos {
                 prefetch_size: 0,
                 prefetch_count,
-                ..
+                global,
             } => {
-                self.prefetch = prefetch_count;
+                let held = self.held.of_consumers();
+                self.consumers.set_prefetch(prefetch_count, global, held);
                 AmqpMethod::BasicQosOk
             }
             AmqpMethod::BasicQos { prefetch_size, .. } => {
@@ -250,7 +252,7 @@ fn as_binding(method: &AmqpMethod) -> Result<(BindArguments<'_>, AmqpMethod), Am
         is_unbind,
         source,
         destination,
-        key: routing_key,
+        key: RoutingKey::text_of(routing_key.as_bytes()),
         table: arguments,
     };
     Ok((wanted, answer))

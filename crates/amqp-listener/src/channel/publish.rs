@@ -1,6 +1,6 @@
 //! `basic.publish`: checks a message, routes it, and passes it to the broker without waiting for the outcome.
 
-use amqp_wire::{AmqpMethod, BasicProperties, ReplyCode, put_content, put_method};
+use amqp_wire::{AmqpMethod, BasicProperties, ReplyCode, RoutingKey, put_content, put_method};
 use bytes::Bytes;
 use model::access::Operation;
 use queue_service::QueueRights;
@@ -10,10 +10,15 @@ use super::AmqpChannel;
 use super::confirms::PublishProgress;
 use super::deliver::short_text;
 use crate::fault::AmqpFault;
-use crate::inbox::PublishCommand;
+use crate::inbox::{PublishCommand, message_bytes};
+use crate::login;
 use crate::reply_to::{REPLY_QUEUE, is_reply, send_reply};
+use crate::warnings::{AmqpWarningKind, log_field};
 
 const METHOD: &str = "basic.publish";
+
+/// A smaller message saves the look at its topics' limits. A topic that refuses it still closes the channel.
+const CHECKED_BYTES_MIN: usize = 16 << 10;
 
 /// What the caller may publish to. It saves checks within one batch of commands.
 pub(super) enum AllowedTarget {
@@ -58,6 +63,7 @@ impl AmqpChannel {
                 }
             };
             self.check_queues(message, &publications, allowed)?;
+            self.check_size(message, &publications)?;
         }
         if let Some(transaction) = &mut self.transaction {
             return transaction.add(command, publications, &self.client.listener.settings);
@@ -80,6 +86,16 @@ impl AmqpChannel {
         }
         client.listener.meters.unroutable.increment(1);
         if !command.is_mandatory {
+            if let Some(count) = client.listener.warnings.admit(AmqpWarningKind::Unroutable) {
+                let exchange = log_field(client.exchange_path(&short_text(&message.exchange)));
+                let key = log_field(RoutingKey::text_of(&message.routing_key));
+                tracing::info!(
+                    exchange,
+                    key,
+                    count,
+                    "an AMQP message matches no binding and is dropped"
+                );
+            }
             return;
         }
         client.output.room_for_command(channel).await;
@@ -87,7 +103,7 @@ impl AmqpChannel {
             reply_code: ReplyCode::NoRoute.number(),
             reply_text: ReplyCode::NoRoute.name().into(),
             exchange: short_text(&message.exchange),
-            routing_key: short_text(&message.routing_key),
+            routing_key: RoutingKey::from_bytes(&message.routing_key),
         };
         client.output.append(channel, |out, _| {
             put_method(out, channel, &method);
@@ -96,11 +112,31 @@ impl AmqpChannel {
         });
     }
 
+    /// Refuses a message that one of its topics would, before any queue has it.
+    fn check_size(&self, message: &AmqpMessage, routed: &[Publication]) -> Result<(), AmqpFault> {
+        let bytes = message_bytes(message);
+        if bytes < CHECKED_BYTES_MIN {
+            return Ok(());
+        }
+        let queues = routed.iter().flat_map(|each| &each.queues);
+        for (topic, id) in queues.filter_map(|queue| queue.topic()) {
+            let limit =
+                (self.client.broker()).state(|it| Some(it.topic(id)?.config().batch_bytes_max));
+            if let Some(limit) = limit.filter(|limit| bytes as u64 > *limit) {
+                return Err(AmqpFault::precondition(format!(
+                    "message size {bytes} is larger than the max.message.bytes of topic '{topic}', {limit}; raise that \
+                     with `strand topic alter`"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Checks `user-id`, and replaces a `reply-to` of [`REPLY_QUEUE`] with this channel's address.
     fn check_properties(&self, message: &mut AmqpMessage) -> Result<(), AmqpFault> {
         let mut properties = BasicProperties::decode(&message.properties)?;
-        let user = &self.client.user;
         if let Some(claimed) = &properties.user_id
+            && let user = login::user_id(&self.client)
             && claimed != user.as_bytes()
         {
             let claimed = String::from_utf8_lossy(claimed);
@@ -138,7 +174,7 @@ impl AmqpChannel {
         *allowed = Some(if exchange.is_empty() {
             let queue = QueuePath {
                 vhost: self.client.vhost.clone(),
-                name: String::from_utf8_lossy(key).into(),
+                name: RoutingKey::text_of(key).into(),
             };
             caller.check_queue(Operation::Write, &queue)?;
             AllowedTarget::Queue {

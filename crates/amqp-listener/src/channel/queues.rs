@@ -1,5 +1,6 @@
 //! The methods of the class `queue`. Each checks the caller's right before it looks a name up.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use amqp_wire::{AmqpMethod, FieldTable, ReplyCode};
@@ -8,9 +9,10 @@ use model::access::{Operation, QuotaKey};
 use queue_service::QueueRights;
 use queue_service::{
     BindingTarget, ExchangeBinding, QueueDeclaration, QueueDefinition, QueueError, QueuePath,
-    TopologyChange,
+    TopologyChange, TopologyErrorKind,
 };
 
+use super::consumer_arguments::{CONSUMER_TIMEOUT, millis};
 use super::exchanges::{audit, describe_binding};
 use super::{AmqpChannel, generated_name};
 use crate::fault::{AmqpFault, is_missing_queue};
@@ -33,7 +35,7 @@ pub(super) struct BindArguments<'a> {
     pub(super) is_unbind: bool,
     pub(super) source: &'a str,
     pub(super) destination: &'a str,
-    pub(super) key: &'a str,
+    pub(super) key: Cow<'a, str>,
     pub(super) table: &'a FieldTable,
 }
 
@@ -81,7 +83,15 @@ impl AmqpChannel {
         };
         caller.check_deleted_with(&queue)?;
         let queues = self.client.queues();
+        let was_watched = self.client.declared.lock().unwatch(&queue);
         let deleted = queues.delete_queue(&queue, if_unused, if_empty).await;
+        if was_watched
+            && deleted
+                .as_ref()
+                .is_err_and(|error| !is_missing_queue(error))
+        {
+            self.client.declared.lock().watch(&queue);
+        }
         if !is_temporary(&queue.declared) {
             audit(caller, &deleted, format_args!("deleted {}", queue.path()));
         }
@@ -190,14 +200,45 @@ impl AmqpChannel {
         };
         caller.check_declare(&mut declaration)?;
         let is_audited = !is_temporary(&declaration);
-        let declared = self.client.queues().declare_queue(declaration).await;
+        let unused = declaration.unused_arguments();
+        let declared = self.declare_with_timeout(declaration).await;
         if is_audited && !matches!(declared, Ok((_, false))) {
             audit(caller, &declared, format_args!("declared {path}"));
         }
         let (queue, is_new) = declared?;
+        self.client.log_unused("queue.declare", &path, &unused);
+        if is_new {
+            self.client.declared.lock().watch(&queue);
+        }
         if is_new && queue.own_topic().is_some() {
             self.client.throttle(QuotaKey::TopicChanges, 1).await;
         }
+        Ok((queue, is_new))
+    }
+
+    /// If the queue exists with another `x-consumer-timeout`, the declared one applies to this connection.
+    async fn declare_with_timeout(
+        &mut self,
+        mut declaration: QueueDeclaration,
+    ) -> Result<(Arc<QueueDefinition>, bool), QueueError> {
+        let queues = self.client.queues();
+        let timeout = declaration.arguments.get(CONSUMER_TIMEOUT);
+        let Some(timeout) = timeout.as_ref().and_then(millis) else {
+            return queues.declare_queue(declaration).await;
+        };
+        let (queue, is_new) = match queues.declare_queue(declaration.clone()).await {
+            Err(QueueError::Topology(error)) if error.kind == TopologyErrorKind::Inequivalent => {
+                declaration.arguments = declaration.arguments.without(CONSUMER_TIMEOUT);
+                queues.declare_queue(declaration).await?
+            }
+            declared => declared?,
+        };
+        let stored = queue.declared.arguments.get(CONSUMER_TIMEOUT);
+        let timeouts = &mut self.client.declared.lock().timeouts;
+        match stored.as_ref().and_then(millis) == Some(timeout) {
+            true => timeouts.remove(&queue.number),
+            false => timeouts.insert(queue.number, timeout),
+        };
         Ok((queue, is_new))
     }
 

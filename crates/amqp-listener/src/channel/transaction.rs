@@ -103,7 +103,7 @@ impl AmqpChannel {
 
     pub(super) async fn commit(&mut self) -> Result<(), AmqpFault> {
         let transaction = self.take_transaction()?;
-        let (publications, settles) = (&transaction.publications, self.held.uncommitted()?);
+        let (publications, settles) = (&transaction.publications, self.held.uncommitted());
         if !publications.is_empty() || !settles.is_empty() {
             let queues = self.client.queues();
             let committed = queues.commit_queue_transaction(publications, settles).await;

@@ -7,6 +7,7 @@
 //! So a client that has its `connection.close-ok` finds all of that done on its next connection.
 
 use std::io;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use amqp_wire::{AmqpFrame, AmqpMethod, FramePayload};
@@ -15,7 +16,7 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{AmqpConnection, ChannelSlot};
-use crate::fault::AmqpConnectionEnd;
+use crate::fault::{AmqpConnectionEnd, URGENT_WAIT_MAX};
 use crate::inbox::ChannelCommand;
 use crate::input::AmqpInput;
 use crate::meters;
@@ -35,8 +36,12 @@ impl AmqpConnection<'_, '_> {
         mut end: AmqpConnectionEnd,
     ) -> AmqpConnectionEnd {
         let settings = &self.client.listener.settings;
-        let limit = match end {
+        if matches!(&end, AmqpConnectionEnd::Closed(it) if it.sends_away()) {
+            self.client.is_sent_away.store(true, Relaxed);
+        }
+        let limit = match &end {
             AmqpConnectionEnd::ClosedByClient => settings.stall_max,
+            AmqpConnectionEnd::Closed(fault) if fault.is_urgent => URGENT_WAIT_MAX,
             // The client waits for an explanation.
             AmqpConnectionEnd::Closed(_) => settings.silence_max(),
             AmqpConnectionEnd::Broken(_) | AmqpConnectionEnd::Dropped(_) => {

@@ -5,7 +5,7 @@
 
 use std::mem;
 
-use amqp_wire::{BASIC_CLASS, ReplyCode, ShortText};
+use amqp_wire::{BASIC_CLASS, ReplyCode, RoutingKey, ShortText};
 use bytes::Bytes;
 use queue_service::{AmqpMessage, MESSAGE_BYTES_MAX};
 
@@ -23,7 +23,7 @@ pub(super) enum ArrivingContent {
     Method,
     Header {
         exchange: ShortText,
-        routing_key: ShortText,
+        routing_key: RoutingKey,
         is_mandatory: bool,
     },
     Body(PartialMessage),
@@ -78,8 +78,9 @@ impl ArrivingContent {
         }
         if body_bytes > MESSAGE_BYTES_MAX {
             *self = Self::Refused;
-            let text =
-                format!("message size {body_bytes} is larger than max size {MESSAGE_BYTES_MAX}");
+            let text = format!(
+                "message size {body_bytes} is larger than max size {MESSAGE_BYTES_MAX}; split the message"
+            );
             let fault = AmqpFault::precondition(text).caused_by(PUBLISH_IDS);
             return Ok(Some(ChannelCommand::Fail(fault)));
         }

@@ -14,6 +14,7 @@ use crate::channel::AmqpChannel;
 use crate::fault::{AmqpConnectionEnd, AmqpFault};
 use crate::inbox::{ChannelCommand, ChannelInbox, message_bytes};
 use crate::meters;
+use crate::warnings::{AmqpWarningKind, log_field};
 
 /// The limit for the incomplete messages of all channels of a connection.
 const ARRIVING_BYTES_MAX: usize = 4 * MESSAGE_BYTES_MAX as usize;
@@ -122,6 +123,11 @@ impl AmqpConnection<'_, '_> {
                     routing_key,
                     is_mandatory: mandatory,
                 };
+                // A client must not shed its debt by connecting again.
+                if !std::mem::replace(&mut self.has_published, true) {
+                    let debt = self.client.charge(QuotaKey::ProduceBytes, 0);
+                    self.resume_at = debt.map(|debt| Instant::now() + debt);
+                }
                 if !std::mem::replace(&mut tally.has_begun, true) {
                     self.block_if_needed();
                 }
@@ -237,8 +243,7 @@ impl AmqpConnection<'_, '_> {
                 return Err(fault);
             }
             meters::errors(fault.code).increment(1);
-            let host = self.origin.host;
-            tracing::debug!(%host, channel = number, %fault, "an AMQP client's channel is closed");
+            self.log_channel_fault(number, &fault);
             self.client.output.send(number, &fault.to_channel_close());
             if !is_closed_by_client {
                 self.slots.insert(number, ChannelSlot::ClosedByBroker);
@@ -248,6 +253,23 @@ impl AmqpConnection<'_, '_> {
             self.client.output.send(number, &AmqpMethod::ChannelCloseOk);
         }
         Ok(())
+    }
+
+    fn log_channel_fault(&self, channel: u16, fault: &AmqpFault) {
+        let (host, user, reason) = (
+            self.origin.host,
+            log_field(&self.client.user),
+            log_field(fault),
+        );
+        let kind = AmqpWarningKind::ChannelClosed(fault.code.number(), fault.ids);
+        match self.client.listener.warnings.admit(kind) {
+            Some(count) => {
+                tracing::warn!(%host, user, channel, reason, count, "an AMQP client's channel is closed")
+            }
+            None => {
+                tracing::debug!(%host, user, channel, reason, "an AMQP client's channel is closed")
+            }
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! A connection's periodic checks: heartbeats, the login, stalled messages, unread output, blocking.
+//! A connection's periodic checks: heartbeats, the login, exclusive queues, stalled messages, unread output, blocking.
 //!
 //! Silence is counted in ticks, not read from a clock, so a pause of the broker is not blamed on the client.
 
@@ -69,6 +69,14 @@ impl AmqpConnection<'_, '_> {
         client.caller("connection.open")?;
         if !(client.queues()).topology(|topology| topology.has_vhost(&client.vhost)) {
             let text = format!("vhost '{}' was deleted", client.vhost);
+            return Err(AmqpFault::new(ReplyCode::ConnectionForced, text).into());
+        }
+        if let Some(queue) =
+            (client.queues()).topology(|known| client.declared.lock().follow(known))
+        {
+            let text = format!(
+                "the exclusive {queue} was deleted by an operator, or while this broker was cut off; connect again"
+            );
             return Err(AmqpFault::new(ReplyCode::ConnectionForced, text).into());
         }
         self.check_unread().map_err(AmqpConnectionEnd::Dropped)?;

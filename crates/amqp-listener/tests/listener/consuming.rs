@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use amqp_wire::{AmqpMethod, FieldValue};
+use amqp_wire::{AmqpMethod, BasicProperties, FieldValue};
 use model::{Offset, PartitionIndex};
 use queue_service::{QueuePath, TopologyChange, TopologyPolicy};
 
 use crate::methods::{
     Flag, ack, cancel, consume, consume_as, declare, declare_as, declare_typed, delete, get, nack,
-    purge, qos, reject, table, text,
+    publish, purge, reject, table, text,
 };
 use crate::stage::Stage;
 
@@ -81,24 +81,6 @@ async fn a_deleted_queue_cancels_the_consumers_that_can_be_told() {
 }
 
 #[tokio::test]
-async fn prefetch_applies_to_each_later_consumer_even_if_global() {
-    let stage = Stage::open().await;
-    let mut client = stage.client_of_q().await;
-    client.put("q", &["x"; 10]).await;
-    client.call(qos(0, 2, true)).await;
-    for tag in ["a", "b"] {
-        client.call(consume("q", tag)).await;
-        client.next().await.delivery();
-        client.next().await.delivery();
-    }
-    client.set_prefetch(5).await;
-    assert_eq!(client.depth("q").await, 6);
-    client.send(ack(1, false)).await;
-    assert_eq!(client.next().await.delivery(), (5, false));
-    assert_eq!(client.depth("q").await, 5);
-}
-
-#[tokio::test]
 async fn workers_take_turns_and_with_prefetch_one_a_busy_one_gets_nothing() {
     let stage = Stage::open().await;
     let (mut first, mut second) = (stage.client_of_q().await, stage.client().await);
@@ -152,7 +134,7 @@ async fn without_a_prefetch_limit_everything_arrives_in_order() {
 }
 
 #[tokio::test]
-async fn only_reject_and_a_lost_connection_count_as_failed_deliveries() {
+async fn without_a_chosen_limit_only_reject_and_a_lost_connection_count_as_failed_deliveries() {
     let stage = Stage::open().await;
     let mut client = stage.client().await;
     client.call(declare_typed("q", "quorum")).await;
@@ -211,23 +193,108 @@ async fn an_aborted_task_returns_its_deliveries() {
 }
 
 #[tokio::test]
-async fn a_delivery_that_times_out_cancels_its_consumer_or_closes_its_channel() {
+async fn a_delivery_that_times_out_closes_its_channel() {
     let limit = Duration::from_millis(200);
     let stage = Stage::open_with(|settings| settings.consumer_timeout = limit).await;
     let mut client = stage.client_of_q().await;
     client.put("q", &["a"]).await;
     client.call(consume("q", "c")).await;
     client.next().await.delivery();
-    assert_eq!(client.next().await.method, cancel("c", true));
-    // Too late to have an effect, but no error.
-    client.send(ack(1, false)).await;
+    let refusal = client.refusal().await;
+    assert_eq!((refusal.code, refusal.closes_connection), (406, false));
     assert_eq!(client.depth("q").await, 1);
-    let mut untold = stage.connect().await;
-    untold.capabilities.clear();
-    let mut untold = untold.opened_as("guest", "guest").await;
-    untold.call(consume("q", "c")).await;
-    assert_eq!(untold.next().await.delivery(), (1, true));
-    assert_eq!(untold.refusal().await.code, 406);
+}
+
+#[tokio::test]
+async fn the_timeout_of_a_redeclaration_applies_to_its_connection() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    let short = [("x-consumer-timeout", FieldValue::I32(100))];
+    client.call(declare_as("q", &[Flag::Durable], &short)).await;
+    client.put("q", &["a"]).await;
+    client.get("q", false).await.unwrap();
+    assert!(client.refusal().await.text.contains("after 100 ms"));
+    let invalid = [("x-consumer-timeout", text("soon"))];
+    let refusal = client.refused(declare_as("q", &[Flag::Durable], &invalid));
+    assert_eq!(refusal.await.code, 406);
+}
+
+#[tokio::test]
+async fn every_return_by_the_client_counts_against_a_chosen_limit_but_a_shutdown_does_not() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let limit = [
+        ("x-queue-type", text("quorum")),
+        ("x-delivery-limit", FieldValue::I32(2)),
+    ];
+    client.call(declare_as("q", &[Flag::Durable], &limit)).await;
+    client.put("q", &["poison", "sound"]).await;
+    let recover = AmqpMethod::BasicRecoverAsync { requeue: true };
+    for method in [Some(nack(1, true)), Some(recover), None] {
+        assert_eq!(client.get("q", false).await.unwrap().body, "poison");
+        match method {
+            Some(method) => client.send(method).await,
+            None => client.reopen().await,
+        }
+    }
+    assert_eq!(client.get("q", false).await.unwrap().body, "sound");
+    stage.stop.send_replace(true);
+    assert_eq!(client.refusal().await.code, 320);
+    stage.stop.send_replace(false);
+    let again = stage.client().await.get("q", true).await.unwrap();
+    assert_eq!(again.header("x-delivery-count"), None);
+}
+
+#[tokio::test]
+async fn a_consumers_arguments_and_flags_are_used_or_refused() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    client.call(declare_typed("s", "stream")).await;
+    for (queue, key, value) in [
+        ("q", "x-consumer-timeout", text("1000")),
+        ("q", "x-consumer-timeout", FieldValue::I32(-1)),
+        ("q", "x-stream-offset", text("first")),
+        ("s", "x-stream-filter", FieldValue::I32(1)),
+        ("s", "x-stream-match-unfiltered", text("true")),
+    ] {
+        let refusal = client.refused(consume_as(queue, "c", false, false, &[(key, value)]));
+        assert!(refusal.await.text.contains(key), "{key}");
+    }
+    client.set_prefetch(1).await;
+    let refusal = client.refused(consume_as("s", "c", false, true, &[])).await;
+    assert!(refusal.text.contains("exclusive"), "{refusal:?}");
+    assert_eq!(client.refused(delete("s", true, false)).await.code, 540);
+}
+
+#[tokio::test]
+async fn a_stream_of_any_name_is_filtered() {
+    let stage = Stage::open().await;
+    let (mut client, name) = (stage.client().await, "app:größe/1 2");
+    client.call(declare_typed(name, "stream")).await;
+    client.call(declare(name)).await;
+    for value in ["a", "", "b", "c"] {
+        let headers = table(&[("x-stream-filter-value", text(value))]);
+        let properties = BasicProperties {
+            headers: Some(headers).filter(|_| !value.is_empty()),
+            ..BasicProperties::default()
+        };
+        (client.send_message(publish("", name, true), properties, value.as_bytes())).await;
+    }
+    let several = FieldValue::Array(vec![text("a"), text("c")]);
+    for (filter, unfiltered, bodies) in [(text("b"), true, ["", "b"]), (several, false, ["a", "c"])]
+    {
+        client.reopen().await;
+        client.set_prefetch(9).await;
+        let arguments = [
+            ("x-stream-offset", text("first")),
+            ("x-stream-filter", filter),
+            ("x-stream-match-unfiltered", unfiltered.into()),
+        ];
+        client
+            .call(consume_as(name, "c", false, false, &arguments))
+            .await;
+        assert_eq!([client.next().await.body, client.next().await.body], bodies);
+    }
 }
 
 #[tokio::test]
@@ -319,9 +386,8 @@ async fn the_short_timeout_of_a_policy_does_not_wait_for_an_older_delivery() {
     client.get("q", false).await.unwrap();
     client.call(consume("short", "c")).await;
     client.next().await.delivery();
-    assert_eq!(client.next().await.method, cancel("c", true));
+    assert!(client.refusal().await.text.contains("after 200 ms"));
     stage.wait_for_counts("short", 1, 0).await;
-    assert_eq!(stage.counts("q").await.held, 1);
 }
 
 #[tokio::test]

@@ -195,3 +195,26 @@ async fn an_auto_delete_queue_goes_with_its_last_consumer() {
     client.reopen().await;
     assert_eq!(client.refused(passive("q")).await.code, 404);
 }
+
+#[tokio::test]
+async fn an_owner_is_told_of_an_exclusive_queue_that_it_has_not_ended_itself() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let flags = [Flag::Exclusive, Flag::AutoDelete];
+    for name in ["deleted", "consumed", "lost"] {
+        client.call(declare_as(name, &flags, &[])).await;
+    }
+    let lost = stage
+        .queues
+        .topology(|known| known.queue("/", "lost").unwrap().number);
+    let deletion = queue_service::TopologyChange::DeleteQueues(vec![lost]);
+    client.call(delete("deleted", false, false)).await;
+    client.call(consume("consumed", "c")).await;
+    client.call(cancel("c", false)).await;
+    stage.queues.change_topology(deletion).await.unwrap();
+    let refusal = client.refusal().await;
+    assert!(
+        refusal.code == 320 && refusal.text.contains("queue 'lost'"),
+        "{refusal:?}"
+    );
+}

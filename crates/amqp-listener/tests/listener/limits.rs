@@ -140,6 +140,46 @@ async fn a_client_over_its_quota_is_paused() {
 }
 
 #[tokio::test]
+async fn a_new_connection_waits_for_the_debt_of_the_previous_one() {
+    let stage = Stage::open().await;
+    let mut first = stage.client_of_q().await;
+    let entity = QuotaEntity {
+        user: None,
+        client_id: Some(QuotaName::Default),
+    };
+    let (key, rate) = (QuotaKey::ProduceBytes, QuotaRate::new(10_000.0));
+    let quota = QuotaChange { entity, key, rate };
+    stage.change(AccessChange::UpdateQuotas(vec![quota])).await;
+    let began = Instant::now();
+    first.put("q", &[&"x".repeat(25_000)]).await;
+    stage.wait_for_counts("q", 1, 0).await;
+    let mut second = stage.client().await;
+    second.put("q", &["y"]).await;
+    stage.wait_for_counts("q", 2, 0).await;
+    assert!(began.elapsed() >= Duration::from_millis(1_400));
+}
+
+#[tokio::test]
+async fn a_new_channel_waits_for_the_fetch_debt_of_the_previous_one() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    client.put("q", &[&"x".repeat(25_000), "y"]).await;
+    stage.wait_for_counts("q", 2, 0).await;
+    let entity = QuotaEntity {
+        user: None,
+        client_id: Some(QuotaName::Default),
+    };
+    let (key, rate) = (QuotaKey::FetchBytes, QuotaRate::new(10_000.0));
+    let quota = QuotaChange { entity, key, rate };
+    stage.change(AccessChange::UpdateQuotas(vec![quota])).await;
+    let began = Instant::now();
+    client.get("q", true).await.unwrap();
+    client.reopen().await;
+    client.get("q", true).await.unwrap();
+    assert!(began.elapsed() >= Duration::from_millis(1_400));
+}
+
+#[tokio::test]
 async fn a_connection_has_at_most_ten_thousand_consumers() {
     let stage = Stage::open().await;
     let mut client = stage.client_of_q().await;

@@ -2,6 +2,9 @@
 
 use amqp_wire::{AmqpMethod, BasicProperties};
 use broker::AccessChange;
+use model::access::{
+    AccessRule, FindingKind, Grantee, Operation, PatternType, Permission, ResourceType,
+};
 
 use crate::methods::{publish, table, text};
 use crate::stage::{PASSWORD, Stage};
@@ -26,7 +29,6 @@ async fn a_failed_login_is_explained_only_to_a_client_that_has_the_capability() 
     let stage = Stage::open().await;
     for (mechanism, response, code) in [
         ("PLAIN", "\0guest\0wrong", 403),
-        ("PLAIN", "\0other\0guest", 403),
         ("PLAIN", "guest", 502),
         ("EXTERNAL", "", 503),
     ] {
@@ -34,6 +36,11 @@ async fn a_failed_login_is_explained_only_to_a_client_that_has_the_capability() 
         client.log_in(mechanism, response).await;
         assert_eq!(client.refusal().await.code, code, "{response:?}");
     }
+    let (findings, _) = stage.broker.findings();
+    let failed = findings
+        .iter()
+        .filter(|one| one.kind == FindingKind::FailedLogin);
+    assert_eq!(failed.count(), 3, "{findings:?}");
     let mut client = stage.connect().await;
     client.capabilities.clear();
     client.log_in("PLAIN", "\0guest\0wrong").await;
@@ -76,7 +83,62 @@ async fn a_closed_cluster_takes_only_its_users_and_only_over_tls() {
         .await;
     let refusal = plaintext.refusal().await;
     assert!(
-        refusal.code == 403 && refusal.text.contains("TLS"),
+        refusal.code == 403 && refusal.text.ends_with("--allow-plaintext-passwords"),
+        "{refusal:?}"
+    );
+    let reported = format!("{:?}", stage.broker.findings());
+    assert!(reported.contains("only over TLS"), "{reported}");
+    stage.broker.allow_plaintext_passwords();
+    stage.connect().await.opened_as("app", PASSWORD).await;
+}
+
+#[tokio::test]
+async fn an_open_cluster_admits_an_address_with_a_password_and_reports_it() {
+    let stage = Stage::open().await;
+    stage.connect().await.opened_as("shop", "secret").await;
+    stage.add_user("app", &[]).await;
+    stage.connect().await.opened_as("app", PASSWORD).await;
+    let reported = format!("{:?}", stage.broker.findings());
+    for part in [
+        "amqp, unknown user `shop`",
+        "password or token over amqp without TLS",
+    ] {
+        assert!(reported.contains(part), "{reported}");
+    }
+    let mut client = stage.connect().await;
+    client.log_in("PLAIN", "\0app\0wrong").await;
+    assert_eq!(client.refusal().await.code, 403);
+}
+
+#[tokio::test]
+async fn an_unknown_name_is_a_user_id_only_while_the_cluster_is_open() {
+    let stage = Stage::closed().await;
+    stage.change(AccessChange::SetClosed(false)).await;
+    stage.client_of_q().await;
+    let mut client = stage.connect().await.opened_as("shop", "secret").await;
+    let properties = || BasicProperties {
+        user_id: Some("shop".into()),
+        ..BasicProperties::default()
+    };
+    (client.send_message(publish("", "q", false), properties(), b"")).await;
+    stage.wait_for_counts("q", 1, 0).await;
+
+    let add = vec![AccessRule {
+        grantee: Grantee::Anonymous,
+        resource_type: ResourceType::Topic,
+        pattern: PatternType::Literal,
+        name: "/queues/q".to_owned(),
+        host: None,
+        operation: Operation::Write,
+        permission: Permission::Allow,
+    }];
+    let remove = Vec::new();
+    (stage.change(AccessChange::UpdateRules { add, remove })).await;
+    stage.change(AccessChange::SetClosed(true)).await;
+    (client.send_message(publish("", "q", false), properties(), b"")).await;
+    let refusal = client.refusal().await;
+    assert!(
+        refusal.text.ends_with("user was 'ANONYMOUS'"),
         "{refusal:?}"
     );
 }

@@ -5,11 +5,14 @@
 mod bad_input;
 mod client;
 mod consuming;
+mod cut_off;
 mod declaring;
 mod limits;
+mod logging;
 mod logins;
 mod methods;
 mod opening;
+mod prefetch;
 mod publishing;
 mod replies;
 mod rights;

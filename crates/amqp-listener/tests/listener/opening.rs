@@ -223,3 +223,22 @@ async fn an_operator_or_a_shutdown_forces_connections_to_close() {
     assert_eq!(second.refusal().await.code, 320);
     assert_eq!(stage.counts("q").await.ready, 1);
 }
+
+#[tokio::test]
+async fn the_version_is_that_of_the_rabbitmq_whose_behaviour_applies() {
+    let stage = Stage::open().await;
+    let start = stage
+        .connect()
+        .await
+        .log_in("PLAIN", "\0guest\0guest")
+        .await;
+    let AmqpMethod::ConnectionStart {
+        server_properties, ..
+    } = start
+    else {
+        panic!("{start:?}");
+    };
+    let found = ["product", "version", "strandline_version"]
+        .map(|key| server_properties.get(key).unwrap().to_string());
+    assert_eq!(found, ["Strandline", "4.2.0", env!("CARGO_PKG_VERSION")]);
+}

@@ -1,10 +1,10 @@
 //! Publishing, returns and confirms.
 
-use amqp_wire::{AmqpMethod, BasicProperties, FieldValue};
+use amqp_wire::{AmqpMethod, BasicProperties, FieldValue, RoutingKey};
 
 use crate::methods::{
-    Flag, ack, bind, bind_exchange, confirm_select, declare_as, declare_exchange, nack, publish,
-    table, text,
+    Flag, ack, bind, bind_exchange, confirm_select, declare_as, declare_exchange, declare_typed,
+    nack, publish, table, text,
 };
 use crate::stage::Stage;
 
@@ -160,10 +160,73 @@ async fn any_other_message_that_is_not_stored_is_nacked_or_closes_the_connection
     confirming.put("q", &["a"]).await;
     assert_eq!(confirming.next().await.method, ack(1, false));
     // Too much space to block publishers, too little for these messages.
-    stage.leave_free(10 << 20);
+    stage.leave_free(19 << 20);
     let large = "x".repeat(16 << 20);
     confirming.put("q", &[&large]).await;
     assert_eq!(confirming.next().await.method, nack(2, false));
     plain.put("q", &[&large]).await;
     assert_eq!(plain.refusal().await.code, 506);
+}
+
+#[tokio::test]
+async fn a_connection_that_closes_for_a_full_disk_uses_up_no_attempt() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let limit = [
+        ("x-queue-type", text("quorum")),
+        ("x-delivery-limit", FieldValue::I32(0)),
+    ];
+    client.call(declare_as("q", &[Flag::Durable], &limit)).await;
+    client.put("q", &["held"]).await;
+    client.get("q", false).await.unwrap();
+    stage.leave_free(19 << 20);
+    client.put("q", &[&"x".repeat(16 << 20)]).await;
+    assert_eq!(client.refusal().await.code, 506);
+    stage.wait_for_counts("q", 1, 0).await;
+}
+
+#[tokio::test]
+async fn a_message_too_large_for_its_topic_closes_the_channel_with_the_reason() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    client.call(declare_typed("s", "stream")).await;
+    // The second fits the limit only without its record's framing.
+    let limit = stage.broker.state(|state| {
+        let topic = state.topic_named(&"s".to_owned().try_into().unwrap());
+        topic.unwrap().config().batch_bytes_max as usize
+    });
+    for (bytes, reason) in [
+        (2 * limit, "max.message.bytes of topic 's'"),
+        (limit - 8, "the limit is"),
+    ] {
+        client.call(confirm_select()).await;
+        client.put("s", &[&"x".repeat(bytes), "later"]).await;
+        let refusal = client.refusal().await;
+        assert!(
+            refusal.code == 406 && refusal.text.contains(reason),
+            "{refusal:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_routing_key_in_latin_1_is_bound_routed_and_delivered_as_it_is() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of_q().await;
+    let key = RoutingKey::from_bytes(b"gr\xfcn");
+    let [mut binding, mut message] = [bind("q", "amq.direct", ""), publish("amq.direct", "", true)];
+    for method in [&mut binding, &mut message] {
+        if let AmqpMethod::QueueBind { routing_key, .. }
+        | AmqpMethod::BasicPublish { routing_key, .. } = method
+        {
+            routing_key.clone_from(&key);
+        }
+    }
+    client.call(binding).await;
+    client.send(message).await;
+    let got = client.get("q", true).await.unwrap().method;
+    assert!(
+        matches!(&got, AmqpMethod::BasicGetOk { routing_key, .. } if *routing_key == key),
+        "{got:?}"
+    );
 }

@@ -239,7 +239,7 @@ fn with_cluster_key() -> BrokerTls {
     BrokerTls::load(settings, SystemClock.now()).unwrap()
 }
 
-async fn accept(
+pub(crate) async fn accept(
     port: TcpListener,
     amqp: Arc<AmqpProtocolListener>,
     tls: BrokerTls,

@@ -6,9 +6,7 @@ use amqp_wire::AmqpMethod::{TxCommit, TxRollback, TxSelect};
 use amqp_wire::FieldValue;
 use broker::ByteBudget;
 
-use crate::methods::{
-    ack, bind, cancel, confirm_select, consume, declare, declare_as, publish, text,
-};
+use crate::methods::{ack, bind, confirm_select, consume, declare, declare_as, publish, text};
 use crate::stage::Stage;
 
 #[tokio::test]
@@ -78,7 +76,7 @@ async fn a_commit_into_a_full_queue_fails() {
 }
 
 #[tokio::test]
-async fn an_uncommitted_acknowledgement_times_out_and_fails_the_commit() {
+async fn an_uncommitted_acknowledgement_times_out_and_closes_the_channel() {
     let limit = Duration::from_millis(500);
     let stage = Stage::open_with(|settings| settings.consumer_timeout = limit).await;
     let mut client = stage.client_of_q().await;
@@ -87,9 +85,7 @@ async fn an_uncommitted_acknowledgement_times_out_and_fails_the_commit() {
     client.call(consume("q", "c")).await;
     client.next().await.delivery();
     client.send(ack(1, false)).await;
-    assert_eq!(client.next().await.method, cancel("c", true));
-    client.put("q", &["result"]).await;
-    assert_eq!(client.refused(TxCommit).await.code, 406);
+    assert_eq!(client.refusal().await.code, 406);
     assert_eq!(client.depth("q").await, 1);
 }
 

@@ -8,7 +8,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use crate::primitives::{
     put_long_string, put_short_string, take_array, take_long_string, take_short_string, take_u8,
 };
-use crate::{AmqpFieldError, FieldTable, ShortText};
+use crate::{AmqpFieldError, FieldTable, RoutingKey, ShortText};
 
 /// The byte that the preceding `bool`s of a method share.
 #[derive(Default)]
@@ -74,6 +74,7 @@ aligned_arguments! {
     u64: |input| take_array(input).map(Self::from_be_bytes), |out, number| out.put_u64(*number);
     Bytes: |input| copy_long_string(input), |out, bytes| put_long_string(out, bytes);
     ShortText: |input| take_short_text(input), |out, text| put_short_string(out, text.as_bytes());
+    RoutingKey: |input| take_short_string(input).map(Self::from_bytes), |out, key| put_short_string(out, key.as_bytes());
     FieldTable: |input| Self::validated(copy_long_string(input)?), |out, table| put_long_string(out, table.as_bytes());
 }
 

@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use boxed::boxed;
 use metadata::command::{DrainBroker, PartitionReassignment, ReassignPartitions};
-use metadata::{ClusterState, Command, CommandReply, MetadataRefusal, ReplicaPlacement};
-use model::{BrokerId, PartitionIndex, TopicName};
+use metadata::{
+    BrokerRecord, ClusterState, Command, CommandReply, MetadataRefusal, ReplicaPlacement,
+};
+use model::{BrokerId, PartitionIndex, ReplicaId, TopicName};
 
 use super::{LeadershipMove, ReplicaMove};
 use crate::{Broker, ChangeError};
@@ -100,8 +102,8 @@ impl Broker {
     /// [`ChangeError`]; some of the moves may be under way.
     #[boxed]
     pub async fn rebalance(&self, dry_run: bool) -> Result<RebalanceSummary, ChangeError> {
-        let avoid = self.unreachable();
-        let plan = self.state(|state| state.plan_rebalance(&avoid))?;
+        let (avoid, limits) = (self.unreachable(), self.replica_limits());
+        let plan = self.state(|state| state.plan_rebalance(&avoid, limits))?;
         let mut shown = RebalanceSummary::default();
         for wanted in &plan {
             let a_move = self.show_reassignment(wanted)?;
@@ -149,14 +151,33 @@ impl Broker {
     /// Starts decommissioning a broker and returns its replica moves, which the metadata leader proposes in batches.
     ///
     /// # Errors
-    /// [`ChangeError::Refused`] if too few brokers would remain.
+    /// [`ChangeError::Refused`] if too few brokers would remain, [`ChangeError::TooManyReplicas`] if they are too full.
     #[boxed]
     pub async fn decommission(&self, broker: BrokerId) -> Result<Vec<ReplicaMove>, ChangeError> {
+        self.check_replicas_fit_without(broker)?;
         self.change(Command::DecommissionBroker(broker)).await?;
         let mut after = self.state(Clone::clone);
         // This broker may not have applied it yet.
         let _ = after.apply(&Command::DecommissionBroker(broker));
         self.decommission_moves(&after, broker)
+    }
+
+    /// Refuses a decommission that `replicas_max` would leave unfinished, because it cannot be undone. One that has begun
+    /// may be requested again.
+    pub(super) fn check_replicas_fit_without(&self, broker: BrokerId) -> Result<(), ChangeError> {
+        let (state, avoid) = (self.state(ClusterState::clone), self.unreachable());
+        if state
+            .broker(broker)
+            .is_none_or(|known| known.state.is_leaving())
+        {
+            return Ok(());
+        }
+        let plan = |limits| state.plan_decommission(broker, &avoid, &limits, usize::MAX);
+        let unlimited = plan(BTreeMap::new());
+        if plan(self.replica_limits()).len() == unlimited.len() {
+            return Ok(());
+        }
+        self.check_capacity(&self.added_by(&unlimited), &[])
     }
 
     /// The moves under way and still to come, in a state in which the broker is being decommissioned.
@@ -165,7 +186,8 @@ impl Broker {
         after: &ClusterState,
         broker: BrokerId,
     ) -> Result<Vec<ReplicaMove>, ChangeError> {
-        let plan = after.plan_decommission(broker, &self.unreachable(), usize::MAX);
+        let (avoid, limits) = (self.unreachable(), self.replica_limits());
+        let plan = after.plan_decommission(broker, &avoid, &limits, usize::MAX);
         let mut moves = self.moves(Some(broker));
         for wanted in &plan {
             moves.push(self.show_reassignment(wanted)?);
@@ -221,6 +243,15 @@ impl Broker {
             epoch: wanted.epoch.saturating_add(u64::from(from != to)),
             ..self.planned_move(&topic, wanted.partition, from, to)
         })
+    }
+
+    /// The `replicas_max` of each broker that has reported one.
+    pub(crate) fn replica_limits(&self) -> BTreeMap<ReplicaId, u64> {
+        let limit = |known: &BrokerRecord| match known.replica == self.replica() {
+            true => Some((known.replica, self.settings.replicas_max)),
+            false => Some((known.replica, self.gossip.load(known.id)?.replicas_max?)),
+        };
+        self.state(|state| state.brokers().filter_map(limit).collect())
     }
 
     /// The registered brokers that are unreachable.

@@ -143,6 +143,9 @@ impl Broker {
             replicas: open.len() as u64,
             replicas_max: Some(self.settings.replicas_max),
             free_bytes: self.replication.free_bytes(),
+            headroom: self.replication.measure_headroom(),
+            is_queue_memory_full: self.queue_memory_full_at()
+                == Some(self.settings.identity.broker),
             leaders: open.iter().filter(|(_, one)| leads(one)).count() as u64,
             is_leaving: self.leaving.load(Ordering::Acquire) || !self.may_lead(self.replica()),
         }

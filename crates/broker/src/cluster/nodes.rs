@@ -71,6 +71,24 @@ impl Broker {
     ///
     /// `listener` selects the addresses; `None` means the first listener.
     pub fn kafka_nodes(&self, listener: Option<&str>) -> Vec<KafkaNode> {
+        let (here, nodes) = (
+            self.settings.identity.broker,
+            self.all_kafka_nodes(listener),
+        );
+        let is_there = |node: &KafkaNode| node.id == here || self.gossip.is_reachable(node.id);
+        let there: Vec<_> = nodes
+            .iter()
+            .filter(|node| is_there(node))
+            .cloned()
+            .collect();
+        match 2 * there.len() < nodes.len() {
+            true => nodes,
+            false => there,
+        }
+    }
+
+    /// Like [`Broker::kafka_nodes`], reachable or not.
+    pub fn all_kafka_nodes(&self, listener: Option<&str>) -> Vec<KafkaNode> {
         let here = self.settings.identity.broker;
         let node = |known: &metadata::BrokerRecord, state: &ClusterState| {
             Some(KafkaNode {
@@ -88,23 +106,13 @@ impl Broker {
         // A decommissioned broker stays registered.
         let stays =
             |known: &&metadata::BrokerRecord| known.state != BrokerAdminState::Decommissioned;
-        let nodes: Vec<_> = self.state(|state| {
+        self.state(|state| {
             state
                 .brokers()
                 .filter(stays)
                 .filter_map(|known| node(known, state))
                 .collect()
-        });
-        let is_there = |node: &KafkaNode| node.id == here || self.gossip.is_reachable(node.id);
-        let there: Vec<_> = nodes
-            .iter()
-            .filter(|node| is_there(node))
-            .cloned()
-            .collect();
-        match 2 * there.len() < nodes.len() {
-            true => nodes,
-            false => there,
-        }
+        })
     }
 
     /// The addresses of all of a broker's listeners for Kafka's clients.

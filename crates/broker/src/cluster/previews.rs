@@ -70,8 +70,9 @@ impl Broker {
     /// The moves that [`Broker::decommission`] would return.
     ///
     /// # Errors
-    /// [`ChangeError::Refused`] where the decommission would be refused.
+    /// As [`Broker::decommission`].
     pub fn preview_decommission(&self, broker: BrokerId) -> Result<Vec<ReplicaMove>, ChangeError> {
+        self.check_replicas_fit_without(broker)?;
         let mut after = self.state(Clone::clone);
         after.apply(&Command::DecommissionBroker(broker))?;
         self.decommission_moves(&after, broker)

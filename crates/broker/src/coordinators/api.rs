@@ -39,6 +39,12 @@ impl Broker {
         all.map(|one| self.leader_of_coordinator(one)).collect()
     }
 
+    /// The brokers that may become coordinators: all state groups have the same voters.
+    pub fn coordinator_candidates(&self) -> Vec<BrokerId> {
+        let voters = self.metadata.members().voters.into_iter();
+        voters.filter_map(|voter| self.broker_of(voter)).collect()
+    }
+
     fn leader_of_coordinator(&self, coordinator: &CoordinatorShard) -> Option<BrokerId> {
         let gossiped = self.gossip.leader(coordinator.group_id());
         let gossiped = gossiped.map(|view| (view.term, view.leader));
@@ -199,7 +205,7 @@ impl Broker {
         self.call_coordinator(request).await
     }
 
-    /// Queues a request, waiting up to `COORDINATOR_WAIT_MAX` for an election.
+    /// Queues a request, waiting up to `COORDINATOR_WAIT_MAX` for an election that can succeed.
     async fn call_coordinator<R: CoordinatorRequest>(
         &self,
         request: R,
@@ -219,14 +225,16 @@ impl Broker {
             if let Some(reason) = coordinator.problem() {
                 return Err(unavailable(ChangeError::Stopped { reason }));
             }
-            if coordinator
-                .group()
-                .is_some_and(|group| group.serves() || group.status().stopped.is_some())
-            {
+            let state = coordinator.group();
+            let is_cut_off = state.is_some_and(|state| self.is_cut_off_from(state));
+            if state.is_some_and(|state| {
+                (state.serves() && !is_cut_off) || state.status().stopped.is_some()
+            }) {
                 break;
             }
             let leader = self.leader_of_coordinator(coordinator);
-            if leader.is_some_and(|leader| leader != here) || Instant::now() >= deadline {
+            let is_elsewhere = leader.is_some_and(|leader| leader != here);
+            if is_elsewhere || is_cut_off || Instant::now() >= deadline {
                 let coordinator = leader.filter(|leader| *leader != here);
                 return Err(GroupError::NotCoordinator {
                     group: name,

@@ -1,23 +1,29 @@
 //! The coordinator loop, active while this broker leads the coordinator's state group.
 
+mod offset_memory;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use groups::{
     CoordinatorTenure, CoordinatorWork, DecidedRound, ROUND_REQUESTS_MAX, RoundInputs, TICK,
 };
-use replication::{ReadIndexError, StateGroup};
+use metadata::ClusterState;
+use metadata::format::FORMAT_VERSION_RELEASED;
+use model::BrokerId;
+use replication::{GroupStatus, ReadIndexError, StateGroup};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::CoordinatorMachine;
 use crate::{Broker, ChangeError};
+use offset_memory::OffsetRefusals;
 
 /// How long to wait for a quorum. After that another broker may be the coordinator.
 const QUORUM_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// The poll interval of `catch_up`.
+/// The poll interval of `catch_up` and `serving_with_quorum`.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(20);
 
 type CoordinatorQueue = mpsc::Receiver<Box<dyn CoordinatorWork>>;
@@ -26,35 +32,62 @@ type CoordinatorQueue = mpsc::Receiver<Box<dyn CoordinatorWork>>;
 pub(super) async fn run(
     broker: Arc<Broker>,
     group: StateGroup<CoordinatorMachine>,
+    queue: CoordinatorQueue,
+) {
+    tokio::select! {
+        biased;
+        () = coordinate(&broker, &group, queue) => {}
+        never = offset_memory::publish(&broker, &group) => match never {},
+    }
+}
+
+async fn coordinate(
+    broker: &Broker,
+    group: &StateGroup<CoordinatorMachine>,
     mut queue: CoordinatorQueue,
 ) {
+    let mut refusals = OffsetRefusals::new();
     loop {
         tokio::select! {
             biased;
             () = broker.wait_for_shutdown() => break,
-            status = group.serving() => if let Some(reason) = status.stopped {
+            status = serving_with_quorum(broker, group) => if let Some(reason) = status.stopped {
                 tracing::error!(%reason, "groups are not coordinated here any more");
-                refuse_all(&broker, &group, &mut queue).await;
+                refuse_all(broker, group, &mut queue).await;
                 break;
             },
             asked = queue.recv() => {
                 let Some(work) = asked else { return };
-                work.refuse(&not_leading(&broker, &group));
+                work.refuse(&not_leading(broker, group));
                 continue;
             }
         }
-        let mut tenure = ActiveCoordinator::begin(&broker, &group);
+        let mut tenure = ActiveCoordinator::begin(broker, group);
         tokio::select! {
             biased;
             () = broker.wait_for_shutdown() => {}
             () = group.stops_serving() => {}
-            reason = tenure.run_rounds(&mut queue) => tracing::debug!(%reason, "coordinator restarts"),
+            reason = tenure.run_rounds(&mut queue, &mut refusals) => tracing::debug!(%reason, "coordinator restarts"),
         }
         tenure.end();
     }
     queue.close();
     while let Some(work) = queue.recv().await {
         work.refuse(&ChangeError::ShuttingDown);
+    }
+}
+
+/// Waits until this broker leads and is not cut off, or the group has stopped.
+async fn serving_with_quorum(
+    broker: &Broker,
+    group: &StateGroup<CoordinatorMachine>,
+) -> GroupStatus {
+    loop {
+        let status = group.serving().await;
+        if status.stopped.is_some() || !broker.is_cut_off_from(group) {
+            return status;
+        }
+        sleep(CATCH_UP_INTERVAL).await;
     }
 }
 
@@ -80,8 +113,9 @@ async fn refuse_all(
 }
 
 fn not_leading(broker: &Broker, group: &StateGroup<CoordinatorMachine>) -> ChangeError {
+    let other = group.leader().filter(|leader| *leader != broker.replica());
     ChangeError::NotLeader {
-        leader: group.leader().and_then(|leader| broker.broker_of(leader)),
+        leader: other.and_then(|leader| broker.broker_of(leader)),
     }
 }
 
@@ -111,11 +145,19 @@ impl<'a> ActiveCoordinator<'a> {
     }
 
     /// Runs rounds until an error leaves the state or the leadership uncertain; returns that error.
-    async fn run_rounds(&mut self, queue: &mut CoordinatorQueue) -> ChangeError {
+    async fn run_rounds(
+        &mut self,
+        queue: &mut CoordinatorQueue,
+        refusals: &mut OffsetRefusals,
+    ) -> ChangeError {
         catch_up(self.broker, self.group, queue).await;
         let mut topics = self.broker.metadata.applied();
         topics.mark_changed();
         loop {
+            // Parked requests would wait here for members that have moved to the next coordinator.
+            if self.broker.is_cut_off_from(self.group) {
+                return ChangeError::NoQuorum;
+            }
             // Drain the queue even when other work is pending.
             while self.tenure.waiting.len() < ROUND_REQUESTS_MAX
                 && let Ok(work) = queue.try_recv()
@@ -128,6 +170,7 @@ impl<'a> ActiveCoordinator<'a> {
                     .read(|machine| self.tenure.check_topics(&machine.0));
             }
             let decided = self.decide();
+            refusals.record(decided.refused_offsets(), self.broker);
             let began = Instant::now();
             let outcome = self.commit_round(decided).await;
             self.tenure.finish_round(&outcome, began.elapsed());
@@ -162,7 +205,6 @@ impl<'a> ActiveCoordinator<'a> {
     fn decide(&mut self) -> DecidedRound {
         let (broker, group) = (self.broker, self.group);
         let time = broker.clock.now();
-        let is_first_release = |id| broker.gossip.was_of_first_release(id);
         group.read(|machine| {
             broker.state(|cluster| {
                 self.tenure.decide(&RoundInputs {
@@ -170,7 +212,8 @@ impl<'a> ActiveCoordinator<'a> {
                     cluster,
                     time,
                     offsets_retention: broker.settings.offsets_retention,
-                    is_first_release: &is_first_release,
+                    offset_bytes_max: offset_memory::share(broker),
+                    is_first_release: &|id| may_be_first_release(broker, cluster, id),
                 })
             })
         })
@@ -190,6 +233,14 @@ impl<'a> ActiveCoordinator<'a> {
         let result = proposed.map_err(|error| self.broker.change_error(error))?;
         self.tenure.applied(decided, &result)
     }
+}
+
+/// Whether a broker ran the first release when last seen, or was not seen since this start and could still run it.
+fn may_be_first_release(broker: &Broker, cluster: &ClusterState, id: BrokerId) -> bool {
+    let gossip = &broker.gossip;
+    let is_unseen = !gossip.is_reachable(id) && gossip.load(id).is_none();
+    gossip.was_of_first_release(id)
+        || (is_unseen && cluster.least_version() == FORMAT_VERSION_RELEASED)
 }
 
 /// Waits until the local metadata is as new as that of the last decision: stale topics would briefly revoke partitions.

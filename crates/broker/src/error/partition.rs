@@ -84,11 +84,12 @@ impl Explain for PartitionError {
                 "partition {partition} of topic `{topic}` has no leader: {gone} of its {of} replicas were on disks that were replaced, and no quorum of those that knew its records is left; delete the topic, and create it again"
             ),
             Self::Damaged { file, byte, reason } => format!(
-                "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; restore the file, or delete the topic",
-                file.display()
+                "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; {}",
+                file.display(),
+                replication::REPAIR_ADVICE
             ),
             Self::InDoubt { reason, .. } => format!(
-                "the replica here of partition {partition} of topic `{topic}` may have forgotten records that it acknowledged before a power cut (durability `page-cache`), and takes no part until a leader has given them back: {reason}; bring the partition's other brokers back, or, where too few of them remember, accept the loss: strand topic accept-loss {topic} --partition {partition}"
+                "the replica here of partition {partition} of topic `{topic}` may have forgotten records that it acknowledged before a power cut (durability `page-cache`, or a damaged append journal), and takes no part until a leader has given them back: {reason}; bring the partition's other brokers back, or, where too few of them remember, accept the loss: strand topic accept-loss {topic} --partition {partition}"
             ),
             Self::BeingRepaired { leader, damage } => format!(
                 "the replica of partition {partition} of topic `{topic}` on this broker is being repaired from the others: \

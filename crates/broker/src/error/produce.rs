@@ -23,7 +23,7 @@ pub enum ProduceBatchError {
     Refused(ProduceRefusal),
     /// The topic holds the messages of queues.
     InternalTopic,
-    /// The disk is full. Sizes are in bytes.
+    /// The leader's disk is full, or too many followers' are. Sizes are in bytes, without the space that is kept back.
     NoSpace {
         needed: u64,
         free: u64,
@@ -54,7 +54,7 @@ impl Explain for ProduceBatchError {
                 "topic `{topic}` holds the messages of queues and cannot be produced to; publish to a queue instead"
             ),
             Self::NoSpace { needed, free } => format!(
-                "a batch for partition {partition} of topic `{topic}` needs {needed} bytes of disk, {free} are free; delete records or enlarge the disk"
+                "a batch for partition {partition} of topic `{topic}` needs {needed} bytes of disk, {free} are free for new records on its brokers; delete records or enlarge the disk"
             ),
             Self::OutcomeUnknown => format!(
                 "whether a batch for partition {partition} of topic `{topic}` was written is unknown; a producer with sequence numbers may safely send it again"

@@ -48,8 +48,9 @@ impl Explain for FetchError {
                 "offset {wanted} of partition {partition} of topic `{topic}` is above its log end {log_end}; read from there"
             ),
             Self::Damaged { file, byte, reason } => format!(
-                "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; restore the file, or resume reading after the damage",
-                file.display()
+                "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; resume reading after the damage, or {}",
+                file.display(),
+                replication::REPAIR_ADVICE
             ),
             Self::Unreadable { file, reason } => format!(
                 "partition {partition} of topic `{topic}`: {} cannot be read: {reason}",

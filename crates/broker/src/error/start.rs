@@ -2,6 +2,7 @@
 
 use metadata::MetadataRefusal;
 use model::ClusterId;
+use replication::REPAIR_ADVICE;
 use thiserror::Error;
 
 use super::ChangeError;
@@ -48,7 +49,7 @@ pub enum StartError {
     OtherReplica { issued: u64, opened: u64 },
     /// There are partitions, and no metadata that knows them.
     #[error(
-        "the data directory holds {partitions} partitions, but the cluster's metadata is gone; restore `state/metadata`, or move `partitions` away to start over"
+        "the data directory holds {partitions} partitions, but the cluster's metadata in `state/metadata` is gone; {REPAIR_ADVICE}"
     )]
     MetadataLost { partitions: usize },
     /// The data directory cannot be listed.

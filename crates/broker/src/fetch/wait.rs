@@ -26,6 +26,7 @@ type PartitionWakeup = Pin<Box<dyn Future<Output = ()> + Send>>;
 pub struct PartitionReader {
     broker: Arc<Broker>,
     handles: TopicHandles,
+    is_browsing: bool,
 }
 
 impl Broker {
@@ -34,6 +35,7 @@ impl Broker {
         PartitionReader {
             handles: TopicHandles::new(self),
             broker: self.clone(),
+            is_browsing: false,
         }
     }
 
@@ -44,6 +46,15 @@ impl Broker {
 }
 
 impl PartitionReader {
+    /// Sets whether a person only looks at the records. They then do not count as their topics' traffic.
+    #[must_use]
+    pub fn browsing(self, is_browsing: bool) -> Self {
+        Self {
+            is_browsing,
+            ..self
+        }
+    }
+
     /// Reads records by offset; waits up to `wait_max` until there are `bytes_min` of them. An error of any
     /// partition is answered at once. Between the high watermark and the log end there is nothing yet: no error.
     pub async fn fetch(&mut self, request: &FetchParams) -> FetchOutput {
@@ -71,7 +82,8 @@ impl PartitionReader {
         let broker = &self.broker;
         let wanted = &request.partitions[..];
         if wanted.is_empty() {
-            return broker.answer(&[], &[], ReadPass::default(), delivery).await;
+            broker.count(&[], &[], &ReadPass::default(), false);
+            return broker.answer(ReadPass::default(), delivery).await;
         }
         let wait_max = request.wait_max.min(broker.settings.fetch_wait_max);
         let deadline = Instant::now() + wait_max;
@@ -107,7 +119,8 @@ impl PartitionReader {
                     broker.repair_on_damage(&error.topic, error.partition, error.error.clone());
             }
         }
-        let answer = broker.answer(wanted, &found, read, delivery).await;
+        broker.count(wanted, &found, &read, self.is_browsing);
+        let answer = broker.answer(read, delivery).await;
         broker.meters.fetch_seconds.record(began.elapsed());
         answer
     }
@@ -115,14 +128,7 @@ impl PartitionReader {
 
 impl Broker {
     /// Builds the response once the fetch memory budget allows.
-    async fn answer(
-        &self,
-        wanted: &[PartitionFetch],
-        found: &[FoundPartition],
-        read: ReadPass,
-        delivery: FetchDelivery,
-    ) -> FetchOutput {
-        self.count(wanted, found, &read);
+    async fn answer(&self, read: ReadPass, delivery: FetchDelivery) -> FetchOutput {
         let bytes = match delivery {
             FetchDelivery::InMemory => read.bytes,
             FetchDelivery::FromFiles => read.bytes_without_file(),
@@ -133,7 +139,13 @@ impl Broker {
         }
     }
 
-    fn count(&self, wanted: &[PartitionFetch], found: &[FoundPartition], read: &ReadPass) {
+    fn count(
+        &self,
+        wanted: &[PartitionFetch],
+        found: &[FoundPartition],
+        read: &ReadPass,
+        is_browsing: bool,
+    ) {
         self.meters.fetches.increment(1);
         self.meters.fetched_bytes.increment(read.bytes);
         for ((wanted, found), read) in wanted.iter().zip(found).zip(&read.partitions) {
@@ -141,7 +153,9 @@ impl Broker {
                 (Ok(partition), Ok(read)) => {
                     let records = read.next_offset.since(wanted.offset);
                     self.meters.fetched_records.increment(records);
-                    partition.traffic.fetched(records, read.bytes);
+                    if !is_browsing {
+                        partition.traffic.fetched(records, read.bytes);
+                    }
                 }
                 _ => self.meters.fetch_refused.increment(1),
             }

@@ -32,7 +32,7 @@ pub(super) async fn plan(broker: &Broker) -> bool {
 }
 
 async fn next_moves(broker: &Broker, leaver: BrokerId) -> Result<(), ChangeError> {
-    let avoid = broker.unreachable();
+    let (avoid, limits) = (broker.unreachable(), broker.replica_limits());
     let moves = broker.state(|state| {
         let Some(replica) = state.broker(leaver).map(|known| known.replica) else {
             return Vec::new();
@@ -44,7 +44,7 @@ async fn next_moves(broker: &Broker, leaver: BrokerId) -> Result<(), ChangeError
             .filter(|(_, _, partition)| is_on_its_way(partition))
             .count();
         let room = MOVES_AT_A_TIME.saturating_sub(under_way);
-        state.plan_decommission(leaver, &avoid, room)
+        state.plan_decommission(leaver, &avoid, &limits, room)
     });
     if moves.is_empty() {
         return Ok(());

@@ -1,11 +1,12 @@
-//! Returns the memory of partitions that have hibernated to the operating system: the allocator would keep it.
+//! Returns free memory to the operating system: the allocator would keep it.
 //!
-//! Allocations wait meanwhile, so it is done only after most partitions have hibernated, not while they come and go.
+//! Allocations wait meanwhile, so it is done only after most partitions have hibernated or a load has ended. A load is
+//! recognised by the process's CPU time, which covers every protocol and needs no counter on the path of a batch.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use replication::process::blocking;
+use replication::process::{blocking, cpu_time};
 use replication::unmap_free_heap;
 
 use crate::Broker;
@@ -15,9 +16,43 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// Fewer Raft instances than this are not worth it: they take about 150 KiB each.
 const FREED_MIN: usize = 128;
 
+/// An interval with less CPU time than this is quiet.
+const BUSY_MIN: Duration = Duration::from_millis(100);
+
+/// A load has ended after this many calm intervals in a row. By default its partitions have hibernated by then.
+const CALM_INTERVALS: u32 = 6;
+
+/// Work that is too light to be seen as a load counts as one once it has taken this much CPU time.
+const LIGHT_WORK_MAX: Duration = Duration::from_secs(10);
+
+/// The work since a load last ended.
+#[derive(Default)]
+struct RecentWork {
+    total: Duration,
+    busiest_interval: Duration,
+    calm_intervals: u32,
+}
+
+impl RecentWork {
+    /// Counts the CPU time of an interval. Returns true once for each load that has ended or fallen to a quarter.
+    fn has_ended_with(&mut self, used: Duration) -> bool {
+        self.total += used;
+        self.busiest_interval = used.max(self.busiest_interval);
+        let has_fallen = self.busiest_interval >= BUSY_MIN && used <= self.busiest_interval / 4;
+        let is_calm = has_fallen || (used < BUSY_MIN && self.total >= LIGHT_WORK_MAX);
+        self.calm_intervals = if is_calm { self.calm_intervals + 1 } else { 0 };
+        let has_ended = self.calm_intervals >= CALM_INTERVALS;
+        if has_ended {
+            *self = Self::default();
+        }
+        has_ended
+    }
+}
+
 /// Runs until the broker stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut peak = 0;
+    let (mut work, mut cpu) = (RecentWork::default(), cpu_time());
     loop {
         tokio::select! {
             () = tokio::time::sleep(INTERVAL) => {}
@@ -26,10 +61,53 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         let open = broker.partitions.open().into_iter();
         let awake = open.filter(|(_, local)| !local.group.hibernates()).count();
         peak = awake.max(peak);
-        if awake <= peak / 4 && peak - awake >= FREED_MIN {
+        let have_hibernated = awake <= peak / 4 && peak - awake >= FREED_MIN;
+        if have_hibernated {
             peak = awake;
+        }
+        let before = std::mem::replace(&mut cpu, cpu_time());
+        let used = cpu.zip(before).map(|(now, then)| now.saturating_sub(then));
+        if used.is_some_and(|used| work.has_ended_with(used)) || have_hibernated {
             // Fails only during runtime shutdown.
             let _ = blocking(unmap_free_heap).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The intervals, counted from 1, in which a load ends. A phase is a number of intervals and the ms of each.
+    fn ends(phases: &[(usize, u64)]) -> Vec<usize> {
+        let mut work = RecentWork::default();
+        let used = phases.iter().flat_map(|&(count, ms)| vec![ms; count]);
+        let ended = (1..)
+            .zip(used)
+            .filter(|(_, ms)| work.has_ended_with(Duration::from_millis(*ms)));
+        ended.map(|(interval, _)| interval).collect()
+    }
+
+    #[test]
+    fn memory_returns_once_after_each_load() {
+        assert_eq!(ends(&[(4, 1_500), (96, 0), (1, 200), (99, 0)]), [10, 107]);
+        assert_eq!(ends(&[(4, 2_000), (1_000, 400)]), [10]);
+        assert_eq!(ends(&[(300, 50)]), [205]);
+    }
+
+    #[test]
+    fn nothing_is_done_at_rest_under_load_or_in_a_short_pause() {
+        assert!(ends(&[(10_000, 0)]).is_empty());
+        assert!(ends(&[(10_000, 500)]).is_empty());
+        assert!(ends(&[(9, 900), (5, 0), (9, 900), (5, 0)]).is_empty());
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn work_is_seen_in_the_cpu_time() {
+        let (before, began) = (cpu_time().unwrap(), std::time::Instant::now());
+        while cpu_time().unwrap() == before {
+            assert!(began.elapsed() < Duration::from_secs(30));
         }
     }
 }

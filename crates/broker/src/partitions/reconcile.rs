@@ -7,12 +7,12 @@
 
 mod delete;
 mod open;
+mod pace;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
 use metadata::BrokerAdminState;
 use model::{GroupId, PartitionIndex, TopicId};
 
@@ -20,7 +20,8 @@ use super::plan::{local_partitions, plan};
 use super::{OpenTopic, doubts};
 use crate::cluster_gossip::BrokerAddress;
 use crate::{Broker, StartError};
-use open::{ToOpen, open, to_open};
+use open::to_open;
+use pace::open_all;
 
 /// How soon what failed is tried again.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -97,13 +98,15 @@ impl Reconciler {
         }
         self.doomed.extend(plan.close);
         self.spare_returned(broker, &local).await;
+        // What was created while this broker was down has its leaders, and must not delay the start.
+        let is_paced = self.leftovers_found;
         if is_registered {
             self.find_leftovers(&local);
             self.delete_doomed(broker).await;
         } else {
             opening.retain(|wanted| self.stored.contains(&wanted.group()));
         }
-        let opened = open_all(broker, opening).await;
+        let opened = open_all(broker, opening, is_paced).await;
         let reported = !is_registered || doubts::report(broker).await;
         broker
             .partitions
@@ -145,15 +148,6 @@ pub(crate) async fn stored_groups(
     listed
         .map_err(|error| failed(error.to_string()))?
         .map_err(|error| failed(error.to_string()))
-}
-
-async fn open_all(broker: &Broker, opening: Vec<ToOpen>) -> bool {
-    let at_a_time = broker.settings().parallel_opens_max.max(1);
-    stream::iter(opening)
-        .map(|wanted| open(broker, wanted))
-        .buffer_unordered(at_a_time)
-        .fold(true, |all, is_done| async move { all && is_done })
-        .await
 }
 
 fn configure(topic: &OpenTopic) {

@@ -58,7 +58,7 @@ pub(super) fn not_proposed(partition: &LocalPartition, error: ProposeError) -> P
         }
         ProposeError::NoSpace(full) => ProduceBatchError::NoSpace {
             needed: full.needed,
-            free: full.free,
+            free: full.free.saturating_sub(full.kept_back),
         },
         ProposeError::Stopped { reason } => partition.stopped(&reason).into(),
         ProposeError::Unknown => ProduceBatchError::OutcomeUnknown,

@@ -7,8 +7,8 @@
 //!
 //! Not covered, and left to the log's own sequence check:
 //! - batches that had passed [`RecentRefusals::check`] when the one before them was refused;
-//! - batches whose slots were abandoned on a timeout: their refusals are not recorded;
-//! - batches forwarded to another broker: they are neither recorded nor checked here;
+//! - batches forwarded to another broker: they are neither recorded nor checked here. Only gRPC forwards, and the Rust
+//!   client sends one batch at a time until the partition knows it;
 //! - batches that the session takes more than 10 s after the refusal, because earlier ones waited that long.
 
 use std::collections::HashMap;

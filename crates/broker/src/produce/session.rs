@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use model::batch::Batch;
-use model::{Acks, PartitionIndex, TopicName};
+use model::{Acks, PartitionIndex, SpacePriority, TopicName};
 use replication::AnswerSink;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -27,6 +27,7 @@ pub struct ProduceSession<L = u64> {
     client_id: String,
     last_topic: LastTopic,
     home: CoreAffinity,
+    priority: SpacePriority,
     slots: Arc<ResultSlots<L>>,
     /// `slots`, as the sink for replication outcomes.
     sink: Arc<dyn AnswerSink>,
@@ -56,6 +57,7 @@ impl Broker {
             client_id: String::new(),
             last_topic: LastTopic::new(self),
             home: CoreAffinity::default(),
+            priority: SpacePriority::Producing,
             sink: slots.clone(),
             slots: slots.clone(),
         };
@@ -69,6 +71,11 @@ impl<L: Send + 'static> ProduceSession<L> {
     pub fn set_caller(&mut self, caller: Caller, client_id: &str) {
         self.caller = Some(caller);
         client_id.clone_into(&mut self.client_id);
+    }
+
+    /// Lets the following batches use disk space that is kept from producers.
+    pub fn set_priority(&mut self, priority: SpacePriority) {
+        self.priority = priority;
     }
 
     /// Submits a batch as it came from the client. Its result, good or bad, comes out of [`ProduceResults`] with `tag`;
@@ -109,7 +116,9 @@ impl<L: Send + 'static> ProduceSession<L> {
             Ok(located) => {
                 self.home.count(located.partition.group.runtime());
                 let (broker, sink) = (&self.broker, &self.sink);
-                unfinished.propose(broker, located, to, batch, sink).await
+                unfinished
+                    .propose(broker, located, to, batch, self.priority, sink)
+                    .await
             }
             Err(error) => Err(error),
         };
@@ -167,6 +176,7 @@ impl<L> SubmissionGuard<'_, L> {
         Located { topic, partition }: Located,
         to: Destination<'_>,
         mut batch: Batch,
+        priority: SpacePriority,
         sink: &Arc<dyn AnswerSink>,
     ) -> Result<(), ProduceBatchError> {
         if broker.is_queue_logs(&topic.topic) {
@@ -179,6 +189,12 @@ impl<L> SubmissionGuard<'_, L> {
             true => PartitionError::ShuttingDown.into(),
             false => not_proposed(&partition, error),
         };
+        if let Some((_, free)) = broker.short_follower(&partition.group, priority, bytes, false)
+            && partition.group.serves()
+        {
+            let needed = bytes;
+            return Err(ProduceBatchError::NoSpace { needed, free });
+        }
         // Take the partition's share first, so that waiting for it holds no broker-wide memory.
         let admission = partition.group.admit(bytes).await.map_err(refused)?;
         let memory = broker.produce_budget.take(bytes).await;
@@ -198,7 +214,9 @@ impl<L> SubmissionGuard<'_, L> {
         self.slots.propose(self.position, proposed)?;
         self.partition = Some(partition.clone());
         let tag = self.position.as_tag();
-        let proposed = admission.propose(batch, to.offset, sink, tag).await;
+        let proposed = admission
+            .propose(batch, to.offset, priority, sink, tag)
+            .await;
         proposed.map_err(refused)
     }
 }

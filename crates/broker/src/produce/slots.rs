@@ -243,6 +243,13 @@ impl<L> ResultSlots<L> {
     fn take_first(&self, queue: &mut SlotQueue<L>, results: &mut Vec<ProduceResult<L>>) {
         let at = queue.first;
         let Some(slot) = self.pop(queue) else { return };
+        // The client will send an unfinished batch again, and no later one may overtake it.
+        if let Some(numbered) = &slot.numbered
+            && !matches!(slot.state, ResultSlotState::Done(_))
+        {
+            let unknown = ProduceBatchError::OutcomeUnknown;
+            queue.refused.record(numbered, &unknown, Instant::now());
+        }
         let outcome = match slot.state {
             ResultSlotState::Done(outcome) => outcome,
             ResultSlotState::Submitted => None,

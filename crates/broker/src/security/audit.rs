@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::report::FindingCounter;
 use super::text::printable;
+use super::{ClientOrigin, LoginError};
 
 /// A finding that repeats is logged again after this long, with a count.
 const REPEAT_AFTER_MS: u64 = 60_000;
@@ -35,8 +36,18 @@ impl AuditRepeats {
     }
 }
 
+impl Default for AuditRepeats {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 #[derive(Default)]
-pub(super) struct AuditLog(Mutex<AuditBudget>);
+pub(super) struct AuditLog {
+    budget: Mutex<AuditBudget>,
+    /// Of the logins that could not be verified, whichever their host.
+    unverified: AuditRepeats,
+}
 
 #[derive(Default)]
 struct AuditBudget {
@@ -63,6 +74,25 @@ impl AuditLog {
         tracing::info!(target: "audit", %principal, host, api, %detail, count, skipped, "{event}");
     }
 
+    /// Logs a login that was turned away without a verdict, if the limits allow it.
+    pub(super) fn unverified_login(
+        &self,
+        origin: &ClientOrigin,
+        error: &LoginError,
+        now: Timestamp,
+    ) {
+        let Some((count, skipped)) = self.admit(&self.unverified, now) else {
+            return;
+        };
+        let (principal, host, api) = (
+            Principal::Anonymous,
+            origin.host.to_canonical(),
+            origin.listener,
+        );
+        let skipped = (skipped > 0).then_some(skipped);
+        tracing::info!(target: "audit", %principal, %host, api, detail = %error, count, skipped, "login failed");
+    }
+
     /// If a line is due: the occurrences that it stands for, and the lines skipped before it.
     fn admit(&self, repeats: &AuditRepeats, now: Timestamp) -> Option<(u64, u64)> {
         let now_ms = now.as_millis();
@@ -70,7 +100,7 @@ impl AuditLog {
         if now_ms.abs_diff(repeats.logged_ms.load(Relaxed)) < REPEAT_AFTER_MS {
             return None;
         }
-        let mut budget = self.0.lock();
+        let mut budget = self.budget.lock();
         if budget.second != now_ms / 1000 {
             budget.second = now_ms / 1000;
             budget.lines = 0;

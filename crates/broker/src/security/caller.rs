@@ -133,7 +133,8 @@ impl Caller {
         })
     }
 
-    /// Whether secrets may pass: the connection uses TLS, loopback or the admin socket.
+    /// Whether secrets may pass: the connection uses TLS, loopback or the admin socket, or the operator allows
+    /// plaintext passwords.
     pub fn is_private(&self) -> bool {
         self.session.is_private()
     }
@@ -211,6 +212,16 @@ impl Caller {
         self.ask(AccessQuestion { kind, name: "" })
     }
 
+    /// Checks for Describe on the cluster, or on the topic that stands for the metrics.
+    pub fn check_metrics(&self) -> Result<(), AccessDenied> {
+        self.ask(AccessQuestion::METRICS)
+    }
+
+    /// The verdict of [`Caller::check_metrics`] without audit or report.
+    pub fn may_read_metrics(&self) -> bool {
+        (self.session).may(AccessQuestion::METRICS, self.checks_expiry)
+    }
+
     /// Checks for Describe on every topic that a subscription's regular expression can ever match, since coordinators
     /// assign topics without knowing rights. It needs an allow rule on `*` or on a prefix of the pattern's literal
     /// start, and no deny rule that could match.
@@ -223,7 +234,7 @@ impl Caller {
 
     /// The allowed operations among those that Kafka lists for the resource's type, as a bit set (KIP-430).
     pub fn authorized_operations(&self, resource: Resource<'_>) -> i32 {
-        let operations = operations_on(resource.kind).iter();
+        let operations = resource.kind.operations().iter();
         let allowed = operations.filter(|operation| self.may(**operation, resource));
         allowed.fold(0, |set, operation| set | (1 << operation.code()))
     }
@@ -330,38 +341,5 @@ impl fmt::Debug for Caller {
             .field("host", &self.host())
             .field("api", &self.api)
             .finish_non_exhaustive()
-    }
-}
-
-/// Kafka's `AclEntry.supportedOperations`.
-const fn operations_on(kind: ResourceType) -> &'static [Operation] {
-    use Operation::{
-        Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe,
-        DescribeConfigs, DescribeTokens, IdempotentWrite, Read, Write,
-    };
-    match kind {
-        ResourceType::Topic => &[
-            Read,
-            Write,
-            Create,
-            Delete,
-            Alter,
-            Describe,
-            DescribeConfigs,
-            AlterConfigs,
-        ],
-        ResourceType::Group => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
-        ResourceType::Cluster => &[
-            Create,
-            Alter,
-            Describe,
-            ClusterAction,
-            DescribeConfigs,
-            AlterConfigs,
-            IdempotentWrite,
-        ],
-        ResourceType::TransactionalId => &[Write, Describe],
-        ResourceType::DelegationToken => &[Describe],
-        ResourceType::User => &[CreateTokens, DescribeTokens],
     }
 }

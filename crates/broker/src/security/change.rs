@@ -5,19 +5,25 @@ use std::time::Duration;
 
 use boxed::boxed;
 use credentials::{scram, token};
+use futures_util::future::join_all;
 use metadata::{
     AccessChange, AccessRefusal, ClusterState, Command, CommandReply, MetadataRefusal, TokenRecord,
     UserChange, UserExpectation,
 };
+use model::BrokerId;
 use model::access::{QuotaChange, ScramCredential, ScramMechanism, Secret, UserName};
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use super::Caller;
+use super::marks::{MarkCounts, remove_marks};
 use crate::state::{LEADER_RETRY, LEADER_WAIT_MAX};
 use crate::{Broker, ChangeError, Formation};
 
 const PASSWORD_BYTES_MAX: usize = 1024;
+
+/// How long a change waits for the other brokers.
+const SPREAD_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// How many entries a change has really added and removed.
 #[allow(missing_docs)]
@@ -60,7 +66,7 @@ impl Broker {
     pub async fn change_access(
         &self,
         caller: &Caller,
-        change: AccessChange,
+        mut change: AccessChange,
     ) -> Result<AccessChanged, AccessChangeError> {
         self.refresh_metadata().await;
         let closes = matches!(change, AccessChange::SetClosed(true));
@@ -70,9 +76,15 @@ impl Broker {
                 return Err(AccessChangeError::CannotClose { obstacles });
             }
         }
+        let marks = match &mut change {
+            AccessChange::UpdateRules { add, remove } => {
+                remove_marks(&self.access_state(), add, remove)
+            }
+            _ => MarkCounts::default(),
+        };
         let mut audit = AccessChangeAudit {
             caller,
-            lines: describe(&change),
+            lines: describe(&change, self.is_closed()),
             is_certain: false,
         };
         let outcome = self.propose_access(Command::ChangeAccess(change)).await;
@@ -81,7 +93,31 @@ impl Broker {
             Err(ChangeError::OutcomeUnknown) => {}
             _ => audit.lines.clear(),
         }
-        Ok(outcome?)
+        Ok(marks.correct(outcome?))
+    }
+
+    /// Waits up to 2 s until the other brokers have applied every change so far. Logs and returns those that have not
+    /// confirmed it: they may still serve clients by the previous users and rules.
+    #[boxed]
+    pub async fn spread_access(&self) -> Vec<BrokerId> {
+        self.refresh_metadata().await;
+        let others = self.other_brokers();
+        let confirms = async |id: BrokerId| {
+            let replica = self.state(|state| state.broker(id).map(|known| known.replica));
+            match replica.filter(|_| self.gossip.is_reachable(id)) {
+                Some(replica) => (self.metadata.await_applied_at(replica, SPREAD_WAIT_MAX)).await,
+                None => false,
+            }
+        };
+        let confirmed = join_all(others.iter().copied().map(confirms)).await;
+        let pending = others.into_iter().zip(confirmed);
+        let pending: Vec<_> = pending
+            .filter_map(|(id, has)| (!has).then_some(id))
+            .collect();
+        for broker in &pending {
+            tracing::warn!(%broker, "a broker has not confirmed a change of users, rules or quotas");
+        }
+        pending
     }
 
     async fn propose_access(&self, command: Command) -> Result<AccessChanged, ChangeError> {
@@ -235,7 +271,7 @@ impl Drop for AccessChangeAudit<'_> {
 }
 
 /// One line for each part of a change, without secrets.
-fn describe(change: &AccessChange) -> Vec<String> {
+fn describe(change: &AccessChange, is_closed: bool) -> Vec<String> {
     let line = match change {
         AccessChange::SetClosed(true) => "closed the cluster".to_owned(),
         AccessChange::SetClosed(false) => "opened the cluster".to_owned(),
@@ -247,7 +283,11 @@ fn describe(change: &AccessChange) -> Vec<String> {
         AccessChange::CreateSession { token, .. } => describe_token("session token", token),
         AccessChange::DeleteToken(id) => format!("revoked token {id}"),
         AccessChange::UpdateRules { add, remove } => {
-            let added = add.iter().map(|rule| format!("added rule: {rule}"));
+            let effect = match is_closed {
+                true => "",
+                false => "; it refuses nothing while the cluster is open",
+            };
+            let added = add.iter().map(|rule| format!("added rule: {rule}{effect}"));
             let removed = remove.iter().map(|rule| format!("removed rule: {rule}"));
             return added.chain(removed).collect();
         }

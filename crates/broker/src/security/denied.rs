@@ -63,8 +63,10 @@ impl AccessDenied {
         let principal = (rights.user.cloned()).map_or(Principal::Anonymous, Principal::User);
         let (operation, resource) = (question.right().0, resource_of(question));
         let is_unauthenticated = question.kind == AccessQuestionKind::Admission;
-        // An anonymous client needs a user, not a rule that would admit every client.
-        let remedy = remedy(rights, question).filter(|_| !is_unauthenticated);
+        // An anonymous client needs a user, not a rule that would admit every client or give all of them the cluster.
+        let is_on_cluster = question.right().1.kind == ResourceType::Cluster;
+        let needs_user = is_unauthenticated || (is_on_cluster && rights.user.is_none());
+        let remedy = remedy(rights, question).filter(|_| !needs_user);
         let remedy = remedy.unwrap_or_default();
         let message = if is_unauthenticated {
             "the cluster is closed and the client has no credentials of an existing user; log in with a password, \
@@ -205,6 +207,7 @@ fn resource_of(question: AccessQuestion<'_>) -> String {
     let name = printable(question.name, NAME_BYTES_MAX);
     match (question.kind, question.right().1.kind) {
         (AccessQuestionKind::Pattern, _) => format!("every topic that can match `{name}`"),
+        (AccessQuestionKind::Metrics, _) => "the metrics".to_owned(),
         (_, ResourceType::Cluster) => Resource::CLUSTER.to_string(),
         (_, kind) => match AmqpResource::of(kind, question.name) {
             Some(resource) => resource.description(),
@@ -246,16 +249,37 @@ fn remedy(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Option<Stri
 
 /// The command that adds an allow rule or removes a deny rule.
 fn command(rule: &AccessRule) -> Option<String> {
+    match rule.permission {
+        Permission::Allow => command_with("allow", rule),
+        Permission::Deny => revoke_command(rule),
+    }
+}
+
+pub(super) fn revoke_command(rule: &AccessRule) -> Option<String> {
     let verb = match rule.permission {
-        Permission::Allow => "allow",
+        Permission::Allow => "revoke",
         Permission::Deny => "revoke --deny",
+    };
+    command_with(verb, rule)
+}
+
+/// The command that keeps a rule on the topics `*` from covering queues and exchanges.
+pub(super) fn topics_only_command(rule: &AccessRule) -> Option<String> {
+    command_with(&format!("{} --topics-only", rule.permission), rule)
+}
+
+fn command_with(verb: &str, rule: &AccessRule) -> Option<String> {
+    let literal = if rule.has_literal_star() {
+        " --literal"
+    } else {
+        ""
     };
     let host = |host: IpAddr| format!(" --host {host}");
     let host = rule.host.map(host).unwrap_or_default();
     let grantee = grantee_argument(&rule.grantee);
     let grantee = shell_word(&grantee)?;
     let (operation, kind) = (rule.operation, rule.resource_type);
-    let command = format!("strand security {verb}{host} {grantee} {operation}");
+    let command = format!("strand security {verb}{literal}{host} {grantee} {operation}");
     if kind == ResourceType::Cluster {
         return Some(format!("{command} {kind}"));
     }

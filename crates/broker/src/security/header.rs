@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use credentials::{AuthorizationHeader, token};
+use model::access::{PRINCIPAL_NAME_BYTES_MAX, Secret, UserName};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::applied::AccessStamp;
+use super::login::UserLogin;
 use super::login_error::LoginFailure;
 use super::report::FindingCounter;
 use super::{Caller, ClientOrigin, LoginError};
@@ -79,7 +81,11 @@ impl HeaderLogins {
             };
             match outcome {
                 Ok(caller) => return Ok(caller),
-                Err(error) if error == LoginError::Busy || broker.is_closed() => {
+                // In plaintext the header may be a proxy's, whose calls must not depend on its verification.
+                Err(error)
+                    if broker.is_closed()
+                        || (error == LoginError::Busy && self.origin.is_encrypted) =>
+                {
                     error.delay().await;
                     return Err(error);
                 }
@@ -138,7 +144,7 @@ impl HeaderLogins {
         if security.applied.stamp().awaits_registration() {
             return Err(LoginError::NotJoined);
         }
-        if self.origin.is_encrypted {
+        if security.accepts_secrets(&self.origin) {
             broker.refresh_for_login().await;
         }
         let _turn = self.verifying.lock().await;
@@ -169,18 +175,49 @@ impl HeaderLogins {
 
     async fn verify(&self, broker: &Broker, header: &[u8]) -> Result<Caller, LoginFailure> {
         let origin = &self.origin;
-        if !origin.is_encrypted {
+        if !broker.security.accepts_secrets(origin) {
             return Err(LoginError::NeedsTls.into());
         }
         let parsed = AuthorizationHeader::parse(header);
         let parsed = parsed.map_err(|error| LoginFailure::rejected(None, error))?;
         let login = match parsed {
             AuthorizationHeader::Basic { user, password } => {
-                broker.verify_password(origin, &user, password).await?
+                self.verify_basic(broker, &user, password).await?
             }
             AuthorizationHeader::Bearer(bearer) => broker.verify_bearer(origin, bearer).await?,
         };
-        broker.security.start_session(origin, login)
+        broker.security.start_session_by_secret(origin, login)
+    }
+
+    /// `user` ends at the first colon, as RFC 7617 says. A name may have colons too, so after a failure the longest
+    /// existing user that fits is tried. Without one a decoy is, so that the delay reveals no name.
+    async fn verify_basic(
+        &self,
+        broker: &Broker,
+        user: &str,
+        password: Secret,
+    ) -> Result<UserLogin, LoginFailure> {
+        let verified = broker
+            .verify_password(&self.origin, user, password.clone())
+            .await;
+        let failure = match verified {
+            Err(failure) if password.expose().contains(':') => failure,
+            verified => return verified,
+        };
+        let pair = format!("{user}:{}", password.expose());
+        let ends = pair.match_indices(':').map(|(at, _)| at).skip(1);
+        let exists = |name| UserName::new(name).is_ok_and(|name| broker.user(&name).is_some());
+        let ends = ends.take_while(|at| *at <= PRINCIPAL_NAME_BYTES_MAX);
+        match ends.filter(|at| exists(&pair[..*at])).last() {
+            Some(at) => {
+                let password = Secret::new(&pair[at + 1..]);
+                (broker.verify_password(&self.origin, &pair[..at], password)).await
+            }
+            None => {
+                let _ = broker.verify_password(&self.origin, "", password).await;
+                Err(failure)
+            }
+        }
     }
 }
 

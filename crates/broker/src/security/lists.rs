@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 
 use metadata::{AccessState, TokenRecord, UserRecord};
+use model::TopicName;
 use model::access::{
-    AccessRule, Finding, Operation, QuotaEntity, QuotaKey, QuotaRate, Resource, RuleFilter,
-    UserName,
+    AccessRule, Finding, METRICS_RESOURCE, Operation, QuotaEntity, QuotaKey, QuotaRate, Resource,
+    ResourceType, RuleFilter, UserName,
 };
 
 use crate::Broker;
@@ -35,7 +36,8 @@ impl Broker {
             .collect()
     }
 
-    /// Up to `limit` rules that the filter selects and that sort after `after`, in order.
+    /// Up to `limit` rules that the filter selects and that sort after `after`, in order. Marks are left out: see
+    /// [`Broker::is_topics_only`].
     pub fn rules(
         &self,
         filter: &RuleFilter,
@@ -43,8 +45,19 @@ impl Broker {
         limit: usize,
     ) -> Vec<AccessRule> {
         let state = self.access_state();
-        let selected = state.rules_after(after).filter(|rule| filter.matches(rule));
+        let is_selected = |rule: &&AccessRule| !rule.is_topics_only_mark() && filter.matches(rule);
+        let selected = state.rules_after(after).filter(is_selected);
         selected.take(limit).cloned().collect()
+    }
+
+    /// Whether exactly this rule exists.
+    pub fn has_rule(&self, rule: &AccessRule) -> bool {
+        (self.security.applied).read(|view| view.state.has_rule(rule))
+    }
+
+    /// Whether this rule is on the topics `*`, and has the mark that leaves out queues and exchanges.
+    pub fn is_topics_only(&self, rule: &AccessRule) -> bool {
+        (rule.topics_only_mark()).is_some_and(|mark| self.has_rule(&mark))
     }
 
     /// The quotas, sorted by entity and key.
@@ -66,8 +79,22 @@ impl Broker {
     ) -> Option<AccessRule> {
         let host = host.map(|host| host.to_canonical());
         self.security.applied.read(|view| {
-            let decision = view.state.decide(user, host, operation, resource);
-            decision.rule().cloned()
+            let decide = |resource| view.state.decide(user, host, operation, resource);
+            let (own, of_cluster) = (decide(resource), decide(Resource::CLUSTER));
+            // As in `ClientRights::allow`, a right on the cluster also allows the metrics and new topics.
+            let is_covered = match (operation, resource.kind) {
+                (Operation::Describe, ResourceType::Topic) => {
+                    resource.name == METRICS_RESOURCE && own.rule().is_none()
+                }
+                (Operation::Create, ResourceType::Topic) => {
+                    TopicName::new(resource.name).is_ok() && !own.is_allowed()
+                }
+                _ => false,
+            };
+            match is_covered && of_cluster.is_allowed() {
+                true => of_cluster.rule().cloned(),
+                false => own.rule().cloned(),
+            }
         })
     }
 
@@ -77,7 +104,7 @@ impl Broker {
     }
 
     /// A cheap copy, so that a long scan holds no lock.
-    fn access_state(&self) -> AccessState {
+    pub(super) fn access_state(&self) -> AccessState {
         self.security.applied.read(|view| view.state.clone())
     }
 }

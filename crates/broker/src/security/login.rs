@@ -20,6 +20,8 @@ use crate::Broker;
 pub(super) struct UserLogin {
     pub(super) user: UserName,
     pub(super) expires: Option<Timestamp>,
+    /// Whether its secret was sent in plaintext, which only an open cluster has accepted.
+    pub(super) ends_when_closed: bool,
     serial: u64,
     secret: LoginSecret,
 }
@@ -39,6 +41,7 @@ impl UserLogin {
         Self {
             user: user.clone(),
             expires: None,
+            ends_when_closed: false,
             serial: record.serial,
             secret,
         }
@@ -61,6 +64,9 @@ impl UserLogin {
             return Some("the user was deleted");
         };
         match self.secret {
+            _ if self.ends_when_closed && state.is_closed() => {
+                Some("the cluster was closed, and the login did not use TLS")
+            }
             LoginSecret::Password { serial } if serial != record.password_serial => {
                 Some("the password was changed")
             }
@@ -99,6 +105,16 @@ impl BrokerSecurity {
                 ..UserLogin::new(&known.user, record, LoginSecret::Token(id))
             })
         })
+    }
+
+    /// [`BrokerSecurity::start_session`] for a client that has sent its password or token itself.
+    pub(super) fn start_session_by_secret(
+        self: &Arc<Self>,
+        origin: &ClientOrigin,
+        mut login: UserLogin,
+    ) -> Result<Caller, LoginFailure> {
+        self.note_sent_secret(origin, &mut login);
+        self.start_session(origin, login)
     }
 
     /// Starts the session of a verified login, unless that has expired or was revoked meanwhile.
@@ -174,32 +190,35 @@ impl Broker {
         Caller::new(ClientSession::new(&self.security, Principal::Admin, None))
     }
 
-    /// The credential to verify a password against, by the first of `mechanisms` that the user has, and the login
-    /// that the right password gives. Without one it is a decoy, so that the client sees the same messages and delays.
-    pub(super) fn password_credential(
+    /// The user's credential for each of `mechanisms`, and the login that the right password gives. A missing one is a
+    /// decoy, so that the client sees the same messages and delays.
+    pub(super) fn credentials_of<const N: usize>(
         &self,
         name: &str,
-        mechanisms: &[ScramMechanism],
-    ) -> (ScramCredential, Result<UserLogin, LoginFailure>) {
-        let first = mechanisms.first().copied();
-        let first = first.unwrap_or(ScramMechanism::Sha256);
-        let decoy = scram::decoy(first, name, &self.decoy_seed());
-        let found = self.security.applied.read(|view| {
-            let user = UserName::new(name).ok()?;
-            let record = view.state.user(&user)?;
-            let credential = mechanisms.iter().find_map(|one| record.credential(*one));
-            let serial = record.password_serial;
-            let login = UserLogin::new(&user, record, LoginSecret::Password { serial });
-            Some((credential.cloned(), login))
-        });
-        match found {
-            Some((Some(credential), login)) => (credential, Ok(login)),
-            Some((None, login)) => {
-                let cause = "the user has no password for this mechanism";
-                (decoy, Err(LoginFailure::failed(Some(&login.user), cause)))
+        mechanisms: [ScramMechanism; N],
+    ) -> ([ScramCredential; N], Result<UserLogin, LoginFailure>) {
+        let found = UserName::new(name).ok();
+        let found = found.and_then(|user| Some((self.user(&user)?, user)));
+        let stored = |one| found.as_ref()?.0.credential(one).cloned();
+        let seed = self.decoy_seed();
+        let credentials =
+            mechanisms.map(|one| stored(one).unwrap_or(scram::decoy(one, name, &seed)));
+        let login = match &found {
+            Some((record, user)) if mechanisms.iter().any(|one| stored(*one).is_some()) => {
+                let serial = record.password_serial;
+                Ok(UserLogin::new(
+                    user,
+                    record,
+                    LoginSecret::Password { serial },
+                ))
             }
-            None => (decoy, Err(LoginFailure::unknown_user(name))),
-        }
+            Some((_, user)) => {
+                let cause = "the user has no password for this mechanism";
+                Err(LoginFailure::failed(Some(user), cause))
+            }
+            None => Err(LoginFailure::unknown_user(name)),
+        };
+        (credentials, login)
     }
 
     /// The first broker's disk id: random, equal on all brokers, and unlike the cluster id not shown to clients. If
@@ -209,7 +228,8 @@ impl Broker {
         *first.unwrap_or(self.settings.identity.disk).as_bytes()
     }
 
-    /// Verifies a password, or one of that user's tokens in its place.
+    /// Verifies a password, or one of that user's tokens in its place. Kafka's tools can give each mechanism another
+    /// password, and each is valid here.
     pub(super) async fn verify_password(
         &self,
         origin: &ClientOrigin,
@@ -220,8 +240,9 @@ impl Broker {
         if let Some(login) = by_token.filter(|login| login.user.as_str() == name) {
             return Ok(login);
         }
-        let (credential, login) = self.password_credential(name, ScramMechanism::ALL);
-        let work = move || scram::verify_password(&credential, &password);
+        let mechanisms = [ScramMechanism::Sha256, ScramMechanism::Sha512];
+        let (credentials, login) = self.credentials_of(name, mechanisms);
+        let work = move || (credentials.iter()).any(|one| scram::verify_password(one, &password));
         let is_right = self.security.logins.verify(origin.host, work).await?;
         let login = login?;
         match is_right {
@@ -244,16 +265,7 @@ impl Broker {
             let login = security.token_login(&bearer);
             return login.ok_or_else(|| LoginFailure::failed(None, "unknown or revoked token"));
         }
-        let verifier = security.jwt.read().clone();
-        let Some(verifier) = verifier else {
-            let reason = "the token is not one of this cluster, and the broker accepts no JWTs; use a token from \
-                          `strand security token create`, or set `jwt_keys`";
-            return Err(LoginFailure::rejected(None, reason));
-        };
-        let now = self.clock.now();
-        let work = move || verifier.verify(&bearer, now);
-        let verified = security.logins.verify(origin.host, work).await?;
-        let verified = verified.map_err(|error| LoginFailure::rejected(None, error))?;
+        let verified = self.verify_jwt(origin, &bearer).await?;
         let user = UserName::new(&verified.user).ok();
         let login = user.and_then(|user| security.issued_login(&user));
         Ok(UserLogin {

@@ -10,6 +10,7 @@ use thiserror::Error;
 use super::report::{FindingCounter, FindingKey};
 use super::text::{NAME_BYTES_MAX, printable, shell_word};
 use super::{BrokerSecurity, ClientOrigin};
+use crate::Broker;
 
 /// Slows down guessing and tight retry loops (KIP-306).
 const FAILED_LOGIN_DELAY: Duration = Duration::from_millis(100);
@@ -27,13 +28,18 @@ pub enum LoginError {
     #[error("login failed: {reason}")]
     Rejected { reason: String },
     /// A password or token was sent in plaintext.
-    #[error("passwords and tokens are accepted only over TLS; connect with TLS")]
+    #[error(
+        "a closed cluster accepts passwords and tokens only over TLS; connect with TLS, or start the brokers with \
+         --allow-plaintext-passwords"
+    )]
     NeedsTls,
     /// An earlier login no longer holds.
     #[error("the session has ended: {reason}; log in again")]
     SessionEnded { reason: &'static str },
-    /// Too many logins wait to be verified. The client may retry.
-    #[error("too many logins are waiting to be verified; try again in a moment")]
+    /// The credentials cannot be verified now. The client may retry.
+    #[error(
+        "too many logins are waiting to be verified, or the JWT issuer's keys are not available yet; try again in a moment"
+    )]
     Busy,
     /// This broker's users and rules may be stale. The client may retry at another broker.
     #[error(
@@ -57,7 +63,7 @@ pub(super) struct LoginFailure {
     pub(super) error: LoginError,
     /// Only an existing user.
     principal: Principal,
-    cause: String,
+    pub(super) cause: String,
     remedy: String,
 }
 
@@ -105,6 +111,13 @@ impl From<LoginError> for LoginFailure {
     }
 }
 
+impl Broker {
+    /// Counts, reports and audits a login that a listener has refused before it looked at any secret.
+    pub fn report_refused_login(&self, origin: &ClientOrigin, method: &str, reason: &dyn Display) {
+        (self.security).login_failed(origin, method, LoginFailure::failed(None, reason));
+    }
+}
+
 impl BrokerSecurity {
     /// Counts, reports and audits a failed login. Returns the error for the client, and the finding if the credentials
     /// were at fault.
@@ -114,13 +127,20 @@ impl BrokerSecurity {
         method: &str,
         failure: LoginFailure,
     ) -> (LoginError, Option<Arc<FindingCounter>>) {
-        if failure.error == LoginError::Busy {
-            self.meters.logins_busy.increment(1);
-            return (LoginError::Busy, None);
-        }
+        let is_busy = failure.error == LoginError::Busy;
         // Current metadata might accept the credentials.
-        if failure.error == LoginError::NotJoined || !self.applied.stamp().is_registered() {
-            return (LoginError::NotJoined, None);
+        let is_stale =
+            failure.error == LoginError::NotJoined || !self.applied.stamp().is_registered();
+        if is_busy || is_stale {
+            self.meters.logins_busy.increment(u64::from(is_busy));
+            let error = if is_busy {
+                LoginError::Busy
+            } else {
+                LoginError::NotJoined
+            };
+            self.audit
+                .unverified_login(origin, &error, self.clock.now());
+            return (error, None);
         }
         let key = FindingKey {
             kind: FindingKind::FailedLogin,

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use metadata::AccessState;
-use model::access::{Operation, Resource, ResourceType, UserName};
+use metadata::{AccessDecision, AccessState};
+use model::access::{METRICS_RESOURCE, Operation, Resource, ResourceType, UserName};
 
 use super::pattern::literal_prefixes;
 
@@ -27,12 +27,19 @@ pub(super) enum AccessQuestionKind {
     IdempotentWrite,
     /// Describe on every topic that the regular expression can match.
     Pattern,
+    /// Describe on the cluster or on [`METRICS_RESOURCE`].
+    Metrics,
 }
 
 impl<'a> AccessQuestion<'a> {
     pub(super) const ADMISSION: AccessQuestion<'static> = AccessQuestion {
         kind: AccessQuestionKind::Admission,
         name: "",
+    };
+
+    pub(super) const METRICS: AccessQuestion<'static> = AccessQuestion {
+        kind: AccessQuestionKind::Metrics,
+        name: METRICS_RESOURCE,
     };
 
     pub(super) const fn of(operation: Operation, resource: Resource<'a>) -> Self {
@@ -51,7 +58,9 @@ impl<'a> AccessQuestion<'a> {
             | AccessQuestionKind::OnAny(operation, kind) => (operation, Resource { kind, name }),
             AccessQuestionKind::CreateTopic => (Operation::Create, Resource::topic(name)),
             AccessQuestionKind::IdempotentWrite => (Operation::IdempotentWrite, Resource::CLUSTER),
-            AccessQuestionKind::Pattern => (Operation::Describe, Resource::topic(name)),
+            AccessQuestionKind::Pattern | AccessQuestionKind::Metrics => {
+                (Operation::Describe, Resource::topic(name))
+            }
         }
     }
 }
@@ -86,6 +95,10 @@ impl ClientRights<'_> {
                     || state.allows_on_any(user, host, Operation::Write, ResourceType::Topic)
             }
             AccessQuestionKind::Pattern => self.hidden_prefix(question.name).is_none(),
+            AccessQuestionKind::Metrics => match state.decide(user, host, operation, resource) {
+                AccessDecision::NoRule => allows(operation, Resource::CLUSTER),
+                decision => decision.is_allowed(),
+            },
         }
     }
 

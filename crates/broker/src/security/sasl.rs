@@ -42,15 +42,16 @@ pub enum SaslStep {
 }
 
 impl Broker {
-    /// The mechanisms offered on a connection. Those that send the secret itself need TLS.
+    /// The mechanisms offered on a connection. In a closed cluster, those that send the secret itself need TLS.
     pub fn sasl_mechanisms(&self, origin: &ClientOrigin) -> Vec<&'static str> {
-        let offered = SaslMechanism::for_kafka(origin.is_encrypted).into_iter();
+        let offered = SaslMechanism::for_kafka(self.security.accepts_secrets(origin)).into_iter();
         offered.map(SaslMechanism::name).collect()
     }
 
     /// Begins a login; `None` if the mechanism is not offered on this connection.
     pub fn sasl(self: &Arc<Self>, mechanism: &str, origin: &ClientOrigin) -> Option<SaslExchange> {
-        let mut offered = SaslMechanism::for_kafka(origin.is_encrypted).into_iter();
+        let mut offered =
+            SaslMechanism::for_kafka(self.security.accepts_secrets(origin)).into_iter();
         let mechanism = offered.find(|offered| offered.name() == mechanism)?;
         let expected = match mechanism {
             SaslMechanism::Scram(hash) => SaslExpectation::ScramFirst(hash),
@@ -96,7 +97,7 @@ impl SaslExchange {
             SaslExpectation::ScramFirst(mechanism) => {
                 let first = ClientFirst::parse(message).map_err(malformed)?;
                 broker.refresh_for_login().await;
-                let (credential, login) = broker.password_credential(first.user(), &[mechanism]);
+                let ([credential], login) = broker.credentials_of(first.user(), [mechanism]);
                 let (challenge, reply) = first.challenge(credential).map_err(malformed)?;
                 self.expected = SaslExpectation::ScramFinal(Box::new((challenge, login)));
                 Ok(SaslStep::Continue(reply))
@@ -108,13 +109,14 @@ impl SaslExchange {
                 let login = login?;
                 let reply =
                     reply.map_err(|error| LoginFailure::failed(Some(&login.user), error))?;
-                self.finish(login, reply)
+                let caller = broker.security.start_session(origin, self.limited(login))?;
+                Ok(SaslStep::Done { reply, caller })
             }
             SaslExpectation::Plain => {
                 let (name, password) = sasl::plain(message).map_err(malformed)?;
                 broker.refresh_for_login().await;
                 let login = broker.verify_password(origin, &name, password).await?;
-                self.finish(login, Vec::new())
+                self.finish_by_secret(login)
             }
             SaslExpectation::Bearer => {
                 let (claimed, bearer) = sasl::oauth_bearer(message).map_err(malformed)?;
@@ -124,7 +126,7 @@ impl SaslExchange {
                     let reason = "the authorization id is not the token's user; leave it empty";
                     return Err(LoginFailure::rejected(Some(&login.user), reason));
                 }
-                self.finish(login, Vec::new())
+                self.finish_by_secret(login)
             }
             SaslExpectation::Nothing => Err(malformed(
                 "the SASL exchange is over; begin with a new handshake",
@@ -132,13 +134,20 @@ impl SaslExchange {
         }
     }
 
-    fn finish(&self, mut login: UserLogin, reply: Vec<u8>) -> Result<SaslStep, LoginFailure> {
+    fn finish_by_secret(&self, login: UserLogin) -> Result<SaslStep, LoginFailure> {
+        let security = &self.broker.security;
+        let caller = security.start_session_by_secret(&self.origin, self.limited(login))?;
+        let reply = Vec::new();
+        Ok(SaslStep::Done { reply, caller })
+    }
+
+    /// Applies `session_lifetime_max`.
+    fn limited(&self, mut login: UserLogin) -> UserLogin {
         let broker = &self.broker;
         let lifetime_max = broker.settings.security.session_lifetime_max;
         let latest = lifetime_max.map(|lifetime| broker.clock.now().plus(lifetime));
         login.expires = login.expires.into_iter().chain(latest).min();
-        let caller = broker.security.start_session(&self.origin, login)?;
-        Ok(SaslStep::Done { reply, caller })
+        login
     }
 }
 

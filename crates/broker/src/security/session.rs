@@ -114,7 +114,7 @@ impl ClientSession {
     /// Forwarded requests count as private: only authenticated brokers forward, over TLS.
     pub(super) fn is_private(&self) -> bool {
         let is_local = self.host.is_some_and(|host| host.is_loopback());
-        (self.origin.as_ref()).is_none_or(|origin| origin.is_encrypted || is_local)
+        (self.origin.as_ref()).is_none_or(|origin| self.security.is_protected(origin) || is_local)
     }
 
     pub(super) fn expires(&self) -> Option<Timestamp> {

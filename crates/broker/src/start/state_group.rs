@@ -1,5 +1,5 @@
-//! Opens the local replica of a state group (the metadata or a service's). A damaged one is first repaired from
-//! the reachable peers, without a timeout.
+//! Opens the local replica of a state group (the metadata or a service's). One that is damaged or in doubt is
+//! first restored from the reachable peers, without a timeout.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -73,6 +73,11 @@ async fn open_as<M: StateMachine>(
         match opened.await {
             Ok(group) => return Ok(group),
             Err(OpenGroupError::Repairing { .. }) => {}
+            Err(OpenGroupError::InDoubt { since, .. }) if formation != Formation::Alone => {
+                let gossip = gossip.clone();
+                let others = Arc::new(move || gossip.replicas());
+                replication.readmit_state_group(id.number, id.name, others, since);
+            }
             Err(error) if error.is_damage() && formation != Formation::Alone => {
                 tracing::error!(group = id.name, %error, "what is kept here is damaged, and repaired from the other brokers");
                 repair(replication, gossip, id, error.suspect()).await;

@@ -27,6 +27,21 @@ impl ClusterMachine {
     pub(crate) fn access(&self) -> Arc<AppliedAccess> {
         self.access.clone()
     }
+
+    /// Whether a command must pass on a full disk: it is part of a start, or an operator needs it to free space.
+    pub(crate) fn frees_space(command: &[u8]) -> bool {
+        Command::decode(command).is_ok_and(|command| match command {
+            Command::CreateTopic(_)
+            | Command::AddPartitions(_)
+            | Command::AllocateProducerIds(_)
+            | Command::EnableQueues(_) => false,
+            Command::ChangeAccess(change) => !matches!(
+                change,
+                AccessChange::CreateToken(_) | AccessChange::UpdateQuotas(_)
+            ),
+            _ => true,
+        })
+    }
 }
 
 impl StateMachine for ClusterMachine {

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use metadata::ReplicaPlacement;
-use model::ReplicaId;
+use model::{DiskHeadroom, ReplicaId, SpacePriority};
 
+use crate::gossip::PLENTY_BYTES;
 use crate::{Broker, ChangeError};
 
 /// What an empty replica takes on the disk: its directory, a few small files, and what its log keeps back.
@@ -28,14 +29,17 @@ impl Broker {
             let Some(broker) = self.broker_of(replica) else {
                 continue;
             };
+            let writable = |headroom: DiskHeadroom| headroom.of(SpacePriority::Producing);
             let (limit, free) = if replica == self.replica() {
                 (
                     Some(self.settings.replicas_max),
-                    self.replication.free_bytes(),
+                    self.replication.measure_headroom().map(writable),
                 )
             } else {
                 let load = self.gossip.load(broker).unwrap_or_default();
-                (load.replicas_max, load.free_bytes)
+                // Headroom is reported only up to a limit.
+                let short = load.headroom.map(writable).filter(|it| *it < PLENTY_BYTES);
+                (load.replicas_max, short.or(load.free_bytes))
             };
             let wanted = held.get(&replica).unwrap_or(&0) + added;
             if let Some(limit) = limit.filter(|limit| wanted > *limit) {

@@ -12,6 +12,7 @@ use model::{PartitionIndex, TopicId, TopicName};
 use tokio::time::{Instant, timeout_at};
 
 use super::placing::PlacementGuard;
+use super::update::warn_of_configs;
 use super::{CreateTopic, TopicCreation, TopicDetails};
 use crate::{Broker, ChangeError};
 
@@ -49,10 +50,9 @@ impl Broker {
             return self.would_create(&new, deadline).await;
         }
         let warning = self.propose_topic(&new, deadline).await?;
-        Ok(TopicCreation {
-            topic: self.topic(&new.name)?,
-            warning,
-        })
+        let topic = self.topic(&new.name)?;
+        warn_of_configs(&topic, &[]);
+        Ok(TopicCreation { topic, warning })
     }
 
     /// Places the topic, proposes it, and waits until it shows in the table. Until the deadline it waits for the

@@ -129,6 +129,7 @@ impl Broker {
             high_watermark: Offset::ZERO,
             term: Term::ZERO,
             bytes: 0,
+            has_current_offsets: false,
             problem: None,
             doubts: self.doubts_of(partition),
         }
@@ -178,8 +179,14 @@ impl Broker {
         partition: &LocalPartition,
     ) -> PartitionDetails {
         let status = partition.group.status();
+        let hears_leader = hears_leader(partition, planned.term);
+        let here = self.settings.identity.broker;
+        let follows = status.leader.is_some_and(|leader| leader != self.replica())
+            && hears_leader
+            && planned.in_sync.contains(&here);
         PartitionDetails {
-            hears_leader: hears_leader(partition, planned.term),
+            hears_leader,
+            has_current_offsets: status.stopped.is_none() && (status.serves || follows),
             log_start: status.log_start,
             high_watermark: status.high_watermark,
             // Newer than the last leader's term during an election.

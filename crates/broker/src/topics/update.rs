@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use boxed::boxed;
 use metadata::command::UpdateTopicConfigs;
 use metadata::config::{ConfigError, in_stored_form};
-use metadata::{ClusterState, Command, MetadataRefusal};
+use metadata::{ClusterState, Command, MetadataRefusal, TopicConfigDescription};
 use model::TopicName;
 
 use super::TopicDetails;
@@ -45,7 +45,22 @@ impl Broker {
         }
         self.change(command).await?;
         self.caught_up().await;
-        self.topic(name)
+        let changed = self.topic(name)?;
+        warn_of_configs(&changed, &topic.describe_configs());
+        Ok(changed)
+    }
+}
+
+/// Logs the configs that lack Kafka's effect: Kafka's responses cannot warn. Skips defaults and the values in `before`,
+/// which tools such as MirrorMaker set again and again.
+pub(super) fn warn_of_configs(topic: &TopicDetails, before: &[TopicConfigDescription]) {
+    for config in &topic.configs {
+        if let Some(reason) = &config.note
+            && config.value != config.default
+            && !before.contains(config)
+        {
+            tracing::warn!(topic = %topic.name, config = config.name, reason, "a topic config is stored but not in force");
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Several brokers in one process, on a network of channels.
 
+mod creating;
 mod cut_off;
 mod evenness;
 mod failover;

@@ -12,7 +12,7 @@ async fn a_full_disk_refuses_batches_serves_reads_and_recovers_without_a_restart
     let node = start(disk.mount()).await;
     node.create("t", 1, &[]).await;
     node.produce_values("t", numbered("v", 10)).await;
-    disk.set_capacity(8 << 20);
+    disk.leave_free(12 << 20);
     let value = "x".repeat(900_000);
     let mut refused = None;
     for _ in 0..20 {
@@ -69,7 +69,7 @@ async fn records_are_deleted_on_a_full_disk_to_make_room() {
     node.create("t", 1, &[("segment.bytes", "65536")]).await;
     let values: Vec<_> = (0..300).map(|_| "x".repeat(10_000)).collect();
     node.produce_values("t", values).await;
-    disk.set_capacity(4 << 20);
+    disk.leave_free(8 << 20);
     let value = "x".repeat(900_000);
     while node.produce("t", batch(&[&value])).await.is_ok() {}
     let high_watermark = node.broker.topic(&name("t")).unwrap().partitions[0].high_watermark;

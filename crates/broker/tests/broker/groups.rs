@@ -66,3 +66,34 @@ async fn commits_that_come_together_are_written_together() {
     assert_eq!(found.len(), COMMITS as usize);
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_coordinator_takes_offsets_up_to_its_share_of_the_setting() {
+    let mut settings = broker_fixture::settings();
+    settings.offsets_memory_max = 3 * 8_000;
+    let started = broker_fixture::start_with(SimulatedDisk::new(1).mount(), settings);
+    let node = started.await.unwrap();
+    node.create("t", 2, &[]).await;
+    let offset = |partition| {
+        let new = NewOffset {
+            offset: Some(Offset::new(1)),
+            leader_epoch: None,
+            metadata: "m".repeat(4_000),
+        };
+        ((name("t"), PartitionIndex::new(partition)), new)
+    };
+    let commit = CommitOffsets {
+        group: GroupName::new("readers").unwrap(),
+        by: None,
+        offsets: vec![offset(0), offset(1)],
+    };
+    let results = node.broker.commit_offsets(commit).await.unwrap();
+    assert!(
+        matches!(
+            results[..],
+            [Ok(()), Err(broker::CommitError::OverBudget { .. })]
+        ),
+        "{results:?}"
+    );
+    node.stop().await;
+}

@@ -21,6 +21,8 @@ const TIMEOUT_MS: u32 = 10 * 60 * 1000;
 #[derive(Default)]
 struct Upgrade {
     is_done: AtomicBool,
+    /// Whether the broker counts as not seen since the start.
+    is_unseen: AtomicBool,
 }
 
 impl ClusterGossip for Upgrade {
@@ -33,7 +35,7 @@ impl ClusterGossip for Upgrade {
     }
 
     fn is_reachable(&self, broker: BrokerId) -> bool {
-        broker == BrokerId::new(0)
+        broker == BrokerId::new(0) && !self.is_unseen.load(Ordering::SeqCst)
     }
 
     fn load(&self, _broker: BrokerId) -> Option<BrokerLoad> {
@@ -126,6 +128,11 @@ async fn protocols_mix_in_a_group_only_once_no_broker_is_of_the_first_release() 
     assert_eq!(refused, Err(refusal(&raced, GroupProtocol::Consumer)));
 
     upgrade.is_done.store(true, Ordering::SeqCst);
+    upgrade.is_unseen.store(true, Ordering::SeqCst);
+    let refused = broker.join_group(consumer(&old, "c")).await;
+    assert_eq!(refused, Err(refusal(&old, GroupProtocol::Classic)));
+
+    upgrade.is_unseen.store(false, Ordering::SeqCst);
     broker.join_group(consumer(&old, "c")).await.unwrap();
     broker.join_classic_group(classic(&new, "c")).await.unwrap();
     node.stop().await;

@@ -1,8 +1,10 @@
 //! Logins, rights and quotas on one broker, and what their tests share.
 
 mod logins;
+mod plaintext;
 mod quotas;
 mod rights;
+mod stored_rules;
 
 use std::sync::Arc;
 

@@ -1,10 +1,13 @@
 //! Parsers for addresses, broker ids, durations, `K=V` pairs and separators.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use model::vocabulary::{self, WordError};
 use strandline_client::admin_socket_path;
+
+use crate::failure::{CliError, ExitKind};
 
 /// `K=V`, split at the first `=`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,6 +82,22 @@ pub(crate) fn assignment(text: &str) -> Result<KeyValueArg, String> {
         }),
         _ => Err(format!("`{text}` is not KEY=VALUE")),
     }
+}
+
+/// The pairs of a repeated option by key. Fails if a key has two values, because only one could be used.
+pub(crate) fn distinct_keys(
+    option: &str,
+    pairs: Vec<KeyValueArg>,
+) -> Result<BTreeMap<String, String>, CliError> {
+    let mut values = BTreeMap::new();
+    for KeyValueArg { key, value } in pairs {
+        if values.get(&key).is_some_and(|earlier| *earlier != value) {
+            let message = format!("{option} gives `{key}` two values; keep one");
+            return Err(CliError::new(ExitKind::Usage, "USAGE", message));
+        }
+        values.insert(key, value);
+    }
+    Ok(values)
 }
 
 /// Parses a duration; a bare number counts seconds.

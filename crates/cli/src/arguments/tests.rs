@@ -1,15 +1,14 @@
 //! Tests of the command line as a user types it.
 
-use clap::{CommandFactory, Parser};
-
 use super::*;
 
 fn parse_words(words: &str) -> Cli {
-    Cli::try_parse_from(words.split(' ')).unwrap_or_else(|error| panic!("{words}: {error}"))
+    parse_from(words.split(' ').map(OsString::from))
+        .unwrap_or_else(|error| panic!("{words}: {error}"))
 }
 
 fn refused(words: &str) -> String {
-    Cli::try_parse_from(words.split(' '))
+    parse_from(words.split(' ').map(OsString::from))
         .expect_err(words)
         .to_string()
 }
@@ -117,5 +116,22 @@ fn an_invalid_broker_id_is_reported() {
     ] {
         let text = refused(words);
         assert!(text.contains("is not a broker id, as in 2"), "{text}");
+    }
+}
+
+#[test]
+fn a_value_that_would_be_ignored_is_refused() {
+    parse_words("strand topic list --json --output json");
+    parse_words("strand queue send mail --crlf");
+    for words in [
+        "strand topic list --json --output table",
+        "strand queue send mail hello --crlf",
+        "strand bench produce --streams 0",
+        "strand bench produce --in-flight 0",
+        "strand bench produce --batch-records 0",
+        "strand bench produce --rate 0",
+        "strand bench consume --streams 0",
+    ] {
+        refused(words);
     }
 }

@@ -3,13 +3,14 @@
 use clap::Args;
 use server::{BrokerArgs, RunError};
 
+use crate::arguments::OutputFormat;
 use crate::failure::{CliError, ExitKind};
 
 const AFTER_HELP: &str = "\
 Examples:
   strand broker                        data in ./strandline-data, loopback only
   strand broker --data /var/lib/strandline --grpc 0.0.0.0:7700
-  strand broker --print-config         print the effective settings
+  strand broker --print-config         print the effective settings, also with --json
 
 SIGTERM or SIGINT stops the broker cleanly; a second signal ends it at once. Flags override STRAND_* variables,
 which override the --config file.";
@@ -22,8 +23,8 @@ pub(crate) struct BrokerCommand {
     settings: BrokerArgs,
 }
 
-pub(crate) fn run(command: BrokerCommand) -> Result<(), CliError> {
-    server::run(command.settings).map_err(|error| failure(&error))
+pub(crate) fn run(command: BrokerCommand, format: OutputFormat) -> Result<(), CliError> {
+    server::run(command.settings, format == OutputFormat::Json).map_err(|error| failure(&error))
 }
 
 fn failure(error: &RunError) -> CliError {

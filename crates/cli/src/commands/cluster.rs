@@ -19,7 +19,7 @@ use clap::{Args, Subcommand};
 use crate::failure::CliError;
 use crate::session::CliSession;
 
-pub(crate) use moves::show_decided;
+pub(crate) use moves::{show_decided, write_moves};
 pub(crate) use settled::wait_for_moves;
 
 /// Show the cluster, move leaderships and replicas

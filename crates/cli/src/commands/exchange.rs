@@ -13,7 +13,7 @@ use strandline_client::BindingDestination;
 
 use super::queue::VhostOption;
 use crate::failure::CliError;
-use crate::output::escaped;
+use crate::output::{escaped, notice};
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
@@ -70,7 +70,12 @@ pub(crate) async fn run(command: ExchangeCommand, session: &CliSession) -> Resul
         ExchangeAction::Bindings(args) => bindings::list(args, admin, session).await,
         ExchangeAction::Publish(args) => publish::run(*args, admin, session).await,
         ExchangeAction::Route(args) => route::run(args, admin, session).await,
-        ExchangeAction::Vhost(args) => vhost::run(args, admin, session).await,
+        ExchangeAction::Vhost(args) => {
+            if command.vhost.vhost.is_some() {
+                notice("warning: --vhost has no effect: a vhost belongs to no other");
+            }
+            vhost::run(args, admin, session).await
+        }
         ExchangeAction::Policy(args) => policy::run(args, admin, session).await,
         ExchangeAction::Import(args) => {
             import::run(args, command.vhost.vhost.as_deref(), session).await

@@ -1,6 +1,7 @@
-//! `strand log`: inspects a broker's files offline.
+//! `strand log`: inspects and repairs a broker's files offline.
 
 mod dump;
+mod repair;
 mod row;
 
 use clap::{Args, Subcommand};
@@ -8,7 +9,7 @@ use clap::{Args, Subcommand};
 use crate::arguments::OutputFormat;
 use crate::failure::CliError;
 
-/// Inspect a broker's files offline
+/// Inspect and repair a broker's files offline
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct LogCommand {
@@ -19,10 +20,12 @@ pub(crate) struct LogCommand {
 #[derive(Debug, Subcommand)]
 enum LogAction {
     Dump(dump::DumpArgs),
+    Repair(repair::RepairDirectoryArgs),
 }
 
 pub(crate) fn run(command: &LogCommand, format: OutputFormat) -> Result<(), CliError> {
     match &command.action {
         LogAction::Dump(args) => dump::run(args, format),
+        LogAction::Repair(args) => repair::run(args, format),
     }
 }

@@ -17,10 +17,11 @@ mod user;
 mod words;
 
 use clap::{Args, Subcommand};
-use strandline_client::Permission;
+use strandline_client::{Admin, Permission};
 
 use crate::arguments::OutputFormat;
 use crate::failure::{CliError, ExitKind};
+use crate::output::notice;
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
@@ -77,6 +78,10 @@ enum SecurityAction {
 }
 
 impl SecurityCommand {
+    pub(crate) fn is_offline(&self) -> bool {
+        matches!(self.action, SecurityAction::Key(_))
+    }
+
     /// Runs the command if it needs no broker.
     pub(crate) fn run_offline(&self, format: OutputFormat) -> Option<Result<(), CliError>> {
         match &self.action {
@@ -104,6 +109,18 @@ pub(crate) async fn run(command: SecurityCommand, session: &CliSession) -> Resul
         SecurityAction::Token(command) => token::run(command, session).await,
         SecurityAction::Cert(args) => cert::run(args, session).await,
         SecurityAction::Quota(command) => quota::run(command, session).await,
+    }
+}
+
+/// Names the brokers at which the last change of `admin` may not be in force yet.
+fn warn_of_pending(admin: &Admin) {
+    let pending = admin.pending_brokers();
+    if !pending.is_empty() {
+        let brokers = words::listed(pending.iter().map(|id| id.get()));
+        notice(&format!(
+            "warning: no confirmation from broker {brokers}; if it is running, it serves clients as before until it has \
+             caught up"
+        ));
     }
 }
 

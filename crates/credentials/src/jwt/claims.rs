@@ -25,7 +25,7 @@ pub(super) fn check(
         let (found, wanted) = (shown(issuer), settings.issuer.clone());
         return Err(JwtError::WrongIssuer { found, wanted });
     }
-    let audience = claims.get("aud");
+    let audience = claims.get(settings.audience_claim.as_str());
     let is_ours = |value: &Value| value.as_str() == Some(settings.audience.as_str());
     let is_for_us = match audience {
         Some(Value::Array(values)) => values.iter().any(is_ours),

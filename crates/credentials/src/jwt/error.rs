@@ -22,11 +22,11 @@ pub enum JwtError {
     )]
     CriticalHeader,
     #[error(
-        "no key fits the JWT's `kid` and algorithm; add the issuer's current keys to the file `jwt_keys`"
+        "no key fits the JWT's `kid` and algorithm; check that `jwt_keys` gives the issuer's current keys"
     )]
     UnknownKey,
     #[error(
-        "the JWT's signature is invalid; check that the file `jwt_keys` holds the issuer's current keys"
+        "the JWT's signature is invalid; check that `jwt_keys` gives the issuer's current keys"
     )]
     BadSignature,
     #[error("the JWT's claim `{claim}` is missing or is not {wanted}; have the issuer set it")]
@@ -40,29 +40,30 @@ pub enum JwtError {
     WrongIssuer { found: String, wanted: String },
     /// `found` is the claim as JSON, shortened.
     #[error(
-        "the JWT's audience is {found}, not {wanted:?}; request that audience or change `jwt_audience`"
+        "the JWT's audience is {found}, not {wanted:?}; request that audience, or change `jwt_audience` or \
+         `jwt_audience_claim`"
     )]
     WrongAudience { found: String, wanted: String },
 }
 
-/// Why a file of an issuer's keys is refused.
+/// Why an issuer's keys are refused.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum JwtKeysError {
     #[error(
-        "the file is not a JWKS (line {line}, column {column}); save the document at the issuer's `jwks_uri`, \
+        "it is not a JWKS (line {line}, column {column}); use the document at the issuer's `jwks_uri`, \
          a JSON object with the list `keys`"
     )]
     BadJwks { line: usize, column: usize },
     #[error("PEM block {block} of the file is truncated or damaged; copy it again")]
     BadPem { block: usize },
     #[error(
-        "the file has no usable key; give a JWKS, or public keys or certificates in PEM, with a signing key of type \
+        "it has no usable key; give a JWKS, or public keys or certificates in PEM, with a signing key of type \
          RSA (2048 to 8192 bits), P-256, P-384 or Ed25519"
     )]
     NoUsableKey,
     #[error(
-        "the file has {found} keys, the limit is {limit}; remove those that the issuer no longer uses"
+        "it has {found} keys, the limit is {limit}; remove those that the issuer no longer uses"
     )]
     TooManyKeys { found: usize, limit: usize },
 }

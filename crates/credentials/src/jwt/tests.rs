@@ -22,6 +22,7 @@ fn verifier(keys: &str) -> Result<JwtVerifier, JwtKeysError> {
     let settings = JwtSettings {
         issuer: "https://issuer.example".to_owned(),
         audience: "strandline".to_owned(),
+        audience_claim: "aud".to_owned(),
         user_claim: "sub".to_owned(),
     };
     JwtVerifier::new(keys.as_bytes(), settings)
@@ -230,4 +231,16 @@ fn a_file_that_is_damaged_or_has_no_usable_key_is_refused() {
     let many = vec![own_jwk(); KEYS_MAX + 1];
     let many = json!({"keys": many}).to_string();
     assert!(matches!(error(&many), JwtKeysError::TooManyKeys { .. }));
+}
+
+#[test]
+fn another_claim_can_hold_the_audience() {
+    let mut verifier = own_verifier();
+    verifier.settings.audience_claim = "client_id".to_owned();
+    let verify = |claims: &Value| verifier.verify(&signed(&json!({"alg": "EdDSA"}), claims), NOW);
+    let mut claims = valid_claims();
+    let by_aud = verify(&claims);
+    assert!(matches!(by_aud, Err(JwtError::WrongAudience { .. })));
+    claims["client_id"] = claims["aud"].take();
+    assert_eq!(verify(&claims).unwrap().user, "app");
 }

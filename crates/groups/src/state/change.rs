@@ -12,6 +12,7 @@ use super::super::assign::ServerAssignor;
 use super::super::classic::{ClassicGroup, ClassicMember};
 use super::super::consumer::ConsumerMember;
 use super::super::group::GroupRecord;
+use super::super::machine::{GroupsMachine, encode};
 use super::super::offsets::OffsetAndMetadata;
 
 /// The changes of one round.
@@ -23,6 +24,23 @@ pub(crate) struct CoordinatorEntry {
     pub(crate) metadata: u64,
     /// In this order.
     pub(crate) changes: Vec<CoordinatorChange>,
+}
+
+impl GroupsMachine {
+    /// Like [`GroupsMachine::apply`], in a log that has lost entries: a later version than the state's is no conflict.
+    pub fn apply_after_loss(&mut self, command: &[u8]) -> Result<(), String> {
+        let entry = command
+            .get(1..)
+            .map(postcard::from_bytes::<CoordinatorEntry>);
+        if let Some(Ok(entry)) = entry
+            && entry.version > self.groups().version
+        {
+            let mut state = self.groups().clone();
+            state.version = entry.version;
+            self.restore(&encode(&state)?)?;
+        }
+        self.apply(command).map(drop)
+    }
 }
 
 /// A change of one group.

@@ -38,8 +38,13 @@ fn admit(
     state: &mut CoordinatorState,
     mut request: impl CoordinatorRequest,
 ) -> Result<(), GroupError> {
-    let mut round =
-        CoordinatorRound::new(state, &stage.cluster, (stage.now, stage.time), &|_| false);
+    let mut round = CoordinatorRound::new(
+        state,
+        &stage.cluster,
+        (stage.now, stage.time),
+        &|_| false,
+        u64::MAX,
+    );
     let answer = request.decide(&mut DecisionContext {
         round: &mut round,
         sessions: &mut MemberSessions::default(),

@@ -32,7 +32,8 @@ pub(super) struct Stage {
     sessions: MemberSessions,
     /// Simulates full rounds, which defer the target assignment.
     pub(super) is_full: bool,
-    created: u8,
+    pub(super) offset_bytes_max: u64,
+    created: u16,
     pub(super) now: Instant,
     pub(super) time: Timestamp,
 }
@@ -74,6 +75,7 @@ impl Stage {
             follower: GroupsMachine::default(),
             sessions: MemberSessions::default(),
             is_full: false,
+            offset_bytes_max: u64::MAX,
             created: 0,
             now: Instant::now(),
             time: Timestamp::from_millis(1_700_000_000_000),
@@ -110,7 +112,7 @@ impl Stage {
     pub(super) fn create(&mut self, name: &str, partitions: u32) {
         self.created += 1;
         self.change(Command::CreateTopic(CreateTopicCommand {
-            id: TopicId::from_bytes([self.created; 16]),
+            id: TopicId::from_bytes(u128::from(self.created).to_be_bytes()),
             name: topic(name),
             replication_factor: ReplicationFactor::new(1).unwrap(),
             partitions: placements(partitions),
@@ -148,8 +150,13 @@ impl Stage {
     /// Decides something in a round of its own; what has changed is replicated.
     pub(super) fn round<T>(&mut self, decide: impl FnOnce(&mut DecisionContext<'_, '_>) -> T) -> T {
         let state = self.machine.groups();
-        let mut round =
-            CoordinatorRound::new(state, &self.cluster, (self.now, self.time), &|_| false);
+        let mut round = CoordinatorRound::new(
+            state,
+            &self.cluster,
+            (self.now, self.time),
+            &|_| false,
+            self.offset_bytes_max,
+        );
         for (name, kept) in &state.groups {
             let consumer = &kept.group.consumer;
             if consumer.is_to_aim || !consumer.knows_topics(&self.cluster) {
@@ -240,6 +247,10 @@ impl Stage {
 
     pub(super) fn forget_the_old(&mut self, retention: Duration) {
         self.round(|context| expire_offsets(context.round, retention));
+    }
+
+    pub(super) fn offset_bytes(&self) -> u64 {
+        self.machine.offset_bytes()
     }
 
     pub(super) fn group(&self) -> Option<&GroupRecord> {

@@ -138,7 +138,7 @@ pub(super) fn may_see(caller: &GrpcCaller, source: &ExchangePath, target: &Bindi
 }
 
 /// Reads a binding, and checks for Write on its destination and Read on its source.
-fn allowed_binding(
+pub(super) fn allowed_binding(
     caller: &GrpcCaller,
     vhost: &str,
     given: Option<v1::BindingInfo>,

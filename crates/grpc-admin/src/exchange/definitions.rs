@@ -18,17 +18,9 @@ impl ExchangeService {
         caller: &GrpcCaller,
         request: v1::CreateExchangeRequest,
     ) -> Result<v1::CreateExchangeResponse, v1::Error> {
-        let exchange = definition(&request.vhost, request.exchange.unwrap_or_default())?;
-        let path = &exchange.path;
-        caller.require(|who| who.check_exchange(Operation::Create, path))?;
-        // An alternate exchange routes as a binding does, so it needs a binding's rights.
-        let alternate = exchange.arguments.get("alternate-exchange");
-        if let Some(alternate) = alternate.as_ref().and_then(FieldValue::as_str) {
-            let alternate = amqp_fields::exchange_path(&path.vhost, alternate)?;
-            caller.require(|who| who.check_exchange(Operation::Read, path))?;
-            caller.require(|who| who.check_exchange(Operation::Write, &alternate))?;
-        }
-        let description = format!("created {}", audited(path));
+        let given = request.exchange.unwrap_or_default();
+        let exchange = allowed_exchange(caller, &request.vhost, given)?;
+        let description = format!("created {}", audited(&exchange.path));
         let change = TopologyChange::DeclareExchange(exchange);
         let created = self.change(caller, description, change).await?;
         Ok(v1::CreateExchangeResponse { created })
@@ -123,6 +115,25 @@ impl ExchangeService {
         );
         all.filter(move |one| caller.identity.may_exchange(Operation::Describe, &one.path))
     }
+}
+
+/// Reads an exchange, and checks the rights to create it.
+pub(super) fn allowed_exchange(
+    caller: &GrpcCaller,
+    vhost: &str,
+    given: v1::ExchangeInfo,
+) -> Result<ExchangeDefinition, v1::Error> {
+    let exchange = definition(vhost, given)?;
+    let path = &exchange.path;
+    caller.require(|who| who.check_exchange(Operation::Create, path))?;
+    // An alternate exchange routes as a binding does, so it needs a binding's rights.
+    let alternate = exchange.arguments.get("alternate-exchange");
+    if let Some(alternate) = alternate.as_ref().and_then(FieldValue::as_str) {
+        let alternate = amqp_fields::exchange_path(&path.vhost, alternate)?;
+        caller.require(|who| who.check_exchange(Operation::Read, path))?;
+        caller.require(|who| who.check_exchange(Operation::Write, &alternate))?;
+    }
+    Ok(exchange)
 }
 
 fn definition(vhost: &str, given: v1::ExchangeInfo) -> Result<ExchangeDefinition, InvalidField> {

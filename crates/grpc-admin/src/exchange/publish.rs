@@ -44,7 +44,11 @@ impl ExchangeService {
         let mut pending: Vec<(v1::PublishResult, Option<PublishTicket>)> = Vec::new();
         for entry in request.messages {
             let mut result = v1::PublishResult::default();
-            let ticket = match self.route(caller, &path, entry).await {
+            let routed = self.route(caller, &path, entry).await.and_then(|found| {
+                let fits = self.queues.check_queue_memory(&found);
+                fits.map(|()| found).map_err(failure::queue)
+            });
+            let ticket = match routed {
                 Ok(publications) => {
                     result = reached(caller, &publications, &mut names_left);
                     Some(self.queues.publish(&publications).await)

@@ -56,19 +56,7 @@ impl ExchangeService {
         caller: &GrpcCaller,
         request: v1::SetPolicyRequest,
     ) -> Result<v1::SetPolicyResponse, v1::Error> {
-        let given = request.policy.unwrap_or_default();
-        let apply_to = match amqp_fields::short_text("policy.apply_to", &given.apply_to)? {
-            "" => "all",
-            apply_to => apply_to,
-        };
-        let policy = TopologyPolicy {
-            vhost: amqp_fields::vhost(&request.vhost)?,
-            name: amqp_fields::name("policy.name", &given.name)?.into(),
-            pattern: given.pattern,
-            apply_to: apply_to.to_owned(),
-            priority: given.priority,
-            definition: amqp_fields::read_table("policy.definition", given.definition)?,
-        };
+        let policy = read_policy(&request.vhost, request.policy.unwrap_or_default())?;
         let description = format!("set policy {:?} in vhost {:?}", policy.name, policy.vhost);
         let change = TopologyChange::SetPolicy(policy);
         self.change(caller, description, change).await?;
@@ -163,4 +151,19 @@ impl ExchangeService {
             }
         })
     }
+}
+
+pub(super) fn read_policy(vhost: &str, given: v1::PolicyInfo) -> Result<TopologyPolicy, v1::Error> {
+    let apply_to = match amqp_fields::short_text("policy.apply_to", &given.apply_to)? {
+        "" => "all",
+        apply_to => apply_to,
+    };
+    Ok(TopologyPolicy {
+        vhost: amqp_fields::vhost(vhost)?,
+        name: amqp_fields::name("policy.name", &given.name)?.into(),
+        pattern: given.pattern,
+        apply_to: apply_to.to_owned(),
+        priority: given.priority,
+        definition: amqp_fields::read_table("policy.definition", given.definition)?,
+    })
 }

@@ -2,6 +2,7 @@
 
 pub(super) mod disk;
 mod own;
+mod queues;
 pub(super) mod traffic;
 
 use std::collections::{BTreeMap, HashMap};
@@ -25,7 +26,9 @@ use super::cluster::{ClusterTraffic, CountedCluster};
 use super::series::history_span;
 use super::topics::sums::TopicSums;
 
-/// The most bytes of topics and stopped replicas in one response, unless the message limit is lower.
+pub(super) use queues::{add_queue_sample, queue_resource};
+
+/// The most bytes of topics, queues and stopped replicas in one response, unless the message limit is lower.
 const PAGE_BYTES_MAX: usize = 1 << 20;
 /// No topic can have this name. It selects a sample without topics.
 pub(super) const NO_TOPIC: &str = ".";
@@ -78,6 +81,7 @@ impl MonitorService {
         let after = page::position(&request.page_token, |name| TopicName::new(name).ok())?;
         let mut response = if request.topic.is_empty() {
             let sample = self.own_sample().await;
+            // Rules name a queue as a topic.
             let is_visible = |topic: &str| caller.may_describe(topic);
             sample_page(&sample, after.as_ref(), self.brokers.page_bytes, is_visible)
         } else {
@@ -121,13 +125,12 @@ impl MonitorService {
         own: impl Future<Output = v1::GetBrokerSampleResponse>,
     ) -> (SamplesByBroker, v1::SampleCoverage) {
         let peers = self.ask_peers(|client| self.peer_sample(client, request.clone()));
-        let ((mut samples, missing_brokers), own) = tokio::join!(peers, own);
+        let ((mut samples, gaps), own) = tokio::join!(peers, own);
         samples.insert(broker_id(self.broker.settings().identity.broker), own);
         let as_of_ms = samples.values().map(|sample| sample.as_of_ms).min();
         let coverage = v1::SampleCoverage {
             as_of_ms: as_of_ms.unwrap_or_default(),
-            missing_brokers,
-            lacks_coordinator: false,
+            ..gaps
         };
         (samples, coverage)
     }
@@ -172,6 +175,17 @@ fn sample_page(
             }
             shown.stopped.push(stopped.clone());
         }
+        shown.queues = sample.queues.as_ref().map(|queues| {
+            let waiting = queues.waiting.iter();
+            let visible = waiting.filter(|one| is_visible(&queue_resource(one)));
+            let fitting = visible.take_while(|one| {
+                bytes += one.encoded_len() + FRAMING_BYTES;
+                bytes <= bytes_max
+            });
+            v1::QueueSamples {
+                waiting: fitting.cloned().collect(),
+            }
+        });
     }
     let after = after.map_or("", |after| after.as_str());
     let topics = &sample.topics;

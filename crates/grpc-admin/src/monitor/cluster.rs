@@ -103,12 +103,17 @@ impl MonitorService {
 
 /// The coverage of a response that is made of two kinds of samples.
 pub(super) fn joint_coverage(a: &v1::SampleCoverage, b: &v1::SampleCoverage) -> v1::SampleCoverage {
-    let mut missing_brokers = [a.missing_brokers.as_slice(), b.missing_brokers.as_slice()].concat();
-    missing_brokers.sort_unstable();
-    missing_brokers.dedup();
+    let union = |of: fn(&v1::SampleCoverage) -> &[i32]| {
+        let mut brokers = [of(a), of(b)].concat();
+        brokers.sort_unstable();
+        brokers.dedup();
+        brokers
+    };
     v1::SampleCoverage {
         as_of_ms: a.as_of_ms.min(b.as_of_ms),
-        missing_brokers,
+        missing_brokers: union(|one| &one.missing_brokers),
+        slow_brokers: union(|one| &one.slow_brokers),
+        outdated_brokers: union(|one| &one.outdated_brokers),
         lacks_coordinator: a.lacks_coordinator || b.lacks_coordinator,
     }
 }

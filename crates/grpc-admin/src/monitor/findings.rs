@@ -7,6 +7,7 @@ mod brokers;
 mod groups;
 mod observed;
 mod partitions;
+mod queues;
 mod starts;
 
 use std::collections::BTreeMap;
@@ -20,11 +21,13 @@ use model::access::{Operation, Resource};
 use parking_lot::Mutex;
 use rpc::{v1, wire_partition};
 
+use super::brokers::add_queue_sample;
 use super::cache::SampleCache;
 use super::cluster::joint_coverage;
 use super::groups::{may_describe_group, name_of};
 use super::{MonitorService, PEER_TIMEOUT};
 use observed::{HealthCondition, HealthEvidence, HealthObservation};
+use queue_service::QueueRights;
 use starts::ConditionStarts;
 
 /// The most findings of one kind in a response.
@@ -62,6 +65,7 @@ impl MonitorService {
             transient_max: self.interval,
             stopped: Vec::new(),
             disks: Vec::new(),
+            queues: Vec::new(),
             groups: groups
                 .groups
                 .iter()
@@ -70,7 +74,24 @@ impl MonitorService {
                 .collect(),
             sees_cluster: caller.identity.may(Operation::Describe, Resource::CLUSTER),
         };
+        let mut queues = BTreeMap::new();
         for (&broker, sample) in brokers.samples.iter() {
+            match &sample.queues {
+                Some(found) => found
+                    .waiting
+                    .iter()
+                    .for_each(|part| add_queue_sample(&mut queues, part)),
+                // It does not count as missing: a rolling upgrade may wait until no broker is.
+                None if self.queues.queues_enabled() => {
+                    let outdated = v1::SampleCoverage {
+                        as_of_ms: sample.as_of_ms,
+                        outdated_brokers: vec![broker],
+                        ..v1::SampleCoverage::default()
+                    };
+                    coverage = joint_coverage(&coverage, &outdated);
+                }
+                None => {}
+            }
             evidence
                 .stopped
                 .extend(sample.stopped.iter().map(|replica| (broker, replica)));
@@ -78,6 +99,7 @@ impl MonitorService {
                 .disks
                 .extend(sample.disk.as_ref().map(|disk| (broker, disk)));
         }
+        evidence.queues.extend(queues.into_values());
         evidence.hide(
             |topic| caller.may_describe(topic),
             |group| may_describe_group(caller, group),
@@ -87,6 +109,7 @@ impl MonitorService {
         let sees_every_name = || {
             (self.broker.all_topic_names().iter()).all(|one| caller.may_describe(one.as_str()))
                 && (groups.groups.iter()).all(|one| may_describe_group(caller, name_of(one)))
+                && self.may_describe_all_queues(caller)
         };
         let is_whole_cluster =
             evidence.sees_cluster && (!self.broker.is_closed() || sees_every_name());
@@ -97,6 +120,16 @@ impl MonitorService {
             coverage: Some(coverage),
             is_whole_cluster,
         })
+    }
+
+    fn may_describe_all_queues(&self, caller: &GrpcCaller) -> bool {
+        let queues: Vec<_> = self.queues.topology(|known| {
+            let queues = known.vhosts().flat_map(|vhost| known.queues(vhost, None));
+            queues.cloned().collect()
+        });
+        queues
+            .iter()
+            .all(|queue| caller.identity.may_queue(Operation::Describe, queue.path()))
     }
 
     /// Observes the cluster, and returns that with the updated starts.
@@ -180,6 +213,9 @@ fn assess(evidence: &HealthEvidence<'_>) -> (Vec<v1::HealthFinding>, i64) {
         of_cluster(brokers::unreachable(evidence)),
         groups::stuck(evidence),
         groups::falling_back(evidence),
+        groups::abandoned(evidence),
+        queues::without_consumer(evidence),
+        queues::dead_letters(evidence),
         of_cluster(brokers::filling_disks(evidence)),
         partitions::out_of_sync(evidence),
         of_cluster(partitions::blocked_moves(evidence)),
@@ -197,7 +233,7 @@ fn assess(evidence: &HealthEvidence<'_>) -> (Vec<v1::HealthFinding>, i64) {
 fn is_troubled(group: &v1::GroupSummary) -> bool {
     matches!(
         group.progress(),
-        v1::GroupProgress::Stuck | v1::GroupProgress::FallingBack
+        v1::GroupProgress::Stuck | v1::GroupProgress::FallingBack | v1::GroupProgress::Abandoned
     )
 }
 

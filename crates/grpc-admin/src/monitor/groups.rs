@@ -32,6 +32,7 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::transport::Channel;
 
+use self::lookup::is_share;
 use super::cache::SampleCache;
 use super::series::DAY_INTERVAL_MS;
 use super::{GrpcMonitor, MonitorService};
@@ -56,6 +57,8 @@ pub struct GroupLag {
     pub partition: i32,
     pub records: i64,
     pub seconds: f64,
+    /// Whether the group's lag is unknown in another partition of the topic, so that no sum is right.
+    pub is_topic_incomplete: bool,
 }
 
 pub(super) struct GroupSamples {
@@ -91,7 +94,7 @@ struct CoordinatorSample {
     lacks_idle: bool,
     /// Sorted by name.
     groups: Vec<v1::GroupSummary>,
-    /// The partitions with a committed offset and a known lag.
+    /// The partitions with a known lag, and a committed offset or a share group's progress.
     lags: Vec<GroupLag>,
 }
 
@@ -103,8 +106,9 @@ pub(super) struct MergedGroups {
 }
 
 impl GrpcMonitor {
-    /// Returns the lag in every partition with a committed offset, of the groups that this broker coordinates. Omits
-    /// partitions whose leader does not respond. Without a new sample within `timeout`, uses a recent one, if any.
+    /// Returns the lag in every partition with a committed offset or a share group's progress, of the groups that this
+    /// broker coordinates. Omits partitions whose leader does not respond. Without a new sample within `timeout`, uses a
+    /// recent one, if any.
     #[boxed]
     pub async fn group_lags(&self, timeout: Duration) -> Vec<GroupLag> {
         let own = &self.0.groups.own;
@@ -176,7 +180,7 @@ impl MonitorService {
         let sampling = async move {
             let mut offsets = self.groups.offsets.lock().await;
             let as_of_ms = self.now_ms();
-            let found = self.broker.group_positions().await;
+            let mut found = self.broker.group_positions().await;
             let service = &self.groups.service;
             let (skipped, wanted): (Vec<&GroupPositions>, Vec<&GroupPositions>) =
                 (found.groups.iter())
@@ -185,7 +189,16 @@ impl MonitorService {
                 LeaderOffsets::look_up(service, &self.broker, &wanted, &offsets).await;
             current.keep_records(&offsets, &skipped);
             *offsets = current;
-            let lags = committed_lags(&found.groups, &offsets, as_of_ms);
+            let lacks_idle = !skipped.is_empty();
+            for group in found.groups.iter_mut().filter(|group| is_share(group)) {
+                // Its subscriptions leave with its members, but its progress stays.
+                group
+                    .topics
+                    .extend(service.share_topics(&group.listing.group));
+                group.topics.sort();
+                group.topics.dedup();
+            }
+            let lags = partition_lags(&found.groups, &offsets, as_of_ms);
             if !lags.is_empty() {
                 yield_now().await;
             }
@@ -193,7 +206,7 @@ impl MonitorService {
             CoordinatorSample {
                 as_of_ms,
                 is_complete: found.is_complete,
-                lacks_idle: !skipped.is_empty(),
+                lacks_idle,
                 groups: tracker.observe(&found, &offsets, occasion, as_of_ms),
                 lags,
             }
@@ -203,15 +216,21 @@ impl MonitorService {
 
     async fn merge_groups(&self) -> MergedGroups {
         let peers = self.ask_peers(|client| self.fetch_group_sample(client));
-        let (own, (peers, mut missing)) = join(self.own_groups(), peers).await;
+        let (own, (peers, mut gaps)) = join(self.own_groups(), peers).await;
         let coordinators = self.broker.coordinators();
         // Only coordinators have groups.
-        missing.retain(|id| {
-            coordinators
-                .iter()
-                .flatten()
-                .any(|one| broker_id(*one) == *id)
-        });
+        for brokers in [
+            &mut gaps.missing_brokers,
+            &mut gaps.slow_brokers,
+            &mut gaps.outdated_brokers,
+        ] {
+            brokers.retain(|id| {
+                coordinators
+                    .iter()
+                    .flatten()
+                    .any(|one| broker_id(*one) == *id)
+            });
+        }
         let mut samples: Vec<_> = peers.into_values().collect();
         samples.push(v1::GetGroupSampleResponse {
             as_of_ms: own.as_of_ms,
@@ -224,8 +243,8 @@ impl MonitorService {
                 .map(|one| one.as_of_ms)
                 .min()
                 .unwrap_or_default(),
-            missing_brokers: missing,
             lacks_coordinator: !own.is_complete || coordinators.contains(&None),
+            ..gaps
         };
         MergedGroups {
             coverage,
@@ -309,7 +328,7 @@ fn merge(mut samples: Vec<v1::GetGroupSampleResponse>) -> Vec<v1::GroupSummary> 
     groups
 }
 
-fn committed_lags(
+fn partition_lags(
     groups: &[GroupPositions],
     offsets: &LeaderOffsets,
     now_ms: i64,
@@ -317,14 +336,29 @@ fn committed_lags(
     let mut lags = Vec::new();
     for group in groups {
         let positions = group.partitions.iter().flatten();
-        for position in positions.filter(|position| position.committed.is_some()) {
-            lags.extend(offsets.lag_at(position, now_ms).map(|(lag, _)| GroupLag {
-                group: group.listing.group.clone(),
-                topic: position.topic.clone(),
-                partition: wire_partition(position.partition),
-                records: lag.records,
-                seconds: lag.seconds,
-            }));
+        let committed = positions.filter(|one| one.committed.is_some()).map(|one| {
+            let lag = offsets.lag_at(one, now_ms).map(|(lag, _)| lag);
+            (&one.topic, wire_partition(one.partition), lag)
+        });
+        let shared = offsets
+            .shared
+            .get(&group.listing.group)
+            .into_iter()
+            .flatten();
+        let shared = shared.map(|one| (&one.topic, one.partition, one.lag));
+        let all: Vec<_> = committed.chain(shared).collect();
+        for of_topic in all.chunk_by(|left, right| left.0 == right.0) {
+            let is_topic_incomplete = of_topic.iter().any(|(.., lag)| lag.is_none());
+            for &(topic, partition, lag) in of_topic {
+                lags.extend(lag.map(|lag| GroupLag {
+                    group: group.listing.group.clone(),
+                    topic: topic.clone(),
+                    partition,
+                    records: lag.records,
+                    seconds: lag.seconds,
+                    is_topic_incomplete,
+                }));
+            }
         }
     }
     lags

@@ -1,17 +1,32 @@
-//! What a drain or a decommission would do. The access layer has checked the right on the cluster.
+//! What a drain, a decommission or more partitions would do. For the first two, the access layer has checked the right.
 
 use grpc_api::access::GrpcCaller;
 use grpc_api::failure;
 use grpc_api::numbers::count;
+use model::access::Operation;
 use rpc::v1;
 
 use super::MonitorService;
 use crate::cluster::movements::{self, leader_move, wire_move};
+use crate::topic::requests;
 
 const MOVES_SHOWN_MAX: usize = 1_000;
 const NEEDED_SHOWN_MAX: usize = 100;
 
 impl MonitorService {
+    pub(super) async fn partitions_preview(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::PreviewPartitionsRequest,
+    ) -> Result<v1::PreviewPartitionsResponse, v1::Error> {
+        let name = requests::allowed_name(caller, Operation::Alter, &request.name).await?;
+        let total = requests::count("total", request.total)?;
+        self.broker.refresh_metadata().await;
+        let checked = self.broker.check_partitions(&name, total, None);
+        checked.map_err(|error| failure::change(&error).in_topic(name.as_str()))?;
+        Ok(v1::PreviewPartitionsResponse {})
+    }
+
     pub(super) async fn drain_preview(
         &self,
         caller: &GrpcCaller,

@@ -61,10 +61,12 @@ impl SecurityService {
             obstacles: self.broker.obstacles_to_closing(),
             silent_brokers: Vec::new(),
             dropped: count(dropped),
+            warnings: Vec::new(),
         };
         let Some(forward) = forward else {
             return report;
         };
+        report.warnings = self.broker.access_warnings();
         let others: Vec<_> = self.others().iter().map(|member| member.id).collect();
         let answers = join_all(others.iter().map(|id| report_of(&forward, *id))).await;
         for (id, answer) in others.into_iter().zip(answers) {

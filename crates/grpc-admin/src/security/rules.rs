@@ -2,7 +2,7 @@
 
 use broker::{AccessChange, Caller};
 use grpc_api::numbers::count;
-use model::access::{Permission, Principal, RuleFilter};
+use model::access::{AccessRule, Permission, Principal, RuleFilter};
 use rpc::{InvalidField, access, v1};
 
 use super::{SecurityService, each};
@@ -16,13 +16,14 @@ impl SecurityService {
         request: v1::UpdateRulesRequest,
     ) -> Result<v1::UpdateRulesResponse, v1::Error> {
         let change = AccessChange::UpdateRules {
-            add: each("add", &request.add, v1::Rule::to_model)?,
+            add: each("add", &request.add, v1::Rule::to_model_with_mark)?.concat(),
             remove: each("remove", &request.remove, v1::Rule::to_model)?,
         };
-        let changed = self.change(caller, change).await?;
+        let (changed, pending_brokers) = self.change(caller, change).await?;
         Ok(v1::UpdateRulesResponse {
             added: count(changed.added),
             removed: count(changed.removed),
+            pending_brokers,
         })
     }
 
@@ -41,7 +42,11 @@ impl SecurityService {
         let rules = self.broker.rules(&filter, after.as_ref(), PAGE_SIZE + 1);
         Ok(v1::ListRulesResponse {
             more: rules.len() > PAGE_SIZE,
-            rules: rules.iter().take(PAGE_SIZE).map(v1::Rule::from).collect(),
+            rules: rules
+                .iter()
+                .take(PAGE_SIZE)
+                .map(|rule| self.shown(rule))
+                .collect(),
         })
     }
 
@@ -66,8 +71,15 @@ impl SecurityService {
         );
         Ok(v1::CheckAccessResponse {
             allowed: (rule.as_ref()).is_some_and(|rule| rule.permission == Permission::Allow),
-            rule: rule.as_ref().map(v1::Rule::from),
+            rule: rule.as_ref().map(|rule| self.shown(rule)),
             closed: self.broker.is_closed(),
         })
+    }
+
+    fn shown(&self, rule: &AccessRule) -> v1::Rule {
+        v1::Rule {
+            topics_only: self.broker.is_topics_only(rule),
+            ..rule.into()
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Brings a change into force on the other brokers before its call returns: each catches up before it answers `WhoAmI`.
+//! Has the other brokers confirm closing or opening: each catches up before it answers `WhoAmI`.
 
 use std::time::Duration;
 
@@ -11,21 +11,11 @@ use tonic::Code;
 
 use super::SecurityService;
 
-/// How long a change waits for the other brokers.
-const SPREAD_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long closing and opening wait for their confirmations.
 const CONFIRM_WAIT_MAX: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 impl SecurityService {
-    /// Has each reachable broker catch up once. The change stands whatever they answer.
-    pub(super) async fn spread(&self) {
-        let others = self.others().into_iter();
-        let reachable = others.filter(|member| member.is_reachable);
-        let asked = join_all(reachable.map(|member| self.is_closed_at(member.id)));
-        let _ = timeout(SPREAD_WAIT_MAX, asked).await;
-    }
-
     /// Waits until each broker reports this state, and returns those that have not. One that is cut off from its
     /// peers may still serve clients, so all are asked.
     pub(super) async fn spread_closed(&self, closed: bool) -> Vec<BrokerId> {

@@ -18,7 +18,7 @@ impl SecurityService {
         let lifetime = lifetime(request.lifetime_ms)?;
         let created = self.broker.create_token(caller, user, lifetime).await;
         let (record, secret) = created.map_err(not_changed)?;
-        self.spread().await;
+        self.broker.spread_access().await;
         Ok(v1::CreateTokenResponse {
             token: Some(token(&record, false)),
             secret: secret.expose().to_owned(),
@@ -33,8 +33,8 @@ impl SecurityService {
         // The text is not quoted: it may be the secret, sent by mistake.
         let invalid = |_| InvalidField::new("id", "no token id", "16 hexadecimal digits");
         let id = request.id.parse().map_err(invalid)?;
-        self.change(caller, AccessChange::DeleteToken(id)).await?;
-        Ok(v1::DeleteTokenResponse {})
+        let (_, pending_brokers) = self.change(caller, AccessChange::DeleteToken(id)).await?;
+        Ok(v1::DeleteTokenResponse { pending_brokers })
     }
 
     pub(super) async fn tokens(
@@ -64,7 +64,7 @@ impl SecurityService {
             AccessChangeError::Refused(why) => v1::Error::new(Reason::NotProven, why.to_string()),
             other => not_changed(other),
         })?;
-        self.spread().await;
+        self.broker.spread_access().await;
         Ok(v1::CreateSessionResponse {
             token: Some(token(&record, true)),
             secret: secret.expose().to_owned(),
@@ -79,7 +79,7 @@ impl SecurityService {
         let secret = Secret::new(request.secret);
         let deleted = self.broker.delete_session(caller, &secret).await;
         if deleted.map_err(not_changed)? {
-            self.spread().await;
+            self.broker.spread_access().await;
         }
         Ok(v1::DeleteSessionResponse {})
     }

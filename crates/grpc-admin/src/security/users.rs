@@ -43,8 +43,8 @@ impl SecurityService {
             },
             ..UserChange::new(name, UserExpectation::Existing)
         };
-        self.change(caller, AccessChange::PutUser(change)).await?;
-        Ok(v1::UpdateUserResponse {})
+        let (_, pending_brokers) = self.change(caller, AccessChange::PutUser(change)).await?;
+        Ok(v1::UpdateUserResponse { pending_brokers })
     }
 
     pub(super) async fn remove_user(
@@ -53,8 +53,8 @@ impl SecurityService {
         request: v1::DeleteUserRequest,
     ) -> Result<v1::DeleteUserResponse, v1::Error> {
         let name = user_name("name", &request.name)?;
-        self.change(caller, AccessChange::DeleteUser(name)).await?;
-        Ok(v1::DeleteUserResponse {})
+        let (_, pending_brokers) = self.change(caller, AccessChange::DeleteUser(name)).await?;
+        Ok(v1::DeleteUserResponse { pending_brokers })
     }
 
     pub(super) async fn users(

@@ -31,6 +31,7 @@ fn partition(partition: PartitionDetails) -> v1::PartitionInfo {
         high_watermark: wire_offset(partition.high_watermark),
         leader_epoch: i64::from(partition.term.as_leader_epoch()),
         bytes: count(partition.bytes),
+        lacks_statistics: !partition.has_current_offsets,
         adding: ids(partition.adding),
         removing: ids(partition.removing),
         epoch: count(partition.epoch),

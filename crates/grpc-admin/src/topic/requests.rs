@@ -29,7 +29,7 @@ pub(crate) async fn allowed_name(
     Ok(name)
 }
 
-pub(super) fn count(field: &str, value: i32) -> Result<u32, InvalidField> {
+pub(crate) fn count(field: &str, value: i32) -> Result<u32, InvalidField> {
     u32::try_from(value).map_err(|_| InvalidField::new(field, value, "1 or more"))
 }
 

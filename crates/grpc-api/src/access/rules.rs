@@ -139,6 +139,7 @@ const MONITOR: &[GrpcMethodRule] = &[
     rule("GetClusterSummary", Cluster(Describe)),
     rule("PreviewDrain", Cluster(Describe)),
     rule("PreviewDecommission", Cluster(Describe)),
+    rule("PreviewPartitions", PerResource),
     rule("GetBrokerSample", Cluster(Describe)),
     rule("GetGroupSample", Cluster(Describe)),
 ];
@@ -173,6 +174,7 @@ const EXCHANGE: &[GrpcMethodRule] = &[
     rule("ExplainRoute", PerResource),
     rule("ListVhosts", Cluster(Describe)),
     rule("ListPolicies", Cluster(Describe)),
+    rule("CheckDefinitions", Cluster(Describe)),
     rule("ListConnections", Cluster(Describe)),
     rule("CreateVhost", Cluster(Alter)),
     rule("DeleteVhost", Cluster(Alter)),

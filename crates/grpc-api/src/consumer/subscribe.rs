@@ -138,10 +138,11 @@ impl SubscriptionTask {
             }
             reading.partitions = partitions(&start.partitions)?.0;
         }
+        let is_browsing = start.is_browsing;
         if let Some(relay) = self.relay(start, &reading) {
             return relay.run(requests, sender).await;
         }
-        let mut reader = self.broker.partition_reader();
+        let mut reader = self.broker.partition_reader().browsing(is_browsing);
         loop {
             reading.drop_left();
             if reading.partitions.is_empty() || (reading.credit <= 0 && !reading.grants) {

@@ -1,9 +1,10 @@
 //! One lazy connection per broker. Each reconnect resolves the host name again, so a broker's IP address may change.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use broker::Broker;
 use hyper_util::rt::TokioIo;
 use model::BrokerId;
 use rpc::v1;
@@ -11,6 +12,7 @@ use tls::BrokerTls;
 use tonic::transport::{Channel, Endpoint, Uri};
 
 use super::ForwardTarget;
+use super::watched::WatchedSocket;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -21,14 +23,15 @@ const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
 pub(super) struct Channels {
+    here: Weak<Broker>,
     tls: BrokerTls,
     open: Mutex<HashMap<BrokerId, (String, Channel)>>,
 }
 
 impl Channels {
-    pub(super) fn new(tls: BrokerTls) -> Self {
-        let open = Mutex::default();
-        Self { tls, open }
+    pub(super) fn new(here: &Arc<Broker>, tls: BrokerTls) -> Self {
+        let (here, open) = (Arc::downgrade(here), Mutex::default());
+        Self { here, tls, open }
     }
 
     /// Returns the broker's connection, replacing it if the address changed.
@@ -42,9 +45,14 @@ impl Channels {
         let endpoint = Endpoint::from_shared(format!("http://{}", target.address));
         let endpoint = endpoint.map_err(|error| target.unreachable(error))?;
         let (tls, address) = (self.tls.clone(), target.address.clone());
+        let ends = (self.here.clone(), target.broker);
         let connector = tower::service_fn(move |_: Uri| {
-            let (tls, address) = (tls.clone(), address.clone());
-            async move { tls.dial_broker(&address).await.map(TokioIo::new) }
+            let (tls, address, ends) = (tls.clone(), address.clone(), ends.clone());
+            async move {
+                WatchedSocket::dial(&tls, &address, ends)
+                    .await
+                    .map(TokioIo::new)
+            }
         });
         let channel = endpoint
             .connect_timeout(CONNECT_TIMEOUT)

@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::NamedPartition;
+use broker::{GroupError, GroupProtocol, NamedPartition};
+use futures_util::FutureExt;
 use model::access::{Operation, Resource};
 use model::{GroupName, PartitionIndex, TopicName};
 use rpc::v1::offset_query::Position;
 use rpc::v1::reset_offsets_request::To;
-use rpc::{InvalidField, v1};
+use rpc::{InvalidField, Reason, v1};
 
 use super::lag::query;
 use super::routing::GroupRpcCall;
-use super::{GroupService, requests, rights};
+use super::{GroupService, requests, responses, rights};
 use crate::access::GrpcCaller;
 use crate::failure;
 
@@ -31,6 +32,11 @@ impl GroupService {
         let committed = self.committed(&group, &call).await?;
         let partitions = self.partitions_to_reset(caller, &call.message.partitions, &committed)?;
         caller.check_still_admitted()?;
+        // Otherwise the commit finds it.
+        let obstacle = match call.message.dry_run || partitions.is_empty() {
+            true => self.obstacle(&group, &call).boxed().await?,
+            false => None,
+        };
         let mut partitions = Vec::from_iter(partitions);
         let refused = caller.take_refused(Operation::Read, &mut partitions, |partition| {
             partition.0.as_str()
@@ -56,6 +62,9 @@ impl GroupService {
         if !call.message.dry_run {
             self.commit_reset(&group, &call, &mut results).await?;
         }
+        for result in results.iter_mut().filter(|result| result.error.is_none()) {
+            result.error.clone_from(&obstacle);
+        }
         let results = refused.merge(results, |(topic, partition), error| v1::ResetResult {
             topic: topic.to_string(),
             partition: rpc::wire_partition(partition),
@@ -63,6 +72,33 @@ impl GroupService {
             ..v1::ResetResult::default()
         });
         Ok(v1::ResetOffsetsResponse { results })
+    }
+
+    /// The error that a commit would get while the group has members. Fails for a share group, which has no offsets.
+    async fn obstacle(
+        &self,
+        group: &GroupName,
+        call: &GroupRpcCall<v1::ResetOffsetsRequest>,
+    ) -> Result<Option<v1::Error>, v1::Error> {
+        let call = call.with(v1::DescribeGroupRequest {
+            group: group.to_string(),
+        });
+        let here = async {
+            let found = self.broker.describe_group(group.clone()).await?;
+            Ok(responses::description(found, Vec::new(), None))
+        };
+        let found = self.at_coordinator(group, call, here, |mut api, request| async move {
+            api.describe_group(request).await
+        });
+        let info = match found.await {
+            Err(error) if error.known_reason() == Some(Reason::UnknownGroup) => return Ok(None),
+            found => found?.info.unwrap_or_default(),
+        };
+        let (group, kind) = (group.clone(), GroupProtocol::Share);
+        if info.protocol == kind.as_str() {
+            return Err(self.failure(&GroupError::OtherKind { group, kind }));
+        }
+        Ok((info.members > 0).then(|| self.failure(&GroupError::HasMembers { group })))
     }
 
     async fn committed(

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use broker::{
-    CommitError, CommitOffsets, CommittedOffset, GroupDetails, GroupOverview, HEARTBEAT_INTERVAL,
-    MemberAssignment, NamedPartition,
+    CommitError, CommitOffsets, CommittedOffset, GroupDetails, GroupOverview, GroupProtocol,
+    HEARTBEAT_INTERVAL, MemberAssignment, NamedPartition,
 };
 use model::MemberId;
 use rpc::{v1, wire_offset, wire_partition};
@@ -68,13 +68,14 @@ pub(super) fn offsets(found: Vec<CommittedOffset>) -> v1::FetchOffsetsResponse {
 
 /// A group as lists show it.
 pub fn listing(group: &GroupOverview) -> v1::GroupInfo {
+    // A share group stays one without members. The others may be joined by either protocol.
+    let protocol = group
+        .protocol
+        .or((group.kind == GroupProtocol::Share).then_some(group.kind));
     v1::GroupInfo {
         group: group.group.to_string(),
         state: group.state.as_str().to_owned(),
-        protocol: group
-            .protocol
-            .map_or("", |spoken| spoken.as_str())
-            .to_owned(),
+        protocol: protocol.map_or("", |spoken| spoken.as_str()).to_owned(),
         members: i32::try_from(group.members).unwrap_or(i32::MAX),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::access::Operation;
 use queue_service::QueueRights;
-use queue_service::{QueueDeclaration, QueueDefinition, WantedStorage};
+use queue_service::{QueueDeclaration, QueueDefinition, QueueService, WantedStorage};
 use rpc::{Reason, v1};
 
 use super::arguments::RequestedArguments;
@@ -21,39 +21,15 @@ impl QueueRpcService {
         caller: &GrpcCaller,
         request: v1::CreateQueueRequest,
     ) -> Result<v1::CreateQueueResponse, v1::Error> {
-        amqp_fields::name("name", &request.name)?;
-        amqp_fields::check_new_name("name", &request.name)?;
-        let path = amqp_fields::queue_path(&request.vhost, &request.name)?;
-        let (is_durable, is_auto_delete) = (!request.transient, request.auto_delete);
-        let requested = RequestedArguments::read(request)?;
-        // Nothing of the lookup shows before the check below.
+        // Nothing of the lookup shows before the caller's rights are checked.
         let refreshed = self.queues.refresh_topology().await;
+        let (declaration, is_new) = allowed_declaration(&self.queues, caller, request)?;
         refreshed.map_err(failure::queue)?;
-        let existing = self.queues.topology(|known| {
-            let queue = known.queue(&path.vhost, &path.name).ok()?;
-            Some(queue.declared.arguments.clone())
-        });
-        let lifts_attempts = existing
-            .as_ref()
-            .is_some_and(|old| requested.lifts_attempts_of(old));
-        let mut declaration = QueueDeclaration {
-            path,
-            is_durable,
-            is_auto_delete,
-            owner: None,
-            arguments: requested.completed(existing.as_ref()),
-            share_group: None,
-        };
-        caller.require(|who| who.check_declare(&mut declaration))?;
-        if lifts_attempts {
-            let message = format!(
-                "{} exists with a limit of attempts; delete it first",
-                declaration.path
-            );
-            return Err(v1::Error::new(Reason::DeclaredDifferently, message));
-        }
-        if existing.is_none() {
-            admit_new(caller, &declaration)?;
+        // A stream's topic counts against the quota as any other.
+        if is_new
+            && let Ok(WantedStorage::Stream { is_own: true, .. }) = declaration.wanted_storage()
+        {
+            caller.charge_topic_change(1)?;
         }
         let change = caller.begin_change(format!("created {}", audited(&declaration)));
         let declared = self.queues.declare_queue(declaration).await;
@@ -171,16 +147,45 @@ impl QueueRpcService {
     }
 }
 
-/// Only the broker names queues `amq.…`, and a stream's topic counts against the quota as any other.
-fn admit_new(caller: &GrpcCaller, declaration: &QueueDeclaration) -> Result<(), v1::Error> {
-    if declaration.path.name.starts_with("amq.") {
+/// Reads a request and checks the caller's rights. Also returns whether the local topology lacks the queue.
+pub fn allowed_declaration(
+    queues: &QueueService,
+    caller: &GrpcCaller,
+    request: v1::CreateQueueRequest,
+) -> Result<(QueueDeclaration, bool), v1::Error> {
+    amqp_fields::name("name", &request.name)?;
+    amqp_fields::check_new_name("name", &request.name)?;
+    let path = amqp_fields::queue_path(&request.vhost, &request.name)?;
+    let (is_durable, is_auto_delete) = (!request.transient, request.auto_delete);
+    let requested = RequestedArguments::read(request)?;
+    let existing = queues.topology(|known| {
+        let queue = known.queue(&path.vhost, &path.name).ok()?;
+        Some(queue.declared.arguments.clone())
+    });
+    let lifts_attempts = existing
+        .as_ref()
+        .is_some_and(|old| requested.lifts_attempts_of(old));
+    let mut declaration = QueueDeclaration {
+        path,
+        is_durable,
+        is_auto_delete,
+        owner: None,
+        arguments: requested.completed(existing.as_ref()),
+        share_group: None,
+    };
+    caller.require(|who| who.check_declare(&mut declaration))?;
+    if lifts_attempts {
+        let message = format!(
+            "{} exists with a limit of attempts; delete it first",
+            declaration.path
+        );
+        return Err(v1::Error::new(Reason::DeclaredDifferently, message));
+    }
+    if existing.is_none() && declaration.path.name.starts_with("amq.") {
         let message = "queue names that start with `amq.` are reserved; choose another";
         return Err(v1::Error::new(Reason::ReservedName, message));
     }
-    match declaration.wanted_storage() {
-        Ok(WantedStorage::Stream { is_own: true, .. }) => caller.charge_topic_change(1),
-        _ => Ok(()),
-    }
+    Ok((declaration, existing.is_none()))
 }
 
 /// A queue's name in the audit log.

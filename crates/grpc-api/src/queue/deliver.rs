@@ -4,6 +4,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use amqp_wire::RoutingKey;
 use broker::FetchPermit;
 use model::access::QuotaKey;
 use model::batch::Record;
@@ -151,7 +152,7 @@ fn show_message(id: String, mut record: Record, queue: &str) -> (v1::QueueMessag
             property_bytes = published.properties.len();
             amqp = Some(v1::AmqpEnvelope {
                 exchange: lossy(&published.exchange),
-                routing_key: lossy(&published.routing_key),
+                routing_key: RoutingKey::text_of(&published.routing_key).into_owned(),
                 properties: Some(properties),
             });
         }
@@ -160,9 +161,9 @@ fn show_message(id: String, mut record: Record, queue: &str) -> (v1::QueueMessag
     (v1::QueueMessage { id, record, amqp }, property_bytes)
 }
 
-/// Whether a record header holds an AMQP message's envelope, or its hidden routing keys.
+/// Whether a record header holds a part of an AMQP message.
 pub(super) fn is_amqp_header(key: &[u8]) -> bool {
-    key == b"amqp" || key == b"amqp-bcc"
+    queue_service::is_amqp_record_header(key)
 }
 
 /// The most record bytes to read for a caller at once.

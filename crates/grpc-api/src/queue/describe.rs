@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use queue_service::{
-    DeadLetterPolicy, DeadLetterTarget, QueueCounts, QueueDefinition, QueueOverflow, QueueStorage,
+    DeadLetterPolicy, DeadLetterTarget, DropCounts, QueueCounts, QueueDefinition, QueueOverflow,
+    QueueStorage,
 };
 use rpc::v1;
 
@@ -33,10 +34,20 @@ pub(super) fn info(queue: &QueueDefinition, found: Option<&QueueCounts>) -> v1::
         auto_delete: declared.is_auto_delete,
         exclusive: declared.owner.is_some(),
         options: Some(options(queue)),
-        arguments: show_table(&declared.arguments),
+        arguments: show_table(&queue.declared_arguments()),
         policy: queue.policy.as_deref().unwrap_or_default().to_owned(),
         counts: found.map(counts),
+        dropped: found.and_then(|found| dropped(&found.dropped)),
     }
+}
+
+fn dropped(counts: &DropCounts) -> Option<v1::DroppedMessages> {
+    let by_reason = counts
+        .iter()
+        .map(|(reason, messages)| (reason.name().to_owned(), count(messages)));
+    (!counts.is_incomplete).then(|| v1::DroppedMessages {
+        by_reason: by_reason.collect(),
+    })
 }
 
 fn options(queue: &QueueDefinition) -> v1::QueueOptions {

@@ -27,8 +27,12 @@ impl QueueRpcService {
         caller.charge(QuotaKey::ProduceBytes, || request.encoded_len());
         let mut tickets = Vec::with_capacity(request.messages.len());
         for entry in request.messages {
-            tickets.push(match publication(&queue, entry) {
-                Ok(publication) => Ok(self.queues.publish(&[publication]).await),
+            let checked = publication(&queue, entry).map(|one| [one]).and_then(|one| {
+                let fits = self.queues.check_queue_memory(&one);
+                fits.map(|()| one).map_err(failure::queue)
+            });
+            tickets.push(match checked {
+                Ok(publication) => Ok(self.queues.publish(&publication).await),
                 Err(error) => Err(error),
             });
         }
@@ -70,7 +74,10 @@ fn publication(
         value: record.value,
         headers: record.headers.into_iter().map(header).collect(),
         partition_key: None,
-        priority: amqp_fields::octet("priority", entry.priority)?,
+        priority: match amqp_fields::octet("priority", entry.priority)? {
+            0 => queue.default_priority(),
+            priority => priority,
+        },
         delay: fields::duration("delay_ms", entry.delay_ms)?,
         ttl: ttl.transpose()?,
     })

@@ -328,6 +328,24 @@ async fn each_message_has_its_own_priority_delay_and_result() {
 }
 
 #[tokio::test]
+async fn a_message_without_a_priority_has_4_in_a_quorum_queue() {
+    let stage = Stage::open().await;
+    let kind = amqp(Kind::Text("quorum".to_owned()));
+    let quorum = v1::CreateQueueRequest {
+        arguments: [("x-queue-type".to_owned(), kind)].into(),
+        ..list("q", Default::default())
+    };
+    stage.create_queue(quorum).await.unwrap();
+    let sent = |(text, priority)| v1::SendEntry {
+        priority,
+        ..entry(text)
+    };
+    let messages = [("low", 3), ("plain", 0), ("high", 5)].map(sent);
+    assert_eq!(stage.send(messages.into()).await, [""; 3]);
+    assert_eq!(texts(&stage.take(9).await), ["high", "plain", "low"]);
+}
+
+#[tokio::test]
 async fn purging_spares_held_messages_and_deleting_can_be_conditional() {
     let stage = Stage::with_queue(Default::default()).await;
     stage.send_values(&["held", "a", "b"]).await;

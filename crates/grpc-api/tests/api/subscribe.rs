@@ -60,6 +60,7 @@ fn start(partitions: Vec<v1::FetchPartition>, credit_bytes: i64, format: v1::Rec
         credit_bytes,
         format: format.into(),
         isolation: 0,
+        is_browsing: false,
     })
 }
 
@@ -79,6 +80,26 @@ async fn records_come_as_they_are_produced_from_every_partition() {
         let new = subscriber.next().await.unwrap();
         assert_eq!(new.results[0].partition, round % 2);
         assert_eq!(values(&new.results[0].records), [text]);
+    }
+}
+
+#[tokio::test]
+async fn a_subscription_that_browses_is_no_traffic() {
+    let stage = Stage::open().await;
+    stage.create("t", 1, &[]).await;
+    stage.produce(vec![plain("t", 0, &["a"])]).await;
+    for (is_browsing, expected) in [(true, 0), (false, 1)] {
+        let first = Wish::Start(v1::SubscribeStart {
+            partitions: vec![from("t", 0, 0)],
+            credit_bytes: 1 << 20,
+            is_browsing,
+            ..v1::SubscribeStart::default()
+        });
+        let mut subscriber = Subscriber::start(&stage, first).await;
+        assert_eq!(subscriber.next().await.unwrap().results.len(), 1);
+        let traffic = stage.broker.take_traffic().into_iter();
+        let fetched: u64 = traffic.map(|(_, counts)| counts.fetched_records).sum();
+        assert_eq!(fetched, expected);
     }
 }
 

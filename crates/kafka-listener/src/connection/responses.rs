@@ -1,7 +1,8 @@
 //! The writing half of a connection.
 
-use std::mem;
 use std::pin::pin;
+use std::time::Duration;
+use std::{io, mem};
 
 use broker::ProduceResults;
 use bytes::Bytes;
@@ -13,11 +14,15 @@ use tokio::time::{Instant, sleep};
 use super::ConnectionIo;
 use crate::closed::KafkaCloseReason;
 use crate::handlers::produce::ProduceResponseIndex;
+use crate::patience::LeaderlessResponses;
 use crate::reply::KafkaReply;
 use crate::send::{ResponseMemory, SendfileSources, send};
 
 /// Coalesced produce responses are flushed at this size.
 const READY_BYTES_MAX: usize = 16 << 10;
+
+/// Time for a client to read its last response: kafka-python discards one that arrives with the end of the stream.
+const LAST_RESPONSE_LINGER: Duration = Duration::from_millis(100);
 
 pub(super) struct PendingKafkaResponse {
     pub(super) api: Api,
@@ -45,6 +50,7 @@ impl ConnectionIo<'_> {
         mut unanswered: mpsc::UnboundedReceiver<PendingKafkaResponse>,
     ) -> Result<(), KafkaCloseReason> {
         let mut ready = CoalescedResponses::default();
+        let (mut leaderless, mut is_last) = (LeaderlessResponses::default(), false);
         loop {
             let next = if let Ok(next) = unanswered.try_recv() {
                 next
@@ -58,6 +64,10 @@ impl ConnectionIo<'_> {
             };
             let (body, files, kept) = match next.reply {
                 KafkaReply::Ready(body) => (body, SendfileSources::default(), None),
+                KafkaReply::Leaderless(body, patience) => {
+                    is_last = leaderless.record(patience, Instant::now());
+                    (body, SendfileSources::default(), None)
+                }
                 KafkaReply::SaslToken(frame) => {
                     ready.bytes += frame.len();
                     ready.pieces.push(frame);
@@ -97,7 +107,18 @@ impl ConnectionIo<'_> {
             if ready.bytes >= READY_BYTES_MAX || next.api != Api::Produce {
                 self.send(&mut ready, &files, kept).await?;
             }
+            if is_last {
+                // `next` still holds every permit, so no later request is handled meanwhile.
+                return Err(self.send_away().await);
+            }
         }
+    }
+
+    async fn send_away(&self) -> KafkaCloseReason {
+        self.listener.meters.sent_away.increment(1);
+        sleep(LAST_RESPONSE_LINGER).await;
+        let reason = "this broker is cut off from a leader, so the client must ask another";
+        io::Error::new(io::ErrorKind::ConnectionAborted, reason).into()
     }
 
     /// `kept` is the memory held by a fetch response. Other responses hold their own size.

@@ -1,5 +1,6 @@
 //! Reads an oversized produce request and discards its records, so that each partition can get an error. If the
-//! connection closed instead, clients would resend the request forever.
+//! connection closed instead, clients would resend the request forever. The same holds for a group's JoinGroup and SyncGroup, of
+//! which only the header is kept.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_wire::Api;
@@ -30,7 +31,7 @@ struct OversizedProduceReader<'a> {
 
 impl KafkaFrameReader {
     /// Continues after [`KafkaFrameReader::next`] rejected a request of `bytes` bytes. Returns it without its records;
-    /// `None` if it is not a produce request or cannot be read. Not cancel safe.
+    /// `None` if it is of another API or cannot be read. Not cancel safe.
     pub(crate) async fn without_records(
         &mut self,
         stream: &Socket,
@@ -38,9 +39,9 @@ impl KafkaFrameReader {
         bytes: usize,
     ) -> Option<KafkaFrame> {
         self.buffer.advance(LENGTH_BYTES);
-        if Api::of_key((&*self.buffer).get_i16()) != Some(Api::Produce) {
-            return None;
-        }
+        let api = Api::of_key((&*self.buffer).get_i16());
+        let api =
+            api.filter(|api| matches!(api, Api::Produce | Api::JoinGroup | Api::SyncGroup))?;
         let mut room = settings.memory.arriving.arrive();
         let memory = settings.request_bytes_max.min(CHUNK_BYTES + KEPT_BYTES_MAX);
         let mut skim = OversizedProduceReader {
@@ -53,10 +54,10 @@ impl KafkaFrameReader {
             is_flexible: false,
         };
         // A client that sends only a length reserves no memory.
-        let version = skim.version().await?;
+        let version = skim.version(api).await?;
         room.grow(memory).await;
         skim.last_check = (Instant::now(), skim.left);
-        timeout(settings.time_for(bytes), skim.rest(version))
+        timeout(settings.time_for(bytes), skim.rest(api, version))
             .await
             .ok()??;
         Some(KafkaFrame {
@@ -69,20 +70,20 @@ impl KafkaFrameReader {
 
 impl OversizedProduceReader<'_> {
     /// Keeps the beginning of the header, and returns the request's version.
-    async fn version(&mut self) -> Option<i16> {
+    async fn version(&mut self, api: Api) -> Option<i16> {
         // API key, version, correlation id.
         let version = self.keep(2 + 2 + 4).await?.slice(2..).get_i16();
-        Api::Produce
-            .versions()
-            .contains(&version)
-            .then_some(version)
+        api.versions().contains(&version).then_some(version)
     }
 
-    async fn rest(&mut self, version: i16) -> Option<()> {
+    async fn rest(&mut self, api: Api, version: i16) -> Option<()> {
         // The client's id, whose length is never a varint.
         self.string().await?;
-        self.is_flexible = Api::Produce.form(version).is_flexible;
+        self.is_flexible = api.form(version).is_flexible;
         self.tags().await?;
+        if api != Api::Produce {
+            return self.discard(self.left).await;
+        }
         // Transactional id, acks, timeout.
         self.string().await?;
         self.keep(2 + 4).await?;
@@ -105,12 +106,16 @@ impl OversizedProduceReader<'_> {
     /// Drops a partition's records, and keeps a null in their place.
     async fn records(&mut self) -> Option<()> {
         let before = self.kept.len();
-        let mut left = self.length(4).await?;
+        let length = self.length(4).await?;
         self.kept.truncate(before);
         match self.is_flexible {
             true => self.kept.put_u8(0),
             false => self.kept.put_i32(-1),
         }
+        self.discard(length).await
+    }
+
+    async fn discard(&mut self, mut left: usize) -> Option<()> {
         while left > 0 {
             left -= self.take(left.min(CHUNK_BYTES)).await?.len();
         }

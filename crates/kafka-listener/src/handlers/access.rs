@@ -74,11 +74,13 @@ pub(super) fn check_request(
     Ok(())
 }
 
+/// Makes a change, and waits briefly until the other brokers have it.
 pub(super) async fn apply(
     call: &KafkaRequestContext,
     change: AccessChange,
 ) -> Result<(), AccessRejection> {
     call.broker.change_access(&call.caller, change).await?;
+    call.broker.spread_access().await;
     Ok(())
 }
 

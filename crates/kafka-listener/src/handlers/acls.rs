@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use broker::Broker;
 use kafka_wire::messages::create_acls::AclCreation;
 use kafka_wire::messages::delete_acls::DeleteAclsFilter;
 use model::access::{
@@ -17,7 +18,26 @@ const ANY: i8 = 1;
 /// In a filter, the pattern type that selects the ACLs that cover a name.
 const MATCH: i8 = 2;
 
-pub(super) fn rule(acl: &AclCreation) -> Result<AccessRule, AccessRejection> {
+/// The rules to add for an ACL. In Kafka the topics `*` are only topics, so a new rule on them gets its mark.
+pub(super) fn rules(
+    acl: &AclCreation,
+    broker: &Broker,
+) -> Result<Vec<AccessRule>, AccessRejection> {
+    let rule = rule(acl)?;
+    if let Grantee::User(user) = &rule.grantee
+        && let Some(reason) = broker.why_not_a_user(user)
+    {
+        return Err(AccessRejection::invalid(reason));
+    }
+    Ok(match rule.topics_only_mark() {
+        Some(mark) if broker.has_rule(&mark) || !broker.has_rule(&rule) => vec![rule, mark],
+        // A stored rule keeps its meaning. It is proposed all the same: only a quorum knows that it still exists.
+        _ => vec![rule],
+    })
+}
+
+/// Like Kafka, this takes an operation that the resource does not have.
+fn rule(acl: &AclCreation) -> Result<AccessRule, AccessRejection> {
     let rule = AccessRule {
         grantee: acl
             .principal
@@ -35,7 +55,12 @@ pub(super) fn rule(acl: &AclCreation) -> Result<AccessRule, AccessRejection> {
         permission: known("permission type", acl.permission_type, Permission::of_code)?,
     };
     broker::check_rule(&rule)?;
-    Ok(rule)
+    let reserved = || format!("no topic can be named `{}`", rule.name);
+    let flaw = rule.is_topics_only_mark().then(reserved);
+    match flaw.or_else(|| rule.flaw_of_name_or_host()) {
+        Some(flaw) => Err(AccessRejection::invalid(flaw)),
+        None => Ok(rule),
+    }
 }
 
 /// `None` if the filter names a principal or host that no rule can have.

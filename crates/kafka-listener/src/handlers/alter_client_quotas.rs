@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use broker::AccessChange;
+use broker::{AccessChange, Broker};
 use kafka_wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, AlterClientQuotasResult, ClientQuotaOp,
 };
-use model::access::{Operation, QuotaChange, QuotaEntity, QuotaKey, QuotaRate};
+use model::access::{
+    Operation, QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate, UserName,
+};
 
 use super::access::{AccessRejection, EntryOutcomes, apply, check_request};
 use super::{KafkaHandler, client_quotas};
@@ -36,7 +38,7 @@ async fn alter(request: &AlterClientQuotasRequest, call: &KafkaRequestContext) -
     if let Err(rejection) = check_request(call, Operation::AlterConfigs, counts.sum()) {
         return EntryOutcomes::refused(rejection);
     }
-    let (mut outcomes, changes) = validate(request);
+    let (mut outcomes, changes) = validate(request, &call.broker);
     if !request.validate_only && !changes.is_empty() {
         outcomes.shared = apply(call, AccessChange::UpdateQuotas(changes)).await.err();
     }
@@ -44,7 +46,10 @@ async fn alter(request: &AlterClientQuotasRequest, call: &KafkaRequestContext) -
 }
 
 /// Also returns the changes of the valid entries.
-fn validate(request: &AlterClientQuotasRequest) -> (EntryOutcomes, Vec<QuotaChange>) {
+fn validate(
+    request: &AlterClientQuotasRequest,
+    broker: &Broker,
+) -> (EntryOutcomes, Vec<QuotaChange>) {
     let entries = request.entries.iter();
     let entities: Vec<_> = entries
         .map(|entry| client_quotas::entity(&entry.entity))
@@ -56,7 +61,7 @@ fn validate(request: &AlterClientQuotasRequest) -> (EntryOutcomes, Vec<QuotaChan
     let (mut outcomes, mut all) = (EntryOutcomes::default(), Vec::new());
     for (entry, entity) in request.entries.iter().zip(&entities) {
         let checked = match entity {
-            Ok(entity) if counts.get(entity) == Some(&1) => changes(entity, &entry.ops),
+            Ok(entity) if counts.get(entity) == Some(&1) => changes(entity, &entry.ops, broker),
             Ok(entity) => Err(AccessRejection::invalid(format!(
                 "the request names {entity} twice"
             ))),
@@ -70,6 +75,7 @@ fn validate(request: &AlterClientQuotasRequest) -> (EntryOutcomes, Vec<QuotaChan
 fn changes(
     entity: &QuotaEntity,
     ops: &[ClientQuotaOp],
+    broker: &Broker,
 ) -> Result<Vec<QuotaChange>, AccessRejection> {
     let mut changes: Vec<QuotaChange> = Vec::new();
     for op in ops {
@@ -93,7 +99,24 @@ fn changes(
         let entity = entity.clone();
         let change = QuotaChange { entity, key, rate };
         broker::check_quota(&change)?;
+        if let Some(reason) = rate.and_then(|_| why_no_client(&change.entity, broker)) {
+            return Err(AccessRejection::invalid(reason));
+        }
         changes.push(change);
     }
     Ok(changes)
+}
+
+/// Why no client would have a quota of this entity.
+fn why_no_client(entity: &QuotaEntity, broker: &Broker) -> Option<String> {
+    let Some(QuotaName::Named(name)) = &entity.user else {
+        return None;
+    };
+    match UserName::new(name) {
+        Ok(user) => broker.why_not_a_user(&user),
+        Err(_) if name == "ANONYMOUS" => None,
+        Err(_) => Some(format!(
+            "no user can be named {name:?}; for each user, use the default entity"
+        )),
+    }
 }

@@ -2,11 +2,17 @@
 //!
 //! Setting a credential creates a missing user. Deleting the last one keeps the user, who may have other ways to log
 //! in.
+//!
+//! Kafka keeps mechanisms apart, and so do the credentials that its tools set. Those that `strand security` derives
+//! from one password stay or go together: otherwise that password would outlive its change.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use broker::{AccessChange, AccessChangeError, UserChange, UserExpectation, from_salted_password};
+use broker::{
+    AccessChange, AccessChangeError, UserChange, UserExpectation, UserRecord, from_salted_password,
+    is_salted_here,
+};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
@@ -71,6 +77,7 @@ async fn alter(
     let mut outcomes = EntryOutcomes::default();
     // Once the metadata takes no change, the remaining users fail at once rather than each after a timeout.
     let mut outage: Option<AccessRejection> = None;
+    let mut is_changed = false;
     for (name, asked) in users {
         let outcome = match (user_change(name, asked, call), outage.clone()) {
             (Err(rejection), _) | (Ok(_), Some(rejection)) => Err(rejection),
@@ -83,7 +90,10 @@ async fn alter(
                 changed
             }
         };
-        outcomes.push(outcome);
+        is_changed |= outcomes.push(outcome).is_some();
+    }
+    if is_changed {
+        call.broker.spread_access().await;
     }
     outcomes
 }
@@ -127,7 +137,32 @@ fn user_change(
         }
         change.set.push(new);
     }
+    if let Some(record) = &record {
+        end_earlier_password(&mut change, record)?;
+    }
     Ok(change)
+}
+
+/// Removes what a replaced credential leaves of a password of `strand security`. Refuses to delete only a part of it.
+fn end_earlier_password(
+    change: &mut UserChange,
+    record: &UserRecord,
+) -> Result<(), AccessRejection> {
+    let set: Vec<_> = change.set.iter().map(|one| one.mechanism).collect();
+    let own = record.scram.iter().filter(|one| is_salted_here(one));
+    let (deleted, kept): (Vec<_>, Vec<_>) = (own.map(|one| one.mechanism))
+        .filter(|one| !set.contains(one))
+        .partition(|one| change.remove.contains(one));
+    if let (Some(deleted), Some(kept)) = (deleted.first(), kept.first()) {
+        return Err(unacceptable(format!(
+            "`strand security` has set one password for {deleted} and {kept}, which would stay valid; delete both in \
+             one request, or run `strand security user password NAME --remove`"
+        )));
+    }
+    if set.iter().any(|one| record.credential(*one).is_some()) {
+        change.remove.extend(kept);
+    }
+    Ok(())
 }
 
 fn credential(upsertion: &ScramCredentialUpsertion) -> Result<ScramCredential, AccessRejection> {

@@ -67,7 +67,8 @@ pub(super) async fn update(
         rates.insert(throttle, rate);
     }
     if validate_only {
-        return Ok(());
+        let checked = call.broker.check_throttles(broker, &rates);
+        return checked.map_err(|error| (failure::change(&error), error.to_string()));
     }
     let whose = broker.map_or("all brokers".to_owned(), |broker| {
         format!("broker {broker}")

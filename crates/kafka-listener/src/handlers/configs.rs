@@ -6,6 +6,7 @@ use broker::{ConfigKind, TopicConfigDescription, TopicDetails};
 use kafka_wire::ErrorCode;
 use model::access::{Operation, Resource};
 
+use super::kafka_topic_configs::{to_remove, to_set};
 use crate::call::KafkaRequestContext;
 use crate::{failure, numbers, rights};
 
@@ -56,6 +57,7 @@ pub(super) async fn update(
     call: &KafkaRequestContext,
 ) -> Result<(), ConfigRejection> {
     let name = numbers::topic(name).map_err(|code| (code, format!("{name:?} names no topic")))?;
+    let (set, remove) = (to_set(set)?, to_remove(remove, call));
     let change = format!("changed configs of topic `{name}`: set {set:?}, removed {remove:?}");
     let updated = call
         .broker

@@ -33,7 +33,11 @@ async fn create(creations: &[AclCreation], call: &KafkaRequestContext) -> EntryO
     }
     let (mut outcomes, mut add) = (EntryOutcomes::default(), Vec::new());
     for creation in creations {
-        add.extend(outcomes.push(acls::rule(creation)));
+        add.extend(
+            outcomes
+                .push(acls::rules(creation, &call.broker))
+                .unwrap_or_default(),
+        );
     }
     if !add.is_empty() {
         let remove = Vec::new();

@@ -13,6 +13,7 @@ use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
 use super::configs::{SOURCE_DEFAULT, SOURCE_TOPIC};
+use super::kafka_topic_configs::to_set;
 use crate::call::KafkaRequestContext;
 use crate::rights::{self, TopicChangeQuota};
 use crate::{failure, numbers};
@@ -69,14 +70,14 @@ async fn create(
         (ErrorCode::InvalidTopicException, Some(error.to_string()))
     })?;
     rights::check_create(call, name.as_str())?;
-    let set = wanted
-        .configs
-        .iter()
-        .filter_map(|config| Some((config.name.clone(), config.value.clone()?)));
+    let configs = configs(wanted)?;
     let placement = match wanted.assignments.is_empty() {
         true => None,
         false => Some(placement(&wanted.assignments)?),
     };
+    if let Some(placement) = &placement {
+        check_counts(wanted, placement)?;
+    }
     let is_counted = placement.is_none();
     let partitions = match wanted.num_partitions {
         DEFAULT => None,
@@ -96,7 +97,7 @@ async fn create(
         partitions: partitions.filter(|_| is_counted),
         replication_factor: replicas.filter(|_| is_counted),
         placement,
-        configs: set.collect(),
+        configs,
         validate_only,
     });
     let created = created.await;
@@ -111,6 +112,32 @@ async fn create(
         }
     }
     created.map_err(|error| (failure::change(&error), Some(error.to_string())))
+}
+
+fn configs(wanted: &CreatableTopic) -> Result<BTreeMap<String, String>, CreateTopicRejection> {
+    let set = wanted.configs.iter();
+    let set = set.map(|config| Some((config.name.clone(), config.value.clone()?)));
+    let set = set.collect::<Option<_>>().ok_or_else(|| {
+        let reason = "a topic config has no value; leave it out for its default";
+        (ErrorCode::InvalidConfig, Some(reason.to_owned()))
+    })?;
+    to_set(set).map_err(|(code, reason)| (code, Some(reason)))
+}
+
+/// Refuses a partition count or replication factor that the assignment contradicts.
+fn check_counts(
+    wanted: &CreatableTopic,
+    placement: &[Vec<BrokerId>],
+) -> Result<(), CreateTopicRejection> {
+    let fits = |count: i32, assigned: usize| count <= 0 || usize::try_from(count) == Ok(assigned);
+    let replicas = placement.first().map_or(0, Vec::len);
+    if fits(wanted.num_partitions, placement.len())
+        && fits(wanted.replication_factor.into(), replicas)
+    {
+        return Ok(());
+    }
+    let reason = "the assignment contradicts the partition count or the replication factor; give one or the other";
+    Err((ErrorCode::InvalidRequest, Some(reason.to_owned())))
 }
 
 /// The brokers of each partition, in the partitions' order.

@@ -30,13 +30,19 @@ impl KafkaHandler for DescribeClusterRequest {
         }
         let here = call.broker.settings().identity.broker;
         response.controller_id = numbers::wire_broker(call.broker.controller().or(Some(here)));
-        let brokers = nodes::all(call).into_iter();
-        let brokers = brokers.map(|node| DescribeClusterBroker {
+        let reachable = nodes::all(call);
+        let fenced = (self.include_fenced_brokers).then(|| nodes::fenced(call, &reachable));
+        let fenced = fenced.into_iter().flatten().map(|node| (node, true));
+        let brokers = reachable
+            .into_iter()
+            .map(|node| (node, false))
+            .chain(fenced);
+        let brokers = brokers.map(|(node, is_fenced)| DescribeClusterBroker {
             broker_id: node.id,
             host: node.host,
             port: node.port,
             rack: node.rack,
-            is_fenced: false,
+            is_fenced,
         });
         response.cluster_authorized_operations = if_asked(
             self.include_cluster_authorized_operations,

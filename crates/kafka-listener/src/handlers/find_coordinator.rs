@@ -1,5 +1,7 @@
 //! Finds a group's coordinator.
 
+use std::time::Duration;
+
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
@@ -18,6 +20,13 @@ const OF_TRANSACTIONS: i8 = 1;
 const SEVERAL_SINCE: i16 = 4;
 
 impl KafkaHandler for FindCoordinatorRequest {
+    fn patience(response: &Self::Response, call: &KafkaRequestContext) -> Option<Duration> {
+        let mut codes =
+            (response.coordinators.iter().map(|one| one.error_code)).chain([response.error_code]);
+        codes.find(|code| *code == i16::from(ErrorCode::CoordinatorNotAvailable))?;
+        (call.broker).client_patience(&[call.broker.coordinator_candidates()])
+    }
+
     async fn handle(self, call: &KafkaRequestContext) -> FindCoordinatorResponse {
         let find = |key: &String| find(key, self.key_type, call);
         if call.version >= SEVERAL_SINCE {

@@ -1,5 +1,7 @@
 //! Issues ids to idempotent producers.
 
+use std::time::Duration;
+
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use model::access::{Operation, Resource};
@@ -8,6 +10,13 @@ use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
 
 impl KafkaHandler for InitProducerIdRequest {
+    fn patience(response: &Self::Response, call: &KafkaRequestContext) -> Option<Duration> {
+        if response.error_code != i16::from(ErrorCode::CoordinatorLoadInProgress) {
+            return None;
+        }
+        (call.broker).client_patience(&[call.broker.coordinator_candidates()])
+    }
+
     async fn handle(self, call: &KafkaRequestContext) -> InitProducerIdResponse {
         let refused = |code: ErrorCode| InitProducerIdResponse {
             error_code: code.into(),

@@ -81,6 +81,8 @@ async fn find(
         LARGEST_TIMESTAMP => OffsetAt::LargestTimestamp,
         // There is no tiered storage.
         LATEST_TIERED => return Ok(None),
+        // The special timestamps of later versions.
+        ..LATEST_TIERED => return Err(ErrorCode::UnsupportedVersion),
         timestamp => OffsetAt::Timestamp(Timestamp::from_millis(timestamp)),
     };
     let query = OffsetQuery {

@@ -1,6 +1,7 @@
 //! Reports partition leaders and broker addresses. Creates missing topics if that is allowed.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use broker::{PartitionDetails, TopicDetails};
 use kafka_wire::ErrorCode;
@@ -19,7 +20,27 @@ use crate::{nodes, numbers, rights};
 /// Maximum topics created per request. The rest are reported as unknown, and the client retries.
 const CREATIONS_MAX: usize = 16;
 
+/// How long a client that may also have records for this broker keeps its connection at least.
+const SERVED_PATIENCE_MIN: Duration = Duration::from_secs(1);
+
 impl KafkaHandler for MetadataRequest {
+    fn patience(response: &MetadataResponse, call: &KafkaRequestContext) -> Option<Duration> {
+        let topics = response.topics.iter();
+        let partitions = || topics.clone().flat_map(|topic| &topic.partitions);
+        let leaderless = partitions().filter(|one| one.leader_id < 0);
+        let leaderless = leaderless.filter_map(|one| numbers::replicas(&one.replica_nodes));
+        // A broker that is cut off does not learn of new topics.
+        let unknown = i16::from(ErrorCode::UnknownTopicOrPartition);
+        let unknown = topics.clone().find(|topic| topic.error_code == unknown);
+        let missing: Vec<_> = leaderless.chain(unknown.map(|_| Vec::new())).collect();
+        let patience = call.broker.client_patience(&missing)?;
+        let here = numbers::wire_broker(Some(call.broker.settings().identity.broker));
+        Some(match partitions().any(|one| one.leader_id == here) {
+            true => patience.max(SERVED_PATIENCE_MIN),
+            false => patience,
+        })
+    }
+
     async fn handle(self, call: &KafkaRequestContext) -> MetadataResponse {
         // The oldest version has no other way to ask for all.
         let asks_for_all = |topics: &Vec<_>| call.version == 0 && topics.is_empty();

@@ -4,8 +4,10 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::create_acls::{AclCreation, CreateAclsRequest};
 use kafka_wire::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use kafka_wire::messages::describe_acls::DescribeAclsRequest;
+use model::access::{Operation, Resource, RuleFilter, UserName};
 
 use crate::stage::{Client, Stage};
+use crate::users::add_user;
 
 const ANY: i8 = 1;
 const MATCH: i8 = 2;
@@ -187,4 +189,61 @@ async fn the_matches_of_one_request_are_bounded() {
         results[100].error_code,
         i16::from(ErrorCode::PolicyViolation)
     );
+}
+
+#[tokio::test]
+async fn an_acl_that_could_never_match_is_refused_with_the_reason() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let subject = acl("User:CN=app,O=Acme", LITERAL, "t");
+    let from_nowhere = AclCreation {
+        host: "0.0.0.0".to_owned(),
+        ..acl("User:a", LITERAL, "t")
+    };
+    for (creation, reason) in [
+        (acl("User:a", LITERAL, "pay*"), "`prefixed`"),
+        (acl("User:a", PREFIXED, "*"), "can begin with `*`"),
+        (acl("User:a", LITERAL, "/topics-only"), "no topic"),
+        (subject.clone(), "common name"),
+        (from_nowhere, "0.0.0.0"),
+    ] {
+        let creations = vec![creation];
+        let result = client
+            .ask(&CreateAclsRequest { creations }, 3)
+            .await
+            .results
+            .remove(0);
+        assert_eq!(result.error_code, i16::from(ErrorCode::InvalidRequest));
+        assert!(result.error_message.unwrap().contains(reason), "{reason}");
+    }
+    assert_eq!(stage.broker.rules(&RuleFilter::default(), None, 1), []);
+    add_user(&stage, "CN=app,O=Acme").await;
+    assert_eq!(create(&mut client, vec![subject], 3).await, [0]);
+}
+
+#[tokio::test]
+async fn an_acl_on_all_topics_covers_no_queue_and_a_stored_one_keeps_its_meaning() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let (all, user) = (acl("User:a", LITERAL, "*"), UserName::new("a").unwrap());
+    let rule_for = |name| {
+        (stage.broker).deciding_rule(Some(&user), None, Operation::Read, Resource::topic(name))
+    };
+    assert_eq!(create(&mut client, vec![all.clone()], 3).await, [0]);
+    let rule = rule_for("orders").unwrap();
+    assert_eq!(rule_for("/queues/mail"), None);
+    assert_eq!(
+        describe(&mut client, filter(None, ANY, None), 3).await,
+        ["* User:a *"]
+    );
+
+    let filters = vec![filter(None, LITERAL, Some("*"))];
+    let deleted = client.ask(&DeleteAclsRequest { filters }, 3).await;
+    assert_eq!(deleted.filter_results[0].matching_acls.len(), 1);
+    assert!(!stage.broker.has_rule(&rule) && !stage.broker.is_topics_only(&rule));
+
+    let (add, remove) = (vec![rule.clone()], Vec::new());
+    crate::users::change(&stage, broker::AccessChange::UpdateRules { add, remove }).await;
+    assert_eq!(create(&mut client, vec![all], 3).await, [0]);
+    assert_eq!(rule_for("/queues/mail"), Some(rule));
 }

@@ -136,3 +136,21 @@ async fn invalid_entries_are_refused_one_by_one_and_the_others_are_applied() {
     assert_eq!(alter(&mut client, entries, false).await, codes);
     assert_eq!(describe(&mut client, &[], false).await, Some(vec![7]));
 }
+
+#[tokio::test]
+async fn a_quota_that_no_client_would_have_is_refused_but_can_be_removed() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let of_users = |rate| {
+        let users = ["CN=app,O=Acme", "*", "ANONYMOUS"];
+        users
+            .map(|user| entry(&[("user", Some(user))], KEY, rate))
+            .to_vec()
+    };
+    let invalid = i16::from(ErrorCode::InvalidRequest);
+    assert_eq!(
+        alter(&mut client, of_users(Some(1e9)), false).await,
+        [invalid, invalid, 0]
+    );
+    assert_eq!(alter(&mut client, of_users(None), false).await, [0; 3]);
+}

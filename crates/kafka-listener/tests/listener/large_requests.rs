@@ -5,7 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use kafka_listener::KafkaListenerSettings;
 use kafka_wire::ErrorCode;
+use kafka_wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
 use kafka_wire::messages::produce::ProduceRequest;
+use kafka_wire::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
@@ -96,5 +98,32 @@ async fn an_oversized_request_is_refused_per_partition_and_the_connection_stays_
         let answer = client.answer::<ProduceRequest>(version, second).await;
         let written = &answer.responses[0].partition_responses[0];
         assert_eq!((written.error_code, written.base_offset), (0, offset));
+    }
+}
+
+#[tokio::test]
+async fn an_oversized_join_or_assignment_gets_an_error_that_ends_the_clients_retries() {
+    let stage =
+        Stage::open_with(|settings| *settings = KafkaListenerSettings::new(1 << 20, 8 << 20)).await;
+    let mut client = stage.client().await;
+    let large = bytes::Bytes::from(vec![0; 2 << 20]);
+    let join = JoinGroupRequest {
+        protocols: vec![JoinGroupRequestProtocol {
+            name: "range".to_owned(),
+            metadata: large.clone(),
+        }],
+        ..JoinGroupRequest::default()
+    };
+    let sync = SyncGroupRequest {
+        assignments: vec![SyncGroupRequestAssignment {
+            member_id: "a".to_owned(),
+            assignment: large,
+        }],
+        ..SyncGroupRequest::default()
+    };
+    let refused = i16::from(ErrorCode::GroupMaxSizeReached);
+    for (of_join, of_sync) in [(2, 1), (9, 5)] {
+        assert_eq!(client.ask(&join, of_join).await.error_code, refused);
+        assert_eq!(client.ask(&sync, of_sync).await.error_code, refused);
     }
 }

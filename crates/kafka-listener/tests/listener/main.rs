@@ -5,10 +5,12 @@
 mod acls;
 mod bad_input;
 mod client_quotas;
+mod cut_off;
 mod encrypted;
 mod fetching;
 mod groups;
 mod large_requests;
+mod mirrored_configs;
 mod offsets;
 mod producing;
 mod rights;

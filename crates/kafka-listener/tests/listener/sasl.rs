@@ -96,8 +96,8 @@ async fn wrong_credentials_get_their_error_and_then_the_connection_closes() {
 }
 
 #[tokio::test]
-async fn plain_is_not_offered_without_tls() {
-    let stage = Stage::open().await;
+async fn plain_is_not_offered_without_tls_in_a_closed_cluster() {
+    let stage = Stage::closed().await;
     let mut client = stage.client().await;
     let refused = client.ask(&handshake("PLAIN"), 1).await;
     assert_eq!(
@@ -106,6 +106,16 @@ async fn plain_is_not_offered_without_tls() {
     );
     assert_eq!(refused.mechanisms.len(), 2, "{refused:?}");
     assert_eq!(client.next().await, None);
+    let reported = format!("{:?}", stage.broker.findings());
+    assert!(
+        reported.contains("--allow-plaintext-passwords"),
+        "{reported}"
+    );
+
+    stage.broker.allow_plaintext_passwords();
+    add_user(&stage, "app").await;
+    let done = log_in_plain(&mut stage.client().await, "app", PASSWORD).await;
+    assert_eq!(done.error_code, 0);
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! Altering and describing SCRAM credentials.
 
+use broker::{AccessChange, UserChange, UserExpectation};
 use bytes::Bytes;
 use kafka_wire::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
@@ -8,10 +9,10 @@ use kafka_wire::messages::describe_user_scram_credentials::{
     DescribeUserScramCredentialsRequest, ScramUserName,
 };
 use kafka_wire::{ErrorCode, SecretBytes};
-use model::access::UserName;
+use model::access::{Secret, UserName};
 
 use crate::stage::{Client, Stage};
-use crate::users::{log_in_scram, salted_password};
+use crate::users::{PASSWORD, add_user, change, log_in_plain, log_in_scram, salted_password};
 
 const SHA_256: i8 = 1;
 
@@ -111,4 +112,59 @@ async fn each_user_gets_its_own_error() {
         codes.map(i16::from)
     );
     assert_eq!(describe(&mut client, &[]).await, [(0, 1)]);
+}
+
+async fn logs_in(stage: &Stage, password: &str) -> bool {
+    let done = log_in_plain(&mut stage.client().await, "app", password).await;
+    done.error_code == 0
+}
+
+/// For SCRAM-SHA-512 and the password `new`.
+fn other_upsertion() -> ScramCredentialUpsertion {
+    let (first, mut salted) = (upsertion("app"), vec![0; 64]);
+    let (algorithm, iterations) = (
+        ring::pbkdf2::PBKDF2_HMAC_SHA512,
+        4_096_u32.try_into().unwrap(),
+    );
+    ring::pbkdf2::derive(algorithm, iterations, &first.salt, b"new", &mut salted);
+    ScramCredentialUpsertion {
+        mechanism: 2,
+        salted_password: SecretBytes(salted.into()),
+        ..first
+    }
+}
+
+#[tokio::test]
+async fn replacing_one_credential_ends_a_password_that_was_set_for_both() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let app = add_user(&stage, "app").await;
+    assert_eq!(alter(&mut client, &[], vec![other_upsertion()]).await, [0]);
+    assert!(logs_in(&stage, "new").await && !logs_in(&stage, PASSWORD).await);
+    assert_eq!(describe(&mut client, &["app"]).await, [(0, 1)]);
+
+    let mut reset = UserChange::new(app, UserExpectation::Existing);
+    reset.set = stage
+        .broker
+        .password_credentials(Secret::new("reset"))
+        .await
+        .unwrap();
+    change(&stage, AccessChange::PutUser(reset)).await;
+    let unacceptable = i16::from(ErrorCode::UnacceptableCredential);
+    assert_eq!(
+        alter(&mut client, &["app"], Vec::new()).await,
+        [unacceptable]
+    );
+}
+
+#[tokio::test]
+async fn the_credentials_of_kafkas_tools_stay_apart_and_each_logs_in() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    for one in [upsertion("app"), other_upsertion(), other_upsertion()] {
+        assert_eq!(alter(&mut client, &[], vec![one]).await, [0]);
+    }
+    assert!(logs_in(&stage, "new").await && logs_in(&stage, PASSWORD).await);
+    assert_eq!(alter(&mut client, &["app"], Vec::new()).await, [0]);
+    assert!(logs_in(&stage, "new").await && !logs_in(&stage, PASSWORD).await);
 }

@@ -52,6 +52,8 @@ async fn a_throttled_connection_does_not_delay_a_shutdown() {
     let stage = Stage::open().await;
     let mut acknowledged = stage.client_of("t", 1).await;
     let mut silent = stage.client().await;
+    // A connection's first batch would wait for the debt.
+    silent.ask(&request(-1, 1), 9).await;
     limit(&stage, QuotaKey::ProduceBytes, 1.0).await;
     // The throttle time is longer than a test waits for a response or for the end of the connection.
     assert_eq!(
@@ -65,7 +67,7 @@ async fn a_throttled_connection_does_not_delay_a_shutdown() {
     silent.send(&MetadataRequest::default(), 12).await;
     // Responds once the batch with `acks=0` is written.
     let mut reader = stage.client().await;
-    assert_eq!(fetch(&mut reader, 1, 1 << 20).await.len(), 1);
+    assert_eq!(fetch(&mut reader, 2, 1 << 20).await.len(), 1);
     stage.stop.send_replace(true);
     assert_eq!(acknowledged.next().await, None);
     assert_eq!(silent.next().await, None);
@@ -79,4 +81,16 @@ async fn time_spent_on_requests_throttles_any_api() {
     client.ask(&MetadataRequest::default(), 12).await;
     let second = client.ask(&MetadataRequest::default(), 12).await;
     assert!(second.throttle_time_ms > 0, "{second:?}");
+}
+
+#[tokio::test]
+async fn a_new_connection_waits_for_the_debt_of_the_previous_one() {
+    let stage = Stage::open().await;
+    stage.client_of("t", 1).await;
+    limit(&stage, QuotaKey::ProduceBytes, 10_000.0).await;
+    let sent = Instant::now();
+    let first = stage.client().await.ask(&request(-1, 20_000), 9).await;
+    let second = stage.client().await.ask(&request(-1, 1), 9).await;
+    assert!(first.throttle_time_ms > 0 && sent.elapsed() >= Duration::from_secs(1));
+    assert_eq!(second.responses[0].partition_responses[0].base_offset, 1);
 }

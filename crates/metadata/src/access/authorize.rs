@@ -6,7 +6,8 @@
 use std::net::IpAddr;
 
 use model::access::{
-    AccessRule, Operation, PatternType, Permission, Resource, ResourceType, UserName,
+    AccessRule, METRICS_RESOURCE, Operation, PatternType, Permission, Resource, ResourceType,
+    TOPICS_ONLY_MARK, UserName,
 };
 
 use super::AccessState;
@@ -48,7 +49,7 @@ impl AccessState {
     ) -> AccessDecision<'_> {
         let mut allowing = None;
         for group in self.groups(user, host, operation, resource.kind) {
-            let matching = || group.names.covering(resource.name, PatternType::Literal);
+            let matching = || matching(&group.names, resource);
             match group.permission {
                 Permission::Allow => allowing = allowing.or_else(matching),
                 Permission::Deny => {
@@ -133,6 +134,20 @@ impl AccessState {
     }
 }
 
+/// The broadest rule that matches a resource. A topic whose name begins with `/` stands for something else.
+fn matching<'a>(names: &'a NameTree, resource: Resource<'_>) -> Option<&'a AccessRule> {
+    let name = resource.name;
+    if resource.kind == ResourceType::Topic && name.starts_with('/') {
+        if name == METRICS_RESOURCE {
+            return names.literal(name);
+        }
+        if names.literal(TOPICS_ONLY_MARK).is_some() {
+            return names.covering_by_name(name);
+        }
+    }
+    names.covering(name, PatternType::Literal)
+}
+
 /// Only an allow rule implies other operations.
 fn applies(group: &RuleGroup, wanted: Operation) -> bool {
     use Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
@@ -142,5 +157,60 @@ fn applies(group: &RuleGroup, wanted: Operation) -> bool {
             group.permission == Permission::Allow
         }
         (named, _) => named == wanted,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::access::Grantee;
+
+    use super::*;
+
+    #[test]
+    fn a_mark_narrows_only_its_own_wildcard_and_the_metrics_need_their_name() {
+        let rule = |permission, pattern, name: &str| AccessRule {
+            grantee: Grantee::Everyone,
+            resource_type: ResourceType::Topic,
+            pattern,
+            name: name.to_owned(),
+            host: None,
+            operation: Operation::Read,
+            permission,
+        };
+        let [allow, deny] =
+            [Permission::Allow, Permission::Deny].map(|one| rule(one, PatternType::Literal, "*"));
+        let mut state = AccessState::default();
+        for (added, expected) in [
+            (allow.clone(), [true, true, true, false]),
+            (
+                allow.topics_only_mark().unwrap(),
+                [true, false, false, false],
+            ),
+            (
+                rule(Permission::Allow, PatternType::Prefixed, "/queues/a"),
+                [true, true, false, false],
+            ),
+            (
+                rule(Permission::Allow, PatternType::Prefixed, "/"),
+                [true, true, true, false],
+            ),
+            (
+                rule(Permission::Allow, PatternType::Literal, METRICS_RESOURCE),
+                [true; 4],
+            ),
+            (deny.clone(), [false, false, false, true]),
+            (deny.topics_only_mark().unwrap(), [false, true, true, true]),
+        ] {
+            state
+                .update_rules(std::slice::from_ref(&added), &[])
+                .unwrap();
+            let names = ["orders", "/queues/ab", "/exchanges/a", METRICS_RESOURCE];
+            let is_allowed = |name| {
+                state
+                    .decide(None, None, Operation::Read, Resource::topic(name))
+                    .is_allowed()
+            };
+            assert_eq!(names.map(is_allowed), expected, "{added}");
+        }
     }
 }

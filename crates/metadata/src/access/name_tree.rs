@@ -33,14 +33,39 @@ impl NameTree {
 
     /// The broadest rule that matches every name that this pattern matches.
     pub(super) fn covering(&self, name: &str, pattern: PatternType) -> Option<&AccessRule> {
+        self.covering_below(name.as_bytes(), pattern)
+    }
+
+    /// The broadest rule other than the wildcard that matches this name.
+    pub(super) fn covering_by_name(&self, name: &str) -> Option<&AccessRule> {
+        let (child, rest) = self.descend(name.as_bytes())?;
+        child.covering_below(rest, PatternType::Literal)
+    }
+
+    /// The literal rule with exactly this name.
+    pub(super) fn literal(&self, name: &str) -> Option<&AccessRule> {
         let (mut node, mut rest) = (self, name.as_bytes());
+        while !rest.is_empty() {
+            (node, rest) = node.descend(rest)?;
+        }
+        node.literal.as_deref()
+    }
+
+    /// The child on the path of `name`, and the rest of the name below it.
+    fn descend<'n>(&self, name: &'n [u8]) -> Option<(&Self, &'n [u8])> {
+        let (first, tail) = name.split_first()?;
+        let child = self.child(*first)?;
+        Some((child, tail.strip_prefix(child.label.as_slice())?))
+    }
+
+    fn covering_below(&self, mut rest: &[u8], pattern: PatternType) -> Option<&AccessRule> {
+        let mut node = self;
         while node.prefixed.is_none() {
-            let Some((first, tail)) = rest.split_first() else {
+            if rest.is_empty() {
                 let literal = node.literal.as_deref();
                 return literal.filter(|_| pattern == PatternType::Literal);
-            };
-            node = node.child(*first)?;
-            rest = tail.strip_prefix(node.label.as_slice())?;
+            }
+            (node, rest) = node.descend(rest)?;
         }
         node.prefixed.as_deref()
     }

@@ -4,7 +4,7 @@ use model::name::QUEUE_LOGS_TOPIC;
 
 use super::create_topic::created;
 use crate::command::EnableQueues;
-use crate::outcome::CommandOutcome;
+use crate::outcome::{CommandOutcome, CommandReply};
 use crate::refusal::MetadataRefusal;
 use crate::state::{ClusterState, EnabledQueues};
 
@@ -28,6 +28,14 @@ impl ClusterState {
             topology_founders: founders.clone(),
         });
         Ok(outcome)
+    }
+
+    pub(super) fn pace_queues(&mut self) -> Result<CommandOutcome, MetadataRefusal> {
+        self.queues
+            .as_ref()
+            .ok_or(MetadataRefusal::QueuesMisplanned)?;
+        self.paces_queues = true;
+        Ok(CommandOutcome::unchanged(CommandReply::QueuesPaced))
     }
 
     /// Checks that no topic has the name of the queue logs. A user's topic is never taken over.

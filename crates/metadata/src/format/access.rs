@@ -41,8 +41,11 @@ impl Encodable for AccessState {
     }
 
     fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
-        let has_sessions = reader.version() >= SESSIONS_SINCE;
-        reader.record(ACCESS_FIELDS + usize::from(has_sessions))?;
+        let found = reader.list()?;
+        // A later version may be needed for another reason.
+        let has_sessions = reader.version() == SESSIONS_SINCE
+            || (reader.version() > SESSIONS_SINCE && found > ACCESS_FIELDS as u64);
+        reader.fields(found, ACCESS_FIELDS + usize::from(has_sessions))?;
         Ok(Self {
             is_closed: Encodable::read(reader)?,
             version: Encodable::read(reader)?,

@@ -10,7 +10,7 @@ use super::decode_error::DecodeError;
 use super::reader::ItemReader;
 use super::stored::Encodable;
 use super::writer::ItemWriter;
-use super::{ACCESS_SINCE, BROKER_CONFIGS_SINCE, QUEUES_SINCE, SESSIONS_SINCE};
+use super::{ACCESS_SINCE, BROKER_CONFIGS_SINCE, PACED_QUEUES_SINCE, QUEUES_SINCE, SESSIONS_SINCE};
 use crate::access::quotas::EntityQuotas;
 use crate::access::{TokenRecord, UserChange, UserRecord};
 use crate::broker::{BrokerAdminState, BrokerRecord};
@@ -311,7 +311,8 @@ impl Encodable for ClusterState {
         let topics = read_ascending(reader, Topic::id)?;
         state.deleted_topics = Encodable::read(reader)?;
         state.next_producer = Encodable::read(reader)?;
-        if reader.version() >= SESSIONS_SINCE {
+        state.paces_queues = reader.version() >= PACED_QUEUES_SINCE;
+        if reader.version() == SESSIONS_SINCE {
             state.broker_configs = Encodable::read(reader)?;
             state.access = Some(Encodable::read(reader)?);
             state.queues = Encodable::read(reader)?;

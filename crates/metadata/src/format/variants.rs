@@ -64,7 +64,9 @@ variants! { Command
         15 NoteDoubts, 16 AcceptLoss, 17 UpdateBrokerConfigs, 18 FormClosedCluster, 19 ChangeAccess,
         20 EnableQueues
     }
-    with {}
+    with {
+        21 PaceQueues {}
+    }
 }
 
 variants! { CommandReply
@@ -86,6 +88,7 @@ variants! { CommandReply
         14 LossAccepted { accepted }
         15 BrokerConfigsUpdated {}
         16 AccessChanged { added, removed }
+        17 QueuesPaced {}
     }
 }
 

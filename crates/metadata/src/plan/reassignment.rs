@@ -1,6 +1,6 @@
 //! Plans explicit reassignments and the moves that decommission a broker.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{BrokerId, PartitionIndex, ReplicaId, TopicName};
 
@@ -33,12 +33,13 @@ impl ClusterState {
         })
     }
 
-    /// Plans up to `at_most` moves off a broker, each to the best candidate not in `avoid`. Omits replicas that no
-    /// broker can take.
+    /// Plans up to `at_most` moves off a broker, each to the best candidate not in `avoid` and below its
+    /// `replicas_max`. Omits replicas that no broker can take.
     pub fn plan_decommission(
         &self,
         broker: BrokerId,
         avoid: &BTreeSet<BrokerId>,
+        replicas_max: &BTreeMap<ReplicaId, u64>,
         at_most: usize,
     ) -> Vec<PartitionReassignment> {
         let Some(leaving) = self.broker(broker).map(|known| known.replica) else {
@@ -55,6 +56,11 @@ impl ClusterState {
             if moves.len() >= at_most {
                 break;
             }
+            candidates.retain(|one| {
+                replicas_max
+                    .get(&one.replica)
+                    .is_none_or(|limit| one.replicas < *limit)
+            });
             if let Some(replicas) = self.without(partition, leaving, &mut candidates) {
                 moves.push(PartitionReassignment {
                     topic: topic.id(),

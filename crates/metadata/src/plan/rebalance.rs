@@ -4,7 +4,7 @@
 //! Only active, reachable brokers participate; replicas on a draining broker stay. Moving partitions count at their
 //! target and are not changed.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use model::{BrokerId, PartitionIndex, ReplicaId, TopicId};
 
@@ -14,13 +14,18 @@ use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
-    /// Plans the moves that balance the cluster, never to or from the brokers in `avoid`.
+    /// Plans the moves that balance the cluster, never to or from the brokers in `avoid`. No replica moves to a broker
+    /// that has as many as `replicas_max` allows it.
     pub fn plan_rebalance(
         &self,
         avoid: &BTreeSet<BrokerId>,
+        replicas_max: BTreeMap<ReplicaId, u64>,
     ) -> Result<Vec<PartitionReassignment>, MetadataRefusal> {
         self.formed()?;
-        let mut balance = Balance::of(self, avoid);
+        let mut balance = Balance {
+            replicas_max,
+            ..Balance::of(self, avoid)
+        };
         balance.spread_over_racks();
         balance.even_replicas();
         balance.even_leaders(usize::MAX);
@@ -63,6 +68,8 @@ struct Balance {
     /// The racks of all brokers, participating or not.
     racks: Vec<(ReplicaId, String)>,
     partitions: Vec<Movable>,
+    /// The known limits.
+    replicas_max: BTreeMap<ReplicaId, u64>,
 }
 
 impl Balance {
@@ -88,7 +95,13 @@ impl Balance {
             brokers: bearers,
             racks: state.brokers().filter_map(rack).collect(),
             partitions,
+            replicas_max: BTreeMap::new(),
         }
+    }
+
+    fn is_full(&self, broker: &Candidate) -> bool {
+        let limit = self.replicas_max.get(&broker.replica);
+        limit.is_some_and(|limit| broker.replicas >= *limit)
     }
 
     fn changes(self) -> Vec<PartitionReassignment> {
@@ -132,7 +145,7 @@ impl Balance {
                 Some(_) => self.rack_of(*other) == rack,
                 None => *other == bearer.replica,
             };
-            !replicas.iter().any(taken)
+            !replicas.iter().any(taken) && !self.is_full(bearer)
         };
         let free = self.brokers.iter().enumerate().filter(|(_, b)| is_new(b));
         let (to, _) = free.min_by_key(|(_, bearer)| (bearer.replicas, bearer.replica))?;
@@ -155,7 +168,9 @@ impl Balance {
                 if source.replicas < target.replicas + 2 {
                     break;
                 }
-                if let Some((at, index)) = self.movable_between(source, target) {
+                if !self.is_full(target)
+                    && let Some((at, index)) = self.movable_between(source, target)
+                {
                     return Some((at, index, *to));
                 }
             }

@@ -12,6 +12,13 @@ pub const CLUSTER_RESOURCE: &str = "kafka-cluster";
 /// The literal name that matches every resource.
 pub const WILDCARD: &str = "*";
 
+/// The topic that stands for the metrics. Only a rule with exactly this name matches it.
+pub const METRICS_RESOURCE: &str = "/metrics";
+
+/// The topic of a mark: a rule that keeps its twin on the topics `*` from covering queues and exchanges. It matches no
+/// resource itself, so a broker that does not know marks stores it and applies the twin in full.
+pub const TOPICS_ONLY_MARK: &str = "/topics-only";
+
 named_enum! {
     /// What a request does to a resource.
     Operation, "operation":
@@ -40,6 +47,41 @@ named_enum! {
     TransactionalId = 5 "transactional-id",
     DelegationToken = 6 "delegation-token",
     User = 7 "user",
+}
+
+impl ResourceType {
+    /// The operations that requests need on it: Kafka's `AclEntry.supportedOperations`.
+    pub const fn operations(self) -> &'static [Operation] {
+        use Operation::{
+            Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe,
+            DescribeConfigs, DescribeTokens, IdempotentWrite, Read, Write,
+        };
+        match self {
+            Self::Topic => &[
+                Read,
+                Write,
+                Create,
+                Delete,
+                Alter,
+                Describe,
+                DescribeConfigs,
+                AlterConfigs,
+            ],
+            Self::Group => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
+            Self::Cluster => &[
+                Create,
+                Alter,
+                Describe,
+                ClusterAction,
+                DescribeConfigs,
+                AlterConfigs,
+                IdempotentWrite,
+            ],
+            Self::TransactionalId => &[Write, Describe],
+            Self::DelegationToken => &[Describe],
+            Self::User => &[CreateTokens, DescribeTokens],
+        }
+    }
 }
 
 named_enum! {
@@ -123,12 +165,36 @@ impl AccessRule {
                 PatternType::Prefixed => resource.name.starts_with(&self.name),
             }
     }
+
+    /// For a rule on the topics `*`, the rule that keeps it from covering queues and exchanges while both exist.
+    pub fn topics_only_mark(&self) -> Option<Self> {
+        self.is_on_topic(WILDCARD).then(|| Self {
+            name: TOPICS_ONLY_MARK.to_owned(),
+            ..self.clone()
+        })
+    }
+
+    /// Whether it is the [`AccessRule::topics_only_mark`] of another rule.
+    pub fn is_topics_only_mark(&self) -> bool {
+        self.is_on_topic(TOPICS_ONLY_MARK)
+    }
+
+    /// Whether its name ends in a `*` that is an ordinary character, so that it looks like a prefix.
+    pub fn has_literal_star(&self) -> bool {
+        self.pattern == PatternType::Literal && self.name.ends_with('*') && self.name != WILDCARD
+    }
+
+    fn is_on_topic(&self, name: &str) -> bool {
+        (self.resource_type, self.pattern) == (ResourceType::Topic, PatternType::Literal)
+            && self.name == name
+    }
 }
 
 /// As in "allow User:app to read topic `orders*` from 10.0.0.1".
 impl fmt::Display for AccessRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = match self.pattern {
+            _ if self.is_topics_only_mark() => WILDCARD.to_owned(),
             PatternType::Literal => self.name.clone(),
             PatternType::Prefixed => format!("{}*", self.name),
         };
@@ -141,6 +207,11 @@ impl fmt::Display for AccessRule {
             Operation::All => write!(f, "{permission} {grantee} all operations on {resource}"),
             operation => write!(f, "{permission} {grantee} to {operation} {resource}"),
         }?;
+        if self.is_topics_only_mark() {
+            f.write_str(" (topics only)")?;
+        } else if self.has_literal_star() {
+            f.write_str(" (literal)")?;
+        }
         self.host.map_or(Ok(()), |host| write!(f, " from {host}"))
     }
 }

@@ -7,7 +7,7 @@ use super::codec::{self, Codec, CodecError};
 use super::header::{BatchHeader, ProducerStamp};
 use super::record::{RecordHeader, put_record};
 use super::stored::Batch;
-use super::{HEADER_BYTES, LENGTH_PREFIX_BYTES};
+use super::{HEADER_BYTES, LENGTH_PREFIX_BYTES, OFFSETS_PER_BATCH_MAX};
 use crate::Timestamp;
 
 /// The largest records block whose batch's length still fits its field, in bytes.
@@ -115,6 +115,17 @@ impl BatchBuilder {
             header.set_producer(stamp);
         }
         Ok(Batch::assemble(header, records))
+    }
+}
+
+impl Batch {
+    /// A batch that spans offsets whose records are gone: at least one, and at most [`OFFSETS_PER_BATCH_MAX`]. It has
+    /// no timestamp, which Kafka writes as -1.
+    pub fn without_records(offsets: u32) -> Self {
+        let (mut header, none) = (BatchHeader::blank(), Timestamp::from_millis(-1));
+        header.set_timestamps(none, none);
+        header.set_last_offset_delta(offsets.clamp(1, OFFSETS_PER_BATCH_MAX).cast_signed() - 1);
+        Self::assemble(header, bytes::Bytes::new())
     }
 }
 

@@ -550,6 +550,7 @@ fn an_empty_broker_that_meets_a_member_asks_for_a_replica_id_and_the_next_member
     assert_eq!(heard(&mut machine, 2, member(2)), []);
     let refused = BootstrapEvent::ReplicaIdAssigned(Err("no leader".to_owned()));
     assert_eq!(machine.step(refused.clone()), []);
+    assert_eq!(machine.waits_for()[0], "no leader");
     assert_eq!(machine.step(BootstrapEvent::Tick), ask(2));
     machine.step(refused);
     assert_eq!(machine.step(BootstrapEvent::Tick), ask(1));

@@ -78,6 +78,12 @@ pub(crate) fn decode(bytes: Bytes) -> Result<PeerFrame, Malformed> {
             disk_bytes: numbers.disk_bytes,
             replicas_max: numbers.replicas_max,
             free_bytes: numbers.free_bytes,
+            headroom: numbers
+                .headroom_bytes
+                .first_chunk()
+                .copied()
+                .map(model::DiskHeadroom),
+            is_queue_memory_full: numbers.queue_memory_full,
             replicas: numbers.replicas,
             leaders: numbers.leaders,
             draining: numbers.draining,

@@ -91,6 +91,8 @@ fn to_body(message: PeerFrame) -> Body {
             disk_bytes: numbers.disk_bytes,
             replicas_max: numbers.replicas_max,
             free_bytes: numbers.free_bytes,
+            headroom_bytes: numbers.headroom.map(|it| it.0.into()).unwrap_or_default(),
+            queue_memory_full: numbers.is_queue_memory_full,
             replicas: numbers.replicas,
             leaders: numbers.leaders,
             draining: numbers.draining,

@@ -114,6 +114,8 @@ fn messages() -> Vec<PeerFrame> {
             disk_bytes: 1,
             replicas_max: None,
             free_bytes: None,
+            headroom: Some(model::DiskHeadroom([0, 1, 2, 3, 1 << 30])),
+            is_queue_memory_full: true,
             replicas: 2,
             leaders: 3,
             draining: true,
@@ -217,5 +219,11 @@ fn a_frame_of_too_many_parts_is_refused_before_it_takes_memory() {
 /// Two versions exchange frames during a rolling upgrade, so a new field must be one that the older version skips.
 #[test]
 fn frames_have_the_bytes_that_earlier_versions_wrote() {
-    assert_eq!(crc32fast::hash(&written(messages())), 0x1db3_6635);
+    let mut frames = messages();
+    for frame in &mut frames {
+        if let PeerFrame::Numbers(load) = frame {
+            (load.headroom, load.is_queue_memory_full) = (None, false);
+        }
+    }
+    assert_eq!(crc32fast::hash(&written(frames)), 0x1db3_6635);
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::SpacePriority;
 use model::batch::{Batch, ProducerStamp};
 use parking_lot::Mutex;
 use queues::QueueNumber;
@@ -52,6 +53,7 @@ struct AppendDraft {
     created: Instant,
     bytes_max: usize,
     needs_keys: bool,
+    priority: SpacePriority,
 }
 
 impl Default for TopicAppenders {
@@ -69,6 +71,7 @@ impl QueueService {
         self: &Arc<Self>,
         log: &QueueLogId,
         publication: &Publication,
+        priority: SpacePriority,
     ) -> RoundTicket {
         let bytes = record_bytes(publication);
         let mut memory = None;
@@ -77,7 +80,9 @@ impl QueueService {
                 Ok(appender) => appender,
                 Err(error) => return RoundTicket::finished(Err(error)),
             };
-            if let Some(ticket) = appender.push(self, log, publication, bytes, &mut memory) {
+            if let Some(ticket) =
+                appender.push(self, log, publication, priority, bytes, &mut memory)
+            {
                 return ticket;
             }
             if memory.is_none() {
@@ -118,6 +123,7 @@ impl TopicAppender {
         service: &QueueService,
         log: &QueueLogId,
         publication: &Publication,
+        priority: SpacePriority,
         bytes: usize,
         memory: &mut Option<RecordMemory>,
     ) -> Option<RoundTicket> {
@@ -126,13 +132,13 @@ impl TopicAppender {
         let last = waiting.back().filter(|last| {
             // A record that the topic will refuse must not take others with it.
             let is_valid = publication.key.is_some() || !last.needs_keys;
-            is_valid && last.records.bytes() + bytes <= last.bytes_max
+            is_valid && last.priority == priority && last.records.bytes() + bytes <= last.bytes_max
         });
         if memory.is_none() && !last.is_some_and(|last| last.records.covers(bytes)) {
             return None;
         }
         if last.is_none() {
-            waiting.push_back(AppendDraft::new(service, log, publication));
+            waiting.push_back(AppendDraft::new(service, log, publication, priority));
             self.news.notify_one();
         }
         let draft = waiting.back_mut()?;
@@ -167,7 +173,12 @@ impl TopicAppender {
 }
 
 impl AppendDraft {
-    fn new(service: &QueueService, log: &QueueLogId, first: &Publication) -> Self {
+    fn new(
+        service: &QueueService,
+        log: &QueueLogId,
+        first: &Publication,
+        priority: SpacePriority,
+    ) -> Self {
         let limits = service.broker.state(|state| {
             let config = state.topic(log.id)?.config();
             Some((config.batch_bytes_max, config.cleanup.compact))
@@ -183,6 +194,7 @@ impl AppendDraft {
                 false => bytes_max.min(BATCH_BYTES_MAX as u64) as usize,
             },
             needs_keys,
+            priority,
         }
     }
 }
@@ -205,7 +217,17 @@ async fn run(service: Arc<QueueService>, log: QueueLogId, appender: Arc<TopicApp
         may_end = false;
         let deadline = draft.created + ANSWER_WAIT_MAX;
         let written = match draft.records.build() {
-            Some(batch) => write(&service, &log, batch, &mut producer, deadline).await,
+            Some(batch) => {
+                write(
+                    &service,
+                    &log,
+                    batch,
+                    draft.priority,
+                    &mut producer,
+                    deadline,
+                )
+                .await
+            }
             None => Ok(()),
         };
         let stored = match written {
@@ -224,6 +246,7 @@ async fn write(
     service: &Arc<QueueService>,
     log: &QueueLogId,
     mut batch: Batch,
+    priority: SpacePriority,
     producer: &mut Option<ProducerStamp>,
     deadline: Instant,
 ) -> Result<(), LeaderFault> {
@@ -242,7 +265,11 @@ async fn write(
     let mut fault = LeaderFault::Unavailable("earlier records have taken too long".to_owned());
     while Instant::now() < deadline && !service.broker.is_stopping() {
         let request = LeaderRequest::Append;
-        let sending = async { send(service, log, request, Some(batch.clone())).await.await };
+        let sending = async {
+            send(service, log, request, Some(batch.clone()), priority)
+                .await
+                .await
+        };
         let timed_out = |_| Err(LeaderFault::Unknown("the leader has not answered".into()));
         match timeout_at(deadline, sending)
             .await

@@ -7,14 +7,14 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use model::batch::Batch;
-use model::{GroupId, ReplicaId};
+use model::{GroupId, ReplicaId, SpacePriority};
 use queues::QueueNumber;
 use replication::{ServiceCallError, ServiceMessage};
 use tokio::time::{Instant, sleep};
 use topology::{DEFAULT_VHOST, QueuePath};
 
 use super::protocol::{
-    LeaderFault, LeaderRequest, LeaderResult, QueueCall, decode_answer, encode_batch, encode_head,
+    LeaderFault, LeaderRequest, LeaderResult, QueueCall, decode_answer, encode_batch, encode_call,
 };
 use super::{ANSWER_WAIT_MAX, QueueLogId, service};
 use crate::{QueueError, QueueService};
@@ -42,20 +42,22 @@ impl RetryPause {
     }
 }
 
-/// Sends a request once, after all earlier calls that have returned. The result resolves to the answer.
+/// Sends a request once, after all earlier calls that have returned. What it writes takes disk space with
+/// `priority`. The result resolves to the answer.
 pub(super) async fn send(
     service: &Arc<QueueService>,
     log: &QueueLogId,
     request: LeaderRequest,
     batch: Option<Batch>,
+    priority: SpacePriority,
 ) -> BoxFuture<'static, LeaderResult> {
     let leader = match leader_of(service, log) {
         Ok(leader) => leader,
         Err(fault) => return ready(Err(fault)).boxed(),
     };
     let begun = match leader == service.broker.replica() {
-        true => service::begin(service, log, request, batch).await,
-        false => call(service, leader, log, request, batch).await,
+        true => service::begin(service, log, request, batch, priority).await,
+        false => call(service, leader, log, request, batch, priority).await,
     };
     let answer = match begun {
         Ok(answer) => answer,
@@ -77,6 +79,7 @@ async fn call(
     log: &QueueLogId,
     request: LeaderRequest,
     batch: Option<Batch>,
+    priority: SpacePriority,
 ) -> Result<BoxFuture<'static, LeaderResult>, LeaderFault> {
     let fault = |error: ServiceCallError| match error.is_without_effect() {
         true => LeaderFault::Unavailable(error.to_string()),
@@ -87,7 +90,7 @@ async fn call(
         matches!(request, LeaderRequest::Poll { .. }),
     );
     let message = ServiceMessage {
-        head: encode_head(&QueueCall::Log(log.clone(), request)),
+        head: encode_call(&QueueCall::Log(log.clone(), request), priority),
         bodies: encode_batch(batch),
     };
     let replication = service.broker.replication();
@@ -161,10 +164,16 @@ pub(super) async fn ask(
     let mut pause = RetryPause::default();
     loop {
         // Erases the type, which is too deep for the compiler in the listeners' futures.
-        match send(service, log, request.clone(), None)
-            .boxed()
-            .await
-            .await
+        match send(
+            service,
+            log,
+            request.clone(),
+            None,
+            SpacePriority::Consuming,
+        )
+        .boxed()
+        .await
+        .await
         {
             Err(LeaderFault::Unavailable(reason) | LeaderFault::Unknown(reason)) => {
                 if Instant::now() >= deadline || service.broker.is_stopping() {

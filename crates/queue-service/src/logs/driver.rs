@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use model::SpacePriority;
 use queues::{QueueAction, QueueSessionId};
 use replication::process::spawn;
 use tokio::sync::Notify;
@@ -86,7 +87,7 @@ async fn send_rounds(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
             if let Some(mut attempt) = link.update(|ledger| ledger.next_attempt(new_session)) {
                 skip_deleted(service, &mut attempt.action);
                 let (tag, request) = (attempt.tag, LeaderRequest::Command(attempt.action));
-                let answer = send(service, &link.log, request, attempt.batch).await;
+                let answer = send(service, &link.log, request, attempt.batch, tag.priority).await;
                 answers.push(answer.map(move |answer| (tag, answer)));
                 continue;
             }
@@ -132,7 +133,9 @@ async fn poll_events(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
             wait,
         };
         let sent = Instant::now();
-        let answer = send(service, &link.log, request, None).await.await;
+        let answer = send(service, &link.log, request, None, SpacePriority::Consuming)
+            .await
+            .await;
         // After a failure the next leader answers at once, so that the link keeps its session.
         wait = answer.as_ref().map_or(Duration::ZERO, |_| POLL_WAIT);
         match answer.map(|answer| answer.reply) {

@@ -1,6 +1,6 @@
 //! Publishes dead letters to their exchange or topic, and removes them once that is confirmed: at least once.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,12 +8,13 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use model::batch::RecordHeader;
-use model::{PartitionIndex, TopicName};
+use model::{PartitionIndex, SpacePriority, TopicName};
 use queues::{
-    DeathReason, MessageId, MessageRun, OperationReply, QueueEngine, QueueNumber, QueueOperation,
+    DeathReason, DropReason, MessageId, MessageRun, OperationReply, QueueEngine, QueueNumber,
+    QueueOperation,
 };
 use tokio::sync::Semaphore;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout_at};
 use topology::{DeadLetterTarget, Publication, QueueDefinition};
 
 use super::leader::LedLog;
@@ -31,6 +32,9 @@ const STEPS_MAX: usize = 64;
 
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// Reading all waiting letters is followed by a pause this many times as long.
+const SEARCH_PAUSE_FACTOR: u32 = 4;
 
 pub(super) async fn run(led: &LedLog) {
     let mut changes = led.served.partition.group.attached_changes();
@@ -66,115 +70,241 @@ async fn forward_all(led: &LedLog, queue: QueueNumber, steps: &Semaphore) -> Que
     let mut forwarder = DeadLetterForwarder {
         led,
         queue,
+        steps,
         confirmed: BTreeSet::new(),
+        refusing: BTreeSet::new(),
+        seen_end: MessageId(0),
+        obstacle: None,
+        has_forwarded: false,
     };
-    let mut pause = Duration::ZERO;
+    let (mut pause, mut search_at) = (Duration::ZERO, Instant::now());
     loop {
-        // After a failure the first letter goes alone, so that no other overtakes it.
-        let count = if pause.is_zero() { STEP_LETTERS_MAX } else { 1 };
-        let turn = steps.acquire().await;
-        let stepped = forwarder.step(count).await;
-        drop(turn);
-        match stepped {
-            Ok(false) => return queue,
-            Ok(true) => pause = Duration::ZERO,
-            Err(error) => {
-                let next = (pause * 2).clamp(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
-                if next == RETRY_PAUSE_MAX && pause < next {
-                    let queue = forwarder.definition().map(|queue| queue.path().to_string());
-                    tracing::warn!(queue, %error, "dead letters are not forwarded, retrying");
-                }
-                pause = next;
-                sleep(pause).await;
-            }
+        let began = Instant::now();
+        let is_search = began >= search_at;
+        let passed = forwarder.retry(is_search).await;
+        if is_search {
+            search_at = Instant::now() + RETRY_PAUSE_MAX + began.elapsed() * SEARCH_PAUSE_FACTOR;
+        }
+        let is_complete = passed.is_ok();
+        let obstacle = passed.err().or(forwarder.obstacle.take());
+        if !forwarder.has_letters_from(MessageId(0)) || (obstacle.is_none() && is_search) {
+            return queue;
+        }
+        if std::mem::take(&mut forwarder.has_forwarded) {
+            pause = Duration::ZERO;
+        }
+        let next = (pause * 2).clamp(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
+        if let Some(error) = obstacle.filter(|_| next == RETRY_PAUSE_MAX && pause < next) {
+            let queue = forwarder.definition().map(|queue| queue.path().to_string());
+            tracing::warn!(queue, %error, "dead letters are not forwarded, retrying");
+        }
+        pause = next;
+        match is_complete {
+            true => forwarder.forward_new_for(pause).await,
+            // It is unknown whom new letters would overtake.
+            false => sleep(pause).await,
         }
     }
 }
 
+/// A letter that is refused stays, and so do the later ones for the same queue. The others pass them.
 struct DeadLetterForwarder<'a> {
     led: &'a LedLog,
     queue: QueueNumber,
+    steps: &'a Semaphore,
     /// The target queues that have a letter which is not removed yet, so that a retry does not repeat it there.
     confirmed: BTreeSet<(MessageId, QueueNumber)>,
+    /// The target queues that have refused a letter since the last retry began.
+    refusing: BTreeSet<QueueNumber>,
+    /// The id after the last letter that was read.
+    seen_end: MessageId,
+    /// Why a letter has stayed.
+    obstacle: Option<QueueError>,
+    /// Whether a letter that had to wait has left.
+    has_forwarded: bool,
 }
+
+/// What has become of a letter: it is forwarded, it is dropped for a reason, or it stays.
+type LetterOutcome = Result<Option<DropReason>, QueueError>;
 
 impl DeadLetterForwarder<'_> {
     fn definition(&self) -> Option<Arc<QueueDefinition>> {
         (self.led.served.service).topology(|topology| topology.queue_by_number(self.queue).cloned())
     }
 
-    /// Forwards the first letters. Returns whether there were any.
-    async fn step(&mut self, count: u32) -> Result<bool, QueueError> {
-        let (service, log) = (&self.led.served.service, &self.led.served.id);
-        let letters = service.dead_in(log, self.queue, MessageId(0), count, STEP_BYTES_MAX);
-        let letters = letters.await?;
-        if letters.is_empty() {
-            return Ok(false);
+    fn has_letters_from(&self, from: MessageId) -> bool {
+        let first = self
+            .led
+            .served
+            .engine(|engine| engine.dead(self.queue, from, 1));
+        first.is_some_and(|first| !first.is_empty())
+    }
+
+    /// Offers the letters from the first on. It stops once the same queues have refused again,
+    /// unless it searches the rest for letters that have died out of order or have got a route.
+    async fn retry(&mut self, is_search: bool) -> Result<(), QueueError> {
+        let refused_before = std::mem::take(&mut self.refusing);
+        let (mut doubted, mut from, seen_end) =
+            (refused_before.clone(), MessageId(0), self.seen_end);
+        self.obstacle = None;
+        // After an error their letters still wait, so they stay doubted.
+        while let Some(next) = (self.step(from, &mut doubted).await)
+            .inspect_err(|_| self.refusing.extend(&refused_before))?
+        {
+            from = match self.obstacle {
+                None if next >= self.seen_end => MessageId(0),
+                Some(_) if next >= seen_end => break,
+                Some(_) if !is_search && self.refusing.is_superset(&refused_before) => break,
+                _ => next,
+            };
         }
+        Ok(())
+    }
+
+    /// Forwards the letters that die meanwhile.
+    async fn forward_new_for(&mut self, pause: Duration) {
+        let (until, mut is_failing) = (Instant::now() + pause, false);
+        let mut changes = self.led.served.partition.group.attached_changes();
+        while Instant::now() < until && self.has_letters_from(MessageId(0)) {
+            if !is_failing && self.has_letters_from(self.seen_end) {
+                let stepped = self.step(self.seen_end, &mut BTreeSet::new()).await;
+                is_failing = !matches!(stepped, Ok(Some(_)));
+            } else if timeout_at(until, changed(&mut changes)).await.is_ok() {
+                sleep(STEP_INTERVAL).await;
+            }
+        }
+    }
+
+    /// Forwards some letters from `from` on, and returns the id after them; `None` if there are none.
+    async fn step(
+        &mut self,
+        from: MessageId,
+        doubted: &mut BTreeSet<QueueNumber>,
+    ) -> Result<Option<MessageId>, QueueError> {
+        let _turn = self.steps.acquire().await;
+        let (service, log) = (&self.led.served.service, &self.led.served.id);
+        let letters = service.dead_in(log, self.queue, from, STEP_LETTERS_MAX, STEP_BYTES_MAX);
+        let letters = letters.await?;
+        let Some(end) = letters.last().map(|last| MessageId(last.id.0 + 1)) else {
+            return Ok(None);
+        };
         // A stale topology could lack the binding, and an unroutable letter is dropped.
         service.confirm_topology().await?;
         let Some(queue) = self.definition().filter(|queue| has_target(queue)) else {
             // The log will follow the topology.
             sleep(RETRY_PAUSE_MIN).await;
-            return Ok(false);
+            return Ok(None);
         };
         let outcomes = match &queue.dead_letter_target {
             Some(DeadLetterTarget::Topic {
                 name,
                 copies_record,
             }) => self.append(&queue, name, *copies_record, &letters).await?,
-            _ => self.publish(&queue, &letters).await,
+            _ => self.publish(&queue, &letters, doubted).await,
         };
-        let done = letters.iter().zip(&outcomes).filter(|(_, it)| it.is_ok());
-        let done: BTreeSet<_> = done.map(|(letter, _)| letter.id).collect();
-        if !done.is_empty() {
-            let remove = QueueOperation::RemoveDead(Some(runs_of(&done)));
+        let mut done = BTreeMap::<_, BTreeSet<_>>::new();
+        for (letter, outcome) in letters.iter().zip(outcomes) {
+            match outcome {
+                Ok(dropped) => drop(done.entry(dropped).or_default().insert(letter.id)),
+                Err(error) => drop(self.obstacle.get_or_insert(error)),
+            }
+        }
+        for (dropped, ids) in done {
+            let remove = match dropped {
+                Some(reason) => reason.removal(runs_of(&ids)),
+                None => QueueOperation::RemoveDead(Some(runs_of(&ids))),
+            };
             let ticket = service.queue_link(log).submit_as_is(self.queue, remove);
             ticket.wait().await;
             match ticket.reply()? {
                 OperationReply::Count(_) => {}
                 reply => return Err(refusal(&queue, &reply)),
             }
-            self.confirmed.retain(|(id, _)| !done.contains(id));
+            self.has_forwarded |= ids.first().is_some_and(|first| *first < self.seen_end);
+            for id in ids {
+                let targets = (id, QueueNumber(0))..=(id, QueueNumber(u64::MAX));
+                while let Some(&sent) = self.confirmed.range(targets.clone()).next() {
+                    self.confirmed.remove(&sent);
+                }
+            }
         }
-        outcomes.into_iter().collect::<Result<(), _>>()?;
-        Ok(true)
+        self.seen_end = self.seen_end.max(end);
+        Ok(Some(end))
     }
 
-    /// Publishes to each target queue separately, because one may be full. Returns each letter's outcome.
+    /// Publishes to each target queue separately, because one may be full. A `doubted` queue gets its first letter alone.
     async fn publish(
         &mut self,
         queue: &QueueDefinition,
         letters: &[DeadLetter],
-    ) -> Vec<Result<(), QueueError>> {
+        doubted: &mut BTreeSet<QueueNumber>,
+    ) -> Vec<LetterOutcome> {
         let service = &self.led.served.service;
+        let keeps_unroutable = service.topology(|it| it.keeps_unroutable_letters(queue));
         let mut tickets = Vec::new();
-        let mut outcomes = vec![Ok(()); letters.len()];
+        let mut outcomes = vec![Ok(None); letters.len()];
         for (index, letter) in letters.iter().enumerate() {
             let (record, now) = (&letter.record, service.broker.clock().now());
             let routed = service.topology(|it| it.route_dead(queue, record, letter.reason, now));
-            for mut publication in routed {
+            outcomes[index] = match routed {
+                Err(_) if keeps_unroutable => Err(no_route()),
+                _ => Ok(routed.as_ref().err().copied()),
+            };
+            for mut publication in routed.unwrap_or_default() {
                 for target in std::mem::take(&mut publication.queues) {
                     let sent = (letter.id, target.number);
-                    if !self.confirmed.contains(&sent) {
-                        if let Err(refused) = service.check_dead_letter(queue, &target) {
-                            outcomes[index] = Err(refused);
-                            continue;
-                        }
-                        publication.queues = vec![target];
-                        let ticket = service.publish(std::slice::from_ref(&publication)).await;
-                        tickets.push((index, sent, ticket));
+                    if self.confirmed.contains(&sent) {
+                        continue;
+                    }
+                    let allowed = match self.refusing.contains(&target.number) {
+                        true => Err(QueueError::unavailable(format!(
+                            "{} has refused an earlier letter",
+                            target.path()
+                        ))),
+                        false => service.check_dead_letter(queue, &target),
+                    };
+                    if let Err(refused) = allowed {
+                        self.refusing.insert(target.number);
+                        outcomes[index] = outcomes[index].clone().and(Err(refused));
+                        continue;
+                    }
+                    publication.queues = vec![target];
+                    let copy = std::slice::from_ref(&publication);
+                    let ticket = service.publish_as(SpacePriority::Forwarding, copy).await;
+                    match doubted.remove(&sent.1) {
+                        true => self.note(sent, ticket.wait().await, &mut outcomes[index]),
+                        false => tickets.push((index, sent, ticket)),
                     }
                 }
             }
         }
         for (index, sent, ticket) in tickets {
-            match ticket.wait().await {
-                Ok(()) => drop(self.confirmed.insert(sent)),
-                Err(error) => outcomes[index] = Err(error),
-            }
+            self.note(sent, ticket.wait().await, &mut outcomes[index]);
         }
         outcomes
+    }
+
+    fn note(
+        &mut self,
+        sent: (MessageId, QueueNumber),
+        stored: Result<(), QueueError>,
+        outcome: &mut LetterOutcome,
+    ) {
+        match stored {
+            Ok(()) => drop(self.confirmed.insert(sent)),
+            Err(error) => {
+                // A queue that refuses only this letter still takes the others.
+                if !matches!(
+                    error,
+                    QueueError::TooLarge { .. }
+                        | QueueError::Refused { .. }
+                        | QueueError::Unsupported { .. }
+                ) {
+                    self.refusing.insert(sent.1);
+                }
+                *outcome = Err(error);
+            }
+        }
     }
 
     /// Writes to a share group's dead-letter topic. Returns each letter's outcome.
@@ -184,7 +314,7 @@ impl DeadLetterForwarder<'_> {
         topic: &TopicName,
         copies_record: bool,
         letters: &[DeadLetter],
-    ) -> Result<Vec<Result<(), QueueError>>, QueueError> {
+    ) -> Result<Vec<LetterOutcome>, QueueError> {
         let (service, source) = (&self.led.served.service, &self.led.served.id);
         let find = || {
             let found = service
@@ -203,16 +333,34 @@ impl DeadLetterForwarder<'_> {
         let mut tickets = Vec::new();
         for letter in letters {
             let publication = topic_letter(queue, &source.topic, letter, copies_record);
-            tickets.push(service.append_to(&log, &publication).await);
+            let appended = service.append_to(&log, &publication, SpacePriority::Forwarding);
+            tickets.push(appended.await);
         }
         let mut outcomes = Vec::new();
         for ticket in tickets {
             ticket.wait().await;
-            outcomes.push(ticket.stored());
+            outcomes.push(ticket.stored().map(|()| None));
         }
         // A record for a deleted topic counts as stored.
-        let is_same = find()?.id() == log.id;
-        Ok(if is_same { outcomes } else { Vec::new() })
+        if find()?.id() != log.id {
+            return Err(QueueError::unavailable(format!(
+                "the topic `{topic}` was replaced"
+            )));
+        }
+        // Later letters would only meet the same full disk or missing leader.
+        let is_unavailable = |it: &&LetterOutcome| it.as_ref().is_err_and(QueueError::is_transient);
+        match outcomes.first().filter(is_unavailable) {
+            Some(Err(error)) if outcomes.iter().all(Result::is_err) => Err(error.clone()),
+            _ => Ok(outcomes),
+        }
+    }
+}
+
+fn no_route() -> QueueError {
+    let reason = "the dead-letter exchange is missing or has no route for a letter, which `at-least-once` keeps; \
+                  declare the exchange and bind a queue";
+    QueueError::Refused {
+        reason: reason.to_owned(),
     }
 }
 

@@ -2,25 +2,32 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use broker::{Explain, LocalPartition, PartitionError};
 use model::batch::Batch;
-use model::{Offset, Term, Timestamp};
+use model::{Offset, SpacePriority, Term, Timestamp};
 use parking_lot::Mutex;
-use queues::{ActionOutcome, QueueAction, QueueCommand, QueueEngine, QueueNumber, QueueSessionId};
+use queues::{
+    ActionOutcome, DropCounts, LARGE_STEP_RUNS, QueueAction, QueueCommand, QueueEngine,
+    QueueNumber, QueueSessionId,
+};
 use replication::GroupEnds;
 use replication::process::spawn_on;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 use super::protocol::LeaderFault;
-use super::{QueueLogId, maintain};
+use super::{QueueLogId, maintain, resume};
 use crate::QueueService;
 use crate::machine::QueueMachine;
 
 /// How long to wait for a quorum. After that another broker may be the leader.
 const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// Limits each wait while a log resumes, but not their sum: on a slow log the work would start again for ever.
+const RESUME_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// A longer gap between two checks of the sessions means that this process was paused.
 const CHECK_GAP_MAX: Duration = Duration::from_secs(3);
@@ -39,6 +46,9 @@ pub(super) struct LedLog {
     term: Term,
     pub(super) clock: LeaderClock,
     pub(super) sessions: Mutex<SessionLiveness>,
+    /// Whether commands must wait for [`LedLog::resume`].
+    must_resume: AtomicBool,
+    resuming: tokio::sync::Mutex<()>,
     /// The offset and time of each window's oldest record, as last read from the disk.
     pub(super) window_times: Mutex<BTreeMap<QueueNumber, (Offset, Timestamp)>>,
     /// Each request that waits for messages holds a clone.
@@ -110,11 +120,15 @@ impl ServedLog {
         }
         let now = Instant::now();
         let engine_time = self.engine(QueueEngine::now);
+        let drops: Option<BTreeMap<QueueNumber, DropCounts>> =
+            self.engine(|engine| engine.drops().collect());
         let led = Arc::new(LedLog {
             served: self.clone(),
             term,
             clock: LeaderClock::new(engine_time, self.service.broker.clock().now(), now),
             sessions: Mutex::new(SessionLiveness::new(now)),
+            must_resume: AtomicBool::new(true),
+            resuming: tokio::sync::Mutex::default(),
             window_times: Mutex::default(),
             waiters: Arc::default(),
             replaced: Notify::new(),
@@ -125,7 +139,7 @@ impl ServedLog {
         drop(all);
         spawn_on(
             group.runtime(),
-            maintain::run(maintain::TermGuard(led.clone())),
+            maintain::run(maintain::TermGuard(led.clone()), drops.unwrap_or_default()),
         );
         led
     }
@@ -145,25 +159,101 @@ impl LedLog {
         &self,
         batch: Option<Batch>,
         action: QueueAction,
+        priority: SpacePriority,
     ) -> Result<impl Future<Output = Result<ActionOutcome, LeaderFault>> + Send + use<>, LeaderFault>
     {
-        let command = QueueCommand {
-            now: self.now(),
-            log_start: self.served.ends().log_start,
-            action,
+        let look = |engine: &QueueEngine| {
+            let has_had_outage = resume::has_had_outage(engine, self.now());
+            (
+                has_had_outage,
+                engine.paceable_runs(&action) > LARGE_STEP_RUNS,
+            )
         };
-        let group = &self.served.partition.group;
-        let pending = group.propose_command(batch, command.encode()).await?;
+        let (has_had_outage, is_large) = self.served.engine(look).unwrap_or_default();
+        // Boxed: both are rare, and would be part of every proposal's future.
+        let is_paced = is_large && Box::pin(self.served.service.allow_pacing()).await;
+        if self.must_resume.fetch_or(has_had_outage, Ordering::AcqRel) || has_had_outage {
+            Box::pin(self.resume()).await?;
+        }
+        let command = self.command(self.now(), action, is_paced);
+        self.propose_command(batch, command, priority).await
+    }
+
+    /// Returns once the engine can take commands at the leader's time.
+    pub(super) async fn resume(&self) -> Result<(), LeaderFault> {
+        let _turn = self.unless_late(self.resuming.lock()).await?;
+        if self.must_resume.load(Ordering::Acquire) {
+            match resume::run(self).await {
+                // It must not hold up what frees space.
+                Ok(()) | Err(LeaderFault::NoSpace(_)) => {
+                    self.must_resume.store(false, Ordering::Release)
+                }
+                // The caller's own command was not proposed.
+                Err(fault) => return Err(LeaderFault::Unavailable(fault.to_string())),
+            }
+        }
+        Ok(())
+    }
+
+    /// Limits one wait of [`LedLog::resume`].
+    pub(super) async fn unless_late<R>(
+        &self,
+        wait: impl Future<Output = R>,
+    ) -> Result<R, LeaderFault> {
+        let late = |_| unavailable(&self.served.id, &PartitionError::NoQuorum);
+        timeout(RESUME_WAIT_MAX, wait).await.map_err(late)
+    }
+
+    pub(super) fn command(
+        &self,
+        now: Timestamp,
+        action: QueueAction,
+        is_paced: bool,
+    ) -> QueueCommand {
+        let log_start = self.served.ends().log_start;
+        QueueCommand {
+            now,
+            log_start,
+            action,
+            is_paced,
+        }
+    }
+
+    pub(super) async fn propose_command(
+        &self,
+        batch: Option<Batch>,
+        command: QueueCommand,
+        priority: SpacePriority,
+    ) -> Result<impl Future<Output = Result<ActionOutcome, LeaderFault>> + Send + use<>, LeaderFault>
+    {
+        let (broker, group) = (&self.served.service.broker, &self.served.partition.group);
+        let command = command.encode();
+        let bytes = (command.len() + batch.as_ref().map_or(0, Batch::total_bytes)) as u64;
+        if let Some((follower, left)) =
+            broker.short_follower(group, priority, bytes, batch.is_some())
+        {
+            return Err(LeaderFault::NoSpace(format!(
+                "a queue's log needs {bytes} bytes of disk on broker {follower}, {left} are left; delete data or enlarge the disk"
+            )));
+        }
+        let pending = group.propose_command(batch, command, priority).await?;
         Ok(async move { ActionOutcome::decode(&pending.await?).ok_or_else(LeaderFault::malformed) })
     }
 
-    /// Proposes an action and waits until it is applied.
+    /// Proposes an action of the leader's own and waits until it is applied.
     pub(super) async fn apply(
         &self,
         batch: Option<Batch>,
         action: QueueAction,
     ) -> Result<ActionOutcome, LeaderFault> {
-        self.propose(batch, action).await?.await
+        let has_unfinished = || self.served.engine(QueueEngine::has_unfinished) == Some(true);
+        let priority = match action {
+            QueueAction::Moved { .. } => SpacePriority::Moving,
+            // Ticks complete a purge, or the effect of a lowered limit.
+            QueueAction::Tick if has_unfinished() => SpacePriority::Freeing,
+            _ => SpacePriority::Consuming,
+        };
+        self.propose(batch, action, priority).await?.await
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::PartitionIndex;
+use model::{PartitionIndex, SpacePriority};
 use queues::{
     ActionOutcome, ConsumerNumber, HandedRun, LeaseClaim, LeaseRun, LeaseTerm, MessageTaker,
     OperationRefusal, OperationReply, QueueNumber, QueueOperation, QueueSessionId, SessionEvent,
@@ -18,7 +18,7 @@ use super::consumer::ConsumerInbox;
 use super::missed::MissedRecords;
 use super::protocol::LeaderFault;
 use super::records::check_size;
-use super::round::{LinkRound, operation_bytes};
+use super::round::{LinkRound, operation_bytes, split_settlement};
 use super::session::{AttemptTag, LinkSession, RoundAttempt};
 use super::ticket::{RoundTicket, TicketOutcome, TicketPosition};
 use crate::QueueError;
@@ -28,9 +28,6 @@ pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
 
 /// How long before its timeout an unanswered session is given up. It covers a tick, and notifying the clients.
 const FENCE_MARGIN: Duration = Duration::from_secs(2);
-
-/// A longer `Settle` is split.
-const SETTLE_RUNS_MAX: usize = 1 << 17;
 
 /// Beyond this many bytes of unsent operations the link gives up its session.
 const BACKLOG_BYTES_MAX: usize = 64 << 20;
@@ -81,9 +78,27 @@ impl LinkLedger {
     }
 
     /// The last unsent round, if `bytes` more fit it and the memory that it holds.
-    pub(super) fn round_with_memory(&mut self, bytes: usize) -> Option<&mut LinkRound> {
+    pub(super) fn round_with_memory(
+        &mut self,
+        bytes: usize,
+        priority: SpacePriority,
+    ) -> Option<&mut LinkRound> {
         let last = self.waiting.back_mut();
-        last.filter(|round| round.accepts(bytes) && round.records.covers(bytes))
+        last.filter(|it| it.priority == priority && it.accepts(bytes) && it.records.covers(bytes))
+    }
+
+    /// The round for `bytes` that include records of this priority.
+    pub(super) fn round_for_records(
+        &mut self,
+        bytes: usize,
+        priority: SpacePriority,
+    ) -> &mut LinkRound {
+        if let Some(last) = self.waiting.back_mut() {
+            last.is_open &= last.accepts_priority(priority);
+        }
+        let round = self.round_for(bytes);
+        round.priority = priority;
+        round
     }
 
     /// The round for `bytes` of records and operations.
@@ -102,11 +117,8 @@ impl LinkLedger {
         queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
         mut operation: QueueOperation,
     ) -> RoundTicket {
-        while let QueueOperation::Settle(runs, how) = &mut operation
-            && runs.len() > SETTLE_RUNS_MAX
-        {
-            let part = runs.drain(..SETTLE_RUNS_MAX).collect();
-            self.submit(queue, QueueOperation::Settle(part, *how));
+        while let Some(part) = split_settlement(&mut operation) {
+            self.submit(queue, part);
         }
         let bytes = operation_bytes(&operation);
         match check_size(bytes) {
@@ -187,7 +199,16 @@ impl LinkLedger {
                 session.add(LinkRound::new(Instant::now()), self.partition);
             }
         }
-        session.next_attempt()
+        let mut attempt = session.next_attempt()?;
+        // Rounds apply in order, so those before a purge must pass too.
+        if !attempt.tag.has_batch && self.is_freeing() {
+            attempt.tag.priority = SpacePriority::Freeing;
+        }
+        Some(attempt)
+    }
+
+    fn is_freeing(&mut self) -> bool {
+        self.rounds().any(|round| round.is_freeing())
     }
 
     /// Notes the leader's answer to an attempt. Returns whether to pause before the next one.
@@ -205,11 +226,13 @@ impl LinkLedger {
             return false;
         }
         let restarts = session.failed(tag, &answer);
+        let may_pass =
+            tag.has_batch || (tag.priority < SpacePriority::Freeing && self.is_freeing());
         match answer {
             Ok(ActionOutcome::SessionEnded) => self.lose_session(tag.session),
             Ok(_) => {}
             // Not even a command fits, so waiting for the deadline would only hide the cause.
-            Err(LeaderFault::NoSpace(reason)) if !tag.has_batch => {
+            Err(LeaderFault::NoSpace(reason)) if !may_pass => {
                 let error = QueueError::NoSpace { reason };
                 self.fail_rounds(|_, may_have_applied| (!may_have_applied).then(|| error.clone()));
             }

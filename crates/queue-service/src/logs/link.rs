@@ -3,10 +3,11 @@
 use std::fmt;
 use std::sync::{Arc, Weak};
 
-use model::Clock;
+use model::{Clock, SpacePriority};
 use parking_lot::Mutex;
 use queues::{
-    HandedRun, MessageTaker, OperationRefusal, OperationReply, QueueNumber, QueueOperation,
+    HandedRun, LeaseTerm, MessageTaker, OperationRefusal, OperationReply, QueueNumber,
+    QueueOperation,
 };
 use replication::ByteBudget;
 use replication::process::spawn_on;
@@ -16,7 +17,7 @@ use topology::{Publication, QueueDefinition};
 use super::ledger::LinkLedger;
 use super::losses::SessionLossTable;
 use super::records::{LOG_BYTES_MAX, RecordMemory, check_size, record_bytes};
-use super::round::{OPERATION_BYTES, operation_bytes};
+use super::round::{OPERATION_BYTES, operation_bytes, split_off};
 use super::{QueueLogId, RoundTicket, driver, runtime_of, shutting_down};
 use crate::transaction::leases_ended;
 use crate::{QueueError, QueueService};
@@ -73,6 +74,7 @@ impl QueueLink {
         &self,
         queues: &[Arc<QueueDefinition>],
         publication: &Publication,
+        priority: SpacePriority,
     ) -> RoundTicket {
         let bytes = record_bytes(publication) + queues.len() * OPERATION_BYTES;
         let checked = check_size(bytes);
@@ -81,7 +83,7 @@ impl QueueLink {
         }
         let now = self.clock.now();
         let added = self.update(|ledger| {
-            let round = ledger.round_with_memory(bytes)?;
+            let round = ledger.round_with_memory(bytes, priority)?;
             Some(round.enqueue(queues, publication, now))
         });
         if let Some(ticket) = added {
@@ -89,7 +91,7 @@ impl QueueLink {
         }
         let memory = RecordMemory::reserve(&self.memory, &self.broker_memory, bytes).await;
         self.update(|ledger| {
-            let round = ledger.round_for(bytes);
+            let round = ledger.round_for_records(bytes, priority);
             round.records.add_memory(memory);
             round.enqueue(queues, publication, now)
         })
@@ -131,7 +133,7 @@ impl QueueLink {
             if ended_sessions.is_some_and(|ended| ended != ledger.ended_sessions) {
                 return Err(leases_ended());
             }
-            let round = ledger.round_for(bytes);
+            let round = ledger.round_for_records(bytes, SpacePriority::Producing);
             round.is_pinned |= ended_sessions.is_some();
             round.records.add_memory(memory);
             let mut tickets = Vec::new();
@@ -165,7 +167,24 @@ impl QueueLink {
         guard.ticket.wait().await;
         guard.is_received = true;
         match guard.ticket.reply()? {
-            OperationReply::Taken { runs, ready } => Ok((runs, ready)),
+            OperationReply::Taken {
+                mut runs,
+                mut ready,
+            } => {
+                if let MessageTaker::Request(LeaseTerm::Timed(_), _) = taker {
+                    let history = runs.iter().map(|run| (run.messages.count, run.failures));
+                    let size = queue.settings.take_size(count, history);
+                    let surplus = split_off(&mut runs, size, |run| &mut run.messages);
+                    if !surplus.is_empty() {
+                        ready += surplus
+                            .iter()
+                            .map(|run| u64::from(run.messages.count))
+                            .sum::<u64>();
+                        self.update(|ledger| ledger.give_back(queue.number, &surplus));
+                    }
+                }
+                Ok((runs, ready))
+            }
             reply => Err(refusal(queue, &reply)),
         }
     }

@@ -1,15 +1,17 @@
 //! The leader's duties in a log with queues. Each waits for a change or a deadline, and proposes only if there is work,
 //! so an idle log can hibernate.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use queues::{QueueAction, QueueEngine, QueueNumber, QueueOperation};
+use queues::{DropCounts, LARGE_STEP_RUNS, QueueAction, QueueEngine, QueueNumber, QueueOperation};
 use tokio::time::{Instant, sleep};
 
 use super::leader::{LedLog, time_between};
 use super::round::configure;
 use super::{changed, forward, mover};
+use crate::drops::DROP_LOG_INTERVAL;
 
 /// The pause after a failure.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -19,6 +21,8 @@ pub(super) const STEP_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A distant timer is looked at again after this long.
 const TIMER_WAIT_MAX: Duration = Duration::from_secs(3600);
+
+const DROP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -45,8 +49,8 @@ impl Drop for TermGuard {
     }
 }
 
-/// Runs until the term as leader ends.
-pub(super) async fn run(term: TermGuard) {
+/// Runs until the term as leader ends. `drops` has the counts at its start.
+pub(super) async fn run(term: TermGuard, drops: BTreeMap<QueueNumber, DropCounts>) {
     let led = &*term.0;
     tokio::select! {
         biased;
@@ -55,6 +59,7 @@ pub(super) async fn run(term: TermGuard) {
         () = end_silent_sessions(led) => {}
         () = follow_topology(led) => {}
         () = delete_unused(led) => {}
+        () = log_drops(led, drops) => {}
         () = forward::run(led) => {}
         () = mover::run(led) => {}
     }
@@ -81,6 +86,9 @@ async fn term_ends(led: &LedLog) {
 
 /// Advances the engine's time when a lease, a delay or a time to live ends.
 async fn tick(led: &LedLog) {
+    while led.resume().await.is_err() {
+        sleep(RETRY_PAUSE).await;
+    }
     let mut changes = led.served.partition.group.attached_changes();
     loop {
         let due = led.served.engine(QueueEngine::next_timer).flatten();
@@ -102,6 +110,7 @@ async fn end_silent_sessions(led: &LedLog) {
     let (service, log) = (&led.served.service, &led.served.id);
     let group = &led.served.partition.group;
     let mut changes = group.attached_changes();
+    let mut may_pace = false;
     loop {
         let open = led.served.engine(QueueEngine::sessions).unwrap_or_default();
         let has_quorum = group.is_confirmed();
@@ -118,6 +127,12 @@ async fn end_silent_sessions(led: &LedLog) {
                 tracing::info!(topic = %log.topic, partition = %log.partition, replica = %session.replica, "ended a silent queue session, redelivering its messages");
             }
         }
+        // A session ends when its broker is down, and then the format cannot be raised.
+        let holds_many = |engine: &QueueEngine| {
+            (open.iter()).any(|it| engine.paceable_runs(&QueueAction::End(*it)) > LARGE_STEP_RUNS)
+        };
+        may_pace = may_pace
+            || (led.served.engine(holds_many) == Some(true) && service.allow_pacing().await);
         if open.is_empty() {
             changed(&mut changes).await;
         }
@@ -214,5 +229,30 @@ async fn delete_unused(led: &LedLog) {
             sleep(RETRY_PAUSE).await;
         }
         sleep(STEP_INTERVAL).await;
+    }
+}
+
+/// Logs what each queue has dropped since its last line.
+async fn log_drops(led: &LedLog, mut logged: BTreeMap<QueueNumber, DropCounts>) {
+    let service = &led.served.service;
+    let mut changes = led.served.partition.group.attached_changes();
+    service.topology_opened().await;
+    loop {
+        let all: Option<BTreeMap<_, _>> = led.served.engine(|engine| engine.drops().collect());
+        let all = all.unwrap_or_default();
+        let mut pause = DROP_CHECK_INTERVAL;
+        for (number, counts) in all
+            .iter()
+            .filter(|(number, now)| logged.get(number) != Some(now))
+        {
+            let new = counts.since(&logged.get(number).copied().unwrap_or_default());
+            if let Some(queue) = service.topology(|known| known.queue_by_number(*number).cloned()) {
+                service.drops.write(queue.path(), &new.to_string());
+                pause = DROP_LOG_INTERVAL;
+            }
+        }
+        logged = all;
+        sleep(pause).await;
+        changed(&mut changes).await;
     }
 }

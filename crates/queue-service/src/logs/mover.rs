@@ -2,30 +2,34 @@
 //!
 //! The log start advances over segments without live messages. If a few old messages keep mostly dead segments, their
 //! records are copied to the end of the log; their ids and positions in their queues stay. A copy frees at least twice its
-//! size, so the mover writes no more than the clients do.
+//! size, so the mover writes no more than the clients do. While a replica's disk is nearly full, [`short`] comes first.
+
+mod short;
 
 use std::ops::Range;
 use std::time::Duration;
 
-use model::Offset;
 use model::batch::{BatchBuilder, Codec};
 use model::name::QUEUE_LOGS_TOPIC;
+use model::{LogIndex, Offset};
 use queues::{ActionOutcome, QueueAction, QueueEngine};
 use replication::{GroupEnds, SegmentInfo};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::changed;
 use super::leader::LedLog;
 use super::protocol::LeaderFault;
 use super::records::BATCH_BYTES_MAX;
 use super::session::claim_of;
+use crate::alarms::PAUSE_HEADROOM_BYTES;
+use short::{LiveMessages, ShortRule};
 
 const PASS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A segment that its consumers will empty within this many passes is not copied.
 const DRAIN_PASSES: u64 = 30;
 
-/// The active segment is sealed if it is dead, has this size, and nothing was appended since the last pass.
+/// A log is emptied if it is dead, has this size, and no message was appended since the last pass.
 const ROLL_BYTES_MIN: u64 = 1 << 20;
 
 /// The limit of records in one copy, and in one exact count.
@@ -49,8 +53,13 @@ struct SpaceHistory {
     high_watermark: Option<Offset>,
     /// The end of the oldest segment, and its live messages.
     oldest: Option<(Offset, u64)>,
-    /// What a record of the last copy took beside its body. The engine knows only the bodies' sizes.
+    /// What a record of the last copies took beside its body. The engine knows only the bodies' sizes.
     overhead: u64,
+    /// The records of those copies, and their bytes beside the bodies.
+    copied: (u64, u64),
+    /// The log's end when it was last emptied.
+    emptied: Option<LogIndex>,
+    short: ShortRule,
 }
 
 impl SpaceHistory {
@@ -72,9 +81,16 @@ impl SpaceHistory {
             return SpaceStep::Advance(last.end_offset);
         }
         let Some(oldest) = sealed().next() else {
-            let is_dead = |it: &SegmentInfo| it.end_offset <= floor && it.bytes >= ROLL_BYTES_MIN;
-            return match kept().next().is_some_and(is_dead) {
-                true if is_idle => SpaceStep::Roll,
+            // Also the segments below the log start: they hold commands, or wait for a checkpoint.
+            let new = segments
+                .iter()
+                .filter(|it| Some(it.end_index) > self.emptied);
+            let bytes: u64 = new.map(|it| it.bytes).sum();
+            return match floor == ends.high_watermark && bytes >= ROLL_BYTES_MIN {
+                true if is_idle => {
+                    self.emptied = segments.last().map(|last| last.end_index);
+                    SpaceStep::Advance(floor)
+                }
                 true => SpaceStep::Watch,
                 false => SpaceStep::Rest,
             };
@@ -113,24 +129,21 @@ pub(super) async fn run(led: &LedLog) {
     let mut history = SpaceHistory::default();
     let mut has_failed = false;
     loop {
-        let (segments, ends) = (served.partition.group.log().segments(), served.ends());
-        // A clone, so that applying does not wait for the counts.
-        let engine = served.engine(QueueEngine::clone).unwrap_or_default();
-        let live = |offsets| live_records(&engine, offsets);
-        let step = history.decide(&segments, ends, engine.list_floor(), live, || {
-            engine.list_bytes()
-        });
-        drop(engine);
+        let was_short = is_short(led);
+        let step = next_step(led, &mut history, was_short);
         let pause = match step {
+            SpaceStep::Watch | SpaceStep::Rest if was_short => PASS_INTERVAL / 4,
             SpaceStep::Watch | SpaceStep::Rest => PASS_INTERVAL,
             _ => PASS_INTERVAL / 10,
         };
-        match perform(led, step, &mut history.overhead).await {
+        match perform(led, step, &mut history).await {
             Ok(has_more) => {
                 has_failed = false;
                 sleep(pause).await;
-                if !has_more {
-                    changed(&mut changes).await;
+                while !has_more
+                    && is_short(led) == was_short
+                    && timeout(PASS_INTERVAL, changed(&mut changes)).await.is_err()
+                {
                 }
             }
             Err(error) => {
@@ -143,6 +156,35 @@ pub(super) async fn run(led: &LedLog) {
     }
 }
 
+/// Whether publishers are paused for a replica's disk, or nearly so.
+fn is_short(led: &LedLog) -> bool {
+    let voters = led.served.partition.group.members().voters;
+    led.served.service.broker.least_headroom(&voters).1 < 2 * PAUSE_HEADROOM_BYTES
+}
+
+fn next_step(led: &LedLog, history: &mut SpaceHistory, is_short: bool) -> SpaceStep {
+    let served = &led.served;
+    let (segments, ends) = (served.partition.group.log().segments(), served.ends());
+    // A clone, so that applying does not wait for the counts.
+    let engine = served.engine(QueueEngine::clone).unwrap_or_default();
+    let (floor, live) = (engine.list_floor(), |offsets| {
+        live_records(&engine, offsets)
+    });
+    if !history.short.is_copying {
+        // An overhead measured over all messages ends the copying, however their headers differ.
+        history.copied = (0, 0);
+    }
+    history.short.is_copying &= is_short;
+    let messages = is_short.then(|| LiveMessages {
+        floor: floor.map_or(ends.high_watermark, |it| it.min(ends.high_watermark)),
+        records: live(ends.log_start..ends.high_watermark),
+        bodies: engine.list_bytes(),
+        overhead: history.overhead,
+    });
+    let urgent = messages.and_then(|messages| history.short.decide(&segments, ends, messages));
+    urgent.unwrap_or_else(|| history.decide(&segments, ends, floor, live, || engine.list_bytes()))
+}
+
 /// About how many records live. The engine's cheap estimate counts a record once for each of its queues.
 fn live_records(engine: &QueueEngine, offsets: Range<Offset>) -> u64 {
     let runs = engine.live_records(offsets.clone(), RECORDS_MAX);
@@ -153,32 +195,40 @@ fn live_records(engine: &QueueEngine, offsets: Range<Offset>) -> u64 {
 }
 
 /// Returns whether there may be more to do without a further change of the log.
-async fn perform(led: &LedLog, step: SpaceStep, overhead: &mut u64) -> Result<bool, LeaderFault> {
+async fn perform(
+    led: &LedLog,
+    step: SpaceStep,
+    history: &mut SpaceHistory,
+) -> Result<bool, LeaderFault> {
     let (service, partition) = (&led.served.service, &led.served.partition);
     match step {
-        SpaceStep::Advance(to) => {
-            // Every replica's engine holds the log start back if a message has arrived meanwhile.
-            let moved = service.broker.move_log_start(partition, to).await;
-            moved.map_err(|error| LeaderFault::Unavailable(partition.at(error).to_string()))?;
-            Ok(true)
-        }
+        SpaceStep::Advance(to) => advance(led, to).await.map(|()| true),
         SpaceStep::Roll => {
             service.broker.roll(partition).await;
             Ok(true)
         }
-        SpaceStep::Copy(offsets) => copy_all(led, offsets, overhead).await,
+        SpaceStep::Copy(offsets) => copy_all(led, offsets, history).await,
         SpaceStep::Watch => Ok(true),
         SpaceStep::Rest => Ok(false),
     }
 }
 
-/// Copies the live records of a range, and measures their `overhead`. Returns whether there were any.
+async fn advance(led: &LedLog, to: Offset) -> Result<(), LeaderFault> {
+    let (service, partition) = (&led.served.service, &led.served.partition);
+    // Every replica's engine holds the log start back if a message has arrived meanwhile.
+    let moved = service.broker.move_log_start(partition, to).await;
+    moved
+        .map(drop)
+        .map_err(|error| LeaderFault::Unavailable(partition.at(error).to_string()))
+}
+
+/// Copies the live records of a range, and measures their overhead. Returns whether there were any.
 async fn copy_all(
     led: &LedLog,
     mut offsets: Range<Offset>,
-    overhead: &mut u64,
+    history: &mut SpaceHistory,
 ) -> Result<bool, LeaderFault> {
-    let (mut copied, mut beside_bodies) = (0_u64, 0_u64);
+    let mut has_copied = false;
     loop {
         let runs = (led.served).engine(|engine| engine.live_records(offsets.clone(), RECORDS_MAX));
         let runs = runs.unwrap_or_default();
@@ -186,10 +236,12 @@ async fn copy_all(
         let records = records.await?.unwrap_or_default();
         let from = leading(runs, records.len() as u32);
         let Some(&(last, count)) = from.last() else {
-            return Ok(copied > 0);
+            return Ok(has_copied);
         };
         offsets.start = last.plus(count.into());
-        copied += records.len() as u64;
+        has_copied = true;
+        let (copied, beside_bodies) = &mut history.copied;
+        *copied += records.len() as u64;
         let mut bodies = 0;
         let mut builder = BatchBuilder::new(Codec::None);
         for record in &records {
@@ -203,11 +255,15 @@ async fn copy_all(
         drop(records);
         let copies = (builder.build()).map_err(|error| LeaderFault::Refused(error.to_string()))?;
         let (batch, bytes) = (claim_of(&copies), copies.total_bytes());
-        beside_bodies += bytes.saturating_sub(bodies) as u64;
-        *overhead = beside_bodies.div_ceil(copied);
+        *beside_bodies += bytes.saturating_sub(bodies) as u64;
+        history.overhead = beside_bodies.div_ceil(*copied);
         let moved = QueueAction::Moved { batch, from };
         if led.apply(Some(copies), moved).await? != ActionOutcome::Applied {
             return Ok(true);
+        }
+        if is_short(led) {
+            // A follower with smaller segments may lack the space for the whole range.
+            advance(led, offsets.start).await?;
         }
         sleep(Duration::from_secs_f64(
             bytes as f64 / COPY_BYTES_PER_SECOND,
@@ -228,8 +284,6 @@ fn leading(mut runs: Vec<(Offset, u32)>, mut count: u32) -> Vec<(Offset, u32)> {
 
 #[cfg(test)]
 mod tests {
-    use model::LogIndex;
-
     use super::*;
 
     /// Decides on segments of 1,000 records and 2 MiB with these live messages, each at its segment's end. The last
@@ -305,8 +359,11 @@ mod tests {
     }
 
     #[test]
-    fn the_active_segment_is_sealed_only_when_dead_and_idle() {
-        assert_eq!(second_step(&[0], &[0]), SpaceStep::Roll);
+    fn a_log_is_emptied_once_and_only_when_dead_and_idle() {
+        let mut history = SpaceHistory::default();
+        let steps = [(); 3].map(|()| decide(&mut history, &[0]));
+        let empty = SpaceStep::Advance(Offset::new(1000));
+        assert_eq!(steps, [SpaceStep::Watch, empty, SpaceStep::Rest]);
         assert_eq!(second_step(&[0], &[1]), SpaceStep::Rest);
     }
 

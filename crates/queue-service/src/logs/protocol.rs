@@ -1,9 +1,10 @@
 //! Requests to a log's leader, and their form between brokers. A request to this broker is not encoded.
 //!
 //! ```text
-//! call    head: u8 version | postcard QueueCall
+//! call    head: u8 version | postcard QueueCall | u8 priority of its writes, which earlier versions omit and ignore
 //!         bodies: a batch's header and records, or a direct reply's exchange, routing key, properties and body
 //! answer  head: u8 version | postcard Result<(LeaderReply, the records' offsets), LeaderFault>
+//!               | after `Counts`, [index of the queue, reason, dropped messages], which earlier versions omit and ignore
 //!         bodies: the records as one uncompressed batch: header and records
 //! ```
 //! Variants are encoded by position: add new ones at the end.
@@ -12,10 +13,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::batch::{Batch, BatchBuilder, Codec, Record, Records};
-use model::{Offset, ReplicaId, Timestamp};
+use model::{Offset, ReplicaId, SpacePriority, Timestamp};
 use queues::{
-    ActionOutcome, ConsumerNumber, DeathReason, LeaseRun, MessageId, QueueAction, QueueCounts,
-    QueueNumber, QueueSessionId, SessionEvent,
+    ActionOutcome, ConsumerNumber, DeathReason, DropReason, LeaseRun, MessageId, QueueAction,
+    QueueCounts, QueueNumber, QueueSessionId, SessionEvent,
 };
 use replication::{ProposeError, ServiceMessage};
 use serde::de::DeserializeOwned;
@@ -59,6 +60,8 @@ pub(super) enum LeaderRequest {
         wait: Duration,
     },
     Counts(Vec<QueueNumber>),
+    /// With `bytes_max` 0 it asks for the id after `count` runs, as an `Offset`, or `Done` if no more follow. Earlier
+    /// versions answer `Dead`.
     Dead {
         queue: QueueNumber,
         from: MessageId,
@@ -176,8 +179,22 @@ pub(super) fn encode_head(head: &impl Serialize) -> Bytes {
     encoded.unwrap_or_else(|_| vec![VERSION]).into()
 }
 
-pub(super) fn decode_head<T: DeserializeOwned>(head: &[u8]) -> Option<T> {
-    postcard::from_bytes(head.strip_prefix(&[VERSION])?).ok()
+/// Also returns the bytes after the value.
+pub(super) fn decode_head<T: DeserializeOwned>(head: &[u8]) -> Option<(T, &[u8])> {
+    postcard::take_from_bytes(head.strip_prefix(&[VERSION])?).ok()
+}
+
+pub(super) fn encode_call(call: &QueueCall, priority: SpacePriority) -> Bytes {
+    encode_head(&(call, priority as u8))
+}
+
+pub(super) fn decode_call(head: &[u8]) -> Option<(QueueCall, Option<SpacePriority>)> {
+    let (call, rest) = decode_head(head)?;
+    let rank = rest.first().map(|rank| usize::from(*rank));
+    Some((
+        call,
+        rank.and_then(|rank| SpacePriority::ALL.get(rank).copied()),
+    ))
 }
 
 /// A batch as bodies; its records are not copied.
@@ -210,7 +227,10 @@ pub(super) fn encode_answer(answer: LeaderResult) -> ServiceMessage {
         }
         (reply, records.iter().map(|it| it.offset).collect())
     });
-    let head = encode_head(&head);
+    let head = match &head {
+        Ok((LeaderReply::Counts(all), _)) => encode_head(&(&head, drops_of(all))),
+        _ => encode_head(&head),
+    };
     if head.len() > TRANSFER_BYTES_MAX {
         let (bytes, limit) = (head.len() as u64, TRANSFER_BYTES_MAX as u64);
         return encode_answer(Err(LeaderFault::TooLarge { bytes, limit }));
@@ -220,8 +240,12 @@ pub(super) fn encode_answer(answer: LeaderResult) -> ServiceMessage {
 }
 
 pub(super) fn decode_answer(message: &ServiceMessage) -> LeaderResult {
-    let head: AnswerHead = decode_head(&message.head).ok_or_else(LeaderFault::malformed)?;
-    let (reply, offsets) = head?;
+    let (head, rest): (AnswerHead, _) =
+        decode_head(&message.head).ok_or_else(LeaderFault::malformed)?;
+    let (mut reply, offsets) = head?;
+    if let LeaderReply::Counts(all) = &mut reply {
+        add_drops(all, postcard::from_bytes(rest).ok());
+    }
     let mut records = Vec::with_capacity(offsets.len());
     if let Some(batch) = decode_batch(&message.bodies)? {
         let all = Records::of(&batch, batch.total_bytes()).map_err(|_| LeaderFault::malformed())?;
@@ -232,5 +256,51 @@ pub(super) fn decode_answer(message: &ServiceMessage) -> LeaderResult {
     match records.len() == offsets.len() {
         true => Ok(LeaderAnswer { reply, records }),
         false => Err(LeaderFault::malformed()),
+    }
+}
+
+type AnsweredDrops = Vec<(usize, usize, u64)>;
+
+fn drops_of(all: &[Option<QueueCounts>]) -> AnsweredDrops {
+    let mut drops = Vec::new();
+    for (index, counts) in all.iter().enumerate() {
+        let reasons = counts.iter().flat_map(|counts| counts.dropped.iter());
+        drops.extend(reasons.map(|(reason, count)| (index, reason as usize, count)));
+    }
+    drops
+}
+
+fn add_drops(all: &mut [Option<QueueCounts>], drops: Option<AnsweredDrops>) {
+    for counts in all.iter_mut().flatten() {
+        counts.dropped.is_incomplete = drops.is_none();
+    }
+    for (index, reason, count) in drops.into_iter().flatten() {
+        if let Some(Some(counts)) = all.get_mut(index) {
+            match DropReason::ALL.get(reason) {
+                Some(reason) => counts.dropped.add(*reason, count),
+                None => counts.dropped.is_incomplete = true,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dropped_messages_follow_an_answer_that_earlier_versions_read() {
+        let mut counts = QueueCounts::default();
+        let reply = |counts| LeaderReply::Counts(vec![None, Some(counts)]);
+        let earlier = encode_head(&AnswerHead::Ok((reply(counts), Vec::new())));
+        counts.dropped.add(DropReason::Cycle, 3);
+        let mut message = encode_answer(Ok(reply(counts).into()));
+        assert!(message.head.starts_with(&earlier));
+        assert_eq!(decode_answer(&message), Ok(reply(counts).into()));
+
+        message.head = earlier;
+        let mut unknown = QueueCounts::default();
+        unknown.dropped.is_incomplete = true;
+        assert_eq!(decode_answer(&message), Ok(reply(unknown).into()));
     }
 }

@@ -195,6 +195,15 @@ impl ServedLog {
         count: u32,
         bytes_max: usize,
     ) -> LeaderResult {
+        if bytes_max == 0 {
+            let end = self
+                .engine(|engine| engine.after_dead_runs(queue, from, count))
+                .flatten();
+            let reply = end.map_or(LeaderReply::Done, |end| {
+                LeaderReply::Offset(Offset::new(end.0))
+            });
+            return Ok(reply.into());
+        }
         for _ in 0..RELOCATIONS_MAX {
             let dead = self.engine(|engine| engine.dead(queue, from, count.min(READ_RECORDS_MAX)));
             let dead = dead.unwrap_or_default();

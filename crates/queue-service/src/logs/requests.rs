@@ -147,7 +147,7 @@ impl QueueService {
             queue,
             from,
             count,
-            bytes_max,
+            bytes_max: bytes_max.max(1),
         };
         let answer = ask_about(self, log, Some(queue), request).await?;
         let LeaderReply::Dead(deaths) = answer.reply else {
@@ -162,6 +162,28 @@ impl QueueService {
             record,
         };
         Ok(deaths.into_iter().zip(answer.records).map(letter).collect())
+    }
+
+    /// The id after `count` runs of dead messages. `None` if no more follow, or the leader is of an earlier version.
+    pub(crate) async fn after_dead_runs(
+        self: &Arc<Self>,
+        log: &QueueLogId,
+        queue: QueueNumber,
+        from: MessageId,
+        count: u32,
+    ) -> Result<Option<MessageId>, QueueError> {
+        let request = LeaderRequest::Dead {
+            queue,
+            from,
+            count,
+            bytes_max: 0,
+        };
+        Ok(
+            match ask_about(self, log, Some(queue), request).await?.reply {
+                LeaderReply::Offset(end) => Some(MessageId(end.get())),
+                _ => None,
+            },
+        )
     }
 
     /// Records from an offset on, or from the log start; empty after `wait`. Skips what cannot be decoded.
@@ -205,16 +227,14 @@ impl QueueService {
         }
     }
 
-    /// Waits until another broker has applied this version of the topology, or the call has failed.
-    pub(crate) async fn await_topology_at(&self, other: ReplicaId, version: u64) {
+    /// Waits until another broker has applied this version of the topology. Returns false if the call has failed.
+    pub(crate) async fn await_topology_at(&self, other: ReplicaId, version: u64) -> bool {
         let message = ServiceMessage {
             head: encode_head(&QueueCall::AwaitTopology(version)),
             bodies: Vec::new(),
         };
         let queued = (self.broker.replication()).call_service(other, message, SPREAD_WAIT_MAX);
-        if let Ok(replied) = queued.await {
-            let _ = replied.await;
-        }
+        async { queued.await?.await }.await.is_ok()
     }
 
     /// Passes a direct reply to a connection of any broker, once. Returns whether that has accepted it.

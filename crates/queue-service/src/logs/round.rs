@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use model::batch::Batch;
-use model::{Offset, PartitionIndex, Timestamp};
+use model::{Offset, PartitionIndex, SpacePriority, Timestamp};
 use queues::{
-    EnqueueRun, LeaseRun, MessageSource, OperationRefusal, OperationReply, QueueNumber,
-    QueueOperation,
+    EnqueueRun, LeaseClaim, LeaseRun, MessageRun, MessageSource, OperationRefusal, OperationReply,
+    QueueNumber, QueueOperation,
 };
 use tokio::time::Instant;
 use topology::{Publication, QueueDefinition, QueueStorage};
@@ -27,6 +27,9 @@ const RUN_BYTES: usize = 28;
 /// A round whose operations take this much accepts no more.
 const OPERATIONS_BYTES_MAX: usize = 512 << 10;
 
+/// Nor does one that settles this many messages: each may be a run of its own in the engine.
+const SETTLED_MAX: u32 = 20_000;
+
 #[derive(Debug)]
 pub(super) struct LinkRound {
     pub(super) outcome: Arc<TicketOutcome>,
@@ -37,10 +40,15 @@ pub(super) struct LinkRound {
     pub(super) is_pinned: bool,
     pub(super) operations: Vec<RoundOperation>,
     pub(super) records: RecordDraft,
+    /// That of all its records.
+    pub(super) priority: SpacePriority,
+    /// Whether it has an operation that drops messages at an operator's request.
+    frees_space: bool,
     /// The records, once the round is sealed.
     pub(super) batch: Option<Batch>,
     queues: BTreeMap<QueueNumber, QueueUse>,
     operation_bytes: usize,
+    settled: u64,
     /// Why the batch was dropped, if a full disk refused it.
     no_space: Option<String>,
 }
@@ -74,9 +82,12 @@ impl LinkRound {
             is_pinned: false,
             operations: Vec::new(),
             records: RecordDraft::default(),
+            priority: SpacePriority::Producing,
+            frees_space: false,
             batch: None,
             queues: BTreeMap::new(),
             operation_bytes: 0,
+            settled: 0,
             no_space: None,
         }
     }
@@ -86,6 +97,17 @@ impl LinkRound {
         self.is_open
             && self.records.bytes() + bytes <= BATCH_BYTES_MAX
             && self.operation_bytes < OPERATIONS_BYTES_MAX
+            && self.settled < SETTLED_MAX.into()
+    }
+
+    /// Whether records of this priority may join the round. A full disk refuses a batch as a whole.
+    pub(super) fn accepts_priority(&self, priority: SpacePriority) -> bool {
+        self.priority == priority || self.records.bytes() == 0
+    }
+
+    /// Whether a caller waits for an operation that must pass on a full disk.
+    pub(super) fn is_freeing(&self) -> bool {
+        self.frees_space && !self.outcome.is_done()
     }
 
     pub(super) fn operation_bytes(&self) -> usize {
@@ -138,9 +160,21 @@ impl LinkRound {
             used.define(definition);
         }
         let ids = match &operation {
-            QueueOperation::Settle(runs, _) => ids_of(runs),
+            QueueOperation::Settle(runs, _) => {
+                self.settled += runs
+                    .iter()
+                    .map(|run| u64::from(run.messages.count))
+                    .sum::<u64>();
+                ids_of(runs)
+            }
             _ => 0..0,
         };
+        // Only a changed policy, which may lower a limit, sends a `Configure` of its own.
+        use QueueOperation::{Configure, Delete, Purge, RemoveDead};
+        self.frees_space |= matches!(
+            operation,
+            Purge | Delete { .. } | RemoveDead(None) | Configure { .. }
+        );
         let added = RoundOperation::new(queue, operation, needs_batch);
         let is_lasting = added.is_lasting();
         // Only ascending ids merge, so that a fault belongs to exactly one caller.
@@ -335,6 +369,42 @@ pub(super) fn push_run(runs: &mut Vec<LeaseRun>, run: LeaseRun) {
     } else {
         runs.push(run);
     }
+}
+
+/// Removes and returns the first part of a `Settle` that is too long for one round.
+pub(crate) fn split_settlement(operation: &mut QueueOperation) -> Option<QueueOperation> {
+    let QueueOperation::Settle(runs, how) = operation else {
+        return None;
+    };
+    // An owner may name any range, but holds few messages.
+    if !matches!(runs.first()?.claim, LeaseClaim::Serial(_)) {
+        return None;
+    }
+    let rest = split_off(runs, SETTLED_MAX, |run| &mut run.messages);
+    (!rest.is_empty()).then(|| QueueOperation::Settle(std::mem::replace(runs, rest), *how))
+}
+
+/// Keeps the first `count` messages of `runs`, and returns the others.
+pub(super) fn split_off<R: Copy>(
+    runs: &mut Vec<R>,
+    mut count: u32,
+    messages: fn(&mut R) -> &mut MessageRun,
+) -> Vec<R> {
+    for index in 0..runs.len() {
+        let mut head = runs[index];
+        if let Some(left) = count.checked_sub(messages(&mut head).count) {
+            count = left;
+            continue;
+        }
+        let mut rest = runs.split_off(index);
+        let first = messages(&mut rest[0]);
+        first.first.0 = first.first.0.saturating_add(count.into());
+        first.count -= count;
+        messages(&mut head).count = count;
+        runs.extend((count > 0).then_some(head));
+        return rest;
+    }
+    Vec::new()
 }
 
 /// About what an operation takes in a command.

@@ -8,9 +8,9 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use model::batch::{Batch, InvalidBatch};
 use model::name::QUEUE_LOGS_TOPIC;
-use model::{Acks, ReplicaId};
+use model::{Acks, ReplicaId, SpacePriority};
 use parking_lot::Mutex;
-use queues::{ActionOutcome, QueueAction, QueueOperation};
+use queues::{ActionOutcome, LeaseTerm, MessageTaker, QueueAction, QueueOperation};
 use replication::process::spawn_on;
 use replication::{PeerService, ProduceRefusal, ServiceMessage, ServiceReply};
 use tokio::sync::oneshot;
@@ -19,7 +19,7 @@ use topology::{AmqpMessage, ConnectionOwner};
 
 use super::leader::ServedLog;
 use super::protocol::{
-    LeaderFault, LeaderReply, LeaderRequest, LeaderResult, QueueCall, decode_batch, decode_head,
+    LeaderFault, LeaderReply, LeaderRequest, LeaderResult, QueueCall, decode_batch, decode_call,
     encode_answer,
 };
 use super::{QueueLogId, QueueLogKey, runtime_of};
@@ -44,7 +44,12 @@ impl PeerService for QueuePeerService {
             return;
         };
         let ServiceMessage { head, bodies } = request;
-        let (log, request) = match decode_head(&head) {
+        let (call, priority) = decode_call(&head).unzip();
+        let priority = priority.flatten().unwrap_or(match bodies.is_empty() {
+            true => SpacePriority::Consuming,
+            false => SpacePriority::Producing,
+        });
+        let (log, request) = match call {
             Some(QueueCall::Log(log, request)) => (log, request),
             Some(QueueCall::Reply(to, channel)) => {
                 let answer = deliver(&service, to, channel, bodies);
@@ -67,7 +72,7 @@ impl PeerService for QueuePeerService {
             if let Some(earlier) = earlier {
                 let _ = earlier.await;
             }
-            let answer = begin(&service, &log, request, decode_batch(&bodies)?).await;
+            let answer = begin(&service, &log, request, decode_batch(&bodies)?, priority).await;
             drop(turn);
             answer?.await
         };
@@ -117,11 +122,12 @@ pub(super) async fn begin(
     log: &QueueLogId,
     request: LeaderRequest,
     batch: Option<Batch>,
+    priority: SpacePriority,
 ) -> Result<BoxFuture<'static, LeaderResult>, LeaderFault> {
     let served = ServedLog::find(service, log)?;
     served.check_lease().await?;
     Ok(match request {
-        LeaderRequest::Command(action) => command(&served, action, batch).await?,
+        LeaderRequest::Command(action) => command(&served, action, batch, priority).await?,
         LeaderRequest::Poll {
             session,
             after,
@@ -147,7 +153,9 @@ pub(super) async fn begin(
             wait,
         } => served.fetch(from, bytes_max, wait).boxed(),
         LeaderRequest::Offset(at) => served.offset(at).boxed(),
-        LeaderRequest::Append => append(served, batch.ok_or_else(LeaderFault::malformed)?).boxed(),
+        LeaderRequest::Append => {
+            append(served, batch.ok_or_else(LeaderFault::malformed)?, priority).boxed()
+        }
     })
 }
 
@@ -155,6 +163,7 @@ async fn command(
     served: &ServedLog,
     mut action: QueueAction,
     batch: Option<Batch>,
+    priority: SpacePriority,
 ) -> Result<BoxFuture<'static, LeaderResult>, LeaderFault> {
     if batch.is_some() && served.id.topic.as_str() != QUEUE_LOGS_TOPIC {
         let reason = format!("topic `{}` holds no lists", served.id.topic);
@@ -174,7 +183,8 @@ async fn command(
         return Ok(Box::pin(async move { Ok(ended.into()) }));
     }
     skip_deleted(&served.service, &mut action);
-    let outcome = led.propose(batch, action).await?;
+    shrink_takes(served, &mut action);
+    let outcome = led.propose(batch, action, priority).await?;
     Ok(Box::pin(async move {
         Ok(LeaderReply::Outcome(outcome.await?).into())
     }))
@@ -194,8 +204,27 @@ pub(super) fn skip_deleted(service: &QueueService, action: &mut QueueAction) {
     }
 }
 
+/// Lowers the counts of takes with timed leases before messages that have often failed. Commands in flight may change
+/// what a take gets, so its sender checks that again.
+fn shrink_takes(served: &ServedLog, action: &mut QueueAction) {
+    let QueueAction::Round(round) = action else {
+        return;
+    };
+    for (queue, operation) in &mut round.operations {
+        if let QueueOperation::Take {
+            count,
+            taker: MessageTaker::Request(LeaseTerm::Timed(_), _),
+        } = operation
+        {
+            *count = served
+                .engine(|engine| engine.take_size(*queue, *count))
+                .unwrap_or(*count);
+        }
+    }
+}
+
 /// Produces a batch as any client would, under the topic's limits and configs.
-async fn append(served: ServedLog, batch: Batch) -> LeaderResult {
+async fn append(served: ServedLog, batch: Batch, priority: SpacePriority) -> LeaderResult {
     let to = Destination {
         topic: &served.id.topic,
         id: Some(served.id.id),
@@ -203,6 +232,7 @@ async fn append(served: ServedLog, batch: Batch) -> LeaderResult {
         offset: None,
     };
     let (mut session, mut results) = served.service.broker.produce_session::<()>();
+    session.set_priority(priority);
     session.submit_to(to, batch, Acks::Quorum, ()).await;
     drop(session);
     let mut taken = Vec::new();

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use model::PartitionIndex;
 use model::batch::Batch;
+use model::{PartitionIndex, SpacePriority};
 use queues::{
     ActionOutcome, BatchClaim, OperationReply, QueueAction, QueueNumber, QueueOperation,
     QueueSessionId, SessionEvent, SessionRound,
@@ -73,6 +73,7 @@ pub(super) struct AttemptTag {
     /// `None` for `Open`.
     sequence: Option<u64>,
     pub(super) has_batch: bool,
+    pub(super) priority: SpacePriority,
     sent: Instant,
 }
 
@@ -136,6 +137,7 @@ impl LinkSession {
             pass: self.pass,
             sequence: None,
             has_batch: false,
+            priority: SpacePriority::Consuming,
             sent: Instant::now(),
         };
         if self.opening == SendState::Due {
@@ -148,6 +150,9 @@ impl LinkSession {
         sent.doubts += 1;
         let batch = sent.round.batch.clone();
         (tag.sequence, tag.has_batch) = (Some(sent.sequence), batch.is_some());
+        if tag.has_batch {
+            tag.priority = sent.round.priority;
+        }
         let configures = sent.configures.iter().cloned();
         let action = QueueAction::Round(SessionRound {
             session: self.id,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::batch::Record;
-use model::{Offset, PartitionIndex, ReplicaId, Timestamp};
+use model::{Offset, PartitionIndex, ReplicaId, SpacePriority, Timestamp};
 use queues::{
     ActionOutcome, ConsumerNumber, ConsumerTerms, LeaseClaim, LeaseFault, LeaseRun, LeaseTerm,
     MessageId, MessageRun, MessageTaker, OperationReply, QueueAction, QueueCommand, QueueCounts,
@@ -22,7 +22,10 @@ use topology::{
 
 use super::consumer::ConsumerInbox;
 use super::ledger::{IDLE_MAX, LinkLedger};
-use super::protocol::{LeaderAnswer, LeaderFault, LeaderReply, decode_answer, encode_answer};
+use super::protocol::{
+    LeaderAnswer, LeaderFault, LeaderReply, QueueCall, decode_answer, decode_call, decode_head,
+    encode_answer, encode_call, encode_head,
+};
 use super::records::record_bytes;
 use super::session::{RoundAttempt, UNACKNOWLEDGED_MAX};
 use super::{ANSWER_WAIT_MAX, RoundTicket};
@@ -121,6 +124,7 @@ impl LinkBench {
 
     fn command(&mut self, action: QueueAction) -> ActionOutcome {
         let command = QueueCommand {
+            is_paced: false,
             now: Timestamp::default(),
             log_start: Offset::ZERO,
             action,
@@ -269,6 +273,36 @@ fn on_a_full_disk_acknowledgements_pass_but_not_those_of_a_transaction() {
     }
     assert_eq!(plain.reply().unwrap(), OperationReply::Settled(Vec::new()));
     assert_eq!((bench.counts().ready, bench.counts().held), (0, 1));
+}
+
+#[test]
+fn a_purge_lends_its_priority_to_a_refused_acknowledgement_before_it() {
+    let mut bench = LinkBench::holding(1);
+    bench.submit(accept(0, 1));
+    let refused = bench.next().unwrap();
+    assert_eq!(refused.tag.priority, SpacePriority::Consuming);
+    let purged = bench.submit(QueueOperation::Purge);
+    let full = Err(LeaderFault::NoSpace("full".into()));
+    assert!(bench.ledger.answered(refused.tag, full));
+    let again = bench.next().unwrap();
+    assert_eq!(again.tag.priority, SpacePriority::Freeing);
+    let outcome = bench.apply(&again);
+    bench.ledger.answered(again.tag, Ok(outcome));
+    bench.drain();
+    assert_eq!(purged.reply(), Ok(OperationReply::Count(0)));
+    bench.take(1);
+    assert_eq!(bench.next().unwrap().tag.priority, SpacePriority::Consuming);
+}
+
+#[test]
+fn a_call_with_a_priority_and_one_without_are_read_by_both_versions() {
+    let call = || QueueCall::AwaitTopology(300);
+    for priority in SpacePriority::ALL {
+        let head = encode_call(&call(), priority);
+        assert_eq!(decode_call(&head), Some((call(), Some(priority))));
+        assert_eq!(decode_head(&head).map(|(call, _)| call), Some(call()));
+    }
+    assert_eq!(decode_call(&encode_head(&call())), Some((call(), None)));
 }
 
 #[test]

@@ -1,8 +1,11 @@
 //! Work queues on one broker, and what the tests of queues share.
 
+mod dead_letters;
 mod lists;
+mod outages;
 mod removal;
 mod space;
+mod steps;
 mod topics;
 mod transactions;
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::QueueEngine;
 use super::index::QueueIndexes;
 use crate::queue::{EngineQueue, WINDOW_DEAD_MAX};
+use crate::step::UnfinishedWork;
 use crate::{QueueFormatError, QueueNumber};
 
 impl QueueEngine {
@@ -26,7 +27,6 @@ impl QueueEngine {
         require(indexes == self.indexes, "the indexes match the queues")?;
         for dropped in &self.dropped {
             self.check_messages(dropped)?;
-            require(dropped.held.count() == 0, "no dropped message is held")?;
         }
         let lists = self.queues.values().filter(|queue| queue.window.is_none());
         let lists = lists.chain(&self.dropped);
@@ -71,9 +71,11 @@ impl QueueEngine {
     ) -> Result<(), QueueFormatError> {
         require(
             queue.sessions().all(|session| {
-                self.session(session).is_some() && self.visited.contains(&(session.replica, number))
+                let is_visited = self.visited.contains(&(session.replica, number));
+                (self.session(session).is_some() && is_visited)
+                    || (self.unfinished).contains(&(number, UnfinishedWork::Session(session)))
             }),
-            "consumers and session leases belong to open sessions",
+            "consumers and session leases belong to sessions that are open or being ended",
         )?;
         let mut held = BTreeMap::<_, u64>::new();
         for run in queue.held.iter() {

@@ -14,6 +14,10 @@ pub(super) struct QueueIndexes {
     /// The queues that have dead letters to forward.
     pub(super) forwarding: OrdSet<QueueNumber>,
     pub(super) unused: OrdSet<QueueNumber>,
+    /// The messages of the lists that forward their dead letters.
+    pub(super) forwardable: u64,
+    /// The held messages of all queues.
+    pub(super) held: u64,
 }
 
 /// A queue's entries in the indexes. The default is none.
@@ -23,16 +27,28 @@ pub(super) struct QueueMarks {
     is_window: bool,
     is_forwarding: bool,
     is_unused: bool,
+    forwardable: u64,
+    held: u64,
 }
 
 impl QueueMarks {
     pub(super) fn of(queue: &EngineQueue) -> Self {
+        let forwards = queue.settings.dead_letters == DeadLetterPolicy::Forward;
         Self {
             timer: queue.next_timer(),
             is_window: queue.window.is_some(),
-            is_forwarding: queue.settings.dead_letters == DeadLetterPolicy::Forward
-                && queue.dead.count() > 0,
+            is_forwarding: forwards && queue.dead.count() > 0,
+            forwardable: match forwards && queue.window.is_none() {
+                true => {
+                    queue.ready.count()
+                        + queue.delayed.count()
+                        + queue.held.count()
+                        + queue.dead.count()
+                }
+                false => 0,
+            },
             is_unused: queue.is_unused,
+            held: queue.held.count(),
         }
     }
 }
@@ -43,6 +59,9 @@ impl QueueIndexes {
     }
 
     pub(super) fn update(&mut self, number: QueueNumber, old: QueueMarks, new: QueueMarks) {
+        self.forwardable =
+            (self.forwardable.wrapping_sub(old.forwardable)).wrapping_add(new.forwardable);
+        self.held = self.held.wrapping_sub(old.held).wrapping_add(new.held);
         if old.timer != new.timer {
             if let Some(at) = old.timer {
                 self.timers.remove(&(at, number));

@@ -1,16 +1,18 @@
 //! The engine's queries. They answer for the engine's time, which is that of the last command.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
+use std::time::Duration;
 
-use model::{Offset, Timestamp};
+use model::{Offset, ReplicaId, Timestamp};
 
 use super::QueueEngine;
 use crate::queue::EngineQueue;
 use crate::records::RecordShift;
-use crate::runs::{ALL_IDS, StateRun, ids_of, try_join};
+use crate::runs::{ALL_IDS, RunMap, StateRun, ids_of, try_join};
 use crate::{
-    ConsumerNumber, DeadRun, LeaseRun, LocatedRun, MessageId, QueueCounts, QueueNumber,
-    QueueSessionId, SessionEvent,
+    ConsumerNumber, DeadRun, DropCounts, IdleQueue, LeaseRun, LeaseTerm, LocatedRun, MessageId,
+    QueueCounts, QueueNumber, QueueSessionId, SessionEvent,
 };
 
 impl QueueEngine {
@@ -22,8 +24,65 @@ impl QueueEngine {
     /// When a `Tick` would next change something. It can be in the past.
     pub fn next_timer(&self) -> Option<Timestamp> {
         let timer = self.indexes.timers.get_min().map(|(at, _)| *at);
-        let release = (!self.dropped.is_empty()).then_some(self.position.now);
-        timer.into_iter().chain(release).min()
+        let at_once = self.has_unfinished().then_some(self.now());
+        timer.into_iter().chain(at_once).min()
+    }
+
+    /// A replica's latest session, and whether it is open.
+    pub fn latest_session(&self, replica: ReplicaId) -> Option<(QueueSessionId, bool)> {
+        let session = self.sessions.get(&replica)?;
+        Some((session.id, session.is_open))
+    }
+
+    /// The queues whose time until they expire is running.
+    pub fn idle_queues(&self) -> Vec<IdleQueue> {
+        let idle = self.indexes.timers.iter().filter_map(|&(_, number)| {
+            let queue = self.queues.get(&number)?;
+            Some(IdleQueue {
+                number,
+                unused_after: queue.unused_at().and(queue.settings.unused_after)?,
+                is_auto_delete: queue.settings.is_auto_delete,
+            })
+        });
+        idle.collect()
+    }
+
+    /// The sessions with a consumer that is handed messages under leases of at most this length. Takes one step per queue
+    /// and consumer.
+    pub fn sessions_with_leases_up_to(&self, most: Duration) -> BTreeSet<QueueSessionId> {
+        let consumers = (self.queues.values()).flat_map(|queue| queue.consumers.all().iter());
+        consumers
+            .filter(|it| !it.terms.is_pulling)
+            .filter(|it| matches!(it.terms.lease, LeaseTerm::Timed(lease) if lease <= most))
+            .map(|it| it.key.0)
+            .collect()
+    }
+
+    /// The queues that have dropped messages, ascending.
+    pub fn drops(&self) -> impl Iterator<Item = (QueueNumber, DropCounts)> + '_ {
+        self.drops.iter().map(|(number, counts)| (*number, *counts))
+    }
+
+    /// How many of `wanted` messages one take should get, by [`QueueSettings::take_size`](crate::QueueSettings::take_size).
+    pub fn take_size(&self, queue: QueueNumber, wanted: u32) -> u32 {
+        let Some(queue) = self.queues.get(&queue) else {
+            return wanted;
+        };
+        let ready = queue.ready.levels().rev().flat_map(RunMap::iter);
+        let runs = ready.map(|run| (run.count, run.state.failures));
+        queue.settings.take_size(wanted, runs)
+    }
+
+    /// The id after the first `runs` runs of dead messages from `from` on. `None` if no others follow.
+    pub fn after_dead_runs(
+        &self,
+        queue: QueueNumber,
+        from: MessageId,
+        runs: u32,
+    ) -> Option<MessageId> {
+        let mut dead = self.queues.get(&queue)?.dead.within(from.0..ALL_IDS.end);
+        let last = dead.nth(runs.saturating_sub(1) as usize)?;
+        dead.next().map(|_| MessageId(last.end()))
     }
 
     /// The open sessions.
@@ -91,8 +150,9 @@ impl QueueEngine {
 
     /// The queue's counts, or `None` if it is not configured in this log.
     pub fn counts(&self, queue: QueueNumber) -> Option<QueueCounts> {
+        let dropped = self.drops.get(&queue).copied().unwrap_or_default();
         let queue = self.queues.get(&queue)?;
-        Some(queue.counts(self.now(), self.position.high_watermark))
+        Some(queue.counts(self.now(), self.position.high_watermark, dropped))
     }
 
     /// Each queue and the revision of its settings, ascending.

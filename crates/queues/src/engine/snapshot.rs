@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! snapshot = now, log start, high watermark, batch end, (crc, records)?, [session], [number, queue],
-//!            [queue of dropped messages] by age, runs<record>
+//!            [queue of dropped messages] by age, runs<record>, and in version 2 [number, unfinished work]
 //! session  = id, is open, last round, events seen, [event]
 //! queue    = revision, settings, window?, [runs<message>] by priority, runs<message, due>, runs<held>, runs<dead>,
 //!            [consumer], clock, last served?, delivered, redelivered, accepted, died, used at, is unused
@@ -16,6 +16,9 @@
 //! ```
 //!
 //! `[x]` is a list in ascending order and `x?` an option. Indexes and pages are not stored, so equal states have equal bytes.
+//!
+//! Each count of dropped messages follows the queues of dropped messages as one more of them, which is unused and empty:
+//! its revision is the queue's number, `delivered` the reason and `died` the count. Earlier versions release it and forget it.
 
 use std::sync::Arc;
 
@@ -23,11 +26,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{EnginePosition, QueueEngine};
-use crate::queue::EngineQueue;
+use crate::queue::{EngineQueue, MessageTotals};
 use crate::records::{RecordTable, RecordUse};
 use crate::runs::RunMap;
 use crate::session::EngineSession;
-use crate::{QueueFormatError, QueueNumber, format};
+use crate::step::UnfinishedWork;
+use crate::{DropReason, QueueFormatError, QueueNumber, format};
 
 #[derive(Serialize, Deserialize)]
 struct EngineSnapshot {
@@ -41,23 +45,38 @@ struct EngineSnapshot {
 impl QueueEngine {
     /// The whole state. Equal states have equal bytes.
     pub fn encode(&self) -> Bytes {
-        format::encode(&EngineSnapshot {
+        let counts = self.drops().flat_map(|(number, counts)| {
+            (counts.iter()).map(move |(reason, count)| stored_count(number, reason, count))
+        });
+        let snapshot = EngineSnapshot {
             position: self.position,
             sessions: self.sessions.values().cloned().collect(),
             queues: self.queues.clone().into_iter().collect(),
-            dropped: self.dropped.iter().cloned().collect(),
+            dropped: self.dropped.iter().cloned().chain(counts).collect(),
             records: self.records.live().clone(),
-        })
+        };
+        if self.unfinished.is_empty() && self.dropped.iter().all(|it| it.held.count() == 0) {
+            return format::encode(format::VERSION, &snapshot);
+        }
+        let unfinished: Vec<_> = self.unfinished.iter().collect();
+        format::encode(format::VERSION_PACED, &(snapshot, unfinished))
     }
 
     /// Reads what [`Self::encode`] wrote, and checks its invariants.
     pub fn decode(bytes: &[u8]) -> Result<Self, QueueFormatError> {
-        let snapshot: EngineSnapshot = format::decode(bytes)?;
+        let (snapshot, unfinished): (EngineSnapshot, Vec<(QueueNumber, UnfinishedWork)>) =
+            match format::is_paced(bytes) {
+                true => format::decode(bytes)?,
+                false => (format::decode(bytes)?, Vec::new()),
+            };
+        let (counts, dropped): (Vec<_>, Vec<_>) =
+            snapshot.dropped.into_iter().partition(|it| it.is_unused);
         let invariant = "a message has one record";
         let records = RecordTable::restore(snapshot.records);
         let mut engine = Self {
             position: snapshot.position,
-            dropped: snapshot.dropped.into_iter().collect(),
+            dropped: dropped.into_iter().collect(),
+            unfinished: unfinished.into_iter().collect(),
             records: records.ok_or(QueueFormatError::Inconsistent { invariant })?,
             ..Self::default()
         };
@@ -72,7 +91,28 @@ impl QueueEngine {
             engine.indexes.add(number, queue);
             engine.queues.insert(number, shared);
         }
+        for stored in counts {
+            let number = QueueNumber(stored.revision);
+            if let Some(reason) = DropReason::of_code(stored.totals.delivered)
+                && engine.queues.contains_key(&number)
+            {
+                (engine.drops.entry(number).or_default()).add(reason, stored.totals.dead);
+            }
+        }
         engine.check()?;
         Ok(engine)
     }
+}
+
+fn stored_count(number: QueueNumber, reason: DropReason, count: u64) -> Arc<EngineQueue> {
+    Arc::new(EngineQueue {
+        revision: number.0,
+        totals: MessageTotals {
+            delivered: reason as u64,
+            dead: count,
+            ..MessageTotals::default()
+        },
+        is_unused: true,
+        ..EngineQueue::default()
+    })
 }

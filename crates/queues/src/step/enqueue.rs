@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::{OperationResult, QueueStep};
+use super::{OperationResult, QueueStep, UnfinishedWork};
 use crate::message::{DelayedState, QueuedMessage};
 use crate::queue::EngineQueue;
 use crate::ready::ReadyRun;
@@ -68,11 +68,19 @@ impl QueueStep<'_> {
         if self.queue.window.is_some() || self.queue.settings.overflow != QueueOverflow::DropHead {
             return;
         }
-        while let Some(excess) = QueueExcess::of(self.queue)
-            && let Some(run) = self
-                .queue
-                .cut_waiting(ALL_IDS, |message| excess.messages_of(message.size))
-        {
+        while let Some(excess) = QueueExcess::of(self.queue) {
+            // Consumers come first.
+            if self.is_exhausted()
+                || self.is_unfinished(UnfinishedWork::Dispatch)
+                || self.is_unfinished(UnfinishedWork::Trim)
+            {
+                return self.leave_unfinished(UnfinishedWork::Trim);
+            }
+            let most = |message: &QueuedMessage| excess.messages_of(message.size);
+            let Some(run) = self.queue.cut_waiting(ALL_IDS, most) else {
+                return;
+            };
+            self.spend_run();
             self.kill(run, DeathReason::Overflow);
         }
     }
@@ -88,7 +96,9 @@ impl QueueStep<'_> {
             self.dispatch();
         }
         self.drop_head();
-        let Some(excess) = QueueExcess::of(self.queue) else {
+        let is_trimming = self.queue.settings.overflow == QueueOverflow::DropHead
+            && self.is_unfinished(UnfinishedWork::Trim);
+        let Some(excess) = QueueExcess::of(self.queue).filter(|_| !is_trimming) else {
             return run.end();
         };
         // Consumers took the run's head, so the messages that still wait are its tail.

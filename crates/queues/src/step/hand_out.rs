@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{OperationResult, QueueStep, add_to};
+use super::{OperationResult, QueueStep, UnfinishedWork, add_to};
 use crate::consumers::AttachedConsumer;
 use crate::message::{HeldState, LeaseHolder, QueuedMessage};
 use crate::planted::{self, QueueBug};
@@ -19,11 +19,14 @@ const LEASE_MIN: Duration = Duration::from_millis(1);
 impl QueueStep<'_> {
     /// Divides a list's ready messages evenly among the consumers that are next in line, until either run out.
     pub(crate) fn dispatch(&mut self) {
-        while self.queue.window.is_none() {
+        while self.queue.window.is_none() && !self.is_unfinished(UnfinishedWork::Dispatch) {
             let mut left = self.queue.available(self.high_watermark);
             let line = self.queue.consumers.next_in_line(left);
             if line.is_empty() {
                 return;
+            }
+            if self.is_exhausted() {
+                return self.leave_unfinished(UnfinishedWork::Dispatch);
             }
             self.plant_second_holder();
             for (consumer, waiting) in line.iter().zip((1..=line.len() as u64).rev()) {
@@ -85,8 +88,10 @@ impl QueueStep<'_> {
         };
         let mut handed = Vec::new();
         while most > 0
+            && !self.is_exhausted()
             && let Some(run) = self.pop_ready(most).or_else(|| self.pop_unread(most))
         {
+            self.spend_run();
             most -= run.count;
             let mut message = run.state;
             message.serial = message.serial.wrapping_add(1);

@@ -1,6 +1,6 @@
 //! Attaches and detaches consumers.
 
-use super::{OperationResult, QueueStep};
+use super::{OperationResult, QueueStep, UnfinishedWork};
 use crate::consumers::ConsumerKey;
 use crate::message::LeaseTrigger;
 use crate::{
@@ -15,6 +15,9 @@ impl QueueStep<'_> {
             self.remove_consumer(key);
         }
         self.fail_all(LeaseTrigger::Session(session));
+        if self.is_exhausted() && self.queue.depends_on(session) {
+            self.leave_unfinished(UnfinishedWork::Session(session));
+        }
     }
 
     pub(super) fn attach(&mut self, key: ConsumerKey, terms: ConsumerTerms) -> OperationResult {

@@ -11,15 +11,22 @@ use crate::message::DeadState;
 use crate::queue::{EngineQueue, WINDOW_DEAD_MAX};
 use crate::ready::ReadyRun;
 use crate::runs::ALL_IDS;
-use crate::{DeadLetterPolicy, DeathReason, OperationRefusal, OperationReply};
+use crate::{DeadLetterPolicy, DeathReason, DropReason, OperationRefusal, OperationReply};
 
 impl QueueStep<'_> {
     /// Drops a window's messages below the log start.
     pub(crate) fn follow_log_start(&mut self) {
         if let Some(window) = &mut self.queue.window {
-            window.next = window.next.max(self.log_start);
-            self.drop_living(0..self.log_start);
-            self.drop_dead(0..self.log_start);
+            let unread = self.log_start.saturating_sub(window.next);
+            window.next += unread;
+            let read = self.drop_living(0..self.log_start) + self.drop_dead(0..self.log_start);
+            self.count_dropped(DropReason::Retention, unread + read);
+        }
+    }
+
+    pub(super) fn count_dropped(&mut self, reason: DropReason, count: u64) {
+        if count > 0 {
+            (self.drops.entry(self.number).or_default()).add(reason, count);
         }
     }
 
@@ -27,6 +34,7 @@ impl QueueStep<'_> {
     pub(super) fn kill(&mut self, run: ReadyRun, reason: DeathReason) {
         add_to(&mut self.queue.totals.dead, run.count);
         if self.queue.settings.dead_letters == DeadLetterPolicy::Discard {
+            self.count_dropped(reason.into(), run.count.into());
             return self.forget(run.ids());
         }
         let dead = &mut self.queue.dead;
@@ -35,12 +43,15 @@ impl QueueStep<'_> {
             reason,
             died_at: self.now,
         }));
+        let before = dead.count();
         while self.queue.window.is_some()
             && dead.count() > WINDOW_DEAD_MAX
             && let Some(oldest) = dead.first()
         {
             dead.cut(oldest.head(dead.count() - WINDOW_DEAD_MAX).ids());
         }
+        let excess = before - dead.count();
+        self.count_dropped(DropReason::DeadLetterLimit, excess);
     }
 
     /// Releases the records of messages that were removed from their state.
@@ -85,6 +96,13 @@ impl QueueStep<'_> {
             self.notice(consumer.key).is_cancelled = true;
         }
         self.purge();
+        if self.runs_left.is_some() {
+            let held = take(&mut self.queue.held);
+            self.forget_all(EngineQueue {
+                held,
+                ..EngineQueue::default()
+            });
+        }
         self.drop_living(ALL_IDS);
         self.drop_dead(ALL_IDS);
         self.queue.is_unused = true;
@@ -100,6 +118,7 @@ impl QueueStep<'_> {
         window.replay_end = window.replay_end.max(window.next);
         window.replay_serial = window.serial_max;
         window.next = to;
+        (self.queue.ready, self.queue.delayed) = Default::default();
         self.drop_living(ALL_IDS);
         self.drop_dead(to..ALL_IDS.end);
         Ok(OperationReply::Done)
@@ -124,17 +143,18 @@ impl QueueStep<'_> {
         count
     }
 
-    fn drop_living(&mut self, ids: Range<u64>) {
-        self.drop_waiting(ids.clone());
+    /// Returns the number of messages dropped.
+    fn drop_living(&mut self, ids: Range<u64>) -> u64 {
+        let mut count = 0;
+        while let Some(run) = self.queue.cut_waiting(ids.clone(), |_| u64::MAX) {
+            count += u64::from(run.count);
+            self.forget(run.ids());
+        }
         while let Some(run) = self.queue.held.cut(ids.clone()) {
+            count += u64::from(run.count);
             self.free_holder(run);
             self.forget(run.ids());
         }
-    }
-
-    fn drop_waiting(&mut self, ids: Range<u64>) {
-        while let Some(run) = self.queue.cut_waiting(ids.clone(), |_| u64::MAX) {
-            self.forget(run.ids());
-        }
+        count
     }
 }

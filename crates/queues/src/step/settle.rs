@@ -46,7 +46,10 @@ impl QueueStep<'_> {
     /// Fails the deliveries that this event ends, and returns their number.
     pub(super) fn fail_all(&mut self, ending: LeaseTrigger) -> u64 {
         let mut count = 0;
-        while let Some(run) = self.queue.held.first_with_key(ending) {
+        while !self.is_exhausted()
+            && let Some(run) = self.queue.held.first_with_key(ending)
+        {
+            self.spend_run();
             count += u64::from(run.count);
             self.end_lease(run, Settlement::Fail(None));
         }

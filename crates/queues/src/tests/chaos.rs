@@ -86,6 +86,7 @@ fn step(log: &mut TestLog, random: &mut StdRng) {
     log.now += random.random_range(-1..4);
     let is_extreme = random.random_ratio(1, 100);
     let command = QueueCommand {
+        is_paced: false,
         now: Timestamp::from_millis(if is_extreme { i64::MAX } else { log.now }),
         log_start: Offset::new(if is_extreme {
             u64::MAX

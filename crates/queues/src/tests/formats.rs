@@ -80,6 +80,7 @@ fn commands() -> [QueueCommand; 5] {
         moved,
     ];
     actions.map(|action| QueueCommand {
+        is_paced: false,
         now: Timestamp::from_millis(10),
         log_start: Offset::new(3),
         action,
@@ -151,6 +152,18 @@ fn the_stored_bytes_do_not_change() {
 }
 
 #[test]
+fn a_paced_command_differs_only_in_its_version() {
+    for (command, bytes) in commands().into_iter().zip(COMMANDS) {
+        let paced = QueueCommand {
+            is_paced: true,
+            ..command
+        };
+        assert_eq!(hex(&paced.encode()), format!("02{}", &bytes[2..]));
+        assert_eq!(QueueCommand::decode(&paced.encode()), Ok(paced));
+    }
+}
+
+#[test]
 fn truncated_extended_and_newer_bytes_are_refused() {
     let refuses = |bytes: &[u8], decode: fn(&[u8]) -> Option<QueueFormatError>| {
         assert_eq!(decode(bytes), None);
@@ -165,8 +178,8 @@ fn truncated_extended_and_newer_bytes_are_refused() {
             Some(QueueFormatError::TrailingBytes { count: 1 })
         );
         assert_eq!(
-            decode(&[&[2], &bytes[1..]].concat()),
-            Some(QueueFormatError::UnknownVersion { found: 2 })
+            decode(&[&[3], &bytes[1..]].concat()),
+            Some(QueueFormatError::UnknownVersion { found: 3 })
         );
     };
     for command in commands() {

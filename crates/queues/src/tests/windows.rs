@@ -59,6 +59,7 @@ fn messages_below_the_log_start_vanish_in_every_state() {
     assert_eq!(log.states(), [4, 0, 1, 0]);
     assert_eq!(log.inbox, [(A, SessionEvent::Freed(ConsumerNumber(1), 1))]);
     log.apply_command(&QueueCommand {
+        is_paced: false,
         now: Timestamp::from_millis(0),
         log_start: Offset::new(7),
         action: QueueAction::Tick,

@@ -15,6 +15,7 @@ use crate::error::OpenGroupError;
 use crate::members::GroupStart;
 use crate::raft::machine::Machine;
 use crate::raft::membership;
+use crate::raft::persist::PersistFailure;
 use crate::raft::recover::{recover, stopped_by};
 use crate::raft::shared::{GroupShared, GroupVotes};
 use crate::raft::types::{Membership, Vote};
@@ -73,6 +74,17 @@ fn open_contents(
     }
     let (mut applied, snapshot) = recover(&log, machine)?;
     let replica = around.settings.replica;
+    let last_term = log.ends().last.map_or(0, |last| last.term.get());
+    if vote.is_some_and(|vote| vote.leader_id.term < last_term) && !newcomer.is_new() {
+        if is_sole_voter(&log, &applied.position, replica)
+            .map_err(|failure| stopped_by(&log, failure))?
+        {
+            refuse_forgotten_vote(&log)?;
+        }
+        // Otherwise a leader of an earlier term could truncate committed entries.
+        tracing::warn!(log = %log.path().display(), term = last_term, "the vote is older than the log and is raised: `votes` was cut short, unless the log was repaired from other replicas");
+        enter_term(&log, &votes, last_term, replica)?;
+    }
     let doubt = log.doubt();
     let may_lack_records = doubt.is_some() || log.was_left_unsynced();
     if may_lack_records {
@@ -80,7 +92,9 @@ fn open_contents(
             && is_sole_voter(&log, &applied.position, replica)
                 .map_err(|failure| stopped_by(&log, failure))?;
         if let Some(led) = vote.filter(|vote| is_alone && vote.committed) {
-            leave_term(&log, &votes, led, replica)?;
+            // Consumers may have read the lost records. The records that replace them need another term, also after a
+            // crash here.
+            enter_term(&log, &votes, led.leader_id.term + 1, replica)?;
         }
         if let Some(since) = doubt {
             start_in_doubt(&log, since, has_voted, is_alone)?;
@@ -108,20 +122,23 @@ fn open_contents(
     Ok((Arc::new(shared), hibernates))
 }
 
-/// Saves a vote in the term after `led`, for a sole voter that may have lost records of that term.
-fn leave_term(
+/// Saves the replica's vote for itself in `term`.
+fn enter_term(
     log: &Log,
     votes: &GroupVotes,
-    led: Vote,
+    term: u64,
     replica: ReplicaId,
 ) -> Result<(), OpenGroupError> {
-    // Consumers may have read the lost records. The records that replace them need another term, also after a crash
-    // here.
-    let next = Vote::new(led.leader_id.term + 1, replica.get());
+    let next = Vote::new(term, replica.get());
     let committed = votes.votes.committed(&votes.key);
     let committed = committed.map_err(|source| OpenGroupError::Contents { source })?;
-    let saved = votes.votes.save(&votes.key, next, committed);
-    saved.map_err(|error| stopped_by(log, error.into()))
+    loop {
+        let saved = votes.votes.save(&votes.key, next, committed);
+        match saved.map_err(PersistFailure::from) {
+            Err(PersistFailure::Passing(_)) if log.release_ballast() => {}
+            saved => return saved.map_err(|failure| stopped_by(log, failure)),
+        }
+    }
 }
 
 /// The vote for a term is saved before its entries are appended, so a leader's entry without a vote means that the vote

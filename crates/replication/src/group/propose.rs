@@ -1,5 +1,6 @@
 //! Proposes a command, locally or through the leader, and waits for its result.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use boxed::boxed;
@@ -22,7 +23,10 @@ const FORWARD_TIMEOUT: Duration = Duration::from_secs(10);
 impl RaftGroup {
     /// Proposes a command here, or sends it to the leader, once.
     #[boxed]
-    pub(crate) async fn propose_anywhere(&self, command: Bytes) -> Result<Bytes, ProposeError> {
+    pub(crate) async fn propose_anywhere(
+        self: &Arc<Self>,
+        command: Bytes,
+    ) -> Result<Bytes, ProposeError> {
         match self.propose_command(command.clone()).await {
             Err(ProposeError::NotLeader {
                 leader: Some(leader),
@@ -56,10 +60,13 @@ impl RaftGroup {
 
     /// Proposes a command, if this replica leads, and waits for its answer.
     #[boxed]
-    pub(crate) async fn propose_command(&self, command: Bytes) -> Result<Bytes, ProposeError> {
+    pub(crate) async fn propose_command(
+        self: &Arc<Self>,
+        command: Bytes,
+    ) -> Result<Bytes, ProposeError> {
         let bytes = command.len() as u64 + COMMAND_ENTRY_BYTES;
         let (term, uncommitted) = self.admit_now(bytes)?;
-        let space = self.shared.log.reserve(bytes)?;
+        let space = self.reserve_command(&command, bytes)?;
         let (answer, answered) = oneshot::channel();
         let proposer = Proposer::Caller {
             answer,

@@ -13,6 +13,7 @@ use segment_log::{Log, SpaceReservation};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use super::space::FollowerSpace;
 use super::{HeartbeatGuard, heartbeats};
 use crate::group::{Instance, Instances};
 use crate::process;
@@ -33,6 +34,7 @@ pub(super) struct Appends {
     newest: Option<LastSubmitted>,
     /// The vote of the newest append that was acknowledged, so the disk has it.
     synced_vote: Option<Vote>,
+    space: FollowerSpace,
 }
 
 /// A stream of appends into an instance. It ends with the first one that the instance refuses.
@@ -69,6 +71,7 @@ impl Appends {
             unanswered: VecDeque::new(),
             newest: None,
             synced_vote: None,
+            space: FollowerSpace::default(),
         }
     }
 
@@ -113,8 +116,8 @@ impl Appends {
             return reply.refuse("malformed append");
         };
         self.drop_stale_feed().await;
-        let entries = match self.check(from, &append).await {
-            Ok(entries) => entries,
+        let (entries, known) = match self.check(from, &append).await {
+            Ok(checked) => checked,
             Err(reason) => {
                 // Late appends of a replaced leader may legitimately conflict with its successor.
                 let committed = *self.shared.committed.lock();
@@ -124,7 +127,12 @@ impl Appends {
                 return reply.refuse(reason);
             }
         };
-        let space = match self.reserve(&append) {
+        let new = append.batches.get(known..entries.len()).unwrap_or_default();
+        let last = entries.last().map(|entry| entry.log_id);
+        let space = match self
+            .space
+            .reserve(&self.shared, new, last, append.committed)
+        {
             Ok(space) => space,
             Err(full) => return reply.refuse(full.to_string()),
         };
@@ -189,12 +197,12 @@ impl Appends {
         });
     }
 
-    /// Validates the append against the local log and returns the entries for Raft.
+    /// Validates the append against the local log and returns the entries for Raft, and how many of them are here already.
     async fn check(
         &mut self,
         from: ReplicaId,
         append: &Append,
-    ) -> Result<Vec<RaftLogEntry>, String> {
+    ) -> Result<(Vec<RaftLogEntry>, usize), String> {
         let refused = |refusal: check::AppendRefusal| refusal.to_string();
         let mut entries = check::entries(append, from.get()).map_err(refused)?;
         if let Some(failed) = self.shared.log.failed() {
@@ -203,7 +211,7 @@ impl Appends {
         if entries.is_empty() {
             let local = SharedLogView(&self.shared);
             check::junction(append, &entries, &local).map_err(refused)?;
-            return Ok(entries);
+            return Ok((entries, 0));
         }
         let follows = self.newest.filter(|newest| {
             newest.vote == append.vote && append.prev == Some(newest.id) && self.feed.is_some()
@@ -211,14 +219,23 @@ impl Appends {
         if let (Some(newest), Some(first)) = (follows, append.batches.first()) {
             let first_index = check::first_index(append);
             check::check_offset(first_index, first, newest.end).map_err(refused)?;
-            return Ok(entries);
+            // A new leader may resend entries from long before the log's end.
+            let is_here = |entry: &&RaftLogEntry| {
+                let term = self.shared.log.term_at(LogIndex::new(entry.log_id.index));
+                term.is_some_and(|term| term.get() == *entry.log_id.leader_id)
+            };
+            let known = entries.iter().take_while(is_here).count();
+            return Ok((entries, known));
         }
         // The appends in flight determine this one's position.
         self.answer_all().await;
         let local = SharedLogView(&self.shared);
-        match check::junction(append, &entries, &local).map_err(refused)? {
-            Junction::Gap => entries.clear(),
-            Junction::Nothing => {}
+        let known = match check::junction(append, &entries, &local).map_err(refused)? {
+            Junction::Gap => {
+                entries.clear();
+                0
+            }
+            Junction::Nothing => entries.len(),
             Junction::At(at) => {
                 let index = check::first_index(append) + at as u64;
                 let offset = offset_at(&self.shared.log, LogIndex::new(index)).await;
@@ -226,25 +243,10 @@ impl Appends {
                 if let Some(batch) = append.batches.get(at) {
                     check::check_offset(index, batch, offset).map_err(refused)?;
                 }
+                at
             }
-        }
-        Ok(entries)
-    }
-
-    /// Reserves space, except for Raft's internal entries: the log keeps a reserve for those, and they may free space.
-    fn reserve(&self, append: &Append) -> Result<Option<SpaceReservation>, segment_log::NoSpace> {
-        let batches = append.batches.iter();
-        let records = batches.filter(|batch| !is_ours(batch));
-        let bytes: u64 = records.map(|batch| batch.total_bytes() as u64).sum();
-        let is_internal = |batch: &model::batch::Batch| batch.header().is_internal();
-        match bytes {
-            0 => Ok(None),
-            // As the leader does for a partition's commands.
-            bytes if append.batches.iter().all(is_internal) && self.shared.has_attached() => {
-                self.shared.log.reserve_from_slack(bytes).map(Some)
-            }
-            bytes => self.shared.log.reserve(bytes).map(Some),
-        }
+        };
+        Ok((entries, known))
     }
 
     fn remember(&mut self, append: &Append, entries: &[RaftLogEntry]) {
@@ -324,12 +326,6 @@ fn appended(shared: &GroupShared, result: StreamAppendResult<Types>) -> PeerRepl
         result,
     };
     PeerReply::of_head(wire::encode_appended(&appended))
-}
-
-/// Whether an entry is one of Raft's own, which are small.
-fn is_ours(batch: &model::batch::Batch) -> bool {
-    const SMALL: usize = 4096;
-    batch.header().is_internal() && batch.total_bytes() <= SMALL
 }
 
 /// The offset that an entry at `index` must have: that of the one there, or the log's end.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{GroupId, Offset, ReplicaId};
+use model::{GroupId, Offset, ReplicaId, SpacePriority};
 use openraft::errors::{Infallible, RaftError};
 use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 
@@ -83,7 +83,8 @@ pub(super) async fn snapshot(
     if committed.is_some_and(|here| last > here && last.index <= here.index) {
         return reply.refuse("the snapshot contradicts what is committed here");
     }
-    let space = match group.shared.log.reserve(bytes.len() as u64) {
+    // The snapshot replaces entries that the leader has deleted.
+    let space = match (group.shared.log).reserve_as(SpacePriority::Freeing, bytes.len() as u64) {
         Ok(space) => space,
         Err(full) => return reply.refuse(full.to_string()),
     };

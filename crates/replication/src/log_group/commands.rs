@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use model::Offset;
 use model::batch::Batch;
+use model::{Offset, SpacePriority};
 use segment_log::NoSpace;
 use tokio::sync::{oneshot, watch};
 use tokio::task::coop::unconstrained;
@@ -38,8 +38,7 @@ impl LogGroup {
     /// the budget of uncommitted bytes like [`LogGroup::admit`].
     ///
     /// Either entry may be committed without the other, and a plain [`LogGroup::propose`] may come between them, so the
-    /// command must identify its batch. A command without a batch may use part of the disk space that is kept back,
-    /// because it may let the log start advance.
+    /// command must identify its batch. Both take disk space with `priority`.
     ///
     /// # Errors
     /// Nothing was written. A command that the attached machine cannot decode is refused as [`ProposeError::Stopped`].
@@ -47,6 +46,7 @@ impl LogGroup {
         &self,
         batch: Option<Batch>,
         command: Bytes,
+        priority: SpacePriority,
     ) -> Result<PendingCommand, ProposeError> {
         let group = &self.group;
         let mut blank = group.shared.applied.read().machine.blank();
@@ -58,18 +58,15 @@ impl LogGroup {
         let command_bytes = command.len() as u64 + COMMAND_ENTRY_BYTES;
         let (term, bytes) = group.admit(batch_bytes + command_bytes).await?;
         let log = self.log();
-        let mut before = self.attaching_entries()?;
-        let space = match batch {
-            Some(batch) => {
-                before.push(Proposal::Batch {
-                    batch,
-                    expected: None,
-                    space: log.reserve(batch_bytes)?,
-                });
-                log.reserve(command_bytes)?
-            }
-            None => log.reserve_from_slack(command_bytes)?,
-        };
+        let mut before = self.attaching_entries(priority)?;
+        if let Some(batch) = batch {
+            before.push(Proposal::Batch {
+                batch,
+                expected: None,
+                space: log.reserve_as(priority, batch_bytes)?,
+            });
+        }
+        let space = log.reserve_as(priority, command_bytes)?;
         let (answer, answered) = oneshot::channel();
         let last = Proposal::Command { command, space };
         let proposer = Proposer::Caller { answer, bytes };
@@ -82,13 +79,13 @@ impl LogGroup {
 
     /// The entries that precede a partition's first command. An empty command attaches the machine, so that it sees the
     /// first batch. A log start entry gives it the log start: a replica's own depends on its snapshot.
-    fn attaching_entries(&self) -> Result<Vec<Proposal>, NoSpace> {
+    fn attaching_entries(&self, priority: SpacePriority) -> Result<Vec<Proposal>, NoSpace> {
         if self.group.shared.has_attached() {
             return Ok(Vec::new());
         }
         let attach = Proposal::Command {
             command: Bytes::new(),
-            space: self.log().reserve_from_slack(COMMAND_ENTRY_BYTES)?,
+            space: self.log().reserve_as(priority, COMMAND_ENTRY_BYTES)?,
         };
         let start = Proposal::LogStart(LogStartChange {
             to: self.ends().log_start,

@@ -36,6 +36,8 @@ struct ContactState {
     incoming: Option<Arc<PulseSession>>,
     /// When the broker last sent or answered anything here.
     alive: Instant,
+    /// When it last answered a pulse, or the first one was due.
+    answered: Instant,
     is_silent: bool,
     is_lost: bool,
 }
@@ -60,6 +62,7 @@ impl Contact {
                 outgoing: Outgoing::Unanswered,
                 incoming: None,
                 alive: Instant::now(),
+                answered: Instant::now(),
                 is_silent: false,
                 is_lost: false,
             }),
@@ -90,6 +93,12 @@ impl Contact {
     pub(crate) fn lost_for(&self) -> Option<Duration> {
         let state = self.state.lock();
         state.is_lost.then(|| state.alive.elapsed())
+    }
+
+    /// Time since the broker last answered a pulse; `None` if it is sent none.
+    pub(super) fn unanswered_for(&self) -> Option<Duration> {
+        let sends = self.sends.load(Ordering::Acquire);
+        sends.then(|| self.state.lock().answered.elapsed())
     }
 
     /// A new ticket, as soon as the broker answers pulses; `None` if it refuses them.
@@ -135,7 +144,12 @@ impl Contact {
 
     /// True for the first caller, which must call [`run`](Self::run).
     pub(super) fn begins_to_send(&self) -> bool {
-        !self.sends.swap(true, Ordering::AcqRel)
+        let mut state = self.state.lock();
+        let is_first = !self.sends.swap(true, Ordering::AcqRel);
+        if is_first {
+            state.answered = Instant::now();
+        }
+        is_first
     }
 
     /// Sends pulses and raises alarms, until the broker has been lost for long and `is_removed`.
@@ -225,6 +239,7 @@ impl Contact {
         state.outgoing = outgoing;
         if matches!(state.outgoing, Outgoing::Answered(_) | Outgoing::Refused) {
             state.alive = Instant::now();
+            state.answered = state.alive;
             drop(state);
             self.answers.notify_waiters();
         }

@@ -7,6 +7,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use model::Offset;
 use model::batch::BatchHeader;
 use model::batch::control::{self, ControlKind};
+use segment_log::REPAIR_ADVICE;
 
 use super::checkpoint::AppliedPosition;
 use super::machine::Machine;
@@ -17,6 +18,9 @@ use crate::answer::{self, ProduceOutcome};
 
 /// A checkpoint's bytes. An attached machine is encoded at the first access, which must be on a blocking thread.
 pub(crate) type FrozenState = Arc<LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>>;
+
+/// The payload of [`repair_fence`](crate::offline::repair_fence). It is no valid answer.
+pub(crate) const REPAIR_FENCE: &[u8] = b"repair";
 
 /// The state built from a replica's applied entries.
 pub(crate) struct Applied {
@@ -106,6 +110,10 @@ impl Applied {
         let senseless = || io::Error::other(format!("malformed {kind:?} entry"));
         Ok(match kind {
             ControlKind::Blank | ControlKind::Membership => ApplyResult::Nothing,
+            ControlKind::Answer if payload == REPAIR_FENCE => {
+                let text = format!("the checkpoint of an earlier repair is lost; {REPAIR_ADVICE}");
+                return Err(io::Error::other(text));
+            }
             ControlKind::Answer => {
                 ApplyResult::Produced(answer::decode(payload).ok_or_else(senseless)?)
             }

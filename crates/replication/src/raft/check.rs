@@ -6,6 +6,7 @@ use model::{LogId, LogIndex, Offset, Term};
 use segment_log::planted::{self, Bug};
 use thiserror::Error;
 
+use super::apply::REPAIR_FENCE;
 use super::entry;
 use super::proposal::LogStartChange;
 use super::types::{RaftLogEntry, RaftLogId, from_raft};
@@ -33,7 +34,7 @@ pub(crate) enum AppendRefusal {
     TooLarge { entries: usize, bytes: u64 },
     #[error("entry {index}: {error}")]
     Unsound { index: u64, error: BatchError },
-    #[error("entry {index} has no records and is none of Raft's own")]
+    #[error("entry {index} has no offsets and is none of Raft's own")]
     Empty { index: u64 },
     #[error(
         "entry {index} has term {found:?}, it must be {least} or later and not above the leader's {most}"
@@ -52,6 +53,10 @@ pub(crate) enum AppendRefusal {
     },
     #[error("internal entry {index} is malformed or from a newer version: {reason}")]
     Senseless { index: u64, reason: String },
+    #[error(
+        "the state of the log's queues was rebuilt by `strand log repair` at entry {index}; the log is replicated once its start has passed that entry"
+    )]
+    Repaired { index: u64 },
     #[error("entry {index} of term {found} contradicts what is committed here up to {committed}")]
     ContradictsCommitted {
         index: u64,
@@ -136,13 +141,17 @@ pub(crate) fn check_offset(
 fn check_contents(index: u64, batch: &Batch) -> Result<(), AppendRefusal> {
     let header = batch.header();
     if !header.is_internal() {
-        let has_records = header.record_count() > 0 && header.last_offset_delta() >= 0;
-        return has_records
+        // A repair leaves batches without records in place of lost ones.
+        let has_offsets = header.record_count() >= 0 && header.last_offset_delta() >= 0;
+        return has_offsets
             .then_some(())
             .ok_or(AppendRefusal::Empty { index });
     }
     let decoded = control::decode(batch);
     let (kind, payload) = decoded.map_err(|error| senseless(index, error.to_string()))?;
+    if kind == ControlKind::Answer && payload == REPAIR_FENCE {
+        return Err(AppendRefusal::Repaired { index });
+    }
     let makes_sense = match kind {
         // Members are decoded with the entry.
         ControlKind::Blank | ControlKind::Membership | ControlKind::Command => true,

@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
+use model::batch::Batch;
+use model::batch::control::{self, ControlKind};
 use model::{LogId, LogIndex, Offset};
 use openraft::entry::RaftPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
@@ -11,9 +13,13 @@ use segment_log::planted::{self, Bug};
 
 use super::decide::{EntryPosition, PreparedEntry, decide};
 use super::log_reader::LogReader;
-use super::persist::persist;
+use super::persist::{PersistFailure, persist};
+use super::proposal::LogStartChange;
 use super::shared::GroupShared;
 use super::types::{RaftLogEntry, RaftLogId, Types, Vote, from_raft, to_raft, to_term};
+
+/// A smaller log is not worth a new segment and a checkpoint.
+const TRIMMED_BYTES_MIN: u64 = 256 << 10;
 
 /// The log of one group.
 pub(crate) struct LogStore {
@@ -51,7 +57,12 @@ impl RaftLogStorage<Types> for LogStore {
             }
             let committed = *shared.committed.lock();
             let row = &shared.votes;
-            Ok(row.votes.save(&row.key, vote, committed)?)
+            let saved = row.votes.save(&row.key, vote, committed);
+            let saved = saved.map_err(PersistFailure::from);
+            if let Err(PersistFailure::Passing(_)) = saved {
+                shared.log.release_ballast();
+            }
+            saved
         })
         .await
     }
@@ -124,12 +135,20 @@ impl RaftLogStorage<Types> for LogStore {
             drop(promised);
             callback.io_completed(outcome.map_err(io::Error::other));
         };
-        // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
-        let appended = match changes_members {
-            true => shared
-                .log
-                .append_synced(first, batches, Box::new(on_durable)),
-            false => shared.log.append(first, batches, Box::new(on_durable)),
+        let on_durable = Box::new(on_durable);
+        let appended = match new_segment_at(shared, &batches) {
+            Some(at) => {
+                let (log, rest) = (&shared.log, batches.split_off(at));
+                if at > 0 {
+                    let appended = log.append(first, batches, Box::new(drop));
+                    appended.map_err(io::Error::other)?;
+                }
+                let base = LogIndex::new(first.get() + at as u64);
+                log.append_in_new_segment(base, rest, on_durable)
+            }
+            // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
+            None if changes_members => shared.log.append_synced(first, batches, on_durable),
+            None => shared.log.append(first, batches, on_durable),
         };
         appended.map_err(io::Error::other)?;
         if changes_members && has_one_member(shared) {
@@ -164,6 +183,20 @@ impl RaftLogStorage<Types> for LogStore {
         })
         .await
     }
+}
+
+/// The last entry that moves the log start past all records. It begins a segment on every replica, so that the earlier
+/// ones are deleted without waiting for more records.
+fn new_segment_at(shared: &GroupShared, batches: &[Batch]) -> Option<usize> {
+    let deletes_all = |batch: &Batch| match control::decode(batch) {
+        Ok((ControlKind::LogStart, payload)) => LogStartChange::decode(&payload)
+            .is_some_and(|start| start.to >= batch.header().base_offset()),
+        _ => false,
+    };
+    let at = batches.iter().rposition(deletes_all)?;
+    let stored: u64 = shared.log.segments().iter().map(|it| it.bytes).sum();
+    let new: usize = batches.iter().take(at).map(Batch::total_bytes).sum();
+    (stored + new as u64 >= TRIMMED_BYTES_MIN || shared.is_state_group()).then_some(at)
 }
 
 /// Uses the applied membership, because a change starts only after the previous one is applied.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use model::Offset;
 use model::batch::BatchHeader;
+use model::{Offset, SpaceDebt};
 use parking_lot::RwLock;
 
 use super::proposal::LogStartChange;
@@ -51,6 +51,11 @@ impl Machine {
             Self::Partition { attached, .. } => attached.as_deref().map(Box::as_ref),
             Self::Commands(_) => None,
         }
+    }
+
+    /// `None` without an attached machine.
+    pub(crate) fn debt(&self) -> Option<SpaceDebt> {
+        self.attached().map(AttachedMachine::debt)
     }
 
     /// A batch of records was committed. Returns how many producers that evicted.

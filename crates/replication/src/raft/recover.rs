@@ -21,6 +21,7 @@ pub(crate) fn recover(
     let newest = newest_checkpoint(log)?;
     if let Some(newest) = &newest {
         applied.restore(&newest.bytes).map_err(contents)?;
+        log.set_state_bytes(newest.bytes.len());
     }
     let (snapshot, lost) = stored_snapshot(log, applied.machine.keeps_log_from())?;
     let last = |stored: &StoredSnapshot| stored.position.last;
@@ -30,6 +31,7 @@ pub(crate) fn recover(
     {
         cut_what_contradicts(log, newer)?;
         applied.restore(&newer.bytes).map_err(contents)?;
+        log.set_state_bytes(newer.bytes.len());
     }
     let ends = log.ends();
     let next = applied.position.next();

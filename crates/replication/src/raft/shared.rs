@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use model::{Clock, LogIndex, Offset};
+use model::{Clock, LogIndex, Offset, SpaceDebt};
 use parking_lot::{Mutex, RwLock};
 use segment_log::planted::{self, Bug};
 use segment_log::{CheckpointError, HeaderAt, Log};
@@ -112,6 +112,14 @@ pub(crate) struct GroupCommands {
     pub(crate) applied: watch::Sender<u64>,
     /// Held while a batch and its command are submitted, to keep them adjacent.
     pub(crate) proposing: tokio::sync::Mutex<()>,
+    /// Whether a state group's command frees space.
+    pub(crate) frees_space: OnceLock<fn(&[u8]) -> bool>,
+    /// See [`GroupHandle::mark_busy`](crate::GroupHandle::mark_busy).
+    pub(crate) is_busy: AtomicBool,
+    /// Whether a state group's leader is about to have its log trimmed.
+    pub(crate) is_trim_due: AtomicBool,
+    /// Whether the attached machine's last debt was above zero.
+    has_debt: AtomicBool,
 }
 
 impl GroupShared {
@@ -167,6 +175,8 @@ impl GroupShared {
             commands: OnceLock::new(),
         };
         shared.rebuild_tail()?;
+        let debt = shared.applied.read().machine.debt();
+        shared.record_debt(debt);
         Ok(shared)
     }
 
@@ -209,10 +219,15 @@ impl GroupShared {
 
     /// Publishes the applied state. Internal entries do not notify the watchers of `ends`.
     pub(crate) fn publish(&self) {
-        let ((log_start, high_watermark), last) = {
+        let ((log_start, high_watermark), last, debt) = {
             let applied = self.applied.read();
-            (applied.readable(), applied.position.last)
+            (
+                applied.readable(),
+                applied.position.last,
+                applied.machine.debt(),
+            )
         };
+        self.record_debt(debt);
         let now = GroupEnds {
             log_start,
             high_watermark,
@@ -229,6 +244,19 @@ impl GroupShared {
         if self.term.swap(term, Ordering::AcqRel) != term {
             self.term_moved.notify_waiters();
         }
+    }
+
+    fn record_debt(&self, debt: Option<SpaceDebt>) {
+        let Some(debt) = debt else { return };
+        let has_debt = debt != SpaceDebt::default();
+        if self.commands().has_debt.swap(has_debt, Ordering::Relaxed) || has_debt {
+            self.log.set_debt(debt);
+        }
+    }
+
+    /// Whether this is a state group.
+    pub(crate) fn is_state_group(&self) -> bool {
+        self.applied.read().machine.keeps_log_from().is_none()
     }
 
     /// The term of the last applied entry.

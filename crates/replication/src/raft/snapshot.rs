@@ -155,6 +155,7 @@ impl GroupShared {
             self.log.purge(from_raft(last)?, behind)?;
         }
         self.restore(&bytes).map_err(senseless)?;
+        self.log.set_state_bytes(bytes.len());
         self.forget_bases();
         self.rebuild_tail()?;
         self.publish();

@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use super::types::{CommittedTerm, RaftLogId, Vote};
 
 /// The journal's name in the data directory.
-const FILE: &str = "votes";
+pub(crate) const FILE: &str = "votes";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Row {
@@ -152,6 +152,17 @@ impl Votes {
 pub(crate) fn round_trips(bytes: &[u8]) -> bool {
     let row = decode(bytes);
     row.inspect(|row| assert_eq!(encode(*row), bytes)).is_some()
+}
+
+/// The vote in a value of the journal.
+pub(crate) fn stored_vote(value: &[u8]) -> Option<Vote> {
+    decode(value).map(|row| row.vote)
+}
+
+/// The journal's value for a vote without a committed hint.
+pub(crate) fn encode_vote(vote: Vote) -> Vec<u8> {
+    let committed = None;
+    encode(Row { vote, committed })
 }
 
 fn unknown() -> io::Error {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use model::batch::BatchHeader;
-use model::{Durability, Offset, Timestamp};
+use model::{Durability, Offset, SpacePriority, Timestamp};
 use replication::{AttachedMachine, LogGroup, ProposeError};
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
@@ -79,7 +79,9 @@ fn command(letter: u8, number: u64) -> Bytes {
 }
 
 async fn run(group: &LogGroup, letter: u8, number: u64) -> u64 {
-    let pending = group.propose_command(None, command(letter, number)).await;
+    let pending = group
+        .propose_command(None, command(letter, number), SpacePriority::Consuming)
+        .await;
     pending.unwrap().await.unwrap().get_u64()
 }
 
@@ -89,7 +91,12 @@ async fn claim(group: &LogGroup, text: &str, count: usize) -> u64 {
     for number in 0..count {
         let batch = batch(&format!("{text} {number}"), 1);
         let claim = command(b'c', batch.header().crc().into());
-        pending.push(group.propose_command(Some(batch), claim).await.unwrap());
+        pending.push(
+            group
+                .propose_command(Some(batch), claim, SpacePriority::Producing)
+                .await
+                .unwrap(),
+        );
     }
     let mut claimed = 0;
     for one in pending {
@@ -135,7 +142,11 @@ async fn an_unreadable_command_is_not_written_nor_is_its_batch() {
     let process = Process::start(SimulatedDisk::new(1).mount());
     let group = process.serve(&small_segments()).await;
     let end = group.log().ends().end_index;
-    let refused = group.propose_command(Some(batch("a", 1)), command(b'?', 0));
+    let refused = group.propose_command(
+        Some(batch("a", 1)),
+        command(b'?', 0),
+        SpacePriority::Producing,
+    );
     let refused = refused.await.unwrap_err().to_string();
     assert!(refused.contains("no such command"), "{refused}");
     assert_eq!((group.log().ends().end_index, state(&group)), (end, None));
@@ -263,18 +274,41 @@ async fn a_large_state_is_stored_rarely_and_repaired_in_parts() {
 #[tokio::test]
 async fn a_full_disk_refuses_batches_and_still_takes_commands() {
     let disk = SimulatedDisk::new(1);
-    disk.set_capacity(3 << 20);
+    disk.set_capacity(10 << 20);
     let process = Process::start(disk.mount());
     let group = process.serve(&LogSettings::default()).await;
     claim(&group, "first", 1).await;
     for bytes in [60_000, 1_000, 1] {
         while produce(&group, batch(&"x".repeat(bytes), 1)).await.is_ok() {}
     }
-    let refused = group.propose_command(Some(batch("x", 1)), command(b'c', 0));
+    let refused = group.propose_command(
+        Some(batch("x", 1)),
+        command(b'c', 0),
+        SpacePriority::Producing,
+    );
     assert!(matches!(refused.await, Err(ProposeError::NoSpace(_))));
     for floor in 0..100 {
         run(&group, b'f', floor).await;
     }
     drop(group);
     process.stop().await;
+}
+
+#[tokio::test]
+async fn a_follower_without_a_free_byte_takes_commands_and_can_still_delete() {
+    let cluster = Cluster::of_three_calm(LogSettings::default()).await;
+    let leader = cluster.leader().await;
+    let full = (leader + 1) % 3;
+    let (leader, follower) = (cluster.group(leader), cluster.group(full));
+    run(leader, b'f', 0).await;
+    cluster.members[&full].disk.leave_free(0);
+    cluster.process(full).replication.measure_headroom();
+    // More bytes than one log may overdraw for deletions.
+    for _ in 0..20 {
+        futures_util::future::join_all((0..100).map(|_| run(leader, b'f', 0))).await;
+    }
+    until(|| follower.log().ends().end_index == leader.log().ends().end_index).await;
+    let deletion = follower.log().reserve_as(SpacePriority::Freeing, 100_000);
+    drop(deletion.unwrap());
+    cluster.stop_all().await;
 }

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::ReplicaId;
+use model::batch::Batch;
+use model::{LogIndex, Offset, ReplicaId, SystemClock, Term};
 use replication::{GroupStart, OpenGroupError, StateGroup};
 use segment_log::disk::SimulatedDisk;
+use segment_log::{LogDirectory, LogDirectorySettings, LogSettings};
 
 use crate::harness::{PATIENCE, Process, delete_purged, until};
 use crate::network::Network;
@@ -223,4 +225,59 @@ async fn three_state_replicas_damaged_in_different_places_repair_each_other() {
     states.add(3).await;
     states.agree().await;
     states.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_state_replica_that_lost_its_append_journal_in_a_power_cut_waits_for_a_leader() {
+    let mut states = States::start().await;
+    states.add(3).await;
+    states.agree().await;
+    states.stop(2).await;
+    let disk = &states.disks[2];
+    lose_append_journal(disk);
+    states.add(2).await;
+    let error = states.open(2).await.expect_err("is in doubt");
+    let OpenGroupError::InDoubt { since, .. } = error else {
+        panic!("{error}");
+    };
+    let (process, _) = states.running[2].as_ref().expect("runs");
+    let mut freed = process.replication.freed();
+    let others = Arc::new(|| vec![ReplicaId::new(0), ReplicaId::new(1)]);
+    (process.replication).readmit_state_group(ID, NAME, others, since);
+    let readmitted = tokio::time::timeout(PATIENCE, freed.changed()).await;
+    readmitted.expect("in time").unwrap();
+    states.open(2).await.expect("is readmitted");
+    states.add(1).await;
+    states.agree().await;
+    states.end().await;
+}
+
+/// Runs the directory with two other logs that share syncs, cuts the power, and removes the journal.
+fn lose_append_journal(disk: &SimulatedDisk) {
+    let settings = LogDirectorySettings {
+        sync_threads: 0,
+        ..LogDirectorySettings::default()
+    };
+    let directory = LogDirectory::open(disk.mount(), Arc::new(SystemClock), settings).unwrap();
+    let logs = ["a", "b"].map(|name| {
+        directory
+            .open_log(Path::new(name), LogSettings::default())
+            .unwrap()
+    });
+    for index in 0..2 {
+        for log in &logs {
+            let mut batch = Batch::without_records(1);
+            batch.stamp(Offset::new(index), Term::ZERO);
+            log.append(LogIndex::new(index), vec![batch], Box::new(drop))
+                .unwrap();
+        }
+        directory.run_flush();
+    }
+    directory.record_ends();
+    disk.crash();
+    let files = disk.mount().list(Path::new("")).unwrap();
+    let journal = files.iter().find(|file| file.name.starts_with("appends."));
+    disk.mount()
+        .remove_file(Path::new(&journal.unwrap().name))
+        .unwrap();
 }

@@ -122,6 +122,12 @@ async fn a_replica_that_forgot_does_not_help_a_lagging_one_to_lead() {
     assert_eq!(end, acknowledged + 1);
     cluster.caught_up(end).await;
     cluster.same_logs().await;
+    // A later replica of this partition must not pass for a readmitted one.
+    let (replication, partition) = (&cluster.process(1).replication, PartitionIndex::new(0));
+    assert!(replication.was_readmitted(TOPIC, partition));
+    let removed = replication.remove_log_group(TOPIC, partition);
+    removed.await.unwrap();
+    assert!(!replication.was_readmitted(TOPIC, partition));
     cluster.stop_all().await;
 }
 

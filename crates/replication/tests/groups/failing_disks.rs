@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use model::{Durability, Offset};
+use model::{Durability, Offset, Timestamp};
 use peers::RequestKind;
 use segment_log::LogSettings;
 
@@ -158,6 +158,53 @@ async fn a_follower_with_a_full_disk_refuses_and_resumes_once_there_is_space() {
     assert_eq!(read_all(cluster.group(full), Offset::ZERO).len(), 21);
     cluster.same_logs().await;
     assert_eq!(cluster.group(full).status().stopped, None);
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn records_that_both_followers_refuse_do_not_keep_any_replica_from_deleting() {
+    let cluster = Cluster::of_three_calm(LogSettings::default()).await;
+    cluster.produce(batch(&"x".repeat(300_000), 1)).await;
+    cluster.caught_up(1).await;
+    let leader = cluster.leader().await;
+    for follower in [(leader + 1) % 3, (leader + 2) % 3] {
+        cluster.members[&follower].disk.leave_free(4 << 20);
+    }
+    // So large that the followers look at their disks.
+    let proposed = cluster
+        .propose(leader, batch(&"x".repeat(1_200_000), 1))
+        .await;
+    until(|| proposed.is_acknowledged()).await;
+    let deleted = cluster
+        .group(leader)
+        .set_log_start(Offset::new(2), Timestamp::from_millis(0));
+    assert_eq!(deleted.await, Ok(Offset::new(2)));
+    for replica in 0..3 {
+        let segments = || cluster.group(replica).log().segments();
+        until(|| segments().iter().map(|it| it.bytes).sum::<u64>() < 1000).await;
+    }
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_follower_needs_no_space_for_entries_that_it_has() {
+    let cluster = Cluster::of_three_calm(LogSettings::default()).await;
+    let leader = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    let sent = Arc::new(std::sync::OnceLock::new());
+    let seen = sent.clone();
+    cluster.network.alter(move |_, to, request| {
+        if to.get() == follower && request.entries.iter().any(|part| part.len() > 1 << 20) {
+            seen.get_or_init(|| request.clone());
+        }
+    });
+    cluster.produce(batch(&"x".repeat(1_200_000), 1)).await;
+    cluster.caught_up(1).await;
+    cluster.members[&follower].disk.leave_free(0);
+    let again = cluster
+        .network
+        .send(leader, follower, sent.get().unwrap().clone());
+    again.await.unwrap();
     cluster.stop_all().await;
 }
 

@@ -28,7 +28,7 @@ fn segment_files(disk: &SimulatedDisk) -> Vec<PathBuf> {
 #[tokio::test]
 async fn a_full_disk_refuses_batches_and_the_group_lives_on() {
     let disk = SimulatedDisk::new(1);
-    disk.set_capacity(6 << 20);
+    disk.set_capacity(12 << 20);
     let process = Process::start(disk.mount());
     let settings = LogSettings {
         segment_bytes: 512 << 10,

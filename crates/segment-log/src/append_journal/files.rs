@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 
 use model::FilePosition;
 
+use super::coverage::JournalPosition;
 use super::frame::{FrameMark, FrameWriter};
 use crate::disk::{Disk, DiskFile, durable};
 use crate::error::is_transient;
@@ -22,8 +23,8 @@ const AHEAD_BYTES: u64 = 1 << 20;
 
 /// Describes a journal file for replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct StoredJournal {
-    pub(super) path: PathBuf,
+pub(crate) struct StoredJournal {
+    pub(crate) path: PathBuf,
     /// The run of the data directory that wrote it.
     pub(super) run: u64,
     /// The number of frames in the files before it.
@@ -33,6 +34,14 @@ pub(super) struct StoredJournal {
 }
 
 impl StoredJournal {
+    pub(super) fn at(&self, byte: u64) -> JournalPosition {
+        JournalPosition {
+            run: self.run,
+            frames_before: self.frames_before,
+            byte,
+        }
+    }
+
     /// `frames_before` of the next file. A file whose first frame failed counts as one frame, to keep names unique.
     pub(super) fn next_number(&self, frames: u64) -> u64 {
         self.frames_before.saturating_add(frames.max(1))
@@ -59,6 +68,8 @@ pub(super) struct JournalFiles {
     list: VecDeque<JournalFile>,
     frame: FrameWriter,
     pub(super) is_stopped: bool,
+    /// No position below this may be recorded as covered: its file is being deleted.
+    pub(super) freed_below: Option<JournalPosition>,
 }
 
 impl JournalFiles {
@@ -87,9 +98,13 @@ impl JournalFiles {
 
     fn begin(&mut self, disk: &dyn Disk) -> io::Result<()> {
         let last = self.list.back();
+        if last.is_none() {
+            // File names start over.
+            self.freed_below = None;
+        }
         let frames_before = last.map_or(0, |last| last.stored.next_number(last.frames));
         let mark = RandomState::new().hash_one(frames_before).to_be_bytes();
-        let path = PathBuf::from(format!("{PREFIX}{}.{frames_before}", self.run));
+        let path = name(self.run, frames_before);
         self.frame.begin(mark);
         let first = self.frame.finish();
         let end = first.len() as u64;
@@ -170,6 +185,16 @@ impl JournalFiles {
         stored.collect()
     }
 
+    /// The position after the last frame.
+    pub(super) fn end(&self) -> Option<JournalPosition> {
+        self.list.back().map(|last| last.stored.at(last.end))
+    }
+
+    /// The start of the file after the oldest.
+    pub(super) fn after_oldest(&self) -> Option<JournalPosition> {
+        self.list.get(1).map(|next| next.stored.at(0))
+    }
+
     /// Whether a file waits to be freed.
     pub(super) fn has_full(&self) -> bool {
         self.list.len() > 1 || self.list.back().is_some_and(|last| last.has_failed)
@@ -215,6 +240,10 @@ impl JournalFile {
         self.frames += 1;
         Ok(())
     }
+}
+
+pub(super) fn name(run: u64, frames_before: u64) -> PathBuf {
+    PathBuf::from(format!("{PREFIX}{run}.{frames_before}"))
 }
 
 /// Lists the files left by a crash, oldest first.

@@ -12,16 +12,16 @@
 
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use model::batch::Batch;
 use model::{LogIndex, Offset};
 
-use crate::journal::JournalDamaged;
 use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentName;
 use crate::small_file::{self, FRAME_BYTES, PayloadReader};
 
-const MAGIC: [u8; 4] = *b"SLa1";
-const MARK_BYTES: usize = 8;
+pub(super) const MAGIC: [u8; 4] = *b"SLa1";
+pub(super) const MARK_BYTES: usize = 8;
 const BATCHES: u8 = 1;
 const FORGOTTEN: u8 = 2;
 /// Buffer capacity retained between frames, in bytes.
@@ -111,47 +111,33 @@ pub(super) enum AppendRecord<'a> {
     Forgotten { log: PathBuf },
 }
 
-/// Returns a file's records in order, and the number of frames after the first. Tolerates a torn tail.
-///
-/// # Errors
-/// The first frame is invalid, or an invalid frame is followed by another frame.
-pub(super) fn read<'a>(
-    path: &Path,
-    bytes: &'a [u8],
-) -> Result<(Vec<AppendRecord<'a>>, u64), JournalDamaged> {
-    let damaged = |at: usize| JournalDamaged {
-        file: path.to_owned(),
-        byte: at as u64,
-    };
-    let (first, mut at) = valid_frame(bytes).ok_or_else(|| damaged(0))?;
-    let mark = first.get(..MARK_BYTES).ok_or_else(|| damaged(0))?;
-    let (mut records, mut frames) = (Vec::new(), 0);
-    while let Some(rest) = bytes.get(at..) {
-        let frame = valid_frame(rest);
-        let of_frame = frame.and_then(|(payload, _)| payload.strip_prefix(mark));
-        let (Some((_, length)), Some(mut of_frame)) = (frame, of_frame) else {
-            // Each frame is synced before the next one is written.
-            let after = rest.get(FRAME_BYTES + MARK_BYTES..).unwrap_or_default();
-            if after.windows(MARK_BYTES).any(|bytes| bytes == mark) {
-                return Err(damaged(at));
-            }
-            break;
-        };
-        while !of_frame.is_empty() {
-            records.push(record(&mut of_frame).ok_or_else(|| damaged(at))?);
-        }
-        frames += 1;
-        at += length;
-    }
-    Ok((records, frames))
+/// The length of the frame at the start of `bytes`, if it is valid and has this mark.
+pub(super) fn length_if_valid(bytes: &[u8], mark: &FrameMark) -> Option<usize> {
+    let (payload, length) = small_file::first_frame(MAGIC, bytes)?;
+    records(payload.strip_prefix(mark)?).map(|_| length)
 }
 
-/// The payload and length of the frame at the start of `bytes`, if it is valid.
-fn valid_frame(bytes: &[u8]) -> Option<(&[u8], usize)> {
-    let length = bytes.get(4..8)?.first_chunk::<4>()?;
-    let length = (u32::from_be_bytes(*length) as usize).checked_add(FRAME_BYTES)?;
-    let payload = small_file::decode(MAGIC, bytes.get(..length)?).ok()?;
-    Some((payload, length))
+/// Whether a payload has this mark, and all its batches match their own checksums.
+pub(super) fn has_valid_batches(payload: &[u8], mark: &FrameMark) -> bool {
+    let is_valid = |record: &AppendRecord<'_>| {
+        let AppendRecord::Batches { bytes, .. } = record else {
+            return true;
+        };
+        let mut rest = Bytes::copy_from_slice(bytes);
+        let mut batches = std::iter::from_fn(|| Batch::split_off(&mut rest).ok());
+        batches.all(|batch| batch.check_crc().is_ok()) && rest.is_empty()
+    };
+    let records = payload.strip_prefix(mark).and_then(records);
+    records.is_some_and(|records| records.iter().all(is_valid))
+}
+
+/// Decodes the bytes after a frame's mark.
+pub(super) fn records(mut bytes: &[u8]) -> Option<Vec<AppendRecord<'_>>> {
+    let mut records = Vec::new();
+    while !bytes.is_empty() {
+        records.push(record(&mut bytes)?);
+    }
+    Some(records)
 }
 
 fn record<'a>(rest: &mut &'a [u8]) -> Option<AppendRecord<'a>> {

@@ -5,7 +5,8 @@ use std::path::Path;
 use model::batch::{Batch, BatchBuilder, Codec};
 use model::{LogIndex, Offset, Timestamp};
 
-use super::frame::{AppendRecord, FrameWriter, read};
+use super::frame::{AppendRecord, FrameWriter};
+use super::scan::JournalScan;
 use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentName;
 
@@ -66,8 +67,9 @@ fn golden_bytes_and_round_trip() {
         position,
         bytes,
     };
-    let (records, frames) = read(Path::new("appends"), &bytes).unwrap();
-    assert_eq!(frames, 2);
+    let scan = JournalScan::of(&mut bytes.clone());
+    assert_eq!(scan.frames.len(), 2);
+    let records: Vec<_> = scan.records(&bytes).map(|(_, record)| record).collect();
     let expected = [
         written("a", 100, &both[..]),
         written("b", 0, &both[..both.len() / 2]),
@@ -76,25 +78,60 @@ fn golden_bytes_and_round_trip() {
     assert_eq!(records, expected);
 }
 
+/// Scans the bytes with the zeros that are reserved after the frames.
+fn scan(bytes: &[u8]) -> (JournalScan, Vec<u8>) {
+    let mut bytes = [bytes, &[0; 64]].concat();
+    (JournalScan::of(&mut bytes), bytes)
+}
+
 #[test]
-fn a_torn_end_is_cut_and_anything_bad_before_another_frame_is_damage() {
-    let (whole, ends) = file(&[batch(b"value")]);
-    // Zeros are reserved after the frames.
-    let read = |mut bytes: Vec<u8>| {
-        bytes.extend_from_slice(&[0; 64]);
-        super::frame::read(Path::new("appends"), &bytes).map(|(_, frames)| frames)
-    };
-    for cut in 0..whole.len() {
-        let found = read(whole[..cut].to_vec());
-        // The padding restores truncated zeros.
-        let is_whole = |end: usize| whole[cut.min(end)..end].iter().all(|byte| *byte == 0);
-        let sound = ends.iter().filter(|end| is_whole(**end)).count() as u64;
-        assert_eq!(found.ok(), sound.checked_sub(1), "cut at {cut}");
+fn a_write_that_ends_at_any_byte_or_lacks_any_sector_is_torn_and_no_damage() {
+    let (whole, ends) = file(&[batch(&[7; 900])]);
+    for cut in ends[0]..whole.len() {
+        let (found, _) = scan(&whole[..cut]);
+        assert!(found.damaged.is_empty(), "cut at {cut}");
+        assert_eq!(found.is_torn, found.end < cut, "cut at {cut}");
+        assert!(ends.contains(&found.end), "cut at {cut}");
     }
+    for sector in 0..ends[1].div_ceil(512) {
+        let mut torn = whole[..ends[1]].to_vec();
+        torn[(sector * 512).max(ends[0])..(sector * 512 + 512).min(ends[1])].fill(0);
+        let (found, _) = scan(&torn);
+        assert!(found.is_torn && found.damaged.is_empty(), "sector {sector}");
+    }
+}
+
+#[test]
+fn every_flipped_bit_is_corrected() {
+    let (whole, _) = file(&[batch(b"value")]);
     for bit in 0..whole.len() * 8 {
         let mut flipped = whole.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
-        let is_last = bit / 8 >= ends[1];
-        assert_eq!(read(flipped).ok(), is_last.then_some(1), "bit {bit}");
+        let (found, bytes) = scan(&flipped);
+        assert_eq!((found.frames.len(), found.corrected), (2, vec![bit / 8]));
+        assert!(bytes.starts_with(&whole), "bit {bit}");
+    }
+}
+
+#[test]
+fn other_damage_costs_its_frame_alone_and_is_not_taken_for_a_torn_tail() {
+    let (whole, ends) = file(&[batch(b"value")]);
+    let damaged = |byte: usize| {
+        let mut bytes = whole.clone();
+        bytes[byte] ^= 0x81;
+        scan(&bytes).0
+    };
+    for byte in 0..ends[0] {
+        assert_eq!(damaged(byte).frames.len(), 2, "byte {byte}");
+    }
+    for byte in ends[0]..ends[1] {
+        let found = damaged(byte);
+        assert_eq!(found.damaged.first(), Some(&(ends[0]..ends[1])));
+        assert_eq!(found.frames.first(), Some(&(ends[1]..ends[2])));
+    }
+    // With a wrong length, the frame would end in the reserved zeros.
+    for byte in ends[1] + 8..ends[2] {
+        let found = damaged(byte);
+        assert_eq!(found.damaged.first(), Some(&(ends[1]..usize::MAX)));
     }
 }

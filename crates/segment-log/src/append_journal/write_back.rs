@@ -1,36 +1,22 @@
 //! Replays the append journal to restore the lost tails of segment files.
 
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use model::FilePosition;
 
+use super::coverage::{JournalFlaw, JournalPosition};
 use super::files::StoredJournal;
-use super::frame::{self, AppendRecord};
-use crate::disk::{Disk, durable};
+use super::replay::{JournalReplay, ReplayedWrite, SegmentWrites};
+use crate::disk::Disk;
 use crate::error::is_transient;
-use crate::journal::{JournalDamaged, JournalError};
-use crate::recorded_ends::{EndPosition, RecordedEnds};
+use crate::journal::JournalError;
+use crate::recorded_ends::RecordedEnds;
 use crate::space::{Ballast, is_full};
-
-/// Limits the read caused by a damaged length, in bytes.
-const FILE_BYTES_MAX: usize = 1 << 30;
 
 /// Attempts per segment; the journal may hold the only copy. Each attempt rewrites all bytes, so its sync covers them.
 const TRIES_MAX: usize = 4;
-
-/// The index of a record's file, and of the record within it.
-type RecordNumber = (usize, usize);
-
-/// The writes to replay into one segment file.
-struct SegmentWrites<'a> {
-    log: PathBuf,
-    /// The log's end after these writes.
-    end: EndPosition,
-    writes: Vec<(u64, &'a [u8])>,
-}
 
 /// Writes to the segment files of closed and failed logs.
 pub(super) struct SegmentWriter {
@@ -40,95 +26,34 @@ pub(super) struct SegmentWriter {
 }
 
 impl SegmentWriter {
-    /// Rewrites the batches of the wanted logs at their original positions and syncs the segment files. Holds one
-    /// journal file in memory at a time.
+    /// Rewrites the batches of the wanted logs at their original positions and syncs the segment files. Returns whether
+    /// damage to the journal may hide entries above the recorded ends.
     ///
-    /// A log whose file cannot be written is reported as damaged on open, and repaired from its replicas.
+    /// A log whose file cannot be written, or whose frames are damaged, is reported as damaged on open, and repaired
+    /// from its replicas.
     ///
     /// # Errors
-    /// The journal is damaged or unreadable, or the disk is full.
+    /// The journal cannot be opened, or the disk is full.
     pub(super) fn write_back(
         &self,
         journal: &[StoredJournal],
+        covered: Option<JournalPosition>,
         is_wanted: impl Fn(&Path) -> bool,
-    ) -> Result<(), JournalError> {
-        let forgotten = self.last_forgotten(journal)?;
-        for (file, stored) in journal.iter().enumerate() {
-            let Some(bytes) = self.read(stored)? else {
-                continue;
-            };
-            let (records, _) = frame::read(&stored.path, &bytes)?;
-            let mut segments: BTreeMap<PathBuf, SegmentWrites<'_>> = BTreeMap::new();
-            for (number, record) in records.into_iter().enumerate() {
-                if let AppendRecord::Batches {
-                    log,
-                    segment,
-                    end,
-                    position,
-                    bytes,
-                } = record
-                    && is_wanted(&log)
-                    && forgotten
-                        .get(&log)
-                        .is_none_or(|last| *last < (file, number))
-                {
-                    let path = log.join(segment.log_file());
-                    let writes = Vec::new();
-                    let of_segment = SegmentWrites { log, end, writes };
-                    let of_segment = segments.entry(path).or_insert(of_segment);
-                    of_segment.end = end;
-                    of_segment.writes.push((position, bytes));
-                }
-            }
-            for (path, of_segment) in segments {
-                self.write_segment(path, &of_segment)?;
-            }
-        }
-        Ok(())
+    ) -> Result<bool, JournalError> {
+        let replay = JournalReplay::read(&*self.disk, journal, covered)?;
+        replay.flaws.iter().for_each(JournalFlaw::log);
+        replay.visit(is_wanted, |path, writes| self.write_segment(path, writes))?;
+        Ok(replay.hides_entries())
     }
 
-    /// Finds the last invalidation record of each log.
-    fn last_forgotten(
-        &self,
-        journal: &[StoredJournal],
-    ) -> Result<BTreeMap<PathBuf, RecordNumber>, JournalError> {
-        let mut forgotten = BTreeMap::new();
-        // The maximum over all files: a crash may bring back an empty file that was abandoned while its predecessor
-        // grew.
-        let mut next_number = 0;
-        for (file, stored) in journal.iter().enumerate() {
-            let Some(bytes) = self.read(stored)? else {
-                continue;
-            };
-            let (records, frames) = frame::read(&stored.path, &bytes)?;
-            next_number = stored.next_number(frames).max(next_number);
-            let next = journal.get(file + 1);
-            if next.is_some_and(|next| next.frames_before > next_number) {
-                // Synced frames are missing at the end of this file.
-                let byte = bytes.len() as u64;
-                let file = stored.path.clone();
-                return Err(JournalDamaged { file, byte }.into());
+    /// Syncs the recorded ends. On a full disk, releases the ballast and retries.
+    pub(super) fn sync_ends(&self) -> Result<(), JournalError> {
+        match self.noted.sync() {
+            Err(JournalError::Failed(failed)) if !failed.is_final && self.ballast.release() => {
+                self.noted.sync()
             }
-            for (number, record) in records.into_iter().enumerate() {
-                if let AppendRecord::Forgotten { log } = record {
-                    forgotten.insert(log, (file, number));
-                }
-            }
+            synced => synced,
         }
-        Ok(forgotten)
-    }
-
-    /// Reads a file's frames; `None` if it was deleted but the directory sync failed.
-    fn read(&self, stored: &StoredJournal) -> Result<Option<Vec<u8>>, JournalError> {
-        let read = durable::read_small_file(&*self.disk, &stored.path, FILE_BYTES_MAX);
-        let mut bytes = read.map_err(|source| JournalError::Io {
-            file: stored.path.clone(),
-            source,
-        })?;
-        if let (Some(bytes), Some(end)) = (&mut bytes, stored.end) {
-            bytes.truncate(usize::try_from(end).unwrap_or(usize::MAX));
-        }
-        Ok(bytes)
     }
 
     fn write_segment(
@@ -160,13 +85,18 @@ impl SegmentWriter {
 }
 
 /// Writes and syncs. A missing file was purged or deleted, and is skipped.
-fn write_all(disk: &dyn Disk, path: &Path, writes: &[(u64, &[u8])]) -> io::Result<()> {
+fn write_all(disk: &dyn Disk, path: &Path, writes: &[ReplayedWrite<'_>]) -> io::Result<()> {
     let file = match disk.open(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         opened => opened?,
     };
-    for (position, bytes) in writes {
-        file.write_at(FilePosition::new(*position), &[IoSlice::new(bytes)])?;
+    for write in writes {
+        if !write.is_superseded(&*file)? {
+            file.write_at(
+                FilePosition::new(write.position),
+                &[IoSlice::new(write.bytes)],
+            )?;
+        }
     }
     file.sync()
 }

@@ -96,6 +96,12 @@ impl SimulatedDisk {
         Ok(())
     }
 
+    /// Sets the capacity so that `bytes` are free.
+    pub fn leave_free(&self, bytes: u64) {
+        let mut state = self.state.lock();
+        state.capacity = Some(state.names.used_bytes() + bytes);
+    }
+
     /// Limits the total size of all files; writes beyond it fail with `StorageFull`.
     pub fn set_capacity(&self, bytes: u64) {
         self.state.lock().capacity = Some(bytes);

@@ -28,6 +28,13 @@ fn three_frames() -> (SimulatedDisk, Vec<u64>) {
     (disk, ends)
 }
 
+/// Flips two bits of a byte.
+fn garble(disk: &SimulatedDisk, byte: u64) {
+    for bit in [byte % 8, (byte + 3) % 8] {
+        disk.flip_bit(path(), byte, bit as u32).unwrap();
+    }
+}
+
 #[test]
 fn golden_bytes() {
     let disk = SimulatedDisk::new(1);
@@ -100,17 +107,27 @@ fn a_torn_last_frame_is_cut_at_every_byte() {
 fn the_last_two_frames_cannot_both_be_torn() {
     let (disk, frames) = three_frames();
     for frame in [frames[1], frames[2]] {
-        disk.flip_bit(path(), frame + 14, 3).unwrap();
+        garble(&disk, frame + 14);
     }
     assert!(matches!(open(&disk), Err(JournalError::Damaged(_))));
 }
 
 #[test]
-fn a_flipped_bit_below_the_last_frame_is_damage() {
+fn a_flipped_bit_in_any_frame_is_corrected() {
+    let (_, frames) = three_frames();
+    for byte in 0..frames[3] {
+        let (disk, _) = three_frames();
+        disk.flip_bit(path(), byte, (byte % 8) as u32).unwrap();
+        assert_eq!(open(&disk).unwrap().1[&b"key"[..]], b"six", "byte {byte}");
+    }
+}
+
+#[test]
+fn other_changes_below_the_last_frame_are_damage() {
     let (_, frames) = three_frames();
     for byte in 0..frames[2] {
         let (disk, _) = three_frames();
-        disk.flip_bit(path(), byte, (byte % 8) as u32).unwrap();
+        garble(&disk, byte);
         assert!(
             matches!(open(&disk), Err(JournalError::Damaged(_))),
             "byte {byte}"
@@ -130,7 +147,7 @@ fn a_bad_first_frame_is_damage_though_nothing_follows_it() {
         let damaged = SimulatedDisk::new(3);
         let journal = damaged.mount();
         durable::create_file_durably(&*journal, path(), &latest).unwrap();
-        damaged.flip_bit(path(), byte, (byte % 8) as u32).unwrap();
+        garble(&damaged, byte);
         let opened = open(&damaged);
         assert!(
             matches!(&opened, Err(JournalError::Damaged(damage)) if damage.byte == 0),
@@ -207,21 +224,40 @@ fn what_is_too_long_is_refused_by_its_limit() {
 }
 
 #[test]
-fn it_is_compacted_when_it_has_grown() {
+fn a_journal_of_few_keys_stays_small() {
     let disk = SimulatedDisk::new(6);
     let (journal, _) = open(&disk).unwrap();
     let value = [7; VALUE_BYTES_MAX];
-    for round in 0..(COMPACT_BYTES / 16_000 + 10) {
+    for round in 0..100_u64 {
         for key in 0..16_u8 {
             journal.append(&[key], &value).unwrap();
         }
         journal.append(b"round", &round.to_be_bytes()).unwrap();
         journal.sync().unwrap();
+        assert!(journal.writer.lock().end <= COMPACT_BYTES_MIN);
     }
-    assert!(journal.writer.lock().end < COMPACT_BYTES / 2);
     drop(journal);
     disk.crash();
     assert_eq!(open(&disk).unwrap().1.len(), 17);
+}
+
+#[test]
+fn a_compaction_on_a_nearly_full_disk_keeps_space_reserved() {
+    let disk = SimulatedDisk::new(6);
+    let (journal, _) = open(&disk).unwrap();
+    let end = || journal.writer.lock().end;
+    let write = || {
+        journal.append(b"key", &[7; VALUE_BYTES_MAX]).unwrap();
+        journal.sync().unwrap();
+    };
+    while end() + VALUE_BYTES_MAX as u64 <= COMPACT_BYTES_MIN {
+        write();
+    }
+    disk.leave_free(AHEAD_BYTES / 4);
+    write();
+    assert!(end() < AHEAD_BYTES / 4);
+    disk.leave_free(0);
+    (0..60).for_each(|_| write());
 }
 
 /// Fills the journal up to compaction, then continues while `calls` fail with `EMFILE`. Returns whether all faults
@@ -234,7 +270,7 @@ fn compact_without_handles(calls: Range<u64>) -> bool {
             journal.append(&[key], &[7; VALUE_BYTES_MAX]).unwrap();
         }
     };
-    while journal.writer.lock().end + 17_000 < COMPACT_BYTES {
+    while journal.writer.lock().end + 17_000 < COMPACT_BYTES_MIN {
         fill();
         journal.sync().unwrap();
     }

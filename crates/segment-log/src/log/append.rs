@@ -10,7 +10,6 @@ use super::{AppendedEnd, Log, LogInner, OnDurable};
 use crate::error::AppendError;
 use crate::recorded_ends::EndPosition;
 use crate::segment::{ActiveSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex};
-use crate::space::{NoSpace, SpaceReservation};
 use crate::term_table::TermStart;
 
 /// A `page-cache` log starts a background sync after this many written bytes.
@@ -18,6 +17,15 @@ pub(super) const BACKGROUND_SYNC_BYTES: u64 = 32 << 20;
 /// Appends to a `page-cache` log wait once this many bytes were written since the last sync began. This limits the loss
 /// in a power cut, and keeps the kernel from throttling the writing thread.
 const UNSYNCED_BYTES_MAX: u64 = 256 << 20;
+/// The segments of a log that holds messages are compared with the free space at each multiple of this size.
+const SMALL_SEGMENT_BYTES: u64 = 1 << 20;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AppendMode {
+    Plain,
+    Synced,
+    SyncedInNewSegment,
+}
 
 impl Log {
     /// Appends stamped entries from `first_index`, all or none. They are readable by index on return. An empty log that
@@ -35,7 +43,7 @@ impl Log {
         batches: Vec<Batch>,
         on_durable: OnDurable,
     ) -> Result<AppendedEnd, AppendError> {
-        self.append_as(first_index, batches, on_durable, false)
+        self.append_as(first_index, batches, on_durable, AppendMode::Plain)
     }
 
     /// Like [`Log::append`], but calls `on_durable` only after a sync, regardless of the log's durability.
@@ -45,7 +53,22 @@ impl Log {
         batches: Vec<Batch>,
         on_durable: OnDurable,
     ) -> Result<AppendedEnd, AppendError> {
-        self.append_as(first_index, batches, on_durable, true)
+        self.append_as(first_index, batches, on_durable, AppendMode::Synced)
+    }
+
+    /// Like [`Log::append_synced`], but the entries begin a segment, so that all earlier ones can be purged.
+    pub fn append_in_new_segment(
+        &self,
+        first_index: LogIndex,
+        batches: Vec<Batch>,
+        on_durable: OnDurable,
+    ) -> Result<AppendedEnd, AppendError> {
+        self.append_as(
+            first_index,
+            batches,
+            on_durable,
+            AppendMode::SyncedInNewSegment,
+        )
     }
 
     fn append_as(
@@ -53,7 +76,7 @@ impl Log {
         first_index: LogIndex,
         batches: Vec<Batch>,
         on_durable: OnDurable,
-        is_synced: bool,
+        mode: AppendMode,
     ) -> Result<AppendedEnd, AppendError> {
         let now = self.inner.shared.clock.now();
         let mut state = self.inner.state.lock();
@@ -63,6 +86,9 @@ impl Log {
             begin_at(&mut state, first_index);
         }
         let is_first = state.facts().next().is_none();
+        if mode == AppendMode::SyncedInNewSegment && !batches.is_empty() {
+            seal_active(&mut state);
+        }
         for batch in batches {
             self.inner.stage(&mut state, batch, now);
         }
@@ -73,7 +99,8 @@ impl Log {
             end_index: state.end.index,
             end_offset: state.end.offset,
         };
-        let is_lax = !is_synced && state.settings.durability == Durability::PageCache;
+        let is_lax =
+            mode == AppendMode::Plain && state.settings.durability == Durability::PageCache;
         let keeps_up = state.unsynced_bytes < UNSYNCED_BYTES_MAX;
         if is_lax
             && state.may_ack_before_sync
@@ -92,25 +119,6 @@ impl Log {
             self.inner.schedule_flush(&mut state);
         }
         Ok(appended)
-    }
-
-    /// Reserves `bytes` of disk space for a proposal or a received append before it enters Raft.
-    ///
-    /// # Errors
-    /// The disk is nearly full. The caller may retry at any time.
-    pub fn reserve(&self, bytes: u64) -> Result<SpaceReservation, NoSpace> {
-        let shared = &self.inner.shared;
-        shared
-            .budget
-            .reserve(&*shared.disk, &self.inner.path, bytes)
-    }
-
-    /// Like [`Log::reserve`], for an entry that may lead to freed space: it still fits when records no longer do.
-    pub fn reserve_from_slack(&self, bytes: u64) -> Result<SpaceReservation, NoSpace> {
-        let shared = &self.inner.shared;
-        shared
-            .budget
-            .reserve_from_slack(&*shared.disk, &self.inner.path, bytes)
     }
 }
 
@@ -152,6 +160,13 @@ fn check(
         index = index.next();
     }
     Ok(())
+}
+
+/// Ends the active segment unless it is empty. An entry must be staged under the same lock.
+fn seal_active(state: &mut LogMemoryState) {
+    if let Some(active) = state.active.take_if(|active| active.facts.bytes > 0) {
+        state.sealed.push_back(active.seal());
+    }
 }
 
 /// Lets an empty log begin at any index.
@@ -213,11 +228,17 @@ impl LogInner {
 
     /// Seals the active segment if a batch of `bytes` does not fit it.
     fn roll_for(&self, state: &mut LogMemoryState, bytes: u64) {
-        let full = state.active.as_ref().is_some_and(|active| {
-            active.facts.bytes > 0 && active.facts.bytes + bytes > state.settings.segment_bytes
-        });
-        if full && let Some(active) = state.active.take() {
-            state.sealed.push_back(active.seal());
+        let before = state.active.as_ref().map_or(0, |active| active.facts.bytes);
+        let after = before + bytes;
+        // Messages are copied out of a segment before it is deleted, which must still fit when the disk is full.
+        let is_large = || {
+            let budget = &self.shared.budget;
+            after / SMALL_SEGMENT_BYTES > before / SMALL_SEGMENT_BYTES
+                && after > budget.step_bytes_max()
+                && budget.holds_messages(&self.path)
+        };
+        if after > state.settings.segment_bytes || is_large() {
+            seal_active(state);
         }
     }
 

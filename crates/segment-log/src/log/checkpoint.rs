@@ -19,6 +19,8 @@ const MAGIC: [u8; 4] = *b"SLc1";
 pub(crate) const SNAPSHOT_FILE: &str = "snapshot";
 const SUFFIX: &str = ".checkpoint";
 const FILE_BYTES_MAX: usize = 1 << 30;
+/// A file up to this size is written whatever the filesystem reports as free.
+const ALWAYS_TRIED_BYTES: u64 = 64 << 10;
 /// The frame and the index.
 const HEAD_BYTES: usize = small_file::FRAME_BYTES + 8;
 
@@ -114,6 +116,13 @@ pub(crate) fn write_state_file(
     let mut framed = [&[0; small_file::FRAME_BYTES][..], &index, bytes].concat();
     small_file::fill_head(MAGIC, &mut framed);
     let disk = &*shared.disk;
+    // A hopeless attempt would use up the ballast, and fill the disk for the writes that free space.
+    let bytes = framed.len() as u64;
+    let lacks = |free: u64| free.saturating_add(shared.ballast.available()) < bytes;
+    if bytes > ALWAYS_TRIED_BYTES && disk.free_bytes().is_ok_and(lacks) {
+        let source = std::io::ErrorKind::StorageFull.into();
+        return Err(CheckpointError::Io { file, source });
+    }
     shared
         .with_ballast(|| durable::replace_file_durably(disk, &file, &framed))
         .map_err(|source| CheckpointError::Io { file, source })

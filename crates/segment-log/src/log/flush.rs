@@ -86,7 +86,9 @@ impl LogInner {
         self.record_ack_before_sync();
         let reached = self.write_and_sync(without_journal);
         let outcome = reached.and_then(|(reached, outcome)| {
-            self.complete(reached);
+            if let Some(end) = self.complete(reached) {
+                self.record_end(end);
+            }
             outcome
         });
         match &outcome {
@@ -153,13 +155,15 @@ impl LogInner {
         Ok((FlushedEnd { end, in_files }, outcome))
     }
 
-    /// Runs the callbacks of appends that are now durable. The caller holds the `flushing` lock.
-    pub(super) fn complete(&self, FlushedEnd { end, in_files }: FlushedEnd) {
+    /// Runs the callbacks of appends that are now durable. The caller holds the `flushing` lock, and records the
+    /// returned end before it releases that.
+    #[must_use]
+    pub(super) fn complete(&self, FlushedEnd { end, in_files }: FlushedEnd) -> Option<EndPosition> {
         let done: Vec<FlushWaiter> = {
             let mut state = self.state.lock();
             // A write on another thread may have failed; then no append completes.
             if state.failed.is_some() {
-                return;
+                return None;
             }
             if in_files {
                 state.synced = state.synced.max(end);
@@ -173,9 +177,7 @@ impl LogInner {
         for waiting in done {
             (waiting.call)(Ok(()));
         }
-        if in_files {
-            self.record_end(end);
-        }
+        Some(end)
     }
 
     /// Syncs the written segment files while the caller's locks exclude a flush.
@@ -219,9 +221,9 @@ impl LogInner {
         }
     }
 
-    /// Records the end of the synced files.
+    /// Records the end of what is synced, in the segment files or the append journal.
     pub(crate) fn record_synced_end(&self) {
-        let synced = self.state.lock().synced;
+        let synced = self.state.lock().journaled;
         self.record_end(synced);
     }
 

@@ -59,13 +59,23 @@ fn commit(shared: &DirectoryContext, written: Vec<PendingGroupWrite<'_>>) -> Vec
         return Vec::new();
     }
     let began = Instant::now();
-    if let Err(error) = shared.appends.commit(&writes, &shared.budget) {
-        tracing::debug!(%error, "not journaled: each log syncs its own file");
-        return written.iter().map(|round| round.log.clone()).collect();
-    }
+    let position = match shared.appends.commit(&writes, &shared.budget) {
+        Ok(position) => position,
+        Err(error) => {
+            tracing::debug!(%error, "not journaled: each log syncs its own file");
+            return written.iter().map(|round| round.log.clone()).collect();
+        }
+    };
     drop(writes);
     shared.meters.sync_seconds.record(began.elapsed());
-    written.into_iter().for_each(PendingGroupWrite::complete);
+    // All acknowledgements first: none waits for the recording of an end.
+    let ends: Vec<_> = written.iter().map(PendingGroupWrite::complete).collect();
+    for (round, end) in written.into_iter().zip(ends) {
+        round.finish(end);
+    }
+    if let Some(position) = position {
+        shared.appends.cover(position);
+    }
     Vec::new()
 }
 
@@ -121,10 +131,16 @@ impl PendingGroupWrite<'_> {
         })
     }
 
-    fn complete(self) {
-        let (log, end) = (self.log, self.end);
-        let in_files = false;
-        log.complete(FlushedEnd { end, in_files });
+    fn complete(&self) -> Option<EndPosition> {
+        let (end, in_files) = (self.end, false);
+        self.log.complete(FlushedEnd { end, in_files })
+    }
+
+    fn finish(self, durable: Option<EndPosition>) {
+        let log = self.log;
+        if let Some(end) = durable {
+            log.record_end(end);
+        }
         drop(self);
         log.leave_queue(Ok(()));
     }

@@ -192,6 +192,7 @@ impl<'a> Recovery<'a> {
         let mut sealed = VecDeque::new();
         for (at, name) in names.iter().copied().enumerate() {
             if !self.adjoins(name)? {
+                self.report_cut(name);
                 self.remove(names.get(at..).unwrap_or_default())?;
                 return Ok((sealed, None));
             }
@@ -205,6 +206,7 @@ impl<'a> Recovery<'a> {
                     sealed.push_back(segment);
                 }
                 RecoveredSegment::Torn(scanned) => {
+                    self.report_cut(*next);
                     self.remove(after)?;
                     return Ok((sealed, Some(*scanned)));
                 }
@@ -392,6 +394,11 @@ impl<'a> Recovery<'a> {
             first_time,
             noted_position,
         })
+    }
+
+    fn report_cut(&self, first: SegmentName) {
+        let file = self.path.join(first.log_file());
+        tracing::warn!(file = %file.display(), "cut a torn tail: this segment and later ones do not continue the log");
     }
 
     /// Deletes segments that hold no acknowledged entries.

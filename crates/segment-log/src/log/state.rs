@@ -52,9 +52,10 @@ pub(super) struct LogMemoryState {
     pub(super) written: EndPosition,
     /// Entries below this survive a power cut or are purged.
     pub(super) durable: EndPosition,
-    /// The end of the synced files. Only this may be recorded, because a purge raises `durable` without a sync.
+    /// The end of the synced files.
     pub(super) synced: EndPosition,
-    /// Entries below this are synced in the segment files or in the append journal.
+    /// Entries below this are synced in the segment files or in the append journal. Only this may be recorded, because
+    /// a purge raises `durable` without a sync.
     pub(super) journaled: EndPosition,
     pub(super) terms: Arc<TermTable>,
     /// Whether the term table must be written before the next batch.

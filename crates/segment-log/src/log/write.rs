@@ -23,8 +23,8 @@ use crate::term_table::{TERM_FILE, TermTable};
 const RESERVE_STEP_MIN: u64 = 64 << 10;
 /// Larger flushes are limited by bandwidth, and zero-filling would double their writes.
 const RESERVE_FLUSH_BYTES_MAX: u64 = 256 << 10;
-/// The largest write that may use the ballast on a full disk, in bytes. Raft's own entries have no reservation and are
-/// small.
+/// The largest write that may use all of the ballast on a full disk, in bytes. Raft's own entries have no reservation
+/// and are small.
 const BALLAST_WRITE_BYTES_MAX: u64 = 64 << 10;
 
 /// The log's write state.
@@ -164,7 +164,14 @@ impl LogInner {
         let written = if end - first.position <= BALLAST_WRITE_BYTES_MAX {
             self.shared.with_ballast(write)
         } else {
-            write()
+            // Until it is written, no entry that frees space can follow it.
+            let ballast = &self.shared.ballast;
+            match write() {
+                Err(error) if is_full(&error) && ballast.release_for(end - first.position) => {
+                    write()
+                }
+                written => written,
+            }
         };
         self.shared.budget.record_write(&self.path, &written);
         written.map_err(|error| {

@@ -15,14 +15,14 @@ use crate::error::is_transient;
 const SECTOR_BYTES: u64 = 512;
 
 /// A file whose reads succeed despite bad sectors.
-pub(super) struct TolerantFile {
+pub(crate) struct TolerantFile {
     file: Arc<dyn DiskFile>,
     /// Whether a sector was unreadable.
     refused: AtomicBool,
 }
 
 impl TolerantFile {
-    pub(super) fn new(file: Arc<dyn DiskFile>) -> Self {
+    pub(crate) fn new(file: Arc<dyn DiskFile>) -> Self {
         let refused = AtomicBool::new(false);
         Self { file, refused }
     }

@@ -1,26 +1,57 @@
-//! The ballast: a file of zeros that is emptied on a full disk, so that small unreserved writes (log starts, terms,
-//! snapshots, Raft's own entries) still succeed, especially those that free space.
+//! The ballast: a file of zeros that shrinks on a full disk, so that small writes (deletions, log starts, terms,
+//! snapshots, Raft's own entries) still succeed.
+//!
+//! It shrinks in steps, because another program may take whatever becomes free. Its upper half also pays for other
+//! writes, and only a start takes its last part.
 
+use std::fmt;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use super::is_full;
 use crate::disk::{Disk, DiskFile};
 
 const BALLAST_FILE: &str = "ballast";
 /// Enough for two small files for each of 256 logs.
 const BALLAST_BYTES: u64 = 2 << 20;
+/// What other writes leave for those that free space.
+pub(super) const KEPT_BYTES: u64 = BALLAST_BYTES / 2;
+const BLOCK_BYTES: u64 = 4096;
 /// The ballast takes at most this fraction (1/N) of the free space.
-const PART_OF_FREE: u64 = 32;
-/// The ballast is refilled when this multiple of its size is free.
-const PLENTY: u64 = 4;
+const PART_OF_FREE: u64 = 16;
+const STEP_BYTES: u64 = 128 << 10;
+/// What a running broker leaves for later starts.
+const START_BYTES: u64 = 128 << 10;
+const START_STEP_BYTES: u64 = 32 << 10;
 
 #[derive(Default)]
 pub(crate) struct Ballast {
     file: Option<Arc<dyn DiskFile>>,
     /// Its current size in bytes.
     held: Mutex<u64>,
+}
+
+/// Runs a small write to a data directory whose logs are not open. On a full disk, shrinks the ballast and retries.
+pub fn with_start_ballast<T>(disk: &dyn Disk, write: impl Fn() -> io::Result<T>) -> io::Result<T> {
+    let release = || {
+        let file = disk.open(Path::new(BALLAST_FILE));
+        file.is_ok_and(|file| Ballast::of(Some(file)).shrink(START_STEP_BYTES, 0))
+    };
+    loop {
+        match write() {
+            Err(error) if is_full(&error) && release() => {}
+            outcome => return outcome,
+        }
+    }
+}
+
+impl fmt::Debug for Ballast {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Ballast").field(&self.held).finish()
+    }
 }
 
 impl Ballast {
@@ -32,47 +63,74 @@ impl Ballast {
             _ => disk.create(path),
         };
         let file = opened.inspect_err(|error| tracing::warn!(%error, "opening the ballast file failed, continuing without it"));
-        let file = file.ok();
-        let held = file.as_ref().map_or(0, |file| file.length());
-        let ballast = Self {
-            file,
-            held: Mutex::new(held),
-        };
+        let ballast = Self::of(file.ok());
         ballast.restore(disk);
+        if ballast.available() == 0 && disk.free_bytes().is_ok_and(|free| free < START_STEP_BYTES) {
+            ballast.shrink(START_STEP_BYTES, 0);
+        }
         ballast
     }
 
-    /// Empties the file. Returns whether that freed space.
+    fn of(file: Option<Arc<dyn DiskFile>>) -> Self {
+        let held = Mutex::new(file.as_ref().map_or(0, |file| file.length()));
+        Self { file, held }
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        *self.held.lock()
+    }
+
+    /// The bytes that can be released.
+    pub(crate) fn available(&self) -> u64 {
+        self.held.lock().saturating_sub(START_BYTES)
+    }
+
+    /// Frees all that is available. Returns whether that freed space.
     pub(crate) fn release(&self) -> bool {
+        self.shrink(BALLAST_BYTES, START_BYTES)
+    }
+
+    /// Frees one step. Returns whether that freed space.
+    pub(crate) fn release_step(&self) -> bool {
+        self.shrink(STEP_BYTES, START_BYTES)
+    }
+
+    /// Frees the space for a large write, if the upper half covers it. Returns whether it did.
+    pub(crate) fn release_for(&self, bytes: u64) -> bool {
+        let bytes = bytes.next_multiple_of(BLOCK_BYTES) + BLOCK_BYTES;
+        let is_covered = self.bytes() >= KEPT_BYTES + bytes;
+        is_covered && self.shrink(bytes, KEPT_BYTES)
+    }
+
+    fn shrink(&self, by: u64, down_to: u64) -> bool {
         let mut held = self.held.lock();
-        let released = match &self.file {
-            Some(file) if *held > 0 => file.set_length(0),
-            _ => return false,
+        let Some(file) = self.file.as_ref().filter(|_| *held > down_to) else {
+            return false;
         };
-        if let Err(error) = &released {
+        let left = held.saturating_sub(by).max(down_to);
+        if let Err(error) = file.set_length(left) {
             tracing::warn!(%error, "releasing the ballast failed");
             return false;
         }
-        tracing::warn!(bytes = *held, "the disk is full, released the ballast");
-        *held = 0;
+        let bytes = std::mem::replace(&mut *held, left) - left;
+        tracing::warn!(bytes, left, "the disk is full, released the ballast");
         true
     }
 
-    /// Fills it again, if it is empty and there is space.
+    /// Fills it again, as far as there is space.
     pub(crate) fn restore(&self, disk: &dyn Disk) {
         let mut held = self.held.lock();
-        let Some(file) = self.file.as_ref().filter(|_| *held == 0) else {
+        let Some(file) = self.file.as_ref().filter(|_| *held < BALLAST_BYTES) else {
             return;
         };
         let free = disk.free_bytes().unwrap_or(0);
-        let bytes = (free / PART_OF_FREE).min(BALLAST_BYTES) & !4095;
-        if bytes == 0 || free < bytes * PLENTY {
+        let bytes = (free / PART_OF_FREE).min(BALLAST_BYTES) & !(BLOCK_BYTES - 1);
+        if bytes <= *held {
             return;
         }
-        if let Err(error) = file.reserve(0..bytes) {
-            tracing::debug!(%error, "filling the ballast failed");
-            return;
+        match file.reserve(*held..bytes) {
+            Ok(()) => *held = bytes,
+            Err(error) => tracing::debug!(%error, "filling the ballast failed"),
         }
-        *held = bytes;
     }
 }

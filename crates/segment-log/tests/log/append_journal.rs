@@ -1,5 +1,7 @@
 //! Logs with small writes share a sync without losing data.
 
+mod damage;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -277,24 +279,6 @@ fn what_a_version_without_the_journal_has_changed_since_is_not_undone() {
     let again = directory(disk.mount());
     assert!(journal(&disk).is_empty());
     adopt_all(&mut logs, &again, &LogSettings::default());
-}
-
-#[test]
-fn a_damaged_journal_is_not_taken_for_a_torn_one() {
-    let disk = SimulatedDisk::new(1);
-    let first = directory(disk.mount());
-    let mut logs = opened(&first, 3, &LogSettings::default());
-    for round in 0..4 {
-        append_to_all(&mut logs, &first, round);
-    }
-    let file = journal(&disk).remove(0);
-    disk.crash();
-    disk.flip_bit(Path::new(&file), 100, 3).unwrap();
-    let settings = segment_log::LogDirectorySettings::default();
-    let clock = Arc::new(model::SystemClock);
-    let error = LogDirectory::open(disk.mount(), clock, settings).err();
-    let error = error.expect("acknowledged entries would be missing");
-    assert!(error.to_string().contains(&file), "{error}");
 }
 
 #[test]

@@ -64,7 +64,7 @@ fn a_full_disk_refuses_a_reservation_and_grants_it_once_there_is_space() {
     let log = open(&disk, &LogSettings::default()).unwrap();
     fill(&log, 1);
     log.sync().unwrap();
-    disk.set_capacity(2 << 20);
+    disk.leave_free(8 << 20);
     let held = log.reserve(64 << 10).unwrap();
     let refused = log.reserve(4 << 20).unwrap_err();
     assert_eq!(refused.needed, 4 << 20);

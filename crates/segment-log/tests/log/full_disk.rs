@@ -6,8 +6,8 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use model::clock::SimulatedClock;
-use model::{Durability, LogId, LogIndex, Offset, Term, Timestamp};
-use segment_log::disk::SimulatedDisk;
+use model::{Durability, LogId, LogIndex, Offset, SpaceDebt, SpacePriority, Term, Timestamp};
+use segment_log::disk::{SimulatedDisk, replace_file_durably, with_start_ballast};
 use segment_log::{LogDirectory, LogDirectorySettings, LogSettings};
 
 use crate::harness::{
@@ -199,7 +199,7 @@ fn zero_filling_takes_no_space_that_was_promised_to_others() {
             directory.open_log(&path, LogSettings::default()).unwrap()
         })
         .collect();
-    disk.set_capacity(used_bytes(&disk) + (3 << 20));
+    disk.set_capacity(used_bytes(&disk) + (9 << 20));
     let mut refused = 0;
     for round in 0..40 {
         let mut held = Vec::new();
@@ -225,4 +225,118 @@ fn zero_filling_takes_no_space_that_was_promised_to_others() {
         }
     }
     assert!(refused > 0, "the disk was never full");
+}
+
+#[test]
+fn each_priority_has_space_that_the_lower_ones_cannot_take() {
+    let disk = SimulatedDisk::new(1);
+    let log = open(&disk, &LogSettings::default()).unwrap();
+    disk.leave_free(32 << 20);
+    log.set_debt(SpaceDebt {
+        consuming: 8 << 20,
+        forwarding: 2 << 20,
+    });
+    log.set_state_bytes(1 << 20);
+    let mut held = Vec::new();
+    let mebibytes = SpacePriority::ALL.map(|priority| {
+        let before = held.len();
+        held.extend(std::iter::from_fn(|| {
+            log.reserve_as(priority, 64 << 10).ok()
+        }));
+        (held.len() - before) as f64 / 16.0
+    });
+    // An overdraft comes out of the next priority's space, and the first loses a step to the slack of one log.
+    assert_eq!(mebibytes, [12.9375, 8.0, 3.0625, 4.4375, 1.0, 2.125]);
+}
+
+#[test]
+fn a_closed_log_keeps_no_space_back() {
+    let disk = SimulatedDisk::new(1);
+    let directory = directory(disk.mount());
+    disk.leave_free(32 << 20);
+    let before = directory.measure_headroom();
+    let log = directory.open_log(path(), LogSettings::default()).unwrap();
+    log.set_state_bytes(16 << 20);
+    assert!(log.reserve(1).is_err());
+    drop(log);
+    assert_eq!(directory.measure_headroom(), before);
+}
+
+#[test]
+fn deletions_and_starts_pass_while_another_program_takes_whatever_becomes_free() {
+    let disk = SimulatedDisk::new(1);
+    let log = open(&disk, &LogSettings::default()).unwrap();
+    for _ in 0..10 {
+        disk.leave_free(0);
+        log.reserve_as(SpacePriority::Freeing, 1000).unwrap();
+        log.write_snapshot(&[1; 1000]).unwrap();
+    }
+    while log.release_ballast() {}
+    drop(log);
+    let mounted = disk.mount();
+    let write = || replace_file_durably(&*mounted, "identity".as_ref(), &[1; 100]);
+    for _ in 0..3 {
+        disk.leave_free(0);
+        assert!(write().is_err());
+        with_start_ballast(&*mounted, write).unwrap();
+    }
+}
+
+#[test]
+fn a_hopeless_snapshot_leaves_the_ballast_alone() {
+    let disk = SimulatedDisk::new(1);
+    let log = open(&disk, &LogSettings::default()).unwrap();
+    disk.leave_free(0);
+    assert!(log.write_snapshot(&vec![1; 3 << 20]).is_err());
+    assert!(log.release_ballast());
+}
+
+#[test]
+fn the_upper_half_of_the_ballast_pays_for_a_batch_that_another_program_has_overtaken() {
+    let disk = SimulatedDisk::new(1);
+    let log = open(&disk, &LogSettings::default()).unwrap();
+    let write = |index| {
+        disk.leave_free(0);
+        let batch = records(index, 1, 1, 600_000, 0);
+        log.append(LogIndex::new(index), vec![batch], ignore())
+            .unwrap();
+        log.sync()
+    };
+    write(0).unwrap();
+    log.reserve_as(SpacePriority::Freeing, 1000).unwrap();
+    assert!(write(1).is_err());
+    assert!(log.release_ballast());
+}
+
+#[test]
+fn overdrafts_are_bounded_and_renewed_once_producers_have_space() {
+    let disk = SimulatedDisk::new(1);
+    let directory = directory(disk.mount());
+    let log = directory.open_log(path(), LogSettings::default()).unwrap();
+    for _ in 0..2 {
+        disk.leave_free(0);
+        let announced = directory.measure_headroom().unwrap();
+        assert_eq!(announced.0, [0, 0, 64 << 10, 0, 512 << 10]);
+        let kibibytes = SpacePriority::ALL
+            .map(|priority| std::iter::from_fn(|| log.reserve_as(priority, 1024).ok()).count());
+        assert_eq!(kibibytes, [0, 0, 64, 0, 512, 128]);
+        disk.leave_free(PLENTY);
+        log.reserve(1).unwrap();
+    }
+}
+
+#[test]
+fn consumers_leave_half_of_the_ballast_while_another_program_takes_whatever_becomes_free() {
+    let disk = SimulatedDisk::new(1);
+    let directory = directory(disk.mount());
+    let log = directory.open_log(path(), LogSettings::default()).unwrap();
+    let passes = |priority| {
+        disk.leave_free(0);
+        directory.measure_headroom();
+        log.reserve_as(priority, 100).is_ok() && log.release_ballast()
+    };
+    let steps = |priority| (0..100).take_while(|_| passes(priority)).count();
+    assert_eq!(steps(SpacePriority::Consuming), 8);
+    assert_eq!(steps(SpacePriority::Committing), 0);
+    assert_eq!(steps(SpacePriority::Freeing), 7);
 }

@@ -16,6 +16,7 @@ mod purged;
 mod reads;
 mod real_disk;
 mod repair;
+mod salvage;
 mod sent;
 mod skip;
 mod small_files;

@@ -107,6 +107,8 @@ impl ClusterGossip for PeerGossip {
             is_leaving: numbers.draining,
             replicas_max: numbers.replicas_max,
             free_bytes: numbers.free_bytes,
+            headroom: numbers.headroom,
+            is_queue_memory_full: numbers.is_queue_memory_full,
         })
     }
 
@@ -118,6 +120,8 @@ impl ClusterGossip for PeerGossip {
             draining: load.is_leaving,
             replicas_max: load.replicas_max,
             free_bytes: load.free_bytes,
+            headroom: load.headroom,
+            is_queue_memory_full: load.is_queue_memory_full,
         });
     }
 

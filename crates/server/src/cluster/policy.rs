@@ -4,7 +4,7 @@
 use std::sync::{Arc, Weak};
 
 use broker::Broker;
-use metadata::format::{FORMAT_VERSION_RELEASED, QUEUES_SINCE, SESSIONS_SINCE};
+use metadata::format::{FORMAT_VERSION_RELEASED, PACED_QUEUES_SINCE, QUEUES_SINCE, SESSIONS_SINCE};
 use peers::{Hello, PeerPolicy};
 
 /// The first metadata format that holds users and rules.
@@ -33,6 +33,7 @@ impl PeerPolicy for MetadataPeerPolicy {
             let cause = match needed {
                 FORMAT_VERSION_OF_SECURITY => "it was closed or got its first user, rule or quota",
                 QUEUES_SINCE => "its first queue, exchange or share group was declared",
+                PACED_QUEUES_SINCE => "a queue had to change a great many messages at once",
                 SESSIONS_SINCE => "a user first signed in with a password",
                 _ => "a throttle or a further Kafka listener was set",
             };

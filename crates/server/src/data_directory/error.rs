@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use model::ClusterId;
+use segment_log::REPAIR_ADVICE;
 use thiserror::Error;
 
 /// Why a data directory cannot be used.
@@ -44,9 +45,12 @@ pub enum DirectoryError {
         stored: ClusterId,
         wanted: ClusterId,
     },
-    /// The identity file is corrupt.
-    #[error("{} is damaged: {reason}; restore it from a copy, or choose another directory with --data", file.display())]
+    /// The identity file is corrupt or missing.
+    #[error("{} is damaged: {reason}; {REPAIR_ADVICE}", file.display())]
     Damaged { file: PathBuf, reason: String },
+    /// An offline repair was interrupted between its renames.
+    #[error("the repair of the data directory {0} was interrupted; complete it: strand log repair --data {0}", path.display())]
+    UnfinishedRepair { path: PathBuf },
     #[error("the data directory {}: cannot {doing}: {source}", path.display())]
     Io {
         path: PathBuf,

@@ -217,6 +217,11 @@ impl Identity {
         });
         let format = match format {
             Some(format @ FORMAT_STANDALONE..=FORMAT) => format,
+            Some(format) if format > FORMAT && has_damaged_format(text) => {
+                return Err(damaged(&format!(
+                    "its format, {format}, does not match its checksum"
+                )));
+            }
             Some(format) if format > FORMAT => return Err(IdentityDecodeError::Newer { format }),
             _ => {
                 return Err(damaged(
@@ -260,6 +265,14 @@ impl Identity {
         }
         lines.next().is_none().then_some(identity)
     }
+}
+
+/// Whether the file would be valid with a known format in its first line.
+fn has_damaged_format(text: &str) -> bool {
+    let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
+    let is_valid =
+        |format| Identity::decode(format!("{MAGIC} {format}\n{rest}").as_bytes()).is_ok();
+    (FORMAT_STANDALONE..=FORMAT).any(is_valid)
 }
 
 /// Parses the next line's value if the line has this name.
@@ -392,7 +405,11 @@ mod tests {
         for bit in 0..bytes.len() * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            assert!(Identity::decode(&flipped).is_err(), "bit {bit}");
+            let decoded = Identity::decode(&flipped);
+            assert!(
+                matches!(decoded, Err(IdentityDecodeError::Damaged { .. })),
+                "bit {bit}"
+            );
         }
     }
 

@@ -3,7 +3,7 @@
 //! The kernel releases the lock however the process exits. The file stays.
 
 use std::fs::{File, OpenOptions, TryLockError};
-use std::io::{Read, Seek, Write};
+use std::io::{Read, Write};
 use std::path::Path;
 
 use super::error::DirectoryError;
@@ -33,10 +33,11 @@ impl DirectoryLock {
             }
             Err(TryLockError::Error(error)) => return Err(io("lock it")(error)),
         }
+        // In place: on a full disk a block that is freed may not be available again.
         let mut write = || {
-            file.set_len(0)?;
-            file.rewind()?;
-            writeln!(file, "{}", std::process::id())
+            let line = format!("{}\n", std::process::id());
+            file.write_all(line.as_bytes())?;
+            file.set_len(line.len() as u64)
         };
         write().map_err(io("write the process id to its lock file"))?;
         Ok(Self { _file: file })

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use model::DiskEpoch;
 use parking_lot::Mutex;
-use segment_log::disk::{Disk, replace_file_durably};
+use segment_log::disk::{Disk, replace_file_durably, with_start_ballast};
 
 use super::identity::{ClusterBinding, Epoch, Identity};
 
@@ -32,7 +32,7 @@ impl StoredIdentity {
 
     /// Records a start. Begins a new epoch with the random `nonce` if the cluster has registered the previous one.
     pub(super) fn count_start(&self, nonce: u64) -> io::Result<()> {
-        self.change(|identity| {
+        self.change_with_ballast(|identity| {
             identity.starts += 1;
             identity.stopped_cleanly = false;
             if identity.epoch.is_registered {
@@ -55,7 +55,7 @@ impl StoredIdentity {
     }
 
     pub(super) fn record_clean_shutdown(&self) -> io::Result<()> {
-        self.change(|identity| identity.stopped_cleanly = true)
+        self.change_with_ballast(|identity| identity.stopped_cleanly = true)
     }
 
     pub(crate) fn bond(&self) -> ClusterBinding {
@@ -68,6 +68,11 @@ impl StoredIdentity {
     /// After an I/O error the file holds either the old or the new membership.
     pub(crate) fn bind(&self, bond: ClusterBinding) -> io::Result<()> {
         self.change(|identity| identity.bond = bond)
+    }
+
+    /// Also succeeds on a full disk. The logs must be closed.
+    fn change_with_ballast(&self, change: impl Fn(&mut Identity)) -> io::Result<()> {
+        with_start_ballast(&*self.disk, || self.change(&change))
     }
 
     fn change(&self, change: impl FnOnce(&mut Identity)) -> io::Result<()> {

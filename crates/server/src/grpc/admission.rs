@@ -10,6 +10,7 @@ use broker::{MessageReservation, RequestMemoryPool};
 use grpc_api::GrpcOrigin;
 use http_body::Body as HttpBody;
 use rpc::{Reason, v1};
+use tls::RefusalLimiter;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
@@ -39,6 +40,7 @@ pub(super) struct AdmissionLayer {
     memory: RequestMemoryPool,
     message_bytes_max: usize,
     require_tls: bool,
+    plaintext_refusals: Arc<RefusalLimiter>,
 }
 
 impl AdmissionLayer {
@@ -52,6 +54,7 @@ impl AdmissionLayer {
             memory: RequestMemoryPool::new(message_bytes_max, size(memory_bytes)),
             message_bytes_max,
             require_tls: settings.security.require_tls,
+            plaintext_refusals: Arc::default(),
         }
     }
 
@@ -65,6 +68,10 @@ impl AdmissionLayer {
         let path = request.uri().path();
         let lacks_tls = self.require_tls && !client.logins.origin().is_encrypted;
         if lacks_tls && !path.starts_with(HEALTH_SERVICE_PREFIX) {
+            let peer = client.address;
+            if let Some(skipped) = self.plaintext_refusals.admit(&peer.ip().to_string()) {
+                tracing::warn!(%peer, skipped, "refusing plaintext gRPC clients because of require_tls");
+            }
             return Err(tls_required());
         }
         let connection = self.connections.of(client.address);

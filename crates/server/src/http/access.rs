@@ -1,10 +1,10 @@
-//! Decides whether an HTTP client may see the names of topics and groups: it needs Describe on the cluster.
+//! Decides whether an HTTP client may see the names of topics and groups: it needs the right to the metrics.
 
 use axum::http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use broker::LoginError;
-use model::access::{Operation, Principal, Resource};
+use model::access::Principal;
 
 use super::HttpState;
 use crate::tracked_stream::ConnectedClient;
@@ -54,7 +54,7 @@ pub(super) async fn check_describe(
     };
     let logins = &client.logins;
     let caller = logins.caller(&broker, authorization(headers), path).await?;
-    let checked = caller.check(Operation::Describe, Resource::CLUSTER);
+    let checked = caller.check_metrics();
     checked.map_err(|denied| {
         let is_anonymous = *caller.principal() == Principal::Anonymous;
         let status = match is_anonymous || denied.is_unauthenticated() {
@@ -81,7 +81,7 @@ pub(super) async fn may_describe(
     }
     let logins = &client.logins;
     let caller = logins.caller(&broker, authorization(headers), path).await;
-    caller.is_ok_and(|caller| caller.may(Operation::Describe, Resource::CLUSTER))
+    caller.is_ok_and(|caller| caller.may_read_metrics())
 }
 
 fn authorization(headers: &HeaderMap) -> Option<&[u8]> {

@@ -6,10 +6,11 @@ use grpc_admin::GroupLag;
 
 use super::text::{MetricWriter, label};
 
-/// Renders, per group and topic, the total lag in records and the largest lag in seconds.
+/// Renders, per group and topic, the total lag in records and the largest lag in seconds. A total that lacks a partition
+/// is left out.
 pub(super) fn render(text: &mut String, lags: &[GroupLag]) {
     let mut topics: BTreeMap<(&str, &str), (i64, f64)> = BTreeMap::new();
-    for lag in lags {
+    for lag in lags.iter().filter(|lag| !lag.is_topic_incomplete) {
         let sums = topics
             .entry((lag.group.as_str(), lag.topic.as_str()))
             .or_default();

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use queue_service::{QueueCounts, QueueStats};
+use queue_service::{DropCounts, DropReason, QueueCounts, QueueStats};
 
 use super::text::{MetricWriter, label};
 
@@ -98,42 +98,85 @@ const COUNTS: [QueueMetric; 9] = [
     ),
 ];
 
+const DROPPED_HELP: &str = "Messages that a rule has dropped.";
 const AGE_HELP: &str = "The age of the oldest message that is ready or held.";
 
 /// Renders the totals over all queues.
-pub(super) fn render(text: &mut String, stats: &[QueueStats]) {
+pub(super) fn render(text: &mut String, stats: &[QueueStats], dropped_with_queues: u64) {
     for ([name, _], kind, help, of) in COUNTS {
         let total: u64 = stats.iter().map(|part| of(&part.counts)).sum();
         MetricWriter::begin(text, name, kind, help).add("", total);
     }
+    let dropped = dropped_in(stats.iter().map(|part| &part.counts));
+    let mut series = MetricWriter::begin(
+        text,
+        "strandline_queues_dropped_total",
+        "counter",
+        DROPPED_HELP,
+    );
+    let reasons = DropReason::ALL.map(|reason| (reason.name(), dropped.of(reason)));
+    for (reason, count) in reasons
+        .into_iter()
+        .chain([("queue_unused", dropped_with_queues)])
+    {
+        series.add(&label("reason", reason), count);
+    }
+    drop(series);
     let name = "strandline_queues_oldest_age_seconds";
     let oldest = oldest_seconds(stats.iter().map(|part| &part.counts));
-    MetricWriter::begin(text, name, "gauge", AGE_HELP).add("", oldest);
+    let mut series = MetricWriter::begin(text, name, "gauge", AGE_HELP);
+    if let Some(oldest) = oldest {
+        series.add("", oldest);
+    }
 }
 
 /// Renders each queue, summed over its partitions.
 pub(super) fn render_each(text: &mut String, stats: &[QueueStats]) {
-    let mut queues: BTreeMap<String, Vec<&QueueCounts>> = BTreeMap::new();
+    let mut queues: BTreeMap<String, Vec<QueueCounts>> = BTreeMap::new();
     for part in stats {
         let path = part.queue.path();
         let (vhost, name) = (label("vhost", &path.vhost), label("queue", &path.name));
         let parts = queues.entry(format!("{vhost},{name}")).or_default();
-        parts.push(&part.counts);
+        parts.push(part.counts);
     }
     for ([_, name], kind, help, of) in COUNTS {
         let mut series = MetricWriter::begin(text, name, kind, help);
         for (labels, parts) in &queues {
-            series.add(labels, parts.iter().copied().map(of).sum::<u64>());
+            series.add(labels, parts.iter().map(of).sum::<u64>());
         }
     }
+    let mut series = MetricWriter::begin(
+        text,
+        "strandline_queue_dropped_total",
+        "counter",
+        DROPPED_HELP,
+    );
+    for (labels, parts) in &queues {
+        for (reason, count) in dropped_in(parts.iter()).iter() {
+            series.add(
+                &format!("{labels},{}", label("reason", reason.name())),
+                count,
+            );
+        }
+    }
+    drop(series);
     let name = "strandline_queue_oldest_age_seconds";
     let mut ages = MetricWriter::begin(text, name, "gauge", AGE_HELP);
     for (labels, parts) in &queues {
-        ages.add(labels, oldest_seconds(parts.iter().copied()));
+        if let Some(oldest) = oldest_seconds(parts.iter()) {
+            ages.add(labels, oldest);
+        }
     }
 }
 
-fn oldest_seconds<'a>(parts: impl Iterator<Item = &'a QueueCounts>) -> f64 {
-    let oldest = parts.filter_map(|counts| counts.oldest_age).max();
-    oldest.unwrap_or_default().as_secs_f64()
+fn dropped_in<'a>(parts: impl Iterator<Item = &'a QueueCounts>) -> DropCounts {
+    parts.fold(DropCounts::default(), |sum, part| sum.plus(&part.dropped))
+}
+
+/// `None` if a part has messages whose age is not known yet.
+fn oldest_seconds<'a>(mut parts: impl Iterator<Item = &'a QueueCounts>) -> Option<f64> {
+    parts.try_fold(0.0_f64, |oldest, counts| match counts.oldest_age {
+        Some(age) => Some(oldest.max(age.as_secs_f64())),
+        None => (counts.ready + counts.held == 0).then_some(oldest),
+    })
 }

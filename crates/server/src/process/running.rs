@@ -255,10 +255,12 @@ fn follow_security(process: &BrokerProcess, broker: &Arc<Broker>) -> JoinSet<()>
     security::share_assumptions(broker, &tls, process.directory.previous_start_registered());
     tasks.spawn(security::enforce_closed(broker.clone(), tls));
     tasks.spawn(security::record_closed_changes(broker.clone(), file));
+    let settings = &process.settings.security;
+    if settings.allow_plaintext_passwords {
+        broker.allow_plaintext_passwords();
+    }
     if let Some(keys) = process.jwt_keys.clone() {
-        broker.set_jwt_verifier(keys.verifier());
-        let interval = process.settings.security.key_reload_interval;
-        tasks.spawn(keys.follow(broker.clone(), interval));
+        keys.start(broker, settings.key_reload_interval, &mut tasks);
     }
     tasks
 }

@@ -90,3 +90,41 @@ async fn follow_assumptions(broker: &Broker, tls: &BrokerTls) {
     };
     tokio::join!(reports, opening);
 }
+
+#[cfg(test)]
+mod tests {
+    use broker_fixture::{Stage, eventually};
+    use metadata::{AccessChange, Command};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_closed_period_that_ends_before_the_registration_cuts_no_connection() {
+        let mut stage = Stage::of(3).await;
+        let first = stage.broker(0).clone();
+        let set_closed = async |is_closed| {
+            let command = Command::ChangeAccess(AccessChange::SetClosed(is_closed));
+            first.change(command).await.unwrap();
+        };
+        // The first access command needs every broker.
+        set_closed(false).await;
+        stage.stop(2).await;
+        stage.lose_proposals(2, true);
+        stage.start(2).await;
+        let (late, tls) = (stage.broker(2).clone(), BrokerTls::default());
+        let enforcing = tokio::spawn(enforce_closed(late.clone(), tls.clone()));
+        let known = tls.closed_knowledge();
+        for is_closed in [true, false] {
+            set_closed(is_closed).await;
+            eventually("it is applied", async || late.is_closed() == is_closed).await;
+            assert_eq!(*known.borrow(), tls::ClosedKnowledge::default());
+        }
+        stage.lose_proposals(2, false);
+        let is_followed = async || known.borrow().applied == Some(false);
+        eventually("it follows from the registration on", is_followed).await;
+        enforcing.abort();
+        for broker in stage.running() {
+            stage.stop(broker).await;
+        }
+    }
+}

@@ -1,4 +1,4 @@
-//! Loads the identity provider's public keys, and reloads them periodically.
+//! Loads the identity provider's public keys from a file, and reloads them periodically.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -8,12 +8,15 @@ use std::time::Duration;
 use broker::Broker;
 use credentials::{JwtKeysError, JwtSettings, JwtVerifier};
 use thiserror::Error;
+use tls::{HttpsDialer, TlsError};
+use tokio::task::JoinSet;
 
-use crate::settings::JwtProvider;
+use super::jwt_fetch::JwtKeyFetcher;
+use crate::settings::{JwtKeySource, JwtProvider};
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// Why the file of `jwt_keys` cannot be used.
+/// Why the file of `jwt_keys` or `jwt_ca` cannot be used.
 #[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum JwtKeyFileError {
@@ -21,12 +24,55 @@ pub enum JwtKeyFileError {
     Unreadable { path: PathBuf, source: io::Error },
     #[error("jwt_keys = {}: {source}", path.display())]
     Invalid { path: PathBuf, source: JwtKeysError },
+    #[error("jwt_ca: {0}")]
+    Ca(#[from] TlsError),
+}
+
+/// The provider's keys, wherever they come from.
+#[derive(Clone)]
+pub(crate) enum JwtKeys {
+    File(JwtKeyFile),
+    Fetched(Box<JwtKeyFetcher>),
+}
+
+impl JwtKeys {
+    /// Reads the files that the settings name. It fetches nothing: a broker must start while its provider is down.
+    pub(crate) fn load(provider: &JwtProvider) -> Result<Self, JwtKeyFileError> {
+        if let Some(ca) = &provider.ca {
+            HttpsDialer::load(Some(ca))?;
+        }
+        let fetched = |url, is_discovery| {
+            Self::Fetched(Box::new(JwtKeyFetcher::new(provider, url, is_discovery)))
+        };
+        Ok(match &provider.keys {
+            JwtKeySource::File(path) => Self::File(JwtKeyFile::load(path, &provider.claims)?),
+            JwtKeySource::Url(url) => fetched(url, false),
+            JwtKeySource::Discovery(url) => fetched(url, true),
+        })
+    }
+
+    /// Gives the broker its keys, and spawns the task that keeps them current. `interval` is `key_reload_interval`.
+    pub(crate) fn start(self, broker: &Arc<Broker>, interval: Duration, tasks: &mut JoinSet<()>) {
+        let broker = broker.clone();
+        match self {
+            Self::File(file) => {
+                broker.set_jwt_verifier(file.verifier());
+                tasks.spawn(file.follow(broker, interval));
+            }
+            Self::Fetched(fetcher) => {
+                let requests = broker.jwt_key_requests();
+                let install = move |verifier| broker.set_jwt_verifier(Arc::new(verifier));
+                tasks.spawn(fetcher.follow(requests, interval, install));
+            }
+        }
+    }
 }
 
 /// The keys in force, and the file that they come from.
 #[derive(Clone)]
 pub(crate) struct JwtKeyFile {
-    provider: JwtProvider,
+    path: PathBuf,
+    claims: JwtSettings,
     content: Vec<u8>,
     verifier: Arc<JwtVerifier>,
     /// The error of the last reload, which has been logged.
@@ -34,22 +80,23 @@ pub(crate) struct JwtKeyFile {
 }
 
 impl JwtKeyFile {
-    pub(crate) fn load(provider: &JwtProvider) -> Result<Self, JwtKeyFileError> {
-        let content = read(&provider.keys)?;
+    fn load(path: &Path, claims: &JwtSettings) -> Result<Self, JwtKeyFileError> {
+        let content = read(path)?;
         Ok(Self {
-            verifier: parse(provider, &content)?,
-            provider: provider.clone(),
+            verifier: parse(path, claims, &content)?,
+            path: path.to_owned(),
+            claims: claims.clone(),
             content,
             last_error: None,
         })
     }
 
-    pub(crate) fn verifier(&self) -> Arc<JwtVerifier> {
+    fn verifier(&self) -> Arc<JwtVerifier> {
         self.verifier.clone()
     }
 
     /// Reloads the file on a blocking thread and gives new keys to the broker, until dropped.
-    pub(crate) async fn follow(mut self, broker: Arc<Broker>, interval: Duration) {
+    async fn follow(mut self, broker: Arc<Broker>, interval: Duration) {
         loop {
             tokio::time::sleep(interval).await;
             let reload = tokio::task::spawn_blocking(move || {
@@ -63,7 +110,7 @@ impl JwtKeyFile {
             self = file;
             if is_changed {
                 broker.set_jwt_verifier(self.verifier());
-                tracing::info!(file = %self.provider.keys.display(), "reloaded the JWT keys");
+                tracing::info!(file = %self.path.display(), "reloaded the JWT keys");
             }
         }
     }
@@ -84,11 +131,11 @@ impl JwtKeyFile {
     }
 
     fn try_reload(&mut self) -> Result<bool, JwtKeyFileError> {
-        let content = read(&self.provider.keys)?;
+        let content = read(&self.path)?;
         if content == self.content {
             return Ok(false);
         }
-        self.verifier = parse(&self.provider, &content)?;
+        self.verifier = parse(&self.path, &self.claims, &content)?;
         self.content = content;
         Ok(true)
     }
@@ -111,16 +158,15 @@ fn read(path: &Path) -> Result<Vec<u8>, JwtKeyFileError> {
     })
 }
 
-fn parse(provider: &JwtProvider, content: &[u8]) -> Result<Arc<JwtVerifier>, JwtKeyFileError> {
-    let settings = JwtSettings {
-        issuer: provider.issuer.clone(),
-        audience: provider.audience.clone(),
-        user_claim: provider.user_claim.clone(),
-    };
-    match JwtVerifier::new(content, settings) {
+fn parse(
+    path: &Path,
+    claims: &JwtSettings,
+    content: &[u8],
+) -> Result<Arc<JwtVerifier>, JwtKeyFileError> {
+    match JwtVerifier::new(content, claims.clone()) {
         Ok(verifier) => Ok(Arc::new(verifier)),
         Err(source) => Err(JwtKeyFileError::Invalid {
-            path: provider.keys.clone(),
+            path: path.to_owned(),
             source,
         }),
     }
@@ -140,17 +186,18 @@ mod tests {
     #[test]
     fn an_invalid_file_is_refused_at_first_and_later_leaves_the_previous_keys_in_force() {
         let directory = tempfile::TempDir::new().unwrap();
-        let provider = JwtProvider {
-            keys: directory.path().join("keys.json"),
+        let path = directory.path().join("keys.json");
+        let claims = JwtSettings {
             issuer: "issuer".to_owned(),
             audience: "audience".to_owned(),
+            audience_claim: "aud".to_owned(),
             user_claim: "sub".to_owned(),
         };
-        let write = |content: &str| std::fs::write(&provider.keys, content).unwrap();
-        let refusal = JwtKeyFile::load(&provider).err().unwrap().to_string();
+        let write = |content: &str| std::fs::write(&path, content).unwrap();
+        let refusal = JwtKeyFile::load(&path, &claims).err().unwrap().to_string();
         assert!(refusal.contains("keys.json cannot be read"), "{refusal}");
         write(&key_set("first"));
-        let mut file = JwtKeyFile::load(&provider).unwrap();
+        let mut file = JwtKeyFile::load(&path, &claims).unwrap();
         let first = file.verifier();
         assert!(!file.reload());
         write("{");

@@ -5,11 +5,14 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use credentials::JwtSettings;
+
 use super::error::SettingsError;
 use super::kind::FilePath;
 use super::setting::Setting;
 use super::sources::Sources;
 use super::table;
+use crate::security::ProviderUrl;
 
 /// The admin socket's default name in the data directory.
 const ADMIN_SOCKET_FILE: &str = "admin.sock";
@@ -25,6 +28,7 @@ pub struct ServerSecurity {
     pub tls_client_ca: Option<PathBuf>,
     pub tls_names: Vec<String>,
     pub require_tls: bool,
+    pub allow_plaintext_passwords: bool,
     pub key_reload_interval: Duration,
     pub jwt: Option<JwtProvider>,
     pub session_lifetime_max: Option<Duration>,
@@ -36,10 +40,21 @@ pub struct ServerSecurity {
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JwtProvider {
-    pub keys: PathBuf,
-    pub issuer: String,
-    pub audience: String,
-    pub user_claim: String,
+    pub(crate) keys: JwtKeySource,
+    pub claims: JwtSettings,
+    pub ca: Option<PathBuf>,
+    pub refresh_interval: Duration,
+}
+
+/// Where an identity provider's public keys come from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum JwtKeySource {
+    /// A file with the keys.
+    File(PathBuf),
+    /// A URL with the keys.
+    Url(ProviderUrl),
+    /// The issuer's OpenID configuration, which names their URL.
+    Discovery(ProviderUrl),
 }
 
 impl ServerSecurity {
@@ -55,6 +70,7 @@ impl ServerSecurity {
             tls_client_ca: key_file(sources, &table::TLS_CLIENT_CA)?,
             tls_names: sources.optional(&table::TLS_NAMES)?.unwrap_or_default(),
             require_tls: sources.value(&table::REQUIRE_TLS)?,
+            allow_plaintext_passwords: sources.value(&table::ALLOW_PLAINTEXT_PASSWORDS)?,
             key_reload_interval: sources.value(&table::KEY_RELOAD_INTERVAL)?,
             jwt: jwt_provider(sources)?,
             session_lifetime_max: sources.optional(&table::SESSION_LIFETIME_MAX)?,
@@ -82,8 +98,8 @@ impl ServerSecurity {
             (table::TLS_KEY.name, "tls_certificate, its certificate")
         } else if self.tls_client_ca.is_some() && lacks_tls {
             (table::TLS_CLIENT_CA.name, TLS)
-        } else if self.jwt.is_some() && lacks_tls {
-            (table::JWT_KEYS.name, TLS)
+        } else if self.jwt.is_some() && lacks_tls && !self.allow_plaintext_passwords {
+            (table::JWT_ISSUER.name, TLS)
         } else if self.require_tls && lacks_tls {
             (table::REQUIRE_TLS.name, TLS)
         } else if self.require_tls && !has_key && !is_standalone {
@@ -132,26 +148,61 @@ fn key_file(
 }
 
 fn jwt_provider(sources: &Sources<'_>) -> Result<Option<JwtProvider>, SettingsError> {
+    const FETCHED: &str = "JWT keys that are fetched from a URL";
+    let needs = |setting, needs| Err(SettingsError::Needs { setting, needs });
     let keys = key_file(sources, &table::JWT_KEYS)?;
-    let issuer = sources.optional(&table::JWT_ISSUER)?;
-    let audience = sources.optional(&table::JWT_AUDIENCE)?;
+    let ca = key_file(sources, &table::JWT_CA)?;
+    let refresh_interval = sources.value(&table::JWT_REFRESH_INTERVAL)?;
+    let audience_claim = sources.value(&table::JWT_AUDIENCE_CLAIM)?;
     let user_claim = sources.value(&table::JWT_USER_CLAIM)?;
-    let (setting, needs) = match (keys, issuer, audience) {
-        (None, None, None) => return Ok(None),
-        (Some(keys), Some(issuer), Some(audience)) => {
-            return Ok(Some(JwtProvider {
-                keys,
-                issuer,
-                audience,
-                user_claim,
-            }));
+    let issuer = sources.optional(&table::JWT_ISSUER)?;
+    let (issuer, audience) = match (issuer, sources.optional(&table::JWT_AUDIENCE)?) {
+        (Some(issuer), Some(audience)) => (issuer, audience),
+        _ if keys.is_some() => {
+            let both =
+                "jwt_issuer and jwt_audience, or tokens meant for other services would be accepted";
+            return needs(table::JWT_KEYS.name, both);
         }
-        (Some(_), ..) => (
-            table::JWT_KEYS.name,
-            "jwt_issuer and jwt_audience, or tokens meant for other services would be accepted",
-        ),
-        (None, Some(_), _) => (table::JWT_ISSUER.name, table::JWT_KEYS.name),
-        (None, None, Some(_)) => (table::JWT_AUDIENCE.name, table::JWT_KEYS.name),
+        (Some(_), None) => return needs(table::JWT_ISSUER.name, table::JWT_AUDIENCE.name),
+        (None, Some(_)) => return needs(table::JWT_AUDIENCE.name, table::JWT_ISSUER.name),
+        (None, None) if ca.is_some() => return needs(table::JWT_CA.name, FETCHED),
+        (None, None) => return Ok(None),
     };
-    Err(SettingsError::Needs { setting, needs })
+    let keys = jwt_key_source(keys, &issuer)?;
+    if ca.is_some() && matches!(keys, JwtKeySource::File(_)) {
+        return needs(table::JWT_CA.name, FETCHED);
+    }
+    let claims = JwtSettings {
+        issuer,
+        audience,
+        audience_claim,
+        user_claim,
+    };
+    Ok(Some(JwtProvider {
+        keys,
+        claims,
+        ca,
+        refresh_interval,
+    }))
+}
+
+fn jwt_key_source(keys: Option<PathBuf>, issuer: &str) -> Result<JwtKeySource, SettingsError> {
+    let Some(keys) = keys else {
+        // OpenID Connect Discovery 1.0 §4.
+        let issuer = issuer.trim_end_matches('/');
+        let url = ProviderUrl::parse(&format!("{issuer}/.well-known/openid-configuration"));
+        return url
+            .map(JwtKeySource::Discovery)
+            .ok_or(SettingsError::Needs {
+                setting: table::JWT_ISSUER.name,
+                needs: "jwt_keys, unless it is an https URL",
+            });
+    };
+    let Some(url) = keys.to_str().filter(|text| text.contains("://")) else {
+        return Ok(JwtKeySource::File(keys));
+    };
+    ProviderUrl::parse(url).map(JwtKeySource::Url).ok_or(SettingsError::Needs {
+        setting: table::JWT_KEYS.name,
+        needs: "a file, or an https URL without a user and password; only loopback may use http",
+    })
 }

@@ -1,6 +1,7 @@
 //! Closes and opens the cluster, and manages its rules and quotas.
 
 use std::net::IpAddr;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use model::BrokerId;
 use model::access::{AccessRule, Finding, Grantee, Operation, Principal, QuotaChange, Resource};
@@ -45,6 +46,8 @@ pub struct AccessReport {
     pub silent_brokers: Vec<BrokerId>,
     /// Number of findings that the brokers dropped for newer ones.
     pub dropped: u64,
+    /// The stored rules and passwords that have no effect, or more than they seem to, as sentences.
+    pub warnings: Vec<String>,
 }
 
 /// What the rules say about a request.
@@ -78,7 +81,21 @@ pub struct RulesChanged {
     pub removed: u64,
 }
 
+pub(super) type PendingBrokers = Arc<Mutex<Vec<BrokerId>>>;
+
 impl Admin {
+    /// The brokers that did not confirm, within two seconds, the last [`Admin::update_user`], [`Admin::delete_user`],
+    /// [`Admin::delete_token`] or [`Admin::update_rules`] of this handle or a clone. They may still serve clients as before.
+    pub fn pending_brokers(&self) -> Vec<BrokerId> {
+        (self.pending.lock().unwrap_or_else(PoisonError::into_inner)).clone()
+    }
+
+    pub(super) fn set_pending(&self, brokers: Vec<i32>) -> Result<(), CallError> {
+        let brokers = self.checked(wire::brokers(brokers))?;
+        *self.pending.lock().unwrap_or_else(PoisonError::into_inner) = brokers;
+        Ok(())
+    }
+
     /// Returns this client's principal and the cluster's security state. Needs no right.
     pub async fn who_am_i(&self) -> Result<SecurityStatus, CallError> {
         let request = v1::WhoAmIRequest {};
@@ -146,7 +163,37 @@ impl Admin {
         })
     }
 
+    /// Asks whether this client may perform an operation. It needs no right, and an open cluster allows everything.
+    pub async fn check_own_access(
+        &self,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Result<bool, CallError> {
+        let query = v1::AccessQuery {
+            operation: i32::from(operation.code()),
+            resource_type: i32::from(resource.kind.code()),
+            name: Some(resource.name.to_owned()),
+        };
+        let request = v1::CheckOwnAccessRequest {
+            queries: vec![query],
+        };
+        let answer = self
+            .client
+            .call(RetryPolicy::Always, request, SecurityApi::check_own_access)
+            .await?;
+        self.checked(
+            answer
+                .allowed
+                .first()
+                .copied()
+                .ok_or("the verdict is missing"),
+        )
+    }
+
     /// Adds and removes rules, all or none. Adding an existing rule or removing a missing one is no error.
+    ///
+    /// A rule on the topics `*` also covers queues and exchanges, unless it is added with its
+    /// [`AccessRule::topics_only_mark`].
     pub async fn update_rules(
         &self,
         add: &[AccessRule],
@@ -160,13 +207,15 @@ impl Admin {
             .client
             .call(RetryPolicy::IfNotDone, request, SecurityApi::update_rules)
             .await?;
+        self.set_pending(answer.pending_brokers)?;
         Ok(RulesChanged {
             added: self.checked(wire::count("added", answer.added))?,
             removed: self.checked(wire::count("removed", answer.removed))?,
         })
     }
 
-    /// Lists the rules that name `grantee`, or all, sorted by grantee and resource.
+    /// Lists the rules that name `grantee`, or all, sorted by grantee and resource. A rule that leaves out queues and
+    /// exchanges is followed by its [`AccessRule::topics_only_mark`].
     pub async fn list_rules(
         &self,
         grantee: Option<&Grantee>,
@@ -181,7 +230,7 @@ impl Admin {
                 .call(RetryPolicy::Always, request, SecurityApi::list_rules)
                 .await?;
             for rule in &page.rules {
-                rules.push(self.checked(rule.to_model())?);
+                rules.extend(self.checked(rule.to_model_with_mark())?);
             }
             after = page.rules.pop();
             if !page.more || after.is_none() {
@@ -232,5 +281,6 @@ fn read_report(answer: v1::GetReportResponse) -> Result<AccessReport, Problem> {
         obstacles: answer.obstacles,
         silent_brokers: wire::brokers(answer.silent_brokers)?,
         dropped: wire::count("dropped", answer.dropped)?,
+        warnings: answer.warnings,
     })
 }

@@ -32,7 +32,7 @@ pub struct PartitionDescription {
     pub replicas: Vec<BrokerId>,
     /// The in-sync replicas.
     pub in_sync: Vec<BrokerId>,
-    /// The first available offset.
+    /// The first available offset. [`crate::MeasuredTopic`] says whether the offsets and `bytes` are known.
     pub log_start: Offset,
     /// End offset of the readable records (exclusive).
     pub high_watermark: Offset,
@@ -44,7 +44,7 @@ pub struct PartitionDescription {
     pub removing: Vec<BrokerId>,
     /// Incremented by each reassignment of the replicas.
     pub epoch: u64,
-    /// Bytes on the responding broker's disk.
+    /// Bytes on the responding broker's disk, or on the leader's if the responding broker has no open replica.
     pub bytes: u64,
     /// Why the partition is unavailable, if it is.
     pub problem: Option<Refusal>,
@@ -99,7 +99,7 @@ pub struct ConfigDescription {
 }
 
 impl TopicDescription {
-    pub(super) fn read(info: v1::TopicInfo) -> Result<Self, Problem> {
+    pub(crate) fn read(info: v1::TopicInfo) -> Result<Self, Problem> {
         let configs = info.configs.into_iter().map(|config| ConfigDescription {
             name: config.name,
             value: config.value,

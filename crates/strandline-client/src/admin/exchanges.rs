@@ -91,14 +91,7 @@ impl Admin {
     pub async fn create_exchange(&self, exchange: ExchangeDescription) -> Result<bool, CallError> {
         let request = v1::CreateExchangeRequest {
             vhost: self.vhost.clone(),
-            exchange: Some(v1::ExchangeInfo {
-                name: exchange.name,
-                r#type: exchange.kind,
-                transient: exchange.is_transient,
-                auto_delete: exchange.is_auto_delete,
-                internal: exchange.is_internal,
-                arguments: table_field(exchange.arguments),
-            }),
+            exchange: Some(exchange.field()),
         };
         let call = self
             .client
@@ -259,6 +252,17 @@ impl Admin {
 }
 
 impl ExchangeDescription {
+    pub(super) fn field(self) -> v1::ExchangeInfo {
+        v1::ExchangeInfo {
+            name: self.name,
+            r#type: self.kind,
+            transient: self.is_transient,
+            auto_delete: self.is_auto_delete,
+            internal: self.is_internal,
+            arguments: table_field(self.arguments),
+        }
+    }
+
     fn read(info: v1::ExchangeInfo) -> Self {
         Self {
             name: info.name,
@@ -297,7 +301,7 @@ impl BindingDescription {
         }
     }
 
-    fn field(self) -> v1::BindingInfo {
+    pub(super) fn field(self) -> v1::BindingInfo {
         v1::BindingInfo {
             source: self.source,
             destination: Some(self.destination.field()),

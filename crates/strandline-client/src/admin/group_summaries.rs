@@ -35,9 +35,9 @@ pub struct GroupSearch {
 pub enum GroupSearchState {
     /// Not idle.
     Active,
-    /// Behind, catching up, falling back or stuck.
+    /// Behind, catching up, falling back, stuck or abandoned.
     Behind,
-    /// Without members or recent commits.
+    /// Not behind, and without members or recent commits.
     Idle,
 }
 
@@ -70,8 +70,12 @@ pub enum ConsumerProgress {
     FallingBack,
     /// Behind in a partition whose committed offset has not moved for 60 s.
     Stuck,
-    /// No members, and no commit for 60 s.
+    /// Not behind, without members, and no commit for 60 s.
     Idle,
+    /// Behind, without members, and no commit for 60 s.
+    Abandoned,
+    /// Not behind, and without members, but with a commit in the last 60 s.
+    NoMembers,
 }
 
 /// A group's lag over all its topics. `None` is unknown unless a field says otherwise.
@@ -203,6 +207,8 @@ impl ConsumerProgress {
             Self::FallingBack => "falling-back",
             Self::Stuck => "stuck",
             Self::Idle => "idle",
+            Self::Abandoned => "abandoned",
+            Self::NoMembers => "no-members",
         }
     }
 
@@ -215,6 +221,8 @@ impl ConsumerProgress {
             v1::GroupProgress::FallingBack => Some(Self::FallingBack),
             v1::GroupProgress::Stuck => Some(Self::Stuck),
             v1::GroupProgress::Idle => Some(Self::Idle),
+            v1::GroupProgress::Abandoned => Some(Self::Abandoned),
+            v1::GroupProgress::NoMembers => Some(Self::NoMembers),
         }
     }
 }

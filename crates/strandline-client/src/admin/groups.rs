@@ -19,7 +19,7 @@ pub struct GroupListing {
     pub group: String,
     /// `empty`, `stable`, `reconciling` …
     pub state: String,
-    /// `consumer` or `classic`; empty if the group has no members.
+    /// `consumer` or `classic`, or empty if such a group has no members; `share` for a share group.
     pub protocol: String,
     /// Number of members.
     pub members: u64,
@@ -136,7 +136,8 @@ impl Admin {
     }
 
     /// Resets the committed offsets of a group without members. A topic with an empty partition list selects all its
-    /// partitions; empty `partitions` selects every partition with a committed offset. `dry_run` changes nothing.
+    /// partitions; empty `partitions` selects every partition with a committed offset. `dry_run` changes nothing,
+    /// and returns the errors that the reset would get.
     ///
     /// Per-partition errors are in the result.
     pub async fn reset_offsets(

@@ -20,7 +20,7 @@ pub struct ClusterFindings {
     pub omitted: u64,
     /// How current and complete they are.
     pub coverage: SummaryCoverage,
-    /// False if the caller may not describe the cluster, or one of its topics or groups, and so may miss findings.
+    /// False if the caller may not describe the cluster, or one of its topics, groups or queues, and so may miss findings.
     pub is_whole_cluster: bool,
 }
 
@@ -50,6 +50,10 @@ pub struct ClusterFinding {
     pub group: Option<String>,
     /// The broker concerned.
     pub broker: Option<BrokerId>,
+    /// The queue concerned.
+    pub queue: Option<String>,
+    /// That queue's vhost.
+    pub vhost: Option<String>,
 }
 
 /// A broker's disk and traffic. `None` is unknown unless a field says otherwise.
@@ -126,6 +130,8 @@ fn read_finding(info: v1::HealthFinding) -> Result<ClusterFinding, Problem> {
         topic: info.topic,
         partition: info.partition.map(wire::partition).transpose()?,
         group: info.group,
+        queue: info.queue,
+        vhost: info.vhost,
         broker: info.broker.map(wire::broker).transpose()?,
     })
 }

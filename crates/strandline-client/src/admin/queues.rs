@@ -1,5 +1,7 @@
 //! Creates, describes, purges and deletes queues.
 
+use std::collections::BTreeMap;
+
 use std::time::Duration;
 
 use model::Timestamp;
@@ -66,22 +68,7 @@ impl Admin {
 
     /// Creates a queue, unless it exists with these settings. Other settings fail with `DECLARED_DIFFERENTLY`.
     pub async fn create_queue(&self, queue: NewQueue) -> Result<CreatedQueue, CallError> {
-        let start = match queue.start {
-            QueueStart::Earliest => None,
-            QueueStart::Latest => Some(Start::Latest(true)),
-            QueueStart::Since(time) => Some(Start::SinceMs(time.as_millis())),
-            QueueStart::Ago(age) => Some(Start::AgoMs(wire::millis_field(age))),
-        };
-        let request = v1::CreateQueueRequest {
-            vhost: self.vhost.clone(),
-            name: queue.name,
-            window: queue.topic.map(|topic| v1::QueueWindow { topic, start }),
-            options: Some(queue.options.field()),
-            arguments: table_field(queue.arguments),
-            amqp_defaults: queue.amqp_defaults,
-            transient: queue.is_transient,
-            auto_delete: queue.is_auto_delete,
-        };
+        let request = queue.request(self.vhost.clone());
         let answer = self
             .client
             .call(RetryPolicy::Always, request, Queues::create_queue)
@@ -95,6 +82,14 @@ impl Admin {
 
     /// Returns a queue with its settings, counts and partitions.
     pub async fn describe_queue(&self, name: &str) -> Result<QueueDescription, CallError> {
+        Ok(self.describe_queue_with_drops(name).await?.0)
+    }
+
+    /// Also returns how many messages its rules have dropped, by reason. That is `None` if a broker does not count them.
+    pub async fn describe_queue_with_drops(
+        &self,
+        name: &str,
+    ) -> Result<(QueueDescription, Option<BTreeMap<String, u64>>), CallError> {
         let request = v1::DescribeQueueRequest {
             vhost: self.vhost.clone(),
             queue: name.to_owned(),
@@ -103,8 +98,15 @@ impl Admin {
             .client
             .call(RetryPolicy::Always, request, Queues::describe_queue)
             .await?;
-        self.client
-            .checked(QueueDescription::read(answer.queue, answer.partitions))
+        let dropped = answer.queue.as_ref().and_then(|it| it.dropped.clone());
+        let dropped = dropped.map(|dropped| -> Result<_, crate::wire::Problem> {
+            let counts = dropped.by_reason.into_iter();
+            counts
+                .map(|(reason, count)| Ok((reason, crate::wire::count("by_reason", count)?)))
+                .collect()
+        });
+        let queue = QueueDescription::read(answer.queue, answer.partitions);
+        (self.client).checked(queue.and_then(|queue| Ok((queue, dropped.transpose()?))))
     }
 
     /// Lists the queues whose names start with `prefix`, sorted by name.
@@ -161,5 +163,26 @@ impl Admin {
             .await?;
         self.client
             .checked(wire::count("messages", answer.messages))
+    }
+}
+
+impl NewQueue {
+    pub(super) fn request(self, vhost: String) -> v1::CreateQueueRequest {
+        let start = match self.start {
+            QueueStart::Earliest => None,
+            QueueStart::Latest => Some(Start::Latest(true)),
+            QueueStart::Since(time) => Some(Start::SinceMs(time.as_millis())),
+            QueueStart::Ago(age) => Some(Start::AgoMs(wire::millis_field(age))),
+        };
+        v1::CreateQueueRequest {
+            vhost,
+            name: self.name,
+            window: self.topic.map(|topic| v1::QueueWindow { topic, start }),
+            options: Some(self.options.field()),
+            arguments: table_field(self.arguments),
+            amqp_defaults: self.amqp_defaults,
+            transient: self.is_transient,
+            auto_delete: self.is_auto_delete,
+        }
     }
 }

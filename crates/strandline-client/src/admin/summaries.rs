@@ -17,6 +17,11 @@ pub struct SummaryCoverage {
     pub as_of: Timestamp,
     /// The brokers whose samples are missing: they did not respond, or their version takes none.
     pub missing_brokers: Vec<BrokerId>,
+    /// Those of them that are reachable, but took more than 1 s.
+    pub slow_brokers: Vec<BrokerId>,
+    /// Those of them whose version does not take the sample; with findings also those that are not missing, but whose
+    /// version does not sample queues.
+    pub outdated_brokers: Vec<BrokerId>,
     /// Whether some groups are missing because they have no coordinator.
     pub lacks_coordinator: bool,
 }
@@ -59,15 +64,23 @@ impl SummaryCoverage {
         Ok(Self {
             as_of: Timestamp::from_millis(info.as_of_ms),
             missing_brokers: wire::brokers(info.missing_brokers)?,
+            slow_brokers: wire::brokers(info.slow_brokers)?,
+            outdated_brokers: wire::brokers(info.outdated_brokers)?,
             lacks_coordinator: info.lacks_coordinator,
         })
     }
 
     fn include(&mut self, earlier: Self) {
         self.as_of = self.as_of.min(earlier.as_of);
-        self.missing_brokers.extend(earlier.missing_brokers);
-        self.missing_brokers.sort_unstable();
-        self.missing_brokers.dedup();
+        for (brokers, more) in [
+            (&mut self.missing_brokers, earlier.missing_brokers),
+            (&mut self.slow_brokers, earlier.slow_brokers),
+            (&mut self.outdated_brokers, earlier.outdated_brokers),
+        ] {
+            brokers.extend(more);
+            brokers.sort_unstable();
+            brokers.dedup();
+        }
         self.lacks_coordinator |= earlier.lacks_coordinator;
     }
 }

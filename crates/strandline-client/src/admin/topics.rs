@@ -10,7 +10,7 @@ use super::description::TopicDescription;
 use crate::call_error::CallError;
 use crate::refusal::Refusal;
 use crate::unary::{RetryPolicy, Topics};
-use crate::wire;
+use crate::{MeasuredTopic, wire};
 
 /// A topic to create. The broker validates the fields.
 #[derive(Clone, Debug, Default)]
@@ -87,6 +87,11 @@ impl Admin {
 
     /// Returns a topic with its partitions and configs.
     pub async fn get_topic(&self, name: &str) -> Result<TopicDescription, CallError> {
+        Ok(self.measure_topic(name).await?.topic)
+    }
+
+    /// Like [`Self::get_topic`], and says which partitions' offsets and sizes are unknown.
+    pub async fn measure_topic(&self, name: &str) -> Result<MeasuredTopic, CallError> {
         let request = v1::GetTopicRequest {
             name: name.to_owned(),
         };
@@ -94,11 +99,18 @@ impl Admin {
             .client
             .call(RetryPolicy::Always, request, Topics::get_topic)
             .await?;
-        self.topic(answer.topic)
+        let info = self.checked(answer.topic.ok_or("the topic is missing"))?;
+        self.checked(MeasuredTopic::read(info))
     }
 
     /// Lists the topics whose names start with `prefix`, sorted by name, without configs.
     pub async fn list_topics(&self, prefix: &str) -> Result<Vec<TopicDescription>, CallError> {
+        let topics = self.measure_topics(prefix).await?.into_iter();
+        Ok(topics.map(|measured| measured.topic).collect())
+    }
+
+    /// Like [`Self::list_topics`], and says which partitions' offsets and sizes are unknown.
+    pub async fn measure_topics(&self, prefix: &str) -> Result<Vec<MeasuredTopic>, CallError> {
         let page = |page_token| async move {
             let request = v1::ListTopicsRequest {
                 page_size: 0,
@@ -112,7 +124,7 @@ impl Admin {
             Ok((page.topics, page.next_page_token))
         };
         let topics = self.client.all_pages(page).await?.into_iter();
-        topics.map(|info| self.topic(Some(info))).collect()
+        self.checked(topics.map(MeasuredTopic::read).collect::<Result<_, _>>())
     }
 
     /// Sets configs and resets others to their defaults.

@@ -87,8 +87,8 @@ impl Admin {
         let answer = self
             .client
             .call(repeat, request, SecurityApi::update_user)
-            .await;
-        answer.map(drop)
+            .await?;
+        self.set_pending(answer.pending_brokers)
     }
 
     /// Deletes a user with its tokens, rules and quotas, and ends its sessions.
@@ -98,8 +98,8 @@ impl Admin {
         let answer = self
             .client
             .call(RetryPolicy::IfNotDone, request, SecurityApi::delete_user)
-            .await;
-        answer.map(drop)
+            .await?;
+        self.set_pending(answer.pending_brokers)
     }
 
     /// Lists the users, sorted by name.
@@ -163,8 +163,8 @@ impl Admin {
         let answer = self
             .client
             .call(RetryPolicy::IfNotDone, request, SecurityApi::delete_token)
-            .await;
-        answer.map(drop)
+            .await?;
+        self.set_pending(answer.pending_brokers)
     }
 
     /// Lists the tokens of one user, or of all, sorted by id.

@@ -3,8 +3,11 @@
 use rpc::v1;
 
 use super::Admin;
+use super::exchanges::{BindingDescription, ExchangeDescription};
+use super::queues::NewQueue;
 use crate::amqp::{AmqpTable, read_table, table_field};
 use crate::call_error::CallError;
+use crate::refusal::Refusal;
 use crate::unary::{Exchanges, RetryPolicy};
 use crate::wire;
 
@@ -21,6 +24,18 @@ pub struct PolicyDescription {
     pub priority: i32,
     /// The settings: arguments without their `x-`, such as `message-ttl`.
     pub definition: AmqpTable,
+}
+
+impl PolicyDescription {
+    fn field(self) -> v1::PolicyInfo {
+        v1::PolicyInfo {
+            name: self.name,
+            pattern: self.pattern,
+            apply_to: self.apply_to,
+            priority: self.priority,
+            definition: table_field(self.definition),
+        }
+    }
 }
 
 /// An AMQP connection.
@@ -74,18 +89,53 @@ impl Admin {
     pub async fn set_policy(&self, policy: PolicyDescription) -> Result<(), CallError> {
         let request = v1::SetPolicyRequest {
             vhost: self.vhost.clone(),
-            policy: Some(v1::PolicyInfo {
-                name: policy.name,
-                pattern: policy.pattern,
-                apply_to: policy.apply_to,
-                priority: policy.priority,
-                definition: table_field(policy.definition),
-            }),
+            policy: Some(policy.field()),
         };
         let call = self
             .client
             .call(RetryPolicy::Always, request, Exchanges::set_policy);
         call.await.map(drop)
+    }
+
+    /// Says what creating this vhost and up to 10,000 definitions in it would do, without changing anything.
+    ///
+    /// Returns a verdict for the vhost and then for each definition, in order: whether it would be created, or why it
+    /// would be refused. A broker before 0.2.0 refuses with [`Code::Unimplemented`](crate::Code::Unimplemented).
+    pub async fn check_definitions(
+        &self,
+        policies: Vec<PolicyDescription>,
+        exchanges: Vec<ExchangeDescription>,
+        queues: Vec<NewQueue>,
+        bindings: Vec<BindingDescription>,
+    ) -> Result<Vec<Result<bool, Refusal>>, CallError> {
+        let sent = 1 + policies.len() + exchanges.len() + queues.len() + bindings.len();
+        let request = v1::CheckDefinitionsRequest {
+            vhost: self.vhost.clone(),
+            policies: policies.into_iter().map(PolicyDescription::field).collect(),
+            exchanges: exchanges
+                .into_iter()
+                .map(ExchangeDescription::field)
+                .collect(),
+            queues: queues
+                .into_iter()
+                .map(|queue| queue.request(String::new()))
+                .collect(),
+            bindings: bindings
+                .into_iter()
+                .map(BindingDescription::field)
+                .collect(),
+        };
+        let call = self
+            .client
+            .call(RetryPolicy::Always, request, Exchanges::check_definitions);
+        let verdicts = self
+            .client
+            .checked(wire::each(sent, call.await?.verdicts))?;
+        let read = |verdict: v1::DefinitionVerdict| match verdict.error {
+            Some(error) => Err(error.into()),
+            None => Ok(verdict.created),
+        };
+        Ok(verdicts.into_iter().map(read).collect())
     }
 
     /// Deletes a policy.

@@ -57,6 +57,7 @@ impl SubscribeStream {
             credit_bytes: share,
             format: v1::RecordFormat::Encoded.into(),
             isolation: v1::IsolationLevel::ReadUncommitted.into(),
+            is_browsing: false,
         };
         let (requests, queue) = mpsc::unbounded_channel();
         let call = async move {

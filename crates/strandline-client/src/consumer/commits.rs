@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::{Consumer, Offsets};
 use crate::batch_consumer::ConsumeError;
+use crate::call_error::CallError;
 use crate::topic_partition::TopicPartition;
 
 /// The commit timer and the commit in flight. Only one runs at a time, so commits cannot be reordered.
@@ -120,8 +121,13 @@ impl Consumer {
     ) -> Result<(), ConsumeError> {
         let outcome = outcome.unwrap_or_else(|error| {
             // Only runtime shutdown cancels the task.
-            tracing::error!(%error, "commit task ended without a result");
-            Ok(())
+            let member = self.member.as_ref();
+            Err(ConsumeError::Call(CallError::Disconnected {
+                address: member
+                    .map(|one| one.group.client.address())
+                    .unwrap_or_default(),
+                cause: format!("the commit ended without a result: {error}"),
+            }))
         });
         if outcome.is_ok() {
             self.progress.mark_committed(&offsets);

@@ -42,3 +42,19 @@ async fn a_damaged_batch_and_later_ones_are_fetched_again() {
     assert_eq!(consumer.position(&partition), Some(Offset::new(1)));
     assert!(consumer.ready.is_none() && consumer.batches.is_reading());
 }
+
+#[tokio::test]
+async fn a_commit_whose_task_is_cancelled_fails_and_its_offsets_stay_uncommitted() {
+    let client = Client::connect("127.0.0.1:1").unwrap();
+    let partition = TopicPartition {
+        topic: TopicName::new("t").unwrap(),
+        partition: PartitionIndex::new(0),
+    };
+    let offsets = Offsets::from([(partition, Offset::new(3))]);
+    let mut consumer = Consumer::assign(&client, offsets.clone(), ConsumerSettings::default());
+    // As when its runtime shuts down.
+    let task = tokio::spawn(std::future::pending());
+    task.abort();
+    assert!(consumer.end_commit((offsets.clone(), task.await)).is_err());
+    assert_eq!(consumer.progress.uncommitted(|_| true), offsets);
+}

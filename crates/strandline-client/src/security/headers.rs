@@ -70,11 +70,6 @@ impl HeaderCredentials {
     fn header(&self) -> Result<AsciiMetadataValue, ConnectError> {
         let secret = self.secret.current();
         let text = match &self.user {
-            // RFC 7617 §2.
-            Some(user) if user.contains(':') => {
-                let problem = "a user whose name has a colon needs a token or a certificate";
-                return Err(ConnectError::invalid("the password", problem));
-            }
             Some(user) => {
                 let pair = format!("{user}:{}", secret.expose());
                 format!("Basic {}", STANDARD.encode(pair))

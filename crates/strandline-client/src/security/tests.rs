@@ -52,6 +52,10 @@ impl Ca {
 
     /// Starts a server with a certificate for `name`. It accepts client certificates of this CA only.
     async fn serve(&self, name: &str) -> String {
+        self.serve_with(self.issue(name)).await
+    }
+
+    async fn serve_with(&self, (certificate, key): (String, String)) -> String {
         #[allow(deprecated, reason = "ring has no post-quantum key exchange")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let read = |pem: String| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
@@ -59,7 +63,6 @@ impl Ca {
         roots.add(read(self.0.pem())).unwrap();
         let clients =
             WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone());
-        let (certificate, key) = self.issue(name);
         let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap();
         let config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
@@ -118,6 +121,35 @@ async fn a_wrong_name_and_an_unknown_ca_are_permanent_errors() {
     let foreign = refusal(&Ca::new("theirs").serve(BROKER).await, ca.trusted()).await;
     assert!(foreign.message.contains("unknown CA"), "{foreign}");
     assert_eq!(foreign.reason, TLS_FAILED);
+}
+
+#[tokio::test]
+async fn a_self_signed_certificate_is_accepted_if_it_is_trusted_current_and_has_the_name() {
+    let ca = Ca::new("ours");
+    for (name, last_year, is_trusted, problem) in [
+        ("127.0.0.1", 4000, true, None),
+        ("127.0.0.1", 4000, false, Some("self-signed")),
+        ("127.0.0.1", 2000, true, Some("expired")),
+        ("other.example", 4000, true, Some("another name")),
+    ] {
+        let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+        let key = KeyPair::generate().unwrap();
+        let pem = params.self_signed(&key).unwrap().pem();
+        let address = ca.serve_with((pem.clone(), key.serialize_pem())).await;
+        let security = match is_trusted {
+            true => ClientSecurity::default().ca(pem),
+            false => ca.trusted(),
+        };
+        match problem {
+            None => assert!(shakes_hands(&TlsDialer::new(&security).unwrap(), &address).await),
+            Some(problem) => {
+                let refusal = refusal(&address, security).await;
+                assert!(refusal.message.contains(problem), "{refusal}");
+            }
+        }
+    }
 }
 
 #[tokio::test]
@@ -197,7 +229,8 @@ fn a_password_is_sent_as_basic_and_shows_in_no_debug_output() {
         "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="
     );
     assert!(!format!("{security:?} {headers:?}").contains("sesame"));
-    assert!(CallHeaders::new(&security.password("a:b", Secret::new("x"))).is_err());
+    let mut with_colon = CallHeaders::new(&security.password("a:b", Secret::new("x"))).unwrap();
+    assert_eq!(authorization(&mut with_colon), "Basic YTpiOng=");
 }
 
 #[test]

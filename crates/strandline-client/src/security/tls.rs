@@ -7,11 +7,12 @@ use std::time::Duration;
 use model::access::Secret;
 use rpc::{ExitClass, Reason, Retry};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{Resumption, WebPkiServerVerifier};
+use rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::ring::kx_group;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
 use rustls::{
     AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore,
     SignatureScheme,
@@ -148,6 +149,10 @@ impl TlsDialer {
             InvalidCertificate(cause) if is_wrong_name(cause) => format!(
                 "has a certificate for another name ({cause}); connect by one of its names, or add this one to it"
             ),
+            error if is_ca_certificate(error) => {
+                "has a self-signed certificate that is not trusted; set `ca` to that certificate"
+                    .to_owned()
+            }
             InvalidCertificate(cause) => format!("has an invalid certificate: {cause}"),
             InvalidMessage(_) => {
                 "does not use TLS, which credentials need; start it with --cluster-key, or connect \
@@ -176,6 +181,13 @@ fn is_about_certificate(alert: AlertDescription) -> bool {
             | AlertDescription::AccessDenied
             | AlertDescription::DecryptError
     )
+}
+
+/// Whether the server's own certificate is marked as a CA's, as `openssl req -x509` does. webpki reports this only for
+/// one that is valid now, and rustls has no variant for it.
+fn is_ca_certificate(error: &rustls::Error) -> bool {
+    matches!(error, rustls::Error::InvalidCertificate(CertificateError::Other(cause))
+        if format!("{cause:?}").contains("CaUsedAsEndEntity"))
 }
 
 fn is_wrong_name(error: &CertificateError) -> bool {
@@ -229,9 +241,11 @@ impl PemTexts {
         provider: Arc<CryptoProvider>,
     ) -> Result<Arc<dyn ServerCertVerifier>, ConnectError> {
         let mut roots = RootCertStore::empty();
-        let none = match &self.ca {
-            Some(ca) => {
-                roots.add_parsable_certificates(certificates("the CA", ca)?);
+        let trusted = self.ca.as_ref().map(|ca| certificates("the CA", ca));
+        let trusted = trusted.transpose()?;
+        let none = match &trusted {
+            Some(trusted) => {
+                roots.add_parsable_certificates(trusted.iter().cloned());
                 "it has no valid certificate"
             }
             None => {
@@ -242,10 +256,10 @@ impl PemTexts {
         let by_name =
             WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
         let by_name = by_name.map_err(|_| ConnectError::invalid("the CA", none))?;
-        if self.ca.is_none() {
+        let Some(trusted) = trusted else {
             return Ok(by_name);
-        }
-        Ok(Arc::new(AnyAddressVerifier(by_name)))
+        };
+        Ok(Arc::new(AnyAddressVerifier { by_name, trusted }))
     }
 }
 
@@ -259,9 +273,13 @@ fn certificates(
     all.ok_or_else(|| ConnectError::invalid(what, "it is not a certificate in PEM format"))
 }
 
-/// The usual verification, which also accepts [`BROKER_NAME`] in place of the dialled name.
+/// The usual verification, which also accepts [`BROKER_NAME`] in place of the dialled name, and a server that shows a
+/// trusted certificate itself.
 #[derive(Debug)]
-struct AnyAddressVerifier(Arc<WebPkiServerVerifier>);
+struct AnyAddressVerifier {
+    by_name: Arc<WebPkiServerVerifier>,
+    trusted: Vec<CertificateDer<'static>>,
+}
 
 impl ServerCertVerifier for AnyAddressVerifier {
     fn verify_server_cert(
@@ -272,9 +290,21 @@ impl ServerCertVerifier for AnyAddressVerifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let verify = |name: &ServerName<'_>| {
-            self.0
-                .verify_server_cert(certificate, intermediates, name, ocsp, now)
+        let verify = |name: &ServerName<'_>| match (self.by_name).verify_server_cert(
+            certificate,
+            intermediates,
+            name,
+            ocsp,
+            now,
+        ) {
+            Err(error)
+                if is_ca_certificate(&error)
+                    && self.trusted.iter().any(|one| one == certificate) =>
+            {
+                verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
+                Ok(ServerCertVerified::assertion())
+            }
+            verdict => verdict,
         };
         verify(dialled).or_else(|error| {
             let broker = ServerName::try_from(BROKER_NAME).ok();
@@ -288,7 +318,7 @@ impl ServerCertVerifier for AnyAddressVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.0
+        self.by_name
             .verify_tls12_signature(message, certificate, signature)
     }
 
@@ -298,11 +328,11 @@ impl ServerCertVerifier for AnyAddressVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.0
+        self.by_name
             .verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.by_name.supported_verify_schemes()
     }
 }

@@ -5,12 +5,14 @@
 //! such as the reply to a key update, is bounded and leaves with the next write.
 
 use std::io::{self, BufRead, ErrorKind, IoSlice, Read, Write};
+use std::sync::Arc;
 
 use bytes::{Buf, BufMut, BytesMut};
-use model::access::ClientCertificate;
 use parking_lot::Mutex;
 use rustls::Connection;
 use tokio::net::TcpStream;
+
+use crate::certified_sockets::CertifiedEnd;
 
 /// Ciphertext per read from the kernel. rustls alone would read 4 KiB at a time.
 const RECEIVE_BYTES: usize = 64 << 10;
@@ -18,7 +20,7 @@ const RECEIVE_BYTES: usize = 64 << 10;
 const SEND_BYTES: usize = 128 << 10;
 
 pub(super) struct TlsSession {
-    pub(super) certificate: Option<ClientCertificate>,
+    pub(super) other_end: Option<Arc<CertifiedEnd>>,
     state: Mutex<TlsSessionState>,
 }
 
@@ -31,14 +33,20 @@ struct TlsSessionState {
 }
 
 impl TlsSession {
-    pub(super) fn new(mut connection: Connection, certificate: Option<ClientCertificate>) -> Self {
+    pub(super) fn new(mut connection: Connection, other_end: Option<Arc<CertifiedEnd>>) -> Self {
         connection.set_buffer_limit(Some(SEND_BYTES));
         let state = Mutex::new(TlsSessionState {
             connection,
             received: BytesMut::new(),
             failure: None,
         });
-        Self { certificate, state }
+        Self { other_end, state }
+    }
+
+    /// Whether the other end has shown a certificate, whomever it names.
+    pub(super) fn has_chain(&self) -> bool {
+        let state = self.state.lock();
+        (state.connection.peer_certificates()).is_some_and(|chain| !chain.is_empty())
     }
 
     /// Whether plaintext is waiting (true) or the connection has ended (false).

@@ -181,3 +181,25 @@ async fn closing_cuts_plain_sockets_even_if_idle_and_spares_encrypted_ones() {
     secure.flush().await.unwrap();
     assert_eq!(secure_end.read_u8().await.unwrap(), 2);
 }
+
+#[tokio::test]
+async fn removing_a_cluster_key_cuts_the_connections_that_it_has_authenticated() {
+    let (files, old, new) = (Files::new(), new_key(), new_key());
+    let tls = files.broker(0, &(new.clone() + &old));
+    let stale = files.broker(1, &(old + &new));
+    let (mut outbound, mut outbound_end) = dial(&tls, &stale).await.unwrap();
+    let (mut inbound_end, mut inbound) = dial(&stale, &tls).await.unwrap();
+    let (mut kept, mut kept_end) = dial(&tls, &files.broker(2, &new)).await.unwrap();
+    inbound_end.write_u8(1).await.unwrap();
+    assert!(inbound.has_more().await.unwrap());
+
+    files.write("cluster-0.pem", &new);
+    tls.reload(now());
+    let unread = inbound.read_u8().await.unwrap_err();
+    assert_eq!(unread.kind(), ErrorKind::ConnectionAborted);
+    outbound.write_u8(1).await.unwrap_err();
+    outbound_end.read_u8().await.unwrap_err();
+    inbound_end.read_u8().await.unwrap_err();
+    kept.write_u8(2).await.unwrap();
+    assert_eq!(kept_end.read_u8().await.unwrap(), 2);
+}

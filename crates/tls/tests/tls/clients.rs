@@ -1,7 +1,8 @@
 //! Client ports: protocols, names and the kinds of certificates.
 
+use rcgen::{BasicConstraints, IsCa, KeyPair};
 use rustls::version::{TLS12, TLS13};
-use tls::{BROKER_NAME, BrokerTls, TlsSettings};
+use tls::{BROKER_NAME, BrokerTls, HttpsDialer, TlsSettings};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::fixture::*;
@@ -119,5 +120,71 @@ async fn a_client_certificate_names_a_user_or_fails_the_handshake() {
             let seen = connected.map(|(server, _)| server.certificate().cloned().unwrap());
             assert_eq!(seen, owner);
         }
+    }
+}
+
+#[tokio::test]
+async fn removing_a_client_ca_cuts_only_its_connections() {
+    let (files, key) = (Files::new(), new_key());
+    let [removed, kept] = ["removed", "kept"].map(OperatorCa::new);
+    let settings = TlsSettings {
+        client_ca: files.write("ca.pem", removed.pem.clone() + &kept.pem),
+        ..files.settings(0, &key)
+    };
+    let tls = BrokerTls::load(settings, now()).unwrap();
+    let mut connections = Vec::new();
+    for identity in [
+        Some(removed.forged_broker()),
+        Some(kept.forged_broker()),
+        None,
+    ] {
+        connections.push(
+            connect(&tls, client(&key, identity.as_deref()))
+                .await
+                .unwrap(),
+        );
+    }
+    files.write("ca.pem", &kept.pem);
+    tls.reload(now());
+    let mut are_read = Vec::new();
+    for (server, client) in &mut connections {
+        client.write_u8(1).await.unwrap();
+        client.flush().await.unwrap();
+        are_read.push(server.read_u8().await.is_ok());
+    }
+    assert_eq!(are_read, [false, true, true]);
+}
+
+#[tokio::test]
+async fn an_outside_server_needs_a_trusted_current_certificate_for_its_name() {
+    let (files, ca) = (Files::new(), OperatorCa::new("operator"));
+    let self_signed = |last_year| {
+        let (mut params, key) = (for_localhost(), KeyPair::generate().unwrap());
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+        (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
+    };
+    let (signed, current, expired) = (ca.server(), self_signed(4000), self_signed(2000));
+    for (case, ((certificate, key), trusted, name, is_accepted)) in [
+        (&signed, &ca.pem, "localhost", true),
+        (&signed, &ca.pem, "other.example", false),
+        (&signed, &current.0, "localhost", false),
+        (&current, &current.0, "localhost", true),
+        (&current, &current.0, "other.example", false),
+        (&current, &expired.0, "localhost", false),
+        (&expired, &expired.0, "localhost", false),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let settings = TlsSettings {
+            certificate: files.write("server.pem", format!("{certificate}{key}")),
+            ..TlsSettings::default()
+        };
+        let server = BrokerTls::load(settings, now()).unwrap();
+        let dialer = HttpsDialer::load(files.write("ca.pem", trusted).as_deref()).unwrap();
+        let (outbound, inbound) = tcp_pair().await;
+        let (dialled, _) = tokio::join!(dialer.handshake(name, outbound), server.accept(inbound));
+        assert_eq!(dialled.is_ok(), is_accepted, "{case}");
     }
 }

@@ -19,7 +19,7 @@ pub(crate) enum QueueType {
 
 impl QueueType {
     pub(crate) fn of(declaration: &QueueDeclaration) -> Result<Self, TopologyError> {
-        let Some(value) = declaration.arguments.get("x-queue-type") else {
+        let Some(value) = declaration.arguments.get(QUEUE_TYPE) else {
             return Ok(Self::Classic);
         };
         let fault = match value.as_str() {
@@ -29,7 +29,7 @@ impl QueueType {
             Some(other) => format!("\"unsupported queue type '{other}'\""),
             None => unacceptable_type(&value),
         };
-        Err(invalid_argument(declaration, "x-queue-type", &fault))
+        Err(invalid_argument(declaration, QUEUE_TYPE, &fault))
     }
 
     pub(crate) fn name(self) -> &'static str {
@@ -60,6 +60,9 @@ const STARTING: u8 = 1 << 4;
 /// A policy may set it, under the key without `x-`.
 const POLICY: u8 = 1 << 5;
 
+pub(crate) const QUEUE_TYPE: &str = "x-queue-type";
+/// Lists the arguments that yield to a policy, separated by commas.
+pub(crate) const DEFAULTS: &str = "x-strandline-defaults";
 pub(crate) const TOPIC: &str = "x-strandline-topic";
 
 enum ArgumentRule {
@@ -146,6 +149,16 @@ impl KnownArgument {
         known
             .filter(move |known| known.is_for(kind) && !known.has(STARTING))
             .map(|known| known.0)
+    }
+
+    /// The keys that only a queue that owns its messages takes.
+    pub(crate) fn owning() -> impl Iterator<Item = &'static str> {
+        let owning = KNOWN.iter().filter(|known| known.has(OWNING));
+        owning.map(|known| known.0)
+    }
+
+    pub(crate) fn exists(key: &[u8]) -> bool {
+        KNOWN.iter().any(|known| known.0.as_bytes() == key)
     }
 
     /// The argument that a policy's `key` sets.

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use queues::{DeadLetterPolicy, QueueNumber, QueueOverflow, QueueSettings};
 
-use super::arguments::{QueueType, policy_key};
+use super::arguments::{DEFAULTS, QueueType, policy_key};
 use crate::{
     DeadLetterTarget, ExchangePath, FieldTable, FieldValue, QueueDeclaration, QueueDefinition,
-    QueuePath, QueueStorage, TopologyPolicy,
+    QueuePath, QueueStorage, Topology, TopologyPolicy,
 };
 
 const LEASE_DEFAULT: Duration = Duration::from_secs(30);
@@ -107,6 +107,34 @@ impl QueueDefinition {
     }
 }
 
+impl Topology {
+    /// Whether an argument or a policy limits the deliveries of a queue's messages, rather than a default.
+    pub fn has_chosen_delivery_limit(&self, number: QueueNumber) -> bool {
+        let queue = self.queue_by_number(number);
+        let Some(queue) = queue.filter(|queue| queue.settings.failures_max.is_some()) else {
+            return false;
+        };
+        let values = ArgumentsAndPolicy {
+            arguments: &queue.declared.arguments,
+            policy: self.policy_of(queue).map(|policy| &policy.definition),
+        };
+        let is_chosen = |key| match values.policy.and_then(|it| it.get(policy_key(key))) {
+            Some(_) => true,
+            None => values.arguments.get(key).is_some() && !values.is_default(key),
+        };
+        is_chosen("x-delivery-limit") || is_chosen("x-strandline-attempts")
+    }
+
+    /// Whether a queue's dead letters wait for a route rather than being dropped.
+    pub fn keeps_unroutable_letters(&self, queue: &QueueDefinition) -> bool {
+        let values = ArgumentsAndPolicy {
+            arguments: &queue.declared.arguments,
+            policy: self.policy_of(queue).map(|policy| &policy.definition),
+        };
+        values.text("x-dead-letter-strategy").as_deref() == Some("at-least-once")
+    }
+}
+
 /// Both tables are validated.
 struct ArgumentsAndPolicy<'a> {
     arguments: &'a FieldTable,
@@ -170,7 +198,7 @@ impl ArgumentsAndPolicy<'_> {
     }
 
     fn is_default(&self, key: &str) -> bool {
-        let listed = self.arguments.get("x-strandline-defaults");
+        let listed = self.arguments.get(DEFAULTS);
         let listed = listed.as_ref().and_then(FieldValue::as_str);
         listed.is_some_and(|keys| keys.split(',').any(|listed| listed == key))
     }

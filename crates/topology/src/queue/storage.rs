@@ -16,6 +16,8 @@ use crate::{QueueDeclaration, QueuePath, TopologyError};
 /// The prefix of the broker's own topics. One of them holds the messages of all queues.
 const INTERNAL_TOPIC_PREFIX: &str = "__strandline";
 
+const DERIVED_STEM_BYTES_MAX: usize = 200;
+
 /// The bounds of a topic's `segment.bytes`.
 const SEGMENT_BYTES_MIN: i64 = 64 << 10;
 const SEGMENT_BYTES_MAX: i64 = i32::MAX as i64;
@@ -100,6 +102,18 @@ impl WantedStorage {
 impl QueueDeclaration {
     /// Validates the name, the flags and all known arguments, and says what storage they ask for.
     pub fn wanted_storage(&self) -> Result<WantedStorage, TopologyError> {
+        self.storage_with(|path| usable_topic(&path.name).or_else(|_| derived_topic(path)))
+    }
+
+    /// The same for the stored form, in which a stream's own topic has the stream's name or is named by an argument.
+    pub(crate) fn stored_storage(&self) -> Result<WantedStorage, TopologyError> {
+        self.storage_with(|path| usable_topic(&path.name))
+    }
+
+    pub(super) fn storage_with(
+        &self,
+        own_topic: fn(&QueuePath) -> Result<TopicName, String>,
+    ) -> Result<WantedStorage, TopologyError> {
         check_argument_bytes(&self.arguments)?;
         let kind = QueueType::of(self)?;
         check_arguments(self, kind)?;
@@ -114,7 +128,7 @@ impl QueueDeclaration {
             usable_topic(&name.to_string()).map_err(|fault| invalid_argument(self, TOPIC, &fault))
         });
         Ok(match (kind, named.transpose()?) {
-            (QueueType::Stream, None) => self.own_stream()?,
+            (QueueType::Stream, None) => self.own_stream(own_topic(&self.path))?,
             (QueueType::Stream, Some(topic)) => WantedStorage::Stream {
                 topic,
                 is_own: false,
@@ -170,8 +184,8 @@ impl QueueDeclaration {
         })
     }
 
-    fn own_stream(&self) -> Result<WantedStorage, TopologyError> {
-        let topic = usable_topic(&self.path.name).map_err(|fault| {
+    fn own_stream(&self, topic: Result<TopicName, String>) -> Result<WantedStorage, TopologyError> {
+        let topic = topic.map_err(|fault| {
             TopologyError::invalid(format!(
                 "{} is a stream, so its name must be a topic's, or '{TOPIC}' must name an existing topic: {fault}",
                 self.path
@@ -198,6 +212,22 @@ impl QueueDeclaration {
             configs: configs.collect(),
         })
     }
+}
+
+/// The topic of a stream that cannot have one of its own name: what is left of that name, and a hash of the path
+/// (FNV-1a). Brokers must agree on it.
+pub(super) fn derived_topic(path: &QueuePath) -> Result<TopicName, String> {
+    let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-');
+    let legal = path.name.replace(|c| !is_legal(c), "_");
+    let hashed = path.resource_name().into_bytes().into_iter();
+    let hash = hashed.fold(0x811c_9dc5_u32, |hash, byte| {
+        (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    });
+    let stem = match legal.trim_start_matches(['_', '-']) {
+        "" => "stream",
+        stem => stem,
+    };
+    usable_topic(&format!("{stem:.DERIVED_STEM_BYTES_MAX$}-{hash:08x}"))
 }
 
 fn usable_topic(name: &str) -> Result<TopicName, String> {

@@ -1,20 +1,20 @@
 //! Routes what leaves a queue without a consumer: dead letters, and the due messages of a delayed exchange.
 //!
 //! The header `x-death` is an array of tables, one for each queue and reason, the latest first. Source: RabbitMQ's
-//! guide to dead-letter exchanges.
+//! guide to dead-letter exchanges. A publisher may send it too, as in a retry, and its counts then go on. So cycles are
+//! found by a record header that no publish has.
 
 use std::collections::BTreeSet;
 use std::iter;
 
 use bytes::Bytes;
 use model::Timestamp;
-use model::batch::Record;
-use queues::DeathReason;
+use model::batch::{Record, RecordHeader};
+use queues::{DeathReason, DropReason};
 
 use super::RouteWalk;
 use super::parsed::{BCC, CC, ParsedMessage};
-use super::publication::BCC_HEADER;
-use crate::message::header_of;
+use crate::message::{BCC_HEADER, DEATHS_HEADER, header_of};
 use crate::{
     AmqpMessage, BasicProperties, DeadLetterTarget, FieldTable, FieldValue, Publication,
     QueueDefinition, Topology,
@@ -23,20 +23,26 @@ use crate::{
 const DEATHS: &str = "x-death";
 
 impl Topology {
-    /// The records to write for a message that died in `queue`. There are none if the queue's dead-letter exchange is
-    /// missing, routes it nowhere or only back into a cycle without a rejection, or takes too many steps.
+    /// The records to write for a message that died in `queue`; at least one. A message from the hidden queue of a delayed
+    /// exchange is due, and is routed unchanged.
     ///
-    /// A message from the hidden queue of a delayed exchange is due, and is routed unchanged.
+    /// # Errors
+    /// The exchange is missing, routes it nowhere or takes too many steps; or only back into a cycle without a rejection.
     pub fn route_dead(
         &self,
         queue: &QueueDefinition,
         record: &Record,
         reason: DeathReason,
         now: Timestamp,
-    ) -> Vec<Publication> {
-        self.forward(queue, record, reason, now).unwrap_or_default()
+    ) -> Result<Vec<Publication>, DropReason> {
+        match self.forward(queue, record, reason, now) {
+            None => Err(DropReason::Unroutable),
+            Some(publications) if publications.is_empty() => Err(DropReason::Cycle),
+            Some(publications) => Ok(publications),
+        }
     }
 
+    /// `None` without a route; empty if all routes are cycles.
     fn forward(
         &self,
         queue: &QueueDefinition,
@@ -50,11 +56,16 @@ impl Topology {
         };
         let host = self.vhost(&queue.path().vhost).ok()?;
         let exchange = host.exchanges.get(name)?;
+        let targets = |parsed: &ParsedMessage<'_>| {
+            let queues = RouteWalk::new(host, parsed).queues_from(exchange).ok();
+            queues.filter(|queues| !queues.is_empty())
+        };
         let mut message = AmqpMessage::from_record(record, &queue.path().name);
         let mut properties = BasicProperties::decode(&message.properties).ok()?;
-        if let Some(bcc) = kept_bcc(record) {
+        if let Some(bcc) = table_in(record, BCC_HEADER).and_then(|table| table.get(BCC)) {
             properties.headers = Some(properties.headers.unwrap_or_default().with(BCC, bcc));
         }
+        let died_in = table_in(record, DEATHS_HEADER).unwrap_or_default();
         if queue.delays_for.is_some() {
             message.properties = properties.encode();
             // A dead letter may carry a delay that would be refused in a client's publish.
@@ -62,8 +73,9 @@ impl Topology {
                 .or_else(|_| ParsedMessage::new(&message, properties));
             let mut parsed = parsed.ok()?;
             parsed.was_delayed = true;
-            let queues = RouteWalk::new(host, &parsed).queues_from(exchange).ok()?;
-            return Some(parsed.publications(queues, Some(record)));
+            let queues = targets(&parsed)?;
+            let publications = parsed.publications(queues, Some(record));
+            return Some(with_deaths(publications, &died_in));
         }
 
         let death = MessageDeath {
@@ -80,7 +92,15 @@ impl Topology {
                 headers = headers.without(key);
             }
         }
-        let cycle = queues_since_rejection(&headers);
+        // Without a consumer's rejection, the message would circle forever in these queues.
+        let died_in = match reason {
+            DeathReason::Rejected => FieldTable::default(),
+            _ => died_in.with(&*queue.path().name, FieldValue::Void),
+        };
+        // 0.1.0 passes the record header on even at a rejection, which then shows only in `x-death`.
+        let recent = queues_since_rejection(&headers);
+        let stale = died_in.iter().filter(|(name, _)| !recent.contains(name));
+        let died_in = stale.fold(died_in.clone(), |rest, (name, _)| rest.without(name));
         properties.headers = Some(headers);
         properties.expiration = None;
         message.properties = properties.encode();
@@ -89,15 +109,30 @@ impl Topology {
             message.routing_key = Bytes::copy_from_slice(key.as_bytes());
         }
         let parsed = ParsedMessage::new(&message, properties).ok()?;
-        let mut queues = RouteWalk::new(host, &parsed).queues_from(exchange).ok()?;
+        let mut queues = targets(&parsed)?;
         // A window also gets what is written to its topic through another queue.
         let own_topic = queue.topic().filter(|_| reason != DeathReason::Rejected);
         queues.retain(|target| {
-            !cycle.contains(target.path().name.as_bytes())
+            died_in.get(&target.path().name).is_none()
                 && (own_topic.is_none() || target.topic() != own_topic)
         });
-        Some(parsed.publications(queues, Some(record)))
+        let publications = parsed.publications(queues, Some(record));
+        Some(with_deaths(publications, &died_in))
     }
+}
+
+/// Adds the queues that a message has died in to those of its records that can die again.
+fn with_deaths(mut publications: Vec<Publication>, died_in: &FieldTable) -> Vec<Publication> {
+    for publication in publications.iter_mut().filter(|_| !died_in.is_empty()) {
+        let mut targets = publication.queues.iter();
+        if targets.any(|queue| queue.dead_letter_target.is_some()) {
+            publication.headers.push(RecordHeader {
+                key: Bytes::from_static(DEATHS_HEADER),
+                value: Some(died_in.as_bytes().clone()),
+            });
+        }
+    }
+    publications
 }
 
 struct MessageDeath<'a> {
@@ -144,7 +179,9 @@ impl MessageDeath<'_> {
             .as_ref()
             .and_then(|headers| headers.get(CC))
         {
-            keys.extend(copies.into_iter().filter(|key| key.as_str().is_some()));
+            let is_key =
+                |key: &FieldValue| matches!(key, FieldValue::Text(_) | FieldValue::Bytes(_));
+            keys.extend(copies.into_iter().filter(is_key));
         }
         let seconds = u64::try_from(self.now.as_millis() / 1000).unwrap_or(0);
         let expiration = properties.expiration.clone().map(FieldValue::Text);
@@ -184,7 +221,7 @@ fn deaths_in(headers: &FieldTable) -> Vec<FieldTable> {
     tables.collect()
 }
 
-/// The queues that the message has died in since a consumer last rejected it. In them it would circle forever.
+/// The queues of the entries of `x-death` that are later than the last rejection.
 fn queues_since_rejection(headers: &FieldTable) -> BTreeSet<Bytes> {
     let rejected = Some(FieldValue::from(reason_name(DeathReason::Rejected)));
     let recent = deaths_in(headers)
@@ -197,8 +234,6 @@ fn queues_since_rejection(headers: &FieldTable) -> BTreeSet<Bytes> {
     names.collect()
 }
 
-fn kept_bcc(record: &Record) -> Option<FieldValue> {
-    FieldTable::parse(header_of(record, BCC_HEADER)?.clone())
-        .ok()?
-        .get(BCC)
+fn table_in(record: &Record, header: &[u8]) -> Option<FieldTable> {
+    FieldTable::parse(header_of(record, header)?.clone()).ok()
 }

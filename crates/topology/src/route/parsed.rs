@@ -1,35 +1,39 @@
 //! What the router reads from a message's properties.
 
+use std::borrow::Cow;
 use std::iter;
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::limits::{MILLIS_MAX, check_short};
-use crate::{AmqpMessage, BasicProperties, FieldTable, FieldValue, TopologyError};
+use crate::{AmqpMessage, BasicProperties, FieldTable, FieldValue, RoutingKey, TopologyError};
 
 /// The headers with further routing keys. Consumers do not get the second.
 pub(super) const CC: &str = "CC";
 pub(super) const BCC: &str = "BCC";
 
-const QUEUE_DELAY: &str = "x-strandline-delay";
+pub(super) const QUEUE_DELAY: &str = "x-strandline-delay";
+const EXCHANGE_DELAY: &str = "x-delay";
 
 /// A validated message.
 pub(super) struct ParsedMessage<'a> {
     pub(super) message: &'a AmqpMessage,
-    routing_key: &'a str,
+    routing_key: Cow<'a, str>,
     /// The other keys, from `CC` and `BCC`, each once.
     copy_keys: Vec<String>,
     /// Without `BCC`.
     pub(super) headers: FieldTable,
     /// The properties without the header `BCC`, and that header, if the message has it.
     pub(super) without_bcc: Option<(Bytes, FieldValue)>,
-    pub(super) priority: u8,
+    pub(super) priority: Option<u8>,
     pub(super) ttl: Option<Duration>,
     /// The wait in a list.
     pub(super) delay: Duration,
     /// Whether a delayed exchange has already held the message.
     pub(super) was_delayed: bool,
+    /// Whether a client waits for the verdict. A stored message is routed as far as it is valid.
+    is_published: bool,
 }
 
 impl<'a> ParsedMessage<'a> {
@@ -40,13 +44,9 @@ impl<'a> ParsedMessage<'a> {
             _ => BasicProperties::decode(&message.properties)
                 .map_err(|error| TopologyError::invalid(error.to_string()))?,
         };
-        let mut parsed = Self::new(message, properties)?;
+        let mut parsed = Self::parse(message, properties, true)?;
         if let Some(value) = parsed.headers.get(QUEUE_DELAY) {
-            parsed.delay = millis(&value).ok_or_else(|| {
-                TopologyError::invalid(format!(
-                    "invalid header '{QUEUE_DELAY}': use 0 to {MILLIS_MAX} milliseconds"
-                ))
-            })?;
+            parsed.delay = millis(&value).ok_or_else(|| invalid_delay(QUEUE_DELAY))?;
         }
         Ok(parsed)
     }
@@ -54,11 +54,18 @@ impl<'a> ParsedMessage<'a> {
     /// Parses a message with these decoded `properties`, ignoring `x-strandline-delay`.
     pub(super) fn new(
         message: &'a AmqpMessage,
+        properties: BasicProperties,
+    ) -> Result<Self, TopologyError> {
+        Self::parse(message, properties, false)
+    }
+
+    fn parse(
+        message: &'a AmqpMessage,
         mut properties: BasicProperties,
+        is_published: bool,
     ) -> Result<Self, TopologyError> {
         check_short("routing key", &message.routing_key)?;
-        let routing_key = str::from_utf8(&message.routing_key)
-            .map_err(|_| TopologyError::invalid("the routing key is not UTF-8"))?;
+        let routing_key = RoutingKey::text_of(&message.routing_key);
         let ttl = properties
             .expiration
             .as_deref()
@@ -72,18 +79,15 @@ impl<'a> ParsedMessage<'a> {
                 match value {
                     None => {}
                     Some(FieldValue::Array(keys)) => {
-                        let keys = keys.iter().filter_map(FieldValue::as_str);
-                        let keys = keys.filter(|key| {
-                            *key != routing_key && check_short("", key.as_bytes()).is_ok()
-                        });
-                        copy_keys.extend(keys.map(str::to_owned));
+                        for key in keys {
+                            match copy_key(name, key) {
+                                Ok(key) if key != routing_key => copy_keys.push(key.into_owned()),
+                                Err(error) if is_published => return Err(error),
+                                Ok(_) | Err(_) => {}
+                            }
+                        }
                     }
-                    Some(other) => {
-                        return Err(TopologyError::invalid(format!(
-                            "invalid message: {{unacceptable_type_in_header,\"{name}\",{}}}",
-                            other.type_name()
-                        )));
-                    }
+                    Some(other) => return Err(unacceptable_type(name, other)),
                 }
             }
             copy_keys.sort_unstable();
@@ -99,27 +103,66 @@ impl<'a> ParsedMessage<'a> {
             copy_keys,
             headers: properties.headers.unwrap_or_default(),
             without_bcc,
-            priority: properties.priority.unwrap_or(0),
+            priority: properties.priority,
             ttl,
             delay: Duration::ZERO,
             was_delayed: false,
+            is_published,
         })
     }
 
     /// The distinct routing keys.
     pub(super) fn keys(&self) -> impl Iterator<Item = &str> {
-        iter::once(self.routing_key).chain(self.copy_keys.iter().map(String::as_str))
+        iter::once(&*self.routing_key).chain(self.copy_keys.iter().map(String::as_str))
     }
 
-    /// How long a delayed exchange holds the message. An invalid `x-delay` means not at all, as in RabbitMQ.
+    /// How long a delayed exchange holds the message. A negative `x-delay` means not at all, as in RabbitMQ.
     pub(super) fn exchange_delay(&self) -> Option<Duration> {
-        millis(&self.headers.get("x-delay")?).filter(|delay| !delay.is_zero() && !self.was_delayed)
+        let delay = millis(&self.headers.get(EXCHANGE_DELAY)?)?;
+        (!delay.is_zero() && !self.was_delayed).then_some(delay)
+    }
+
+    /// Refuses a client's message whose `x-delay` a delayed exchange cannot follow.
+    pub(super) fn check_exchange_delay(&self) -> Result<(), TopologyError> {
+        let is_valid = |value: FieldValue| {
+            value == FieldValue::Void || number(&value).is_some_and(|it| it <= MILLIS_MAX as f64)
+        };
+        match !self.is_published || self.headers.get(EXCHANGE_DELAY).is_none_or(is_valid) {
+            true => Ok(()),
+            false => Err(invalid_delay(EXCHANGE_DELAY)),
+        }
     }
 }
 
+/// An entry of the header `CC` or `BCC`.
+fn copy_key<'v>(header: &str, entry: &'v FieldValue) -> Result<Cow<'v, str>, TopologyError> {
+    let (FieldValue::Text(key) | FieldValue::Bytes(key)) = entry else {
+        return Err(unacceptable_type(header, entry));
+    };
+    check_short("routing key in CC or BCC", key)?;
+    Ok(RoutingKey::text_of(key))
+}
+
+fn unacceptable_type(header: &str, value: &FieldValue) -> TopologyError {
+    TopologyError::invalid(format!(
+        "invalid message: {{unacceptable_type_in_header,\"{header}\",{}}}",
+        value.type_name()
+    ))
+}
+
+fn invalid_delay(header: &str) -> TopologyError {
+    TopologyError::invalid(format!(
+        "invalid header '{header}': use 0 to {MILLIS_MAX} milliseconds"
+    ))
+}
+
 /// A number, or its digits.
+fn number(value: &FieldValue) -> Option<f64> {
+    value.as_f64().or_else(|| value.as_str()?.parse().ok())
+}
+
 fn millis(value: &FieldValue) -> Option<Duration> {
-    let number = value.as_f64().or_else(|| value.as_str()?.parse().ok())?;
+    let number = number(value)?;
     (0.0..=MILLIS_MAX as f64)
         .contains(&number)
         .then(|| Duration::from_millis(number as u64))

@@ -1,6 +1,7 @@
-//! Turns a routed message into records: one for lists, one for topics, and one for delayed exchanges.
+//! Turns a routed message into records: one for lists of the same priority, one for topics, and one for delayed exchanges.
 
 use std::collections::BTreeSet;
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,11 +9,8 @@ use bytes::Bytes;
 use model::batch::{Record, RecordHeader};
 
 use super::parsed::{BCC, ParsedMessage};
-use crate::message::{ENVELOPE_HEADER, PARTITION_KEY, envelope};
+use crate::message::{BCC_HEADER, PARTITION_KEY, envelope_headers, is_amqp_record_header};
 use crate::{FieldTable, FieldValue, QueueDefinition};
-
-/// The record header that keeps `BCC`, as a field table, for a message that may be routed again.
-pub(super) const BCC_HEADER: &[u8] = b"amqp-bcc";
 
 /// One record, and the queues that get it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -49,12 +47,25 @@ impl ParsedMessage<'_> {
             .extract_if(.., |queue| queue.delays_for.is_some())
             .collect();
         let mut publications = Vec::with_capacity(1);
-        if !queues.is_empty() {
+        let priority_in =
+            |queue: &QueueDefinition| (self.priority).unwrap_or_else(|| queue.default_priority());
+        while !queues.is_empty() {
+            // A queue without priorities can share any record.
+            let mut ranking = queues.iter().filter(|it| it.settings.priority_max > 0);
+            let first = ranking.next().map(|queue| priority_in(queue));
+            let priority = first.or(self.priority).unwrap_or(0);
+            let differs = |queue: &Arc<QueueDefinition>| {
+                queue.settings.priority_max > 0 && priority_in(queue) != priority
+            };
+            let others = match ranking.any(differs) {
+                true => queues.extract_if(.., |queue| differs(queue)).collect(),
+                false => Vec::new(),
+            };
             publications.push(Publication {
-                priority: self.priority,
+                priority,
                 delay: self.delay,
                 ttl: self.ttl,
-                ..self.list_record(queues, origin)
+                ..self.list_record(mem::replace(&mut queues, others), origin)
             });
         }
         if !topics.is_empty() {
@@ -108,7 +119,7 @@ impl ParsedMessage<'_> {
         for (key, value) in self.headers.iter() {
             if let FieldValue::Text(text) = value
                 && !carried.contains(&key)
-                && key != BCC_HEADER
+                && !is_amqp_record_header(&key)
                 && key != PARTITION_KEY
             {
                 let value = Some(text);
@@ -128,11 +139,7 @@ impl ParsedMessage<'_> {
             .without_bcc
             .as_ref()
             .map_or(&message.properties, |(properties, _)| properties);
-        let mut headers = vec![envelope(
-            &message.exchange,
-            &message.routing_key,
-            properties,
-        )];
+        let mut headers = envelope_headers(message, properties);
         let (key, value) = match origin {
             Some(origin) => {
                 headers.extend(
@@ -166,5 +173,5 @@ impl ParsedMessage<'_> {
 
 /// Whether a record header is still true of the forwarded message.
 fn is_carried(key: &[u8]) -> bool {
-    key != ENVELOPE_HEADER && key != BCC_HEADER && !key.starts_with(b"x-last-death-")
+    !is_amqp_record_header(key) && !key.starts_with(b"x-last-death-")
 }

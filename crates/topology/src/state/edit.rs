@@ -106,6 +106,23 @@ impl Topology {
         self.put_definition(queue);
     }
 
+    /// For an offline repair that has lost changes: gives a queue the revision that its log holds, so that the log takes
+    /// the next change and no earlier one. Returns whether it had another.
+    pub fn set_revision(&mut self, number: QueueNumber, revision: u64) -> bool {
+        let Some(current) = self
+            .by_number
+            .get(&number)
+            .filter(|it| it.revision != revision)
+        else {
+            return false;
+        };
+        self.put_definition(Arc::new(QueueDefinition {
+            revision,
+            ..QueueDefinition::clone(current)
+        }));
+        true
+    }
+
     /// Stores a new queue's definition, or a new revision.
     fn put_definition(&mut self, queue: Arc<QueueDefinition>) {
         if let Some(host) = self.vhosts.get_mut(&queue.path().vhost) {

@@ -47,7 +47,7 @@ type PlanResult = Result<TopologyPlan, TopologyError>;
 const NOTHING: PlanResult = Ok(TopologyPlan::Nothing(None));
 
 impl Topology {
-    /// The queue that `declaration` repeats, or `None` if it is valid and new.
+    /// The queue that a `declaration` in the stored form repeats, or `None` if it is valid and new.
     ///
     /// # Errors
     /// The virtual host is unknown, the queue has another owner or differs, or the declaration is invalid.
@@ -60,7 +60,7 @@ impl Topology {
             declaration.check_equivalent(&current.declared)?;
             return Ok(Some(current.clone()));
         }
-        if let WantedStorage::Stream { is_own: true, .. } = declaration.wanted_storage()? {
+        if let WantedStorage::Stream { is_own: true, .. } = declaration.stored_storage()? {
             // Topics have one namespace for all virtual hosts.
             let mut namesakes = self
                 .vhosts
@@ -131,7 +131,7 @@ impl Topology {
         if let Some(current) = self.redeclared(declaration)? {
             return Ok(TopologyPlan::Nothing(Some(current.number)));
         }
-        if !declaration.wanted_storage()?.is_met_by(storage) {
+        if !declaration.stored_storage()?.is_met_by(storage) {
             let text = format!(
                 "the storage of {} does not match its arguments",
                 declaration.path

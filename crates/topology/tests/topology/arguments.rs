@@ -227,7 +227,9 @@ fn a_streams_arguments_become_its_topics_configs() {
                 .ends_with("invalid_max_age")
         );
     }
-    assert!(refusal(&queue("a b", &[of_type("stream")])).contains("x-strandline-topic"));
+    // Replicas take such a stream only in its stored form.
+    let (_, text) = Topology::default().refusal(declare(queue("a b", &[of_type("stream")])));
+    assert!(text.contains("x-strandline-topic"));
     let named = queue("a b", &[of_type("stream"), on_topic("t")]).wanted_storage();
     assert!(matches!(
         named,

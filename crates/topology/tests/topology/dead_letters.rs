@@ -1,5 +1,6 @@
 //! How a dead letter is rewritten, and where it goes.
 
+use bytes::Bytes;
 use model::Timestamp;
 use queues::DeathReason::{self, DeliveryLimit, Expired, Overflow, Rejected};
 use topology::*;
@@ -19,7 +20,9 @@ fn forwarding(topology: &mut Topology, name: &str, next: &str) {
 /// Lets the message die in its first queue.
 fn die(topology: &Topology, routed: &[Publication], reason: DeathReason) -> Vec<Publication> {
     let now = Timestamp::from_millis(7_500);
-    topology.route_dead(&routed[0].queues[0], &record_of(&routed[0]), reason, now)
+    topology
+        .route_dead(&routed[0].queues[0], &record_of(&routed[0]), reason, now)
+        .unwrap_or_default()
 }
 
 fn delivered(routed: &[Publication]) -> AmqpMessage {
@@ -195,4 +198,58 @@ fn a_kafka_record_keeps_its_key_value_and_headers_as_a_dead_letter() {
         "x-last-death-reason",
         Some("delivery_limit")
     )));
+}
+
+#[test]
+fn a_publishers_deaths_are_counted_on_but_are_no_cycle() {
+    let mut topology = with_queues(&["work"]);
+    forwarding(&mut topology, "long", "short");
+    forwarding(&mut topology, "short", "work");
+    let mut properties = Bytes::new();
+    for attempt in 1..=3 {
+        let retry = AmqpMessage {
+            properties,
+            ..message("", "long", &[])
+        };
+        let routed = topology.route("/", &retry).unwrap();
+        let routed = die(&topology, &die(&topology, &routed, Expired), Expired);
+        let expected = ["short", "long"].map(|queue| format!("{queue} expired {attempt}"));
+        assert_eq!(
+            (names(&routed), history(&routed)),
+            ("work".into(), expected.into())
+        );
+        properties = delivered(&routed).properties;
+    }
+}
+
+#[test]
+fn a_cycle_through_a_delayed_exchange_ends() {
+    let mut topology = Topology::default();
+    let inner = [("x-delayed-type", "fanout".into())];
+    topology.add_exchange("later", ExchangeKind::DelayedMessage, &inner);
+    topology.add_queue("first", &[("x-dead-letter-exchange", "later".into())]);
+    forwarding(&mut topology, "second", "first");
+    topology.bind("later", "second", "", &[]);
+    let published = message("", "first", &[("x-delay", 5.into())]);
+    let mut routed = topology.route("/", &published).unwrap();
+    for expected in ["amq.delayed.later", "second", ""] {
+        routed = die(&topology, &routed, Expired);
+        assert_eq!(names(&routed), expected);
+    }
+}
+
+#[test]
+fn a_rejection_that_an_older_broker_has_forwarded_is_no_cycle() {
+    let mut topology = Topology::default();
+    for (name, next) in [("work", "long"), ("long", "short"), ("short", "work")] {
+        forwarding(&mut topology, name, next);
+    }
+    let routed = topology.route("/", &message("", "long", &[])).unwrap();
+    let at_work = die(&topology, &die(&topology, &routed, Expired), Expired);
+    let mut rejected = die(&topology, &at_work, Rejected);
+    let deaths = at_work[0].headers.iter().find(|it| it.key == "amqp-deaths");
+    rejected[0].headers.push(deaths.unwrap().clone());
+    let routed = die(&topology, &rejected, Expired);
+    assert_eq!(names(&routed), "short");
+    assert_eq!(names(&die(&topology, &routed, Expired)), "work");
 }

@@ -52,14 +52,32 @@ pub(crate) fn share_queue(group: &str, topic: &str) -> QueueDeclaration {
 
 /// The change that a broker with four queue logs makes of a declaration. A topic's id follows from its first letter.
 pub(crate) fn declare(declaration: QueueDeclaration) -> TopologyChange {
+    let wanted = declaration.wanted_storage().ok();
+    declare_on(declaration, wanted)
+}
+
+/// Declares a queue as a broker does for a client.
+pub(crate) fn admit(
+    topology: &mut Topology,
+    declaration: &QueueDeclaration,
+) -> Arc<QueueDefinition> {
+    let QueueAdmission::New(stored, wanted) = topology.admit_queue(declaration).unwrap() else {
+        panic!("{} exists", declaration.path);
+    };
+    topology.change(declare_on(stored, Some(wanted)));
+    let path = &declaration.path;
+    topology.queue(&path.vhost, &path.name).unwrap().clone()
+}
+
+fn declare_on(declaration: QueueDeclaration, wanted: Option<WantedStorage>) -> TopologyChange {
     let id_of = |topic: &model::TopicName| TopicId::from_bytes([topic.as_str().as_bytes()[0]; 16]);
-    let storage = match declaration.wanted_storage() {
-        Ok(WantedStorage::Window { topic, .. }) => QueueStorage::Window {
+    let storage = match wanted {
+        Some(WantedStorage::Window { topic, .. }) => QueueStorage::Window {
             id: id_of(&topic),
             topic,
             starts: vec![Offset::new(5)],
         },
-        Ok(WantedStorage::Stream { topic, is_own, .. }) => QueueStorage::Stream {
+        Some(WantedStorage::Stream { topic, is_own, .. }) => QueueStorage::Stream {
             id: id_of(&topic),
             topic,
             is_own,

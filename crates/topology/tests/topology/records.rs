@@ -131,3 +131,51 @@ fn no_record_becomes_a_message_that_a_consumer_cannot_decode() {
         assert_eq!(headers_of(&read).get("a"), Some("1".into()));
     }
 }
+
+#[test]
+fn keys_that_are_not_utf8_match_as_latin_1_and_keep_their_bytes() {
+    let mut topology = with_queues(&["a", "b", "c"]);
+    for (queue, key) in [("a", "grün.*"), ("b", "ä"), ("c", "ö")] {
+        topology.bind("amq.topic", queue, key, &[]);
+    }
+    let copy = |key: &'static [u8]| FieldValue::Array(vec![FieldValue::Text(key.into())]);
+    let published = AmqpMessage {
+        routing_key: [&b"gr\xfcn."[..], &[0xff; 250]].concat().into(),
+        ..message(
+            "amq.topic",
+            "",
+            &[("CC", copy(b"\xe4")), ("BCC", copy(b"\xf6"))],
+        )
+    };
+    let routed = topology.route("/", &published).unwrap();
+    assert_eq!(names(&routed), "a b c");
+    let mut record = record_of(&routed[0]);
+    let delivered = AmqpMessage::from_record(&record, "a");
+    assert_eq!(delivered.routing_key, published.routing_key);
+    // A reader that knows only the first header still finds the properties.
+    record.headers.truncate(1);
+    let read = AmqpMessage::from_record(&record, "a");
+    assert_eq!(read.properties, delivered.properties);
+    assert!(read.routing_key.starts_with("grün.ÿ".as_bytes()));
+}
+
+#[test]
+fn a_copy_key_or_a_delay_that_cannot_be_followed_is_refused() {
+    let mut topology = Topology::default();
+    topology.add_queue("s", &[("x-queue-type", "stream".into())]);
+    let inner = [("x-delayed-type", "fanout".into())];
+    topology.add_exchange("later", ExchangeKind::DelayedMessage, &inner);
+    for (exchange, header) in [
+        ("", ("CC", FieldValue::Array(vec![7.into()]))),
+        ("", ("BCC", texts(&[&"k".repeat(256)]))),
+        ("", ("x-strandline-delay", 9.into())),
+        ("later", ("x-delay", "soon".into())),
+        ("later", ("x-delay", i64::MAX.into())),
+    ] {
+        let name = header.0;
+        let refusal = topology.route("/", &message(exchange, "s", &[header]));
+        assert!(refusal.unwrap_err().text.contains(name), "{name}");
+    }
+    let elsewhere = message("", "s", &[("x-delay", "soon".into())]);
+    assert_eq!(topology.reached(&elsewhere), "s");
+}

@@ -295,7 +295,7 @@ fn a_delayed_exchange_holds_a_message_and_routes_it_when_due() {
     );
     topology.bind("amq.fanout", "@later", "", &[]);
     topology.bind("later", "a", "k", &[]);
-    for delay in [0.into(), (-5).into(), "soon".into()] {
+    for delay in [0.into(), (-5).into(), FieldValue::Void] {
         assert_eq!(
             topology.reached(&message("later", "k", &[("x-delay", delay)])),
             "a"
@@ -330,12 +330,14 @@ fn a_delayed_exchange_holds_a_message_and_routes_it_when_due() {
     );
     assert_eq!(topology.queues("/", None).count(), 2);
     topology.bind("later", "b", "blind", &[]);
-    let due = topology.route_dead(
-        hidden,
-        &record_of(&held),
-        queues::DeathReason::Expired,
-        Default::default(),
-    );
+    let due = topology
+        .route_dead(
+            hidden,
+            &record_of(&held),
+            queues::DeathReason::Expired,
+            Default::default(),
+        )
+        .unwrap();
     assert_eq!(
         (names(&due).as_str(), due[0].delay),
         ("a b", Duration::ZERO)

@@ -19,18 +19,23 @@ fn verdict(
         cluster_name: "harbour".to_owned(),
         broker: 0,
         has_tls: false,
+        allows_plaintext_passwords: false,
     };
     let connection = ConsoleConnection {
         peer: peer.parse().unwrap(),
         is_encrypted: false,
         has_certificate: false,
         is_cluster_closed,
+        cluster: None,
         origin: Extensions::new(),
         responses: Default::default(),
     };
     let mut request = Request::builder().method(method);
     for (name, value) in headers {
-        request = request.header(*name, *value);
+        request = match *name {
+            ":authority" => request.uri(format!("http://{value}/")),
+            _ => request.header(*name, *value),
+        };
     }
     let (head, ()) = request.body(()).unwrap().into_parts();
     check(&settings, &connection, &head).err()
@@ -142,4 +147,11 @@ fn other_sites_may_link_to_a_page_but_not_load_it() {
         local("GET", &[HOST, ("origin", "http://other.test")]),
         Some(OtherSite)
     );
+}
+
+#[test]
+fn the_authority_of_http2_stands_for_the_host() {
+    assert_eq!(local("GET", &[(":authority", "127.0.0.1:7702")]), None);
+    let foreign = local("GET", &[(":authority", "other.example")]);
+    assert_eq!(foreign, Some(UnknownHost));
 }

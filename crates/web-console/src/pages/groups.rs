@@ -22,9 +22,6 @@ use crate::visit::Visit;
 /// Whether a group keeps up, as a mark for a table.
 pub(crate) fn progress(group: &v1::GroupSummary) -> Markup {
     let word = match group.progress() {
-        GroupProgress::Unspecified if group.info.as_ref().is_some_and(is_share_group) => {
-            "Share group"
-        }
         GroupProgress::Unspecified => "Unknown",
         GroupProgress::KeepsUp => "Keeps up",
         GroupProgress::Behind => "Behind",
@@ -32,6 +29,8 @@ pub(crate) fn progress(group: &v1::GroupSummary) -> Markup {
         GroupProgress::FallingBack => "Falling back",
         GroupProgress::Stuck => "Stuck",
         GroupProgress::Idle => "Idle",
+        GroupProgress::Abandoned => "Abandoned",
+        GroupProgress::NoMembers => "No members",
     };
     state(tone(group), word)
 }
@@ -46,15 +45,18 @@ pub(crate) fn behind_since(group: &v1::GroupSummary, now: i64) -> Markup {
 fn tone(group: &v1::GroupSummary) -> Tone {
     match group.progress() {
         GroupProgress::KeepsUp => Tone::Good,
-        GroupProgress::Unspecified | GroupProgress::Idle => Tone::Neutral,
-        GroupProgress::Behind | GroupProgress::CatchingUp | GroupProgress::FallingBack => {
-            Tone::Warning
+        GroupProgress::Unspecified | GroupProgress::Idle | GroupProgress::NoMembers => {
+            Tone::Neutral
         }
+        GroupProgress::Behind
+        | GroupProgress::CatchingUp
+        | GroupProgress::FallingBack
+        | GroupProgress::Abandoned => Tone::Warning,
         GroupProgress::Stuck => Tone::Bad,
     }
 }
 
-fn is_share_group(info: &v1::GroupInfo) -> bool {
+pub(crate) fn is_share_group(info: &v1::GroupInfo) -> bool {
     info.protocol == "share"
 }
 

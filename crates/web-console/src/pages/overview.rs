@@ -106,12 +106,25 @@ pub(crate) fn health_finding(found: &v1::HealthFinding, now: i64) -> Markup {
 
 /// Whether every broker and coordinator has reported.
 pub(super) fn is_complete(coverage: Option<&v1::SampleCoverage>) -> bool {
-    coverage
-        .is_some_and(|coverage| coverage.missing_brokers.is_empty() && !coverage.lacks_coordinator)
+    coverage.is_some_and(|coverage| {
+        coverage.missing_brokers.is_empty()
+            && coverage.outdated_brokers.is_empty()
+            && !coverage.lacks_coordinator
+    })
 }
 
 fn link(found: &v1::HealthFinding) -> (String, &'static str) {
     let brokers = || links::page("brokers").to_string();
+    if let Some(queue) = &found.queue {
+        let letters = links::in_vhost("dead-letters", found.vhost()).with("queue", queue);
+        return match found.kind() {
+            HealthFindingKind::DeadLetters => (letters.to_string(), "See the dead letters"),
+            _ => (
+                links::queue(found.vhost(), queue).to_string(),
+                "See the queue",
+            ),
+        };
+    }
     match (found.kind(), &found.group, &found.topic, found.broker) {
         (HealthFindingKind::GroupStuck, Some(group), ..) => {
             (links::group(group).to_string(), "See where it is stuck")
@@ -144,7 +157,8 @@ async fn findings(visit: &Visit) -> Result<v1::ListFindingsResponse, PageError> 
 
 /// The heading and the sentence below it. All is well only if everything was looked at.
 fn verdict(health: Option<&v1::ListFindingsResponse>, is_empty: bool) -> (String, &'static str) {
-    const PARTIAL: &str = "This covers only the topics and groups that your user may describe.";
+    const PARTIAL: &str =
+        "This covers only the topics, groups and queues that your user may describe.";
     let Some(health) = health else {
         return ("The cluster's state is not known".to_owned(), "");
     };
@@ -159,7 +173,7 @@ fn verdict(health: Option<&v1::ListFindingsResponse>, is_empty: bool) -> (String
         _ if is_empty => ("All is well", "The cluster has no topics yet."),
         _ => (
             "All is well",
-            "No broker, disk, partition or group needs attention.",
+            "No broker, disk, partition, group or queue needs attention.",
         ),
     };
     (title.to_owned(), summary)

@@ -1,7 +1,7 @@
 //! Boxes that say what is wrong, or that nothing is, and marks of state.
 
 use maud::{Markup, html};
-use readable::listed;
+use readable::missing_by_cause;
 use rpc::v1;
 
 use super::text::{sentence, with_code};
@@ -65,16 +65,17 @@ pub(crate) fn state(tone: Tone, word: &str) -> Markup {
 
 /// Says whose statistics are missing from a page, if any. It is a child of `main`.
 pub(crate) fn gaps(coverage: Option<&v1::SampleCoverage>) -> Markup {
-    let missing = coverage.map_or(&[][..], |coverage| &coverage.missing_brokers);
-    let brokers = listed(missing, missing.len() as i64, 5);
-    let detail = match missing.len() {
-        0 if coverage.is_some_and(|coverage| coverage.lacks_coordinator) => {
-            "Some groups have no coordinator and are missing.".to_owned()
+    let mut sentences = Vec::new();
+    if let Some(coverage) = coverage {
+        let (slow, outdated) = (&coverage.slow_brokers, &coverage.outdated_brokers);
+        let causes = missing_by_cause(&coverage.missing_brokers, slow, outdated).into_iter();
+        sentences
+            .extend(causes.map(|(brokers, cause)| format!("No figures from {brokers}: {cause}.")));
+        if coverage.lacks_coordinator {
+            sentences.push("Some groups have no coordinator and are missing.".to_owned());
         }
-        0 => String::new(),
-        1 => format!("Broker {brokers} sent no figures: it is down, or runs an older version."),
-        _ => format!("Brokers {brokers} sent no figures: they are down, or run an older version."),
-    };
+    }
+    let detail = sentences.join(" ");
     html! {
         div #gaps .findings {
             @if !detail.is_empty() { (remark(Tone::Neutral, "This page is incomplete.", &detail)) }

@@ -222,6 +222,7 @@ impl LiveFollower {
         v1::SubscribeStart {
             partitions,
             credit_bytes: CREDIT_BYTES,
+            is_browsing: true,
             ..v1::SubscribeStart::default()
         }
     }

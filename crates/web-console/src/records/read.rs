@@ -201,6 +201,7 @@ async fn fetch(
             max_bytes: 0,
         }],
         max_bytes: bytes_max as i32,
+        is_browsing: true,
         ..v1::FetchRequest::default()
     };
     let mut response = api.consumer().fetch(request).await?.into_inner();

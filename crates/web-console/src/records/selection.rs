@@ -52,8 +52,7 @@ impl RecordFilter {
 pub(crate) struct RecordSelection {
     /// At least one and at most [`MERGED_MAX`].
     pub(crate) partitions: Range<i32>,
-    /// Whether the key chose one of several partitions.
-    pub(crate) is_by_key: bool,
+
     pub(crate) filter: RecordFilter,
 }
 
@@ -61,10 +60,10 @@ impl RecordSelection {
     pub(crate) fn parse(query: &FormFields, topic: &v1::TopicInfo) -> Result<Self, PageError> {
         let total = topic.partitions.len() as i32;
         let (asked, key) = (query.get("partition"), query.get("key"));
-        let range = match (asked, key) {
-            (None, Some(key)) => key_partition(key.as_bytes(), topic).map(|one| (one, one)),
-            (None | Some("all"), _) => Some((0, total - 1)),
-            (Some(text), _) => {
+        // A key selects no partition: clients hash keys differently, and partitions may have been added.
+        let range = match asked {
+            None | Some("all") => Some((0, total - 1)),
+            Some(text) => {
                 let (first, last) = text.split_once('-').unwrap_or((text, text));
                 first.parse::<i32>().ok().zip(last.parse::<i32>().ok())
             }
@@ -73,7 +72,7 @@ impl RecordSelection {
         let (first, last) = range.ok_or_else(|| no_partition(asked.unwrap_or("0"), topic))?;
         Ok(Self {
             partitions: first..(last + 1).min(first + MERGED_MAX),
-            is_by_key: asked.is_none() && key.is_some() && total > 1,
+
             filter: RecordFilter {
                 key: key.map(str::to_owned),
                 text: query.get("text").map(|text| Finder::new(text).into_owned()),

@@ -10,6 +10,7 @@ use tonic::Code;
 
 use super::{SIGN_IN, authorization, bearer, sign_in_address};
 use crate::address::PageAddress;
+use crate::cookies::SessionCookie;
 use crate::layout::{self, BarePage};
 use crate::parts::finding::{Tone, refusal, remark};
 use crate::reply::PageError;
@@ -39,7 +40,7 @@ pub(super) fn show(visit: &Visit, headers: &HeaderMap) -> Response {
     form(visit, StatusCode::OK, message).respond(headers)
 }
 
-pub(super) async fn act(visit: &Visit, headers: &HeaderMap) -> Response {
+pub(super) async fn act(visit: &Visit, headers: &HeaderMap, cookie: &SessionCookie) -> Response {
     let secret = match visit.form.present("token") {
         Some(token) => checked_token(visit, token.trim()).await,
         None => new_session(visit).await,
@@ -47,7 +48,7 @@ pub(super) async fn act(visit: &Visit, headers: &HeaderMap) -> Response {
     match secret {
         Ok(secret) => {
             let mut response = layout::redirect(&next(visit).to_string());
-            cookies::set_session(&mut response, &secret);
+            cookie.set(&mut response, &secret);
             response
         }
         Err(error) => form(
@@ -60,9 +61,13 @@ pub(super) async fn act(visit: &Visit, headers: &HeaderMap) -> Response {
 }
 
 /// Revokes the session and clears the cookie. A token that the visitor has pasted stays valid.
-pub(super) async fn sign_out(visit: &Visit, headers: &HeaderMap) -> Response {
+pub(super) async fn sign_out(
+    visit: &Visit,
+    headers: &HeaderMap,
+    cookie: &SessionCookie,
+) -> Response {
     let mut ended = "out";
-    if let Some(secret) = cookies::session(headers) {
+    if let Some(secret) = cookie.get(headers) {
         let mut api = visit.api.clone();
         api.authorization = bearer(secret);
         let request = v1::DeleteSessionRequest {
@@ -74,7 +79,7 @@ pub(super) async fn sign_out(visit: &Visit, headers: &HeaderMap) -> Response {
         }
     }
     let mut response = layout::redirect(&links::page(SIGN_IN).with("ended", ended).to_string());
-    cookies::clear_session(&mut response);
+    cookie.clear(&mut response);
     response
 }
 

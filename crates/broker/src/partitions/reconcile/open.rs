@@ -40,6 +40,19 @@ impl ToOpen {
         }
     }
 
+    /// Whether it is open without a leader, and should get one soon: its first founder and a quorum are reachable.
+    pub(super) fn is_electing(&self, broker: &Broker) -> bool {
+        let has_no_leader =
+            (self.slot.open()).is_some_and(|local| local.group.leader().0.is_none());
+        let GroupStart::Found(founders) = self.start(broker.replica()) else {
+            return false;
+        };
+        let is_there = |founder: &&ReplicaId| broker.is_replica_reachable(**founder);
+        has_no_leader
+            && founders.first().filter(is_there).is_some()
+            && founders.iter().filter(is_there).count() > founders.len() / 2
+    }
+
     /// Replicas per broker when the partition was created; sets the heartbeat interval.
     fn gossip(&self) -> u64 {
         let placed = self.topic.topic.partition(self.partition);
@@ -66,7 +79,7 @@ pub(super) fn to_open<'a>(topics: impl Iterator<Item = &'a Arc<OpenTopic>>) -> V
 }
 
 /// Opens a partition and, if it is the only replica, waits until it serves. False if it should be retried.
-pub(super) async fn open(broker: &Broker, wanted: ToOpen) -> bool {
+pub(super) async fn open(broker: &Broker, wanted: &ToOpen) -> bool {
     let topic = &wanted.topic.topic;
     let config = topic.config();
     let settings = log_settings(LogSettings::default(), config);
@@ -103,7 +116,7 @@ pub(super) async fn open(broker: &Broker, wanted: ToOpen) -> bool {
             wanted.slot.set(LocalReplicaState::Open(local));
             true
         }
-        Err(error) => failed(broker, &wanted, error).await,
+        Err(error) => failed(broker, wanted, error).await,
     }
 }
 

@@ -1,7 +1,12 @@
 //! What brokers report about a leader that they cannot reach. Clients would keep using a leader that is named.
 
-use broker_fixture::{Stage, eventually, name, partition};
-use model::BrokerId;
+use std::time::Duration;
+
+use broker::{GroupError, GroupHeartbeat, JoinGroup, MemberSettings, TopicSubscription};
+use broker_fixture::{PATIENCE, Stage, batch, eventually, name, partition};
+use model::batch::ProducerStamp;
+use model::{Acks, BrokerId, GroupName, MemberId, ProducerId};
+use tokio::time::{Instant, timeout};
 
 /// The leader that each broker names to clients.
 fn named(stage: &Stage) -> Vec<Option<BrokerId>> {
@@ -39,4 +44,81 @@ async fn no_broker_reports_the_last_leader_until_the_quorum_is_back() {
         named[0].is_some() && named == [named[0]; 3] && are_led(&stage) == [true; 3]
     })
     .await;
+}
+
+#[tokio::test]
+async fn only_the_brokers_at_a_cut_link_send_clients_on_and_only_after_an_election_would_be_over() {
+    let stage = Stage::of(3).await;
+    stage.create(0, "t", 3, 3).await;
+    let replicas = [Vec::from_iter((0..3).map(BrokerId::new))];
+    let patience = |via| stage.broker(via).client_patience(&replicas);
+    stage.network.cut(stage.replica(0), stage.replica(1));
+    let later = Some(Duration::from_millis(1_800));
+    let are_so = async || [0, 1, 2].map(patience) == [later, later, None];
+    eventually("both ends notice", are_so).await;
+    // No broker could name the leader of a sole replica that is out of reach.
+    let sole = [vec![BrokerId::new(1)]];
+    assert_eq!(stage.broker(0).client_patience(&sole), None);
+    stage.network.heal();
+    eventually("all keep their clients", async || {
+        [0, 1, 2].map(patience) == [None; 3]
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_coordinator_that_is_cut_off_ends_the_requests_that_wait_in_it() {
+    let stage = Stage::of(3).await;
+    stage.create(0, "t", 3, 3).await;
+    let (group, member) = (GroupName::new("g").unwrap(), MemberId::new("a").unwrap());
+    let old = stage.broker(0).coordinator_of(&group).unwrap().get();
+    let hour = 60 * 60 * 1_000;
+    let settings = MemberSettings {
+        subscription: TopicSubscription {
+            topics: [name("t")].into(),
+            pattern: None,
+        },
+        session_timeout_ms: hour / 2,
+        rebalance_timeout_ms: hour,
+        ..MemberSettings::default()
+    };
+    let join = JoinGroup::new(group.clone(), member.clone(), settings, None);
+    let joined = stage.broker(old).join_group(join).await.unwrap();
+    let until = Instant::now() + 10 * PATIENCE;
+    let poll = GroupHeartbeat::new(group, member, joined.epoch, joined.partitions, until);
+    stage.cut_off(old);
+    let ended = timeout(PATIENCE, stage.broker(old).heartbeat_group(poll)).await;
+    let ended = ended.expect("it does not wait for the cut to heal");
+    assert!(
+        matches!(ended, Err(GroupError::NotCoordinator { .. })),
+        "{ended:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_batch_does_not_overtake_one_whose_request_timed_out() {
+    let stage = Stage::of(3).await;
+    stage.create(0, "t", 1, 3).await;
+    stage.produce("t", batch(&["first"])).await;
+    let leader = stage.leader("t").await;
+    let (mut session, mut results) = stage.broker(leader).produce_session();
+    let mut submit = async |base_sequence| {
+        let (mut batch, id) = (batch(&["v"]), ProducerId::new(7));
+        batch.set_producer(ProducerStamp {
+            id,
+            epoch: 0,
+            base_sequence,
+        });
+        session
+            .submit(&name("t"), partition(0), batch, Acks::Quorum, ())
+            .await;
+    };
+    let mut taken = Vec::new();
+    stage.cut_off(leader);
+    submit(0).await;
+    results.give_up(1, &mut taken);
+    stage.network.heal();
+    submit(1).await;
+    results.next_ready(&mut taken).await;
+    assert!(matches!(taken[1].outcome, Some(Err(_))), "{taken:?}");
 }

@@ -136,6 +136,31 @@ async fn a_broker_that_leaves_is_not_succeeded_as_a_voter_by_one_that_is_away() 
     stage.create(1, "t", 1, 2).await;
 }
 
+#[tokio::test]
+async fn a_decommission_is_refused_until_the_others_can_take_the_replicas() {
+    let mut stage = Stage::with_settings(3, |settings| settings.replicas_max = 4).await;
+    stage.create(0, "t", 9, 1).await;
+    let (broker, leaver) = (stage.broker(0).clone(), BrokerId::new(2));
+    let is_refused =
+        |outcome| matches!(outcome, Err(ChangeError::TooManyReplicas { limit: 4, .. }));
+    eventually("the preview refuses", async || {
+        is_refused(broker.preview_decommission(leaver))
+    })
+    .await;
+    assert!(is_refused(broker.decommission(leaver).await));
+    let state = broker.describe_cluster().brokers[2].state;
+    assert_eq!(state, BrokerAdminState::Active);
+
+    stage.join(3).await;
+    stage.all_ready().await;
+    eventually("the preview passes", async || {
+        broker.preview_decommission(leaver).is_ok()
+    })
+    .await;
+    broker.decommission(leaver).await.unwrap();
+    stage.sees(2, BrokerAdminState::Decommissioned).await;
+}
+
 /// Why the cluster rejects a starting broker.
 async fn refusal(stage: &mut Stage, broker: u32) -> String {
     match stage.try_start(broker).await {

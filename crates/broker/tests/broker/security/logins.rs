@@ -211,16 +211,30 @@ async fn a_jwt_logs_in_an_existing_user_until_it_expires() {
     let without_keys = bearer(broker, &jwt).await;
     assert!(matches!(without_keys, Err(LoginError::Rejected { .. })));
 
+    let mut requests = broker.jwt_key_requests();
+    let (unfetched, _) = tokio::join!(bearer(broker, &jwt), async { drop(requests.recv().await) });
+    assert_eq!(unfetched.unwrap_err(), LoginError::Busy);
+
     let public = encode(key.public_key().as_ref());
     let keys = format!(r#"{{"keys":[{{"kty":"OKP","crv":"Ed25519","x":"{public}"}}]}}"#);
     let settings = JwtSettings {
         issuer: "issuer".to_owned(),
         audience: "strand".to_owned(),
+        audience_claim: "aud".to_owned(),
         user_claim: "sub".to_owned(),
     };
-    let verifier = JwtVerifier::new(keys.as_bytes(), settings).unwrap();
-    broker.set_jwt_verifier(Arc::new(verifier));
-    assert_eq!(bearer(broker, &jwt).await.unwrap_err(), LoginError::Failed);
+    let set_keys = |keys: &str| {
+        let verifier = JwtVerifier::new(keys.as_bytes(), settings.clone()).unwrap();
+        broker.set_jwt_verifier(Arc::new(verifier));
+    };
+    let earlier = Ed25519KeyPair::from_seed_unchecked(&[8; 32]).unwrap();
+    set_keys(&keys.replace(&public, &encode(earlier.public_key().as_ref())));
+    let fetch = async {
+        let _waiting = requests.recv().await;
+        set_keys(&keys);
+    };
+    let (without_user, ()) = tokio::join!(bearer(broker, &jwt), fetch);
+    assert_eq!(without_user.unwrap_err(), LoginError::Failed);
     put_user(broker, "app", None).await;
     let caller = bearer(broker, &jwt).await.unwrap();
     assert_eq!(*caller.principal(), app());
@@ -246,7 +260,7 @@ async fn a_bad_header_is_anonymous_in_an_open_cluster_and_fails_in_a_closed_one(
     assert_eq!(findings(broker, FindingKind::FailedLogin), expected);
     put_user(broker, "app", Some("right")).await;
     assert_eq!(principal(&private).await, Ok(app()));
-    assert_eq!(principal(&public).await, Ok(Principal::Anonymous));
+    assert_eq!(principal(&public).await, Ok(app()));
 
     change(broker, AccessChange::SetClosed(true)).await;
     assert_eq!(principal(&private).await, Ok(app()));
@@ -266,6 +280,35 @@ async fn more_first_calls_than_the_login_queue_holds_share_one_verification() {
     let calls = (0..3000).map(|_| logins.caller(&node.broker, Some(&header), "Fetch"));
     for caller in join_all(calls).await {
         assert_eq!(*caller.unwrap().principal(), app());
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_basic_header_logs_in_a_user_whose_name_has_colons() {
+    let node = start(with_key(true)).await;
+    let broker = &node.broker;
+    let users = [
+        ("team", "a:first"),
+        ("team:a", "second"),
+        ("urn:x:b", "thi:rd"),
+    ];
+    for (name, password) in users {
+        put_user(broker, name, Some(password)).await;
+    }
+    let principal = async |name, password| {
+        let (logins, header) = (HeaderLogins::new(origin(true)), basic(name, password));
+        let caller = logins.caller(broker, Some(&header), "Fetch").await;
+        caller.map(|caller| caller.principal().clone())
+    };
+    for (name, password) in users {
+        assert_eq!(
+            principal(name, password).await,
+            Ok(Principal::User(user(name)))
+        );
+    }
+    for (name, password) in [("team:a", "wrong"), ("urn:x", "thi:rd")] {
+        assert_eq!(principal(name, password).await, Err(LoginError::Failed));
     }
     node.stop().await;
 }

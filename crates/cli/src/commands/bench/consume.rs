@@ -42,7 +42,7 @@ pub(crate) struct BenchConsumeArgs {
     #[arg(long, value_name = "TIME", value_parser = duration)]
     duration: Option<Duration>,
     /// Number of concurrent streams, which share the partitions
-    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     streams: u32,
 }
 
@@ -62,7 +62,7 @@ pub(crate) async fn run(args: BenchConsumeArgs, session: &CliSession) -> Result<
     let progress = progress::records(records);
     let quota = Quota::new(records, args.duration);
     let ends = Rc::new(plan.ends);
-    let streams = args.streams.max(1) as usize;
+    let streams = args.streams as usize;
     let began = Instant::now();
     let running = (0..streams).map(|number| {
         let starts = plan.starts.iter().skip(number).step_by(streams).cloned();

@@ -23,6 +23,7 @@ use super::pace::{Quota, SendSchedule};
 use crate::arguments::{byte_count, duration};
 use crate::commands::produce::Compression;
 use crate::failure::{CliError, ExitKind};
+use crate::output::notice;
 use crate::progress;
 use crate::session::CliSession;
 
@@ -52,23 +53,23 @@ pub(crate) struct BenchProduceArgs {
     #[arg(long, value_name = "SIZE", default_value = "64KiB", value_parser = byte_count)]
     batch_bytes: u64,
     /// Records per batch, instead of --batch-bytes
-    #[arg(long, value_name = "N", conflicts_with = "batch_bytes")]
+    #[arg(long, value_name = "N", conflicts_with = "batch_bytes", value_parser = clap::value_parser!(u32).range(1..))]
     batch_records: Option<u32>,
     /// Number of concurrent streams
-    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     streams: u32,
     /// Batches in flight on each stream
-    #[arg(long, value_name = "N", default_value_t = 64)]
+    #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..))]
     in_flight: u32,
     /// Records per second over all streams [default: unlimited]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     rate: Option<u64>,
-    /// Number of partitions, if the topic is created
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    partitions: u32,
-    /// Durability, if the topic is created
-    #[arg(long, value_enum, ignore_case = true, default_value_t = DurabilityChoice::Fsync)]
-    durability: DurabilityChoice,
+    /// Number of partitions, if the topic is created [default: 1]
+    #[arg(long, value_name = "N")]
+    partitions: Option<u32>,
+    /// Durability, if the topic is created [default: fsync]
+    #[arg(long, value_enum, ignore_case = true)]
+    durability: Option<DurabilityChoice>,
     /// Compression codec
     #[arg(long, value_enum, ignore_case = true, default_value_t = Compression::None)]
     compression: Compression,
@@ -101,7 +102,7 @@ pub(crate) async fn run(args: BenchProduceArgs, session: &CliSession) -> Result<
     let record_bytes = usize::try_from(args.record_bytes).unwrap_or(usize::MAX);
     let shape = match args.batch_records {
         Some(records) => BatchShape {
-            records: records.max(1),
+            records,
             record_bytes,
         },
         None => BatchShape::filling(args.batch_bytes, record_bytes),
@@ -122,13 +123,13 @@ pub(crate) async fn run(args: BenchProduceArgs, session: &CliSession) -> Result<
         progress: progress.clone(),
     });
     let settings = BatchProducerSettings {
-        in_flight_batches_max: args.in_flight.max(1) as usize,
+        in_flight_batches_max: args.in_flight as usize,
         in_flight_bytes_max: u32::MAX as usize,
         // Idempotence would limit each partition to five batches in flight.
         idempotent: false,
         ..BatchProducerSettings::default()
     };
-    let streams = args.streams.max(1);
+    let streams = args.streams;
     let began = Instant::now();
     let running = (0..streams).map(|number| {
         let pace = args
@@ -253,11 +254,12 @@ fn settle(
 
 /// Creates the topic if it is missing, and returns its partition count.
 async fn open_topic(args: &BenchProduceArgs, session: &CliSession) -> Result<NonZeroU32, CliError> {
-    let durability = Durability::from(args.durability).to_string();
+    let durability =
+        Durability::from(args.durability.unwrap_or(DurabilityChoice::Fsync)).to_string();
     let new = NewTopic {
         name: args.topic.clone(),
-        partitions: Some(i32::try_from(args.partitions).unwrap_or(i32::MAX)),
-        configs: BTreeMap::from([("durability".to_owned(), durability)]),
+        partitions: Some(i32::try_from(args.partitions.unwrap_or(1)).unwrap_or(i32::MAX)),
+        configs: BTreeMap::from([("durability".to_owned(), durability.clone())]),
         ..NewTopic::default()
     };
     let topic = match session.admin().create_topic(new).await {
@@ -272,9 +274,24 @@ async fn open_topic(args: &BenchProduceArgs, session: &CliSession) -> Result<Non
         }
         Err(error) => return Err(error.into()),
     };
-    let partitions = u32::try_from(topic.partitions.len())
-        .ok()
-        .and_then(NonZeroU32::new);
+    let count = topic.partitions.len();
+    let other_count = args
+        .partitions
+        .filter(|wanted| *wanted as usize != count)
+        .map(|_| format!("--partitions {count}"));
+    let actual = topic
+        .config("durability")
+        .filter(|_| args.durability.is_some());
+    let other_durability = actual
+        .filter(|actual| *actual != durability)
+        .map(|actual| format!("--durability {actual}"));
+    for option in other_count.into_iter().chain(other_durability) {
+        notice(&format!(
+            "warning: {} exists, so this measures {option}; name a new topic for another value",
+            args.topic
+        ));
+    }
+    let partitions = u32::try_from(count).ok().and_then(NonZeroU32::new);
     partitions.ok_or_else(|| {
         CliError::new(
             ExitKind::Failed,

@@ -7,6 +7,7 @@ use strandline_client::BrokerDescription;
 use crate::failure::CliError;
 use crate::output::{write_json, write_table};
 use crate::session::CliSession;
+use crate::stats::known_number;
 use crate::waiting::answered;
 
 pub(super) const BROKER_HEADINGS: [&str; 7] = [
@@ -61,7 +62,6 @@ impl<'a> BrokerJson<'a> {
 
 /// A broker's row, under [`BROKER_HEADINGS`].
 pub(super) fn broker_cells(broker: &BrokerDescription) -> [String; 7] {
-    let disk_bytes = broker.disk_bytes;
     [
         broker.id.to_string(),
         broker.grpc_address.clone(),
@@ -69,6 +69,6 @@ pub(super) fn broker_cells(broker: &BrokerDescription) -> [String; 7] {
         broker.state.as_str().to_owned(),
         broker.leaders.to_string(),
         broker.replicas.to_string(),
-        disk_bytes.map_or_else(|| "-".to_owned(), |bytes| bytes.to_string()),
+        known_number(broker.disk_bytes),
     ]
 }

@@ -2,15 +2,40 @@
 
 use readable::counted;
 use serde_json::json;
+use strandline_client::{Operation, Reason, Resource};
 
 use super::moves::{MoveJson, write_moves};
 use super::rebalance::{LeaderMoveJson, write_leader_moves};
-use crate::failure::CliError;
+use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
 pub(super) async fn drain(broker: i32, session: &CliSession) -> Result<(), CliError> {
+    show_drain(broker, session).await?;
+    require_alter(session).await
+}
+
+pub(super) async fn decommission(broker: i32, session: &CliSession) -> Result<(), CliError> {
+    show_decommission(broker, session).await?;
+    require_alter(session).await
+}
+
+/// A preview needs only Describe. Its user still sees the plan, and then gets the real run's refusal.
+async fn require_alter(session: &CliSession) -> Result<(), CliError> {
+    let admin = session.admin();
+    if answered(admin.check_own_access(Operation::Alter, Resource::CLUSTER)).await? {
+        return Ok(());
+    }
+    let message = "the real run would be refused: you are not allowed to alter the cluster";
+    Err(CliError::new(
+        ExitKind::Refused,
+        Reason::NotAllowed.as_str(),
+        message,
+    ))
+}
+
+async fn show_drain(broker: i32, session: &CliSession) -> Result<(), CliError> {
     let plan = answered(session.admin().preview_drain(broker)).await?;
     if session.json() {
         let moves: Vec<_> = plan.leader_moves.iter().map(LeaderMoveJson::of).collect();
@@ -56,7 +81,7 @@ pub(super) async fn drain(broker: i32, session: &CliSession) -> Result<(), CliEr
     Ok(())
 }
 
-pub(super) async fn decommission(broker: i32, session: &CliSession) -> Result<(), CliError> {
+async fn show_decommission(broker: i32, session: &CliSession) -> Result<(), CliError> {
     let plan = answered(session.admin().preview_decommission(broker)).await?;
     if session.json() {
         let moves: Vec<_> = plan.moves.iter().map(MoveJson::of).collect();

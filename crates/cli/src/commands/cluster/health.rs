@@ -29,7 +29,7 @@ pub(crate) async fn run(_args: ClusterHealthArgs, session: &CliSession) -> Resul
     warn_of_gaps(&found.coverage);
     if !found.is_whole_cluster {
         notice(
-            "warning: you may not describe the cluster or some of its topics or groups, so findings may be missing",
+            "warning: you may not describe the cluster or some of its topics, groups or queues, so findings may be missing",
         );
     }
     session.write(&health_json(&found), &health_text(&found))?;
@@ -43,7 +43,7 @@ pub(crate) async fn run(_args: ClusterHealthArgs, session: &CliSession) -> Resul
 }
 
 fn health_text(found: &ClusterFindings) -> String {
-    if found.is_well() {
+    if found.is_well() && found.coverage.outdated_brokers.is_empty() {
         return "All is well.".to_owned();
     }
     if found.findings.is_empty() {
@@ -90,16 +90,20 @@ fn health_json(found: &ClusterFindings) -> Value {
             "topic": finding.topic,
             "partition": finding.partition.map(PartitionIndex::get),
             "group": finding.group,
+            "queue": finding.queue,
+            "vhost": finding.vhost,
             "broker": finding.broker.map(BrokerId::get),
         })
     });
     let missing = found.coverage.missing_brokers.iter();
+    let outdated = found.coverage.outdated_brokers.iter();
     json!({
         "is_well": found.is_well(),
         "findings": findings.collect::<Value>(),
         "omitted": found.omitted,
         "as_of_ms": found.coverage.as_of.as_millis(),
         "missing_brokers": missing.map(|broker| broker.get()).collect::<Value>(),
+        "outdated_brokers": outdated.map(|broker| broker.get()).collect::<Value>(),
         "lacks_coordinator": found.coverage.lacks_coordinator,
         "is_whole_cluster": found.is_whole_cluster,
     })

@@ -10,6 +10,7 @@ use super::settled::wait_for_moves;
 use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
+use crate::stats::known_number;
 use crate::waiting::WaitArgs;
 
 const AFTER_HELP: &str = "\
@@ -36,6 +37,9 @@ pub(crate) async fn run(args: MovesArgs, session: &CliSession) -> Result<(), Cli
         .waiting
         .answered(session.admin().list_moves(of))
         .await?;
+    if let Some(broker) = args.of.filter(|_| moves.is_empty()) {
+        session.require_broker(broker).await?;
+    }
     if args.waiting.wait && !moves.is_empty() {
         let rest = args.waiting.after(began.elapsed());
         return wait_for_moves(&rest, session, &moves).await;
@@ -66,7 +70,7 @@ pub(crate) fn show_decided(moves: &[Move], session: &CliSession) -> Result<(), C
     write_line("the moves continue in the background; `strand cluster moves` shows their progress")
 }
 
-pub(super) fn write_moves(moves: &[Move]) -> Result<(), CliError> {
+pub(crate) fn write_moves(moves: &[Move]) -> Result<(), CliError> {
     let headings = [
         "TOPIC",
         "PARTITION",
@@ -77,7 +81,7 @@ pub(super) fn write_moves(moves: &[Move]) -> Result<(), CliError> {
         "BYTES",
         "",
     ];
-    let known = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |n| n.to_string());
+
     let rows = moves.iter().map(|one| {
         [
             one.topic.clone(),
@@ -85,8 +89,8 @@ pub(super) fn write_moves(moves: &[Move]) -> Result<(), CliError> {
             listed(&one.from),
             listed(&one.to),
             one.state.as_str().to_owned(),
-            known(one.lag),
-            known(one.bytes),
+            known_number(one.lag),
+            known_number(one.bytes),
             one.problem.clone(),
         ]
     });

@@ -1,6 +1,7 @@
 //! Copies records to stdout as a member of a consumer group, and commits what was printed.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -124,6 +125,8 @@ async fn ends(
 impl GroupPrinter {
     /// Copies until a limit is reached, a signal arrives or stdout is closed.
     async fn run(mut self, consumer: &mut Consumer, sink: &Sink) -> Result<(), CliError> {
+        // The last record printed and the first one past the end, by partition, until the reader has taken them.
+        let (mut printed, mut ended) = (BTreeMap::new(), BTreeMap::new());
         while self.wanted > 0 && !self.is_at_the_end(consumer) {
             let next = tokio::select! {
                 biased;
@@ -132,8 +135,6 @@ impl GroupPrinter {
             };
             let Ok(mut next) = next else { continue };
             let (mut piece, mut last) = (Vec::new(), 0);
-            let mut printed = BTreeMap::new();
-            let mut ended = BTreeMap::new();
             let failed = loop {
                 match next {
                     Ok(Some(record)) if self.is_past_the_end(&record) => {
@@ -155,16 +156,22 @@ impl GroupPrinter {
                     None => break None,
                 }
             };
-            if !piece.is_empty() && !self.write(sink, piece, last).await {
-                return Ok(());
+            if !piece.is_empty() {
+                let Some(is_read) = self.write(sink, piece, last).await else {
+                    return Ok(());
+                };
+                if is_read {
+                    for (partition, offset) in take(&mut printed) {
+                        consumer.processed(&partition, offset);
+                    }
+                }
             }
-            for (partition, offset) in &printed {
-                consumer.processed(partition, *offset);
-            }
-            // The next member resumes at the first unprinted record.
-            for (partition, first) in &ended {
-                consumer.pause(partition);
-                consumer.seek(partition, *first);
+            ended.keys().for_each(|partition| consumer.pause(partition));
+            // The next member resumes at the first unprinted record. A seek commits all records before it.
+            if printed.is_empty() {
+                for (partition, first) in take(&mut ended) {
+                    consumer.seek(&partition, first);
+                }
             }
             failed.map_or(Ok(()), |error: ConsumeError| Err(CliError::from(error)))?;
         }
@@ -198,15 +205,15 @@ impl GroupPrinter {
         self.wanted -= 1;
     }
 
-    /// Writes records before they are committed. After a signal, a slow reader gets a grace period.
-    async fn write(&self, sink: &Sink, piece: Vec<u8>, last: usize) -> bool {
+    /// Writes records, as [`Sink::offer`]. After a signal, a slow reader gets a grace period.
+    async fn write(&self, sink: &Sink, piece: Vec<u8>, last: usize) -> Option<bool> {
         let is_late = async {
             self.stop.clone().await;
             sleep(SHUTDOWN_TIMEOUT).await;
         };
         tokio::select! {
-            written = sink.write_through(piece, last) => written,
-            () = is_late => false,
+            written = sink.offer(piece, last) => written,
+            () = is_late => None,
         }
     }
 

@@ -24,7 +24,7 @@ pub(super) struct PipeReader {
     is_pipe: bool,
     /// Whether the run is finite.
     ends: bool,
-    /// The reader seems to wait for the exit, so output counts as read until it has emptied the pipe.
+    /// The reader seems to wait for the exit, so writes do not wait for it until it has emptied the pipe.
     reads_later: bool,
     silence_max: Duration,
 }
@@ -40,13 +40,13 @@ impl PipeReader {
         }
     }
 
-    /// Waits until the pipe is empty; `written` is the size of the last write. Fails with [`ErrorKind::BrokenPipe`] if
-    /// the reader closed the pipe with bytes unread.
-    pub(super) fn wait_until_read(&mut self, pipe: impl AsFd, written: usize) -> io::Result<()> {
+    /// Waits until the pipe is empty; `written` is the size of the last write. Returns false if the reader seems to
+    /// wait for the exit. Fails with [`ErrorKind::BrokenPipe`] if it closed the pipe with bytes unread.
+    pub(super) fn wait_until_read(&mut self, pipe: impl AsFd, written: usize) -> io::Result<bool> {
         let (mut pause, mut is_closed) = (PAUSE_NANOS_MIN, false);
         let mut last_read = (Instant::now(), u64::MAX);
         if !self.is_pipe {
-            return Ok(());
+            return Ok(true);
         }
         loop {
             let unread = ioctl_fionread(&pipe)?;
@@ -58,15 +58,15 @@ impl PipeReader {
             }
             self.reads_later &= unread > written as u64;
             if unread == 0 || self.reads_later {
-                break;
+                return Ok(unread == 0);
             } else if is_closed {
                 return Err(ErrorKind::BrokenPipe.into());
             } else if self.ends && last_read.0.elapsed() > self.silence_max {
                 notice(
-                    "the output is not being read: the records in the pipe are committed unread",
+                    "the output is not being read: what stays in the pipe is not committed or acknowledged, and will be delivered again",
                 );
                 self.reads_later = true;
-                break;
+                return Ok(false);
             }
             let timeout = Timespec {
                 tv_sec: 0,
@@ -82,6 +82,5 @@ impl PipeReader {
             };
             pause = (2 * pause).min(PAUSE_NANOS_MAX);
         }
-        Ok(())
     }
 }

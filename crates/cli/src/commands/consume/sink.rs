@@ -11,7 +11,7 @@ use super::pipe::PipeReader;
 const PIECES_AHEAD: usize = 4;
 
 /// Bytes to write. If the caller waits until they are read, also the position of their last record and a notifier.
-type OutputChunk = (Vec<u8>, Option<(usize, oneshot::Sender<()>)>);
+type OutputChunk = (Vec<u8>, Option<(usize, oneshot::Sender<bool>)>);
 
 /// Handle to the thread that writes stdout. It flushes whenever its queue is empty.
 #[derive(Debug)]
@@ -34,10 +34,17 @@ impl Sink {
     }
 
     /// Writes records, the last of which starts at `last`, and waits until the reader has read them all. Returns
-    /// `false` if the reader exits first or a write fails.
+    /// `false` if it has not.
     pub(crate) async fn write_through(&self, piece: Vec<u8>, last: usize) -> bool {
+        self.offer(piece, last).await == Some(true)
+    }
+
+    /// Like [`Sink::write_through`]. Returns `Some(false)` if the reader is idle and may read later, and `None` if it
+    /// exits first or a write fails.
+    pub(crate) async fn offer(&self, piece: Vec<u8>, last: usize) -> Option<bool> {
         let (done, taken) = oneshot::channel();
-        self.pieces.send((piece, Some((last, done)))).await.is_ok() && taken.await.is_ok()
+        self.pieces.send((piece, Some((last, done)))).await.ok()?;
+        taken.await.ok()
     }
 
     /// Waits until everything is written. A closed pipe is not an error.
@@ -67,13 +74,14 @@ fn write_all(mut queue: mpsc::Receiver<OutputChunk>, ends: bool) -> io::Result<(
         // `head` reads a whole buffer and drops most of it. A reader that comes back for the last record has consumed
         // all earlier ones.
         let (most, last) = piece.split_at(last);
+        let mut is_read = false;
         for part in [most, last] {
             stdout.write_all(part)?;
             stdout.flush()?;
-            reader.wait_until_read(&stdout, part.len())?;
+            is_read = reader.wait_until_read(&stdout, part.len())?;
         }
         // The caller may have stopped waiting.
-        let _ = done.send(());
+        let _ = done.send(is_read);
     }
     stdout.flush()
 }

@@ -6,9 +6,9 @@ use strandline_client::{Admin, BindingDescription, BindingDestination};
 
 use super::{shown_destination, shown_name, type_and_name};
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment};
+use crate::arguments::{KeyValueArg, assignment, distinct_keys};
 use crate::failure::{CliError, ExitKind};
-use crate::output::{escaped, write_json, write_line, write_table};
+use crate::output::{escaped, notice, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -81,6 +81,7 @@ impl DestinationArgs {
 impl BindingArgs {
     fn into_binding(self) -> Result<BindingDescription, CliError> {
         let missing = || CliError::new(ExitKind::Usage, "USAGE", "give --queue or --exchange");
+        distinct_keys("--argument", self.arguments.clone())?;
         Ok(BindingDescription {
             source: self.source,
             destination: self.destination.into_destination().ok_or_else(missing)?,
@@ -133,11 +134,28 @@ pub(super) async fn list(
     let destination = args.destination.into_destination();
     let bindings =
         answered(admin.list_bindings(args.source.as_deref(), destination.as_ref())).await?;
+    if bindings.is_empty() {
+        let source = args.source.map(BindingDestination::Exchange);
+        for end in source.iter().chain(&destination) {
+            warn_if_missing(end, admin).await;
+        }
+    }
     match session.json() {
         true => bindings
             .iter()
             .try_for_each(|binding| write_json(&binding_json(binding))),
         false => write_bindings(&bindings),
+    }
+}
+
+/// A misspelt name would seem to have no bindings. It is no error: a script may ask about a deleted one.
+async fn warn_if_missing(end: &BindingDestination, admin: &Admin) {
+    let error = match end {
+        BindingDestination::Queue(name) => admin.describe_queue(name).await.err(),
+        BindingDestination::Exchange(name) => admin.describe_exchange(name).await.err(),
+    };
+    if let Some(error) = error {
+        notice(&format!("warning: {error}"));
     }
 }
 

@@ -1,8 +1,10 @@
 //! `strand exchange import`: the definitions that RabbitMQ exports.
 //!
-//! `file` reads them, `plan` decides what can be imported, `apply` sends it, and `report` prints the outcome.
+//! `file` reads them, `plan` decides what can be imported, `apply` sends it or `check` asks what that would do, and
+//! `report` prints the outcome.
 
 mod apply;
+mod check;
 mod file;
 mod plan;
 mod report;
@@ -35,7 +37,7 @@ Examples:
 pub(super) struct ImportArgs {
     /// The JSON file, or - for stdin
     file: PathBuf,
-    /// Only show what would be created. Queues and exchanges are compared by name, and arguments are not checked
+    /// Only show what the broker would create or refuse
     #[arg(long)]
     dry_run: bool,
 }
@@ -47,6 +49,9 @@ pub(super) async fn run(
 ) -> Result<(), CliError> {
     let definitions = file::read(&args.file).await?;
     let ImportPlan { items, mut report } = ImportPlan::of(definitions, vhost)?;
-    apply::run(&items, args.dry_run, &session.admin(), &mut report).await?;
+    match args.dry_run {
+        true => check::run(&items, &session.admin(), &mut report).await?,
+        false => apply::run(&items, &session.admin(), &mut report).await?,
+    }
     report.finish(args.dry_run, session)
 }

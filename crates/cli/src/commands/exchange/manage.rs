@@ -8,10 +8,10 @@ use strandline_client::{Admin, AmqpValue, ExchangeDescription};
 use super::bindings::{binding_json, write_bindings};
 use super::shown_name;
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment};
+use crate::arguments::{KeyValueArg, assignment, distinct_keys};
 use crate::confirm::require_confirmation;
 use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
+use crate::output::{notice, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -87,11 +87,18 @@ pub(super) async fn create(
     admin: &Admin,
     session: &CliSession,
 ) -> Result<(), CliError> {
+    distinct_keys("--argument", args.arguments.clone())?;
     let mut arguments = amqp_table::from_pairs(args.arguments);
     if let Some(alternate) = args.alternate {
-        arguments.insert("alternate-exchange".to_owned(), AmqpValue::Text(alternate));
+        let alternate = AmqpValue::Text(alternate);
+        amqp_table::insert_option(
+            &mut arguments,
+            "--alternate",
+            "alternate-exchange",
+            alternate,
+        )?;
     }
-    let exchange = ExchangeDescription {
+    let mut exchange = ExchangeDescription {
         name: args.name,
         kind: args.kind.to_ascii_lowercase(),
         is_transient: args.transient,
@@ -100,6 +107,17 @@ pub(super) async fn create(
         arguments,
     };
     let is_new = answered(admin.create_exchange(exchange.clone())).await?;
+    // As in AMQP, a declaration compares only the arguments that have an effect.
+    if !is_new && let Ok((stored, _)) = admin.describe_exchange(&exchange.name).await {
+        let is_lost =
+            |(key, value): (&String, &AmqpValue)| stored.arguments.get(key) != Some(value);
+        if exchange.arguments.iter().any(is_lost) {
+            notice(
+                "warning: --argument has no effect: the exchange exists, and keeps its arguments",
+            );
+        }
+        exchange = stored;
+    }
     let mut shown = exchange_json(&exchange);
     shown["created"] = json!(is_new);
     let done = if is_new { "created" } else { "exists already" };

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use strandline_client::{Admin, PolicyDescription};
 
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment};
+use crate::arguments::{KeyValueArg, assignment, distinct_keys};
 use crate::failure::CliError;
-use crate::output::{escaped, write_json, write_line, write_table};
+use crate::output::{escaped, notice, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -80,6 +80,7 @@ pub(super) async fn run(
 ) -> Result<(), CliError> {
     match command.action {
         PolicyAction::Set(args) => {
+            distinct_keys("the policy", args.definition.clone())?;
             let policy = PolicyDescription {
                 name: args.name,
                 pattern: args.pattern,
@@ -88,6 +89,14 @@ pub(super) async fn run(
                 definition: amqp_table::from_pairs(args.definition),
             };
             answered(admin.set_policy(policy.clone())).await?;
+            for key in policy.definition.keys() {
+                if let Some(reason) = why_without_effect(key, &policy.apply_to) {
+                    notice(&format!(
+                        "warning: `{}` has no effect: {reason}",
+                        escaped(key)
+                    ));
+                }
+            }
             session.write(&policy_json(&policy), &format!("{} set", policy.name))
         }
         PolicyAction::List => {
@@ -109,6 +118,20 @@ pub(super) async fn run(
             admin.delete_policy(&name).await?;
             session.write(&json!({"name": name}), &format!("{name} deleted"))
         }
+    }
+}
+
+/// The broker stores such a key, as RabbitMQ does.
+fn why_without_effect(key: &str, apply_to: &str) -> Option<&'static str> {
+    let is_for_exchanges = key == "alternate-exchange";
+    match apply_to {
+        _ if key.starts_with("ha-") || key == "target-group-size" => {
+            Some("the cluster decides how queues are replicated")
+        }
+        "streams" => Some("no policy applies to a stream; change its topic's configs"),
+        "all" => None,
+        "exchanges" => (!is_for_exchanges).then_some("it is no setting of exchanges"),
+        _ => is_for_exchanges.then_some("it is no setting of queues"),
     }
 }
 

@@ -12,7 +12,7 @@ use strandline_client::{Admin, AmqpProperties, AmqpValue, ExchangeMessage};
 use super::route::RoutingArgs;
 use super::shown_name;
 use crate::amqp_table;
-use crate::arguments::duration;
+use crate::arguments::{distinct_keys, duration};
 use crate::commands::queue::source::{BodiesArgs, StoredCount};
 use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, quantity};
@@ -73,15 +73,14 @@ struct PropertyArgs {
 }
 
 impl PropertyArgs {
-    fn into_properties(self, routing: &RoutingArgs) -> AmqpProperties {
+    fn into_properties(self, routing: &RoutingArgs) -> Result<AmqpProperties, CliError> {
+        distinct_keys("--header", routing.headers.clone())?;
         let mut headers = amqp_table::from_pairs(routing.headers.clone());
         if let Some(delay) = self.delay {
-            headers.insert(
-                "x-strandline-delay".to_owned(),
-                AmqpValue::Integer(millis_of(delay)),
-            );
+            let delay = AmqpValue::Integer(millis_of(delay));
+            amqp_table::insert_option(&mut headers, "--delay", "x-strandline-delay", delay)?;
         }
-        AmqpProperties {
+        Ok(AmqpProperties {
             headers,
             delivery_mode: Some(PERSISTENT),
             priority: self.priority,
@@ -91,7 +90,7 @@ impl PropertyArgs {
             correlation_id: self.correlation_id,
             reply_to: self.reply_to,
             ..AmqpProperties::default()
-        }
+        })
     }
 }
 
@@ -101,7 +100,7 @@ pub(super) async fn run(
     session: &CliSession,
 ) -> Result<(), CliError> {
     let routing = &args.routing;
-    let properties = args.properties.into_properties(routing);
+    let properties = args.properties.into_properties(routing)?;
     let message = |body: Bytes| ExchangeMessage {
         routing_key: routing.key.clone(),
         properties: properties.clone(),

@@ -10,7 +10,7 @@ use strandline_client::{Admin, AmqpProperties, BindingDestination, CallError, Re
 
 use super::{shown_destination, shown_name, type_and_name};
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment};
+use crate::arguments::{KeyValueArg, assignment, distinct_keys};
 use crate::failure::CliError;
 use crate::output::{escaped, quantity, write_json, write_line, write_table};
 use crate::session::CliSession;
@@ -63,6 +63,7 @@ pub(super) async fn run(
         key,
         headers,
     } = args.routing;
+    distinct_keys("--header", headers.clone())?;
     let properties = AmqpProperties {
         headers: amqp_table::from_pairs(headers),
         ..AmqpProperties::default()

@@ -5,12 +5,14 @@ use serde::Serialize;
 use strandline_client::{GroupDescription, GroupPartition};
 
 use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
+use crate::output::{escaped, notice, quantity, write_json, write_line, write_table};
 use crate::session::CliSession;
+use crate::stats::{known, known_number};
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
-Lag is shown in records and in time: the age of the first unread record.
+Lag is shown in records and in time: the age of the first unread record; `?` is unknown. A share group's lag is its records
+that are neither acknowledged nor dead, and COMMITTED is the first of them.
 
 Examples:
   strand group describe billing
@@ -64,10 +66,13 @@ pub(crate) async fn run(args: DescribeGroupArgs, session: &CliSession) -> Result
         return write_json(&json(&group));
     }
     let listing = &group.listing;
-    let lag: u64 = group.partitions.iter().filter_map(|one| one.lag).sum();
+
     write_line(&format!(
-        "{}: {}, {} members, {lag} records behind",
-        listing.group, listing.state, listing.members
+        "{}: {}, {} members, {}",
+        escaped(&listing.group),
+        listing.state,
+        listing.members,
+        total_lag(&group.partitions)
     ))?;
     if !group.partitions.is_empty() {
         write_line("")?;
@@ -81,6 +86,9 @@ pub(crate) async fn run(args: DescribeGroupArgs, session: &CliSession) -> Result
             "MEMBER",
         ];
         write_table(headings, group.partitions.iter().map(row))?;
+        if let Some(problem) = group.partitions.iter().find_map(|one| one.problem.as_ref()) {
+            notice(&format!("warning: some values are unknown: {problem}"));
+        }
     }
     if !group.members.is_empty() {
         write_line("")?;
@@ -99,19 +107,27 @@ pub(crate) async fn run(args: DescribeGroupArgs, session: &CliSession) -> Result
     Ok(())
 }
 
+fn total_lag(partitions: &[GroupPartition]) -> String {
+    let lag: u64 = partitions.iter().filter_map(|one| one.lag).sum();
+    match partitions.iter().filter(|one| one.lag.is_none()).count() {
+        unknown if unknown == partitions.len() => "lag unknown".to_owned(),
+        0 => format!("{lag} records behind"),
+        unknown => format!(
+            "lag unknown in {}, {lag} records in the others",
+            quantity(unknown as u64, "partition")
+        ),
+    }
+}
+
 fn row(one: &GroupPartition) -> [String; 7] {
-    let known =
-        |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
-    let waiting = one
-        .lag_seconds
-        .map_or_else(|| "-".to_owned(), |seconds| format!("{seconds:.1} s"));
     [
         one.partition.topic.to_string(),
         one.partition.partition.to_string(),
-        known(one.committed.map(|offset| offset.get())),
-        known(one.end.map(|offset| offset.get())),
-        known(one.lag),
-        waiting,
+        one.committed
+            .map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
+        known_number(one.end.map(|offset| offset.get())),
+        known_number(one.lag),
+        known(one.lag_seconds, |seconds| format!("{seconds:.1} s")),
         one.member.clone(),
     ]
 }

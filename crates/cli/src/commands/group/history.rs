@@ -83,6 +83,7 @@ fn sentence(history: &GroupLagHistory) -> String {
     let progress = match group.progress {
         None => "has an unknown lag".to_owned(),
         Some(ConsumerProgress::KeepsUp) => "keeps up".to_owned(),
+        Some(ConsumerProgress::NoMembers) => "has no members".to_owned(),
         Some(progress) => format!("is {}", progress.as_str().replace('-', " ")),
     };
     let mut text = format!("group {} {progress}", visible(&group.listing.group));

@@ -54,7 +54,7 @@ struct GroupSearchArgs {
     /// Only groups with an offset or an assignment in this topic; the lag is still that of all their topics
     #[arg(long)]
     topic: Option<String>,
-    /// Only groups in this state; an idle group has no members and has not committed for 60 s
+    /// Only groups in this state; an idle group has no members, is not behind and has not committed for 60 s
     #[arg(long, value_name = "STATE", value_parser = one_of(STATES))]
     show: Option<GroupSearchState>,
     /// Names ascend and the other values descend; lag is in seconds [default: name]
@@ -89,6 +89,13 @@ pub(crate) async fn run(args: ListGroupsArgs, session: &CliSession) -> Result<()
         limit: search.limit.map(NonZeroUsize::get),
     };
     let found = answered(session.admin().search_groups(&search)).await?;
+    // A misspelt topic would seem to have no readers. It is no error: a script may ask about a deleted one.
+    if found.entries.is_empty()
+        && !search.topic.is_empty()
+        && let Err(error) = session.admin().get_topic(&search.topic).await
+    {
+        notice(&format!("warning: {error}"));
+    }
     lag::write_list(&found, session)
 }
 
@@ -107,7 +114,7 @@ async fn list_all(session: &CliSession) -> Result<(), CliError> {
         });
         return write_json(&groups.collect::<Vec<_>>());
     }
-    if found.groups.is_empty() {
+    if found.groups.is_empty() && found.problems.is_empty() {
         return write_line("no groups");
     }
     let rows = groups.map(|one| {

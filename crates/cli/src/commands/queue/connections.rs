@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use strandline_client::{AmqpValue, ConnectionDescription};
 
 use crate::amqp_table;
-use crate::failure::CliError;
+use crate::failure::{CliError, ExitKind};
 use crate::output::{escaped, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
@@ -50,6 +50,17 @@ pub(super) async fn run(
 ) -> Result<(), CliError> {
     let admin = session.admin();
     if let Some(ConnectionsAction::Close { id, reason }) = command.action {
+        if let Some(name) = vhost {
+            let connections = answered(admin.list_connections(vhost)).await?;
+            if connections.iter().all(|connection| connection.id != id) {
+                let message = format!("vhost '{name}' has no connection {id} at this broker");
+                return Err(CliError::new(
+                    ExitKind::NotFound,
+                    "UNKNOWN_CONNECTION",
+                    message,
+                ));
+            }
+        }
         admin.close_connection(id, &reason).await?;
         return session.write(&json!({"id": id}), &format!("connection {id} closed"));
     }

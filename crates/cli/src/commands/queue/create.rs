@@ -12,7 +12,7 @@ use strandline_client::{
 
 use super::show::queue_json;
 use crate::amqp_table;
-use crate::arguments::{KeyValueArg, assignment, byte_count, duration};
+use crate::arguments::{KeyValueArg, assignment, byte_count, distinct_keys, duration};
 use crate::failure::CliError;
 use crate::session::CliSession;
 use crate::waiting::answered;
@@ -163,6 +163,7 @@ pub(super) async fn run(
     admin: &Admin,
     session: &CliSession,
 ) -> Result<(), CliError> {
+    distinct_keys("--argument", args.arguments.clone())?;
     let new = NewQueue {
         name: args.name,
         topic: args.topic,

@@ -225,5 +225,6 @@ fn put_json(out: &mut Vec<u8>, leased: &LeasedMessage) {
         "redelivered": leased.is_redelivered,
     });
     // Writing text and numbers to memory cannot fail.
-    let _ = serde_json::to_writer(out, &QueueMessageJson::of(&leased.message, state));
+    let json = serde_json::to_string(&QueueMessageJson::of(&leased.message, state));
+    out.extend_from_slice(readable::visible_json(&json.unwrap_or_default()).as_bytes());
 }

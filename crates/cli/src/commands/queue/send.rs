@@ -9,7 +9,7 @@ use strandline_client::{Admin, OutgoingMessage, RecordHeader};
 
 use super::source::{BodiesArgs, StoredCount};
 use crate::arguments::{KeyValueArg, assignment, duration};
-use crate::failure::CliError;
+use crate::failure::{CliError, ExitKind};
 use crate::output::quantity;
 use crate::session::CliSession;
 
@@ -54,6 +54,9 @@ pub(super) async fn run(
     admin: &Admin,
     session: &CliSession,
 ) -> Result<(), CliError> {
+    if args.priority > 0 {
+        require_priorities(admin, &args.queue).await?;
+    }
     let header = |header: KeyValueArg| RecordHeader {
         key: header.key.into(),
         value: Some(header.value.into()),
@@ -92,4 +95,19 @@ pub(super) async fn run(
         args.queue
     );
     session.write(&json!({"queue": args.queue, "sent": count.stored}), &line)
+}
+
+/// As in AMQP, the broker lets a queue without priorities ignore them.
+async fn require_priorities(admin: &Admin, queue: &str) -> Result<(), CliError> {
+    if admin.describe_queue(queue).await?.options.priority_max != Some(0) {
+        return Ok(());
+    }
+    let message = format!(
+        "{queue} has no priorities; omit --priority, or create a queue with --max-priority"
+    );
+    Err(CliError::new(
+        ExitKind::Refused,
+        "UNSUPPORTED_BY_QUEUE",
+        message,
+    ))
 }

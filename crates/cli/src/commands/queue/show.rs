@@ -1,5 +1,6 @@
 //! `strand queue list` and `describe`. The names in JSON are part of the command line's contract.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
@@ -14,6 +15,7 @@ use crate::amqp_table;
 use crate::failure::CliError;
 use crate::output::{escaped, notice, write_json, write_line, write_table};
 use crate::session::CliSession;
+use crate::stats::{known, known_number};
 use crate::waiting::answered;
 
 const LIST_HELP: &str = "\
@@ -79,14 +81,21 @@ pub(super) async fn describe(
     admin: &Admin,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    let queue = answered(admin.describe_queue(&args.name)).await?;
+    let (queue, dropped) = answered(admin.describe_queue_with_drops(&args.name)).await?;
     if session.json() {
         let mut shown = queue_json(&queue);
-        shown["partitions"] = Value::Array(queue.partitions.iter().map(partition_json).collect());
+        shown["partitions"] = Value::Array(
+            queue
+                .partitions
+                .iter()
+                .map(|one| partition_json(&queue, one))
+                .collect(),
+        );
+        shown["dropped"] = json!(dropped);
         return write_json(&shown);
     }
     write_table(HEADINGS, [queue_row(&queue)])?;
-    if let Some(counts) = &queue.counts {
+    if let Some(counts) = queue.counts.filter(|_| queue.kind != "stream") {
         write_line(&format!(
             "\nin total: {} delivered, {} redelivered, {} acknowledged, {} died",
             counts.delivered_total,
@@ -94,6 +103,7 @@ pub(super) async fn describe(
             counts.acknowledged_total,
             counts.dead_total
         ))?;
+        write_line(&format!("dropped: {}", known(dropped.as_ref(), drop_list)))?;
     }
     if !queue.partitions.is_empty() {
         write_line("")?;
@@ -104,19 +114,42 @@ pub(super) async fn describe(
     write_table(["SETTING", "VALUE"], setting_rows(&queue))
 }
 
+fn drop_list(by_reason: &BTreeMap<String, u64>) -> String {
+    let parts: Vec<_> = by_reason
+        .iter()
+        .map(|(reason, count)| format!("{count} {reason}"))
+        .collect();
+    match parts.is_empty() {
+        true => "none".to_owned(),
+        false => parts.join(", "),
+    }
+}
+
 fn queue_row(queue: &QueueDescription) -> [String; 8] {
-    let count = |pick: fn(MessageCounts) -> u64| or_dash(queue.counts.map(pick));
-    let oldest = queue.counts.and_then(|counts| counts.oldest_age);
+    let count = |pick: fn(MessageCounts) -> u64| known_number(queue.counts.map(pick));
+    // A stream has no leases.
+    let leased = |pick| match queue.kind.as_str() {
+        "stream" => "-".to_owned(),
+        _ => count(pick),
+    };
+    let consumers = queue.counts.filter(|_| counts_consumers(queue));
+    let oldest =
+        |counts: MessageCounts| or_dash(counts.oldest_age.map(|age| format!("{}s", age.as_secs())));
     [
         escaped(&queue.name),
         queue.kind.clone(),
         count(|counts| counts.ready),
-        count(|counts| counts.delayed),
-        count(|counts| counts.held),
-        count(|counts| counts.dead),
-        count(|counts| counts.consumers),
-        or_dash(oldest.map(|age| format!("{}s", age.as_secs()))),
+        leased(|counts| counts.delayed),
+        leased(|counts| counts.held),
+        leased(|counts| counts.dead),
+        known_number(consumers.map(|counts| counts.consumers)),
+        known(queue.counts, oldest),
     ]
+}
+
+/// A stream's readers and a share group's members do not attach to the queue.
+fn counts_consumers(queue: &QueueDescription) -> bool {
+    queue.kind != "stream" && queue.share_group.is_none()
 }
 
 fn partition_row(partition: &QueuePartitionDescription) -> [String; 6] {
@@ -145,7 +178,14 @@ fn setting_rows(queue: &QueueDescription) -> Vec<[String; 2]> {
         ("vhost", Some(queue.vhost.clone())),
         ("topic", queue.topic.clone()),
         ("share-group", queue.share_group.clone()),
-        ("lease", time(options.lease)),
+        (
+            "lease",
+            time(options.lease).map(|lease| {
+                format!(
+                    "{lease} (not for AMQP consumers, which hold a message until they settle it)"
+                )
+            }),
+        ),
         ("attempts", number(options.attempts)),
         ("backoff", time(options.backoff)),
         ("max-backoff", time(options.backoff_max)),
@@ -213,7 +253,7 @@ pub(super) fn queue_json(queue: &QueueDescription) -> Value {
         "settings": options_json(&queue.options),
         "arguments": amqp_table::to_json(&queue.arguments),
         "policy": queue.policy,
-        "counts": queue.counts.as_ref().map(counts_json),
+        "counts": queue.counts.as_ref().map(|counts| counts_json(queue, counts)),
     })
 }
 
@@ -235,14 +275,15 @@ fn options_json(options: &QueueOptions) -> Value {
     })
 }
 
-fn counts_json(counts: &MessageCounts) -> Value {
+fn counts_json(queue: &QueueDescription, counts: &MessageCounts) -> Value {
     json!({
         "ready": counts.ready,
         "delayed": counts.delayed,
         "held": counts.held,
         "dead": counts.dead,
-        "bytes": counts.bytes,
-        "consumers": counts.consumers,
+        // Only a list knows the size of its messages.
+        "bytes": queue.topic.is_none().then_some(counts.bytes),
+        "consumers": counts_consumers(queue).then_some(counts.consumers),
         "delivered_total": counts.delivered_total,
         "redelivered_total": counts.redelivered_total,
         "acknowledged_total": counts.acknowledged_total,
@@ -251,10 +292,10 @@ fn counts_json(counts: &MessageCounts) -> Value {
     })
 }
 
-fn partition_json(partition: &QueuePartitionDescription) -> Value {
+fn partition_json(queue: &QueueDescription, partition: &QueuePartitionDescription) -> Value {
     json!({
         "partition": partition.partition.get(),
         "start": partition.start.map(|offset| offset.get()),
-        "counts": counts_json(&partition.counts),
+        "counts": counts_json(queue, &partition.counts),
     })
 }

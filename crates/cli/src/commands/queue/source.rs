@@ -18,7 +18,7 @@ const LINES_PER_BATCH_MAX: usize = 2_000;
 #[derive(Debug, Args)]
 pub(crate) struct BodiesArgs {
     /// One message each [default: each line of the input]
-    #[arg(value_name = "MESSAGE", conflicts_with = "file")]
+    #[arg(value_name = "MESSAGE", conflicts_with_all = ["file", "strip_bom", "crlf", "utf16"])]
     messages: Vec<String>,
     /// The input file [default: stdin]
     #[arg(long, short, value_name = "FILE")]

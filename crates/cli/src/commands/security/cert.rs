@@ -29,7 +29,7 @@ The brokers need a cluster key. A certificate cannot be revoked by itself: delet
 pub(super) struct CertArgs {
     /// An existing user
     user: UserName,
-    /// How long it is valid, as in 365d [default: as long as the cluster key]
+    /// How long it is valid, as in 365d [default and maximum: as long as the cluster key]
     #[arg(long, value_name = "TIME", value_parser = words::lifetime)]
     expires_in: Option<Duration>,
     /// Write PREFIX.crt and PREFIX.key [default: stdout, unless a client file takes them]

@@ -18,7 +18,7 @@ const AFTER_HELP: &str = "\
 Examples:
   strand security check app write topic orders
   strand security check app read --queue mail
-  strand security check anonymous describe cluster --host 10.0.0.7
+  strand security check anonymous describe topic /metrics --host 10.0.0.7
 
 The exit code is 0 if the rules allow the request and 4 if not, also while the cluster is open.";
 

@@ -151,8 +151,6 @@ impl ClientFileArgs {
         let is_padded = |text: &str| text.trim() != text;
         let problem = if wants_kafka && status.kafka_addresses.is_empty() {
             "no broker has a Kafka listener; start them with --kafka"
-        } else if wants_profile && password.is_some() && user.as_str().contains(':') {
-            "a profile cannot hold the password of a user whose name has a colon; use a token or a certificate"
         } else if self.librdkafka_to.is_some()
             && (is_padded(user.as_str()) || password.is_some_and(is_padded))
         {
@@ -170,6 +168,9 @@ impl ClientFileArgs {
         session: &CliSession,
     ) -> Result<Option<String>, CliError> {
         if !status.has_tls {
+            if self.ca_file.is_some() {
+                notice("warning: --ca-file has no effect: the broker does not offer TLS");
+            }
             return Ok(None);
         }
         let of_cluster = status.certificate_authority.clone();

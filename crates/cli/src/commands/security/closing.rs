@@ -38,7 +38,8 @@ pub(super) struct ConfirmationArgs {
 pub(super) async fn close(args: ConfirmationArgs, session: &CliSession) -> Result<(), CliError> {
     let found = report::fetch(session).await?;
     if !found.is_closed {
-        let is_empty = found.findings.is_empty() && found.obstacles.is_empty();
+        let is_empty =
+            found.findings.is_empty() && found.obstacles.is_empty() && found.warnings.is_empty();
         if !session.json() && !is_empty {
             write_line(&format!("{}\n", report::text(&found)))?;
         }

@@ -3,11 +3,11 @@
 use clap::{ArgGroup, Args, Subcommand};
 use indicatif::BinaryBytes;
 use serde_json::{Value, json};
-use strandline_client::{QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate};
+use strandline_client::{Admin, QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate};
 
 use crate::arguments::byte_count;
 use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
+use crate::output::{notice, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -167,7 +167,26 @@ pub(super) async fn run(command: QuotaCommand, session: &CliSession) -> Result<(
         QuotaAction::List => return show(&answered(admin.list_quotas()).await?, session),
     };
     answered(admin.update_quotas(&changes)).await?;
+    if let Some(set) = changes.iter().find(|one| one.rate.is_some())
+        && let Some(QuotaName::Named(user)) = &set.entity.user
+        && !session.json()
+    {
+        warn_unless_user(&admin, user).await;
+    }
     show(&changes, session)
+}
+
+/// A quota may precede its user, but more often the name is misspelled.
+async fn warn_unless_user(admin: &Admin, name: &str) {
+    if name != "ANONYMOUS"
+        && let Ok(users) = admin.list_users().await
+        && !users.iter().any(|user| user.name == name)
+    {
+        notice(&format!(
+            "warning: there is no user {name:?} yet, so no client has this quota; clients without credentials are the \
+             user ANONYMOUS"
+        ));
+    }
 }
 
 fn show(quotas: &[QuotaChange], session: &CliSession) -> Result<(), CliError> {

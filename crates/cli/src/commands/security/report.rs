@@ -45,6 +45,7 @@ pub(super) async fn run(session: &CliSession) -> Result<(), CliError> {
     write_json(&json!({
         "closed": report.is_closed,
         "obstacles": report.obstacles,
+        "warnings": report.warnings,
         "findings": findings,
         "silent_brokers": silent,
         "dropped": report.dropped,
@@ -78,6 +79,10 @@ fn text_at(report: &AccessReport, now: Timestamp) -> String {
             "It cannot be closed yet",
             &report.obstacles.join("\n"),
         ));
+    }
+    if !report.warnings.is_empty() {
+        let lines: Vec<_> = report.warnings.iter().map(|one| printable(one)).collect();
+        parts.push(section("Rules and passwords to review", &lines.join("\n")));
     }
     let findings = merged(report);
     let of = |kind: FindingKind| findings.iter().filter(move |one| one.sample.kind == kind);

@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde_json::json;
 use strandline_client::{Grantee, RoleName, UserName, UserUpdate};
 
+use super::warn_of_pending;
 use super::words::listed;
 use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
@@ -83,7 +84,9 @@ async fn change(
     };
     roles.push(role.clone());
     for user in &args.users {
-        answered(session.admin().update_user(user, update.clone())).await?;
+        let admin = session.admin();
+        answered(admin.update_user(user, update.clone())).await?;
+        warn_of_pending(&admin);
         if !session.json() {
             write_line(&format!("user {user} {done} the role {role}"))?;
         }

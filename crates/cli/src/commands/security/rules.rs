@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use clap::Args;
 use serde_json::{Value, json};
-use strandline_client::{AccessRule, Grantee, Operation, Permission, ResourceType};
+use strandline_client::{AccessRule, Grantee, Operation, PatternType, Permission, ResourceType};
 
-use super::{usage, words};
+use super::{usage, warn_of_pending, words};
 use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, write_json, write_line, write_table};
 use crate::queue_rights::QueueResourceArgs;
@@ -23,11 +23,11 @@ Examples:
   strand security allow app create,delete topic 'app-*'
   strand security allow app read --queue mail                  to receive and settle
   strand security allow app write --exchange 'shop.*' --vhost eu       to publish
-  strand security allow anonymous describe cluster --host 10.0.0.7     to scrape /metrics
+  strand security allow prometheus describe topic /metrics     to scrape the metrics, and nothing else
 
 Allowing read, write, delete or alter also allows describe; alter-configs also allows describe-configs.
 A queue counts as the topic /queues/NAME, an exchange as /exchanges/NAME; other vhosts than / add /vhosts/VHOST in front.
-So a rule for the topics '*' also covers all queues and exchanges.";
+So a rule for the topics '*' also covers all queues and exchanges, unless it has --topics-only.";
 
 pub(super) const DENY_HELP: &str = "\
 Examples:
@@ -39,8 +39,8 @@ Examples:
   strand security revoke app write topic orders
   strand security revoke app all topic 'payroll-*' --deny
 
-It removes rules exactly as `strand security rules` lists them; `all` removes only a rule for `all`. Other rules may
-still allow the request: `strand security check` shows which.";
+It removes rules exactly as `strand security rules` lists them; `all` removes only a rule for `all`, and a name marked
+(literal) needs --literal. Other rules may still allow the request: `strand security check` shows which.";
 
 #[derive(Debug, Args)]
 pub(super) struct RuleArgs {
@@ -61,6 +61,12 @@ pub(super) struct RuleArgs {
     /// Only for clients with this address [default: every host]
     #[arg(long, value_name = "IP", value_parser = words::host)]
     host: Option<IpAddr>,
+    /// Take a `*` in a name as an ordinary character, not as a prefix
+    #[arg(long)]
+    literal: bool,
+    /// With the topics '*': leave out queues and exchanges, as `kafka-acls` does
+    #[arg(long)]
+    topics_only: bool,
 }
 
 /// Remove rules
@@ -91,10 +97,14 @@ fn operations(text: &str) -> Result<BTreeSet<Operation>, String> {
 }
 
 impl RuleArgs {
-    fn rules(&self, permission: Permission) -> Result<Vec<AccessRule>, String> {
+    fn rules(&self, permission: Permission, is_removal: bool) -> Result<Vec<AccessRule>, String> {
         let mut rules = BTreeSet::new();
         for (kind, name) in words::resources(self.kind, &self.names, &self.queueing)? {
-            let (pattern, name) = words::pattern(&name)?;
+            let (pattern, name) = match (self.literal, is_removal) {
+                (true, _) => (PatternType::Literal, name.as_str()),
+                (false, true) => words::stored_pattern(&name),
+                (false, false) => words::pattern(&name)?,
+            };
             rules.extend(self.operations.iter().map(|operation| AccessRule {
                 grantee: self.grantee.clone(),
                 resource_type: kind,
@@ -105,6 +115,9 @@ impl RuleArgs {
                 permission,
             }));
         }
+        if self.topics_only && rules.iter().all(|rule| rule.topics_only_mark().is_none()) {
+            return Err("--topics-only needs the topics '*'".to_owned());
+        }
         Ok(rules.into_iter().collect())
     }
 }
@@ -114,14 +127,28 @@ pub(super) async fn add(
     permission: Permission,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    let rules = args.rules(permission).map_err(usage)?;
+    let rules = args.rules(permission, false).map_err(usage)?;
+    let marks = rules.iter().filter_map(AccessRule::topics_only_mark);
+    let marks: BTreeSet<_> = marks.filter(|_| args.topics_only).collect();
+    let with_marks: Vec<_> = rules.iter().chain(&marks).cloned().collect();
     let admin = session.admin();
-    let added = answered(admin.update_rules(&rules, &[])).await?.added;
+    let added = answered(admin.update_rules(&with_marks, &[])).await?.added;
+    warn_of_pending(&admin);
+    for rule in &rules {
+        if let Some(flaw) = rule.flaw() {
+            notice(&format!(
+                "warning: the rule \"{rule}\" has no effect: {flaw}"
+            ));
+        }
+    }
     if session.json() {
-        return write_json(&json!({"added": added, "rules": rules_json(&rules)}));
+        return write_json(&json!({"added": added, "rules": rules_json(&rules, &marks)}));
     }
     for rule in &rules {
-        write_line(&rule.to_string())?;
+        write_line(&mark_of(rule, &marks).unwrap_or(rule).to_string())?;
+    }
+    if permission == Permission::Deny && admin.who_am_i().await.is_ok_and(|one| !one.is_closed) {
+        notice("warning: the cluster is open, and refuses nothing until `strand security close`");
     }
     // A rule may precede its user, as in Kafka, but more often the name is misspelled.
     if let Grantee::User(name) = &args.grantee
@@ -145,10 +172,23 @@ pub(super) async fn revoke(args: RevokeRuleArgs, session: &CliSession) -> Result
     } else {
         Permission::Allow
     };
-    let rules = args.rule.rules(permission).map_err(usage)?;
-    let removed = answered(session.admin().update_rules(&[], &rules))
-        .await?
-        .removed;
+    let rules = args.rule.rules(permission, true).map_err(usage)?;
+    let admin = session.admin();
+    if args.rule.topics_only {
+        let stored = answered(admin.list_rules(Some(&args.rule.grantee))).await?;
+        let is_wider = |rule: &&AccessRule| {
+            let mark = rule.topics_only_mark();
+            stored.contains(rule) && mark.is_some_and(|mark| !stored.contains(&mark))
+        };
+        if let Some(rule) = rules.iter().find(is_wider) {
+            let message = format!(
+                "the rule \"{rule}\" also covers queues and exchanges, so nothing was revoked; omit --topics-only to revoke it"
+            );
+            return Err(CliError::new(ExitKind::NotFound, "UNKNOWN_RULE", message));
+        }
+    }
+    let removed = answered(admin.update_rules(&[], &rules)).await?.removed;
+    warn_of_pending(&admin);
     let hint = "`strand security rules` lists the rules as they must be named";
     if removed == 0 {
         let message = format!("no such {permission} rule, so nothing was revoked; {hint}");
@@ -168,8 +208,10 @@ pub(super) async fn revoke(args: RevokeRuleArgs, session: &CliSession) -> Result
 
 pub(super) async fn list(args: ListRulesArgs, session: &CliSession) -> Result<(), CliError> {
     let rules = answered(session.admin().list_rules(args.grantee.as_ref())).await?;
+    let (marks, rules): (Vec<_>, _) = rules.into_iter().partition(AccessRule::is_topics_only_mark);
+    let marks = BTreeSet::from_iter(marks);
     if session.json() {
-        return write_json(&rules_json(&rules));
+        return write_json(&rules_json(&rules, &marks));
     }
     if rules.is_empty() {
         return write_line("no rules");
@@ -180,15 +222,27 @@ pub(super) async fn list(args: ListRulesArgs, session: &CliSession) -> Result<()
             rule.grantee.to_string(),
             rule.operation.to_string(),
             rule.resource_type.to_string(),
-            words::shown_name(rule),
+            words::shown_name(rule, mark_of(rule, &marks).is_some()),
             rule.host.map_or("any".to_owned(), |host| host.to_string()),
         ]
     });
     write_table(["EFFECT", "WHO", "OPERATION", "TYPE", "NAME", "HOST"], rows)
 }
 
-fn rules_json(rules: &[AccessRule]) -> Vec<Value> {
-    rules.iter().map(rule_json).collect()
+/// The rule's mark, if it is among `marks`.
+fn mark_of<'a>(rule: &AccessRule, marks: &'a BTreeSet<AccessRule>) -> Option<&'a AccessRule> {
+    marks.get(&rule.topics_only_mark()?)
+}
+
+fn rules_json(rules: &[AccessRule], marks: &BTreeSet<AccessRule>) -> Vec<Value> {
+    let with_mark = |rule| {
+        let mut json = rule_json(rule);
+        if mark_of(rule, marks).is_some() {
+            json["topics_only"] = true.into();
+        }
+        json
+    };
+    rules.iter().map(with_mark).collect()
 }
 
 pub(super) fn rule_json(rule: &AccessRule) -> Value {
@@ -223,8 +277,10 @@ mod tests {
             queueing: QueueResourceArgs::default(),
             names: ["a", "b-*", "a"].map(str::to_owned).to_vec(),
             host: None,
+            literal: false,
+            topics_only: false,
         };
-        let rules = args.rules(Permission::Allow).unwrap();
+        let rules = args.rules(Permission::Allow, false).unwrap();
         let expected = [
             "allow User:app to read topic `a`",
             "allow User:app to write topic `a`",

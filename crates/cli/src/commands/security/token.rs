@@ -10,7 +10,7 @@ use strandline_client::{Timestamp, TokenDescription, TokenId, UserName};
 
 use super::client_files::{ClientFileArgs, ClientLogin, LoginMethod};
 use super::secret_file::restrict_stdout;
-use super::{usage, words};
+use super::{usage, warn_of_pending, words};
 use crate::failure::CliError;
 use crate::output::{notice, write_json, write_line, write_table};
 use crate::session::CliSession;
@@ -109,7 +109,9 @@ async fn create(args: CreateTokenArgs, session: &CliSession) -> Result<(), CliEr
 }
 
 async fn revoke(id: TokenId, session: &CliSession) -> Result<(), CliError> {
-    answered(session.admin().delete_token(id)).await?;
+    let admin = session.admin();
+    answered(admin.delete_token(id)).await?;
+    warn_of_pending(&admin);
     match session.json() {
         true => write_json(&json!({"id": id.to_string()})),
         false => write_line(&format!("token {id} revoked")),

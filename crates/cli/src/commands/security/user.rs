@@ -13,6 +13,7 @@ use strandline_client::{
 use super::client_files::{ClientFileArgs, ClientFiles, ClientLogin, LoginMethod};
 use super::password::PasswordArgs;
 use super::secret_file::restrict_stdout;
+use super::warn_of_pending;
 use super::words::listed;
 use crate::confirm::is_confirmed;
 use crate::failure::{CliError, ExitKind};
@@ -38,13 +39,14 @@ Examples:
 Clients that logged in with the old password are refused from their next request.";
 
 /// The options that need a password.
-const WITH_PASSWORD: [&str; 6] = [
+const WITH_PASSWORD: [&str; 7] = [
     "password_file",
     "ask_password",
     "profile_to",
     "kafka_to",
     "librdkafka_to",
     "kafkajs_to",
+    "ca_file",
 ];
 
 /// Add, change, delete and list users
@@ -161,7 +163,9 @@ async fn set_password(args: SetPasswordArgs, session: &CliSession) -> Result<(),
         remove_password: args.remove,
         ..UserUpdate::default()
     };
-    answered(session.admin().update_user(name, update)).await?;
+    let admin = session.admin();
+    answered(admin.update_user(name, update)).await?;
+    warn_of_pending(&admin);
     let done = match args.remove {
         true => "has no password now",
         false => "has a new password",
@@ -250,7 +254,9 @@ async fn delete(name: &UserName, yes: bool, session: &CliSession) -> Result<(), 
         let message = format!("{name} was not deleted");
         return Err(CliError::new(ExitKind::Failed, "NOT_CONFIRMED", message));
     }
-    answered(session.admin().delete_user(name)).await?;
+    let admin = session.admin();
+    answered(admin.delete_user(name)).await?;
+    warn_of_pending(&admin);
     conclude(name, "deleted", None, session)
 }
 

@@ -72,20 +72,28 @@ fn names(kind: ResourceType, given: &[String]) -> Result<Vec<&str>, String> {
 
 /// A name with a final `*` is a prefix; `*` alone matches every name.
 pub(super) fn pattern(name: &str) -> Result<(PatternType, &str), String> {
-    match name.strip_suffix('*') {
-        Some("") => Ok((PatternType::Literal, WILDCARD)),
-        prefix if prefix.unwrap_or(name).contains('*') => Err(format!(
+    match name.strip_suffix('*').unwrap_or(name).contains('*') {
+        true => Err(format!(
             "`{name}` has a `*` before its end; rules match whole names, or prefixes as in 'orders-*'"
         )),
-        Some(prefix) => Ok((PatternType::Prefixed, prefix)),
-        None => Ok((PatternType::Literal, name)),
+        false => Ok(stored_pattern(name)),
     }
 }
 
-/// A rule's name as the command line writes it.
-pub(super) fn shown_name(rule: &AccessRule) -> String {
+/// Like [`pattern`], but also takes the inner `*` that a stored rule may have.
+pub(super) fn stored_pattern(name: &str) -> (PatternType, &str) {
+    match name.strip_suffix('*') {
+        Some("") | None => (PatternType::Literal, name),
+        Some(prefix) => (PatternType::Prefixed, prefix),
+    }
+}
+
+/// A rule's name as the command line writes it, and in parentheses the flag that it needs.
+pub(super) fn shown_name(rule: &AccessRule, is_topics_only: bool) -> String {
     match (rule.resource_type, rule.pattern) {
         (ResourceType::Cluster, _) => String::new(),
+        _ if is_topics_only => format!("{WILDCARD} (topics only)"),
+        _ if rule.has_literal_star() => format!("{} (literal)", rule.name.escape_debug()),
         (_, PatternType::Literal) => rule.name.escape_debug().to_string(),
         (_, PatternType::Prefixed) => format!("{}*", rule.name.escape_debug()),
     }

@@ -4,8 +4,8 @@ use clap::{ArgGroup, Args};
 use strandline_client::TopicChange;
 
 use super::show;
-use crate::arguments::{KeyValueArg, assignment};
-use crate::failure::CliError;
+use crate::arguments::{KeyValueArg, assignment, distinct_keys};
+use crate::failure::{CliError, ExitKind};
 use crate::output::write_line;
 use crate::session::CliSession;
 
@@ -35,22 +35,32 @@ pub(crate) struct AlterArgs {
 pub(crate) async fn run(args: AlterArgs, session: &CliSession) -> Result<(), CliError> {
     let admin = session.admin();
     let change = TopicChange {
-        set: args
-            .configs
-            .into_iter()
-            .map(|config| (config.key, config.value))
-            .collect(),
+        set: distinct_keys("--config", args.configs)?,
         remove: args.unset,
     };
-    if !(change.set.is_empty() && change.remove.is_empty()) {
-        admin.update_topic(&args.name, change).await?;
+    if let Some(key) = change
+        .remove
+        .iter()
+        .find(|key| change.set.contains_key(*key))
+    {
+        let message = format!("`{key}` is given with both --config and --unset; keep one");
+        return Err(CliError::new(ExitKind::Usage, "USAGE", message));
+    }
+    let changes_configs = !(change.set.is_empty() && change.remove.is_empty());
+    if changes_configs {
+        let typed = change.set.clone();
+        show::warn_of_configs(&admin.update_topic(&args.name, change).await?, &typed);
     }
     if let Some(total) = args.partitions {
-        admin.create_partitions(&args.name, total).await?;
+        let grown = admin.create_partitions(&args.name, total).await;
+        grown.map_err(|error| match changes_configs {
+            true => CliError::from(error).followed_by("the configs were changed"),
+            false => error.into(),
+        })?;
     }
-    let topic = admin.get_topic(&args.name).await?;
+    let measured = admin.measure_topic(&args.name).await?;
     if session.json() {
-        return show::topic(&topic, session);
+        return show::measured_json(&measured);
     }
-    write_line(&format!("{} altered", topic.name))
+    write_line(&format!("{} altered", measured.topic.name))
 }

@@ -4,7 +4,7 @@ use clap::Args;
 use strandline_client::NewTopic;
 
 use super::show;
-use crate::arguments::{KeyValueArg, assignment};
+use crate::arguments::{KeyValueArg, assignment, distinct_keys};
 use crate::failure::CliError;
 use crate::output::{notice, write_line};
 use crate::session::CliSession;
@@ -35,15 +35,12 @@ pub(crate) struct CreateArgs {
 }
 
 pub(crate) async fn run(args: CreateArgs, session: &CliSession) -> Result<(), CliError> {
-    let configs = args
-        .configs
-        .into_iter()
-        .map(|config| (config.key, config.value));
+    let configs = distinct_keys("--config", args.configs)?;
     let new = NewTopic {
         name: args.name,
         partitions: args.partitions,
         replication_factor: args.replication_factor,
-        configs: configs.collect(),
+        configs: configs.clone(),
         validate_only: args.validate_only,
     };
     let created = session.admin().create_topic(new).await?;
@@ -51,8 +48,9 @@ pub(crate) async fn run(args: CreateArgs, session: &CliSession) -> Result<(), Cl
         notice(&format!("warning: {}", created.warning));
     }
     let topic = created.topic;
+    show::warn_of_configs(&topic, &configs);
     if session.json() {
-        return show::topic(&topic, session);
+        return show::created_json(&topic);
     }
     let (name, partitions, replicas) =
         (topic.name, topic.partitions.len(), topic.replication_factor);

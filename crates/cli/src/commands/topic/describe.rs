@@ -10,7 +10,10 @@ use crate::waiting::answered;
 const AFTER_HELP: &str = "\
 Examples:
   strand topic describe orders
-  strand topic describe orders --json | jq '.partitions[].high_watermark'";
+  strand topic describe orders --all-configs
+  strand topic describe orders --json | jq '.partitions[].high_watermark'
+
+An unknown value is ?, or null in JSON: the partition has no leader that responds.";
 
 /// Show a topic: its partitions and configs
 #[derive(Debug, Args)]
@@ -22,13 +25,16 @@ pub(crate) struct DescribeTopicArgs {
     /// Also show the cluster-wide size, rates, groups and trouble; asks every broker
     #[arg(long)]
     wide: bool,
+    /// Show every config, not only those that are set and the main ones; JSON always has all
+    #[arg(long)]
+    all_configs: bool,
 }
 
 pub(crate) async fn run(args: DescribeTopicArgs, session: &CliSession) -> Result<(), CliError> {
-    let topic = answered(session.admin().get_topic(&args.name)).await?;
+    let topic = answered(session.admin().measure_topic(&args.name)).await?;
     let usage = match args.wide {
         true => Some(answered(session.admin().topic_usage(&args.name)).await?),
         false => None,
     };
-    show::topic_with_usage(&topic, usage.as_ref(), session)
+    show::topic_with_usage(&topic, usage.as_ref(), args.all_configs, session)
 }

@@ -7,7 +7,7 @@ use strandline_client::Reassignment;
 use tokio::time::Instant;
 
 use crate::arguments::brokers;
-use crate::commands::cluster::{show_decided, wait_for_moves};
+use crate::commands::cluster::{show_decided, wait_for_moves, write_moves};
 use crate::failure::CliError;
 use crate::output::{notice, write_line};
 use crate::session::CliSession;
@@ -85,6 +85,11 @@ pub(crate) async fn run(args: ReassignArgs, session: &CliSession) -> Result<(), 
                 moves.len(),
                 args.name
             ))?;
+        }
+    } else if args.validate_only && !session.json() {
+        if !moves.is_empty() {
+            write_moves(&moves)?;
+            write_line("\nonly validated: nothing was moved")?;
         }
     } else if refused.is_none() || !moves.is_empty() {
         show_decided(&moves, session)?;

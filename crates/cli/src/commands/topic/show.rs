@@ -1,18 +1,31 @@
 //! Prints topics as tables or JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{BrokerId, Offset};
 use serde::Serialize;
 use serde_json::Value;
 use strandline_client::{
-    DoubtState, LogStart, PartitionDescription, ReplicaDoubt, TopicDescription, TopicUsage,
+    DoubtState, LogStart, MeasuredTopic, PartitionDescription, PartitionIndex, ReplicaDoubt,
+    TopicDescription, TopicUsage,
 };
 
 use super::usage::{usage_json, usage_line};
 use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
+use crate::output::{notice, quantity, write_json, write_line, write_table};
 use crate::session::CliSession;
+use crate::stats::known_number;
+
+/// The configs that are shown even if they have their defaults.
+const MAIN_CONFIGS: [&str; 4] = [
+    "durability",
+    "max.message.bytes",
+    "retention.bytes",
+    "retention.ms",
+];
+
+/// The partitions whose offsets and size are unknown.
+type UnknownPartitions = BTreeSet<PartitionIndex>;
 
 /// A topic as JSON. The names are part of the command line's contract.
 #[derive(Serialize)]
@@ -41,9 +54,9 @@ struct PartitionJson {
     adding: Vec<u32>,
     removing: Vec<u32>,
     epoch: u64,
-    log_start: u64,
-    high_watermark: u64,
-    bytes: u64,
+    log_start: Option<u64>,
+    high_watermark: Option<u64>,
+    bytes: Option<u64>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     doubts: Vec<DoubtJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -67,11 +80,17 @@ struct LogStartJson {
     reason: Option<String>,
 }
 
-/// Shows one topic with its partitions and configs.
-pub(super) fn topic(topic: &TopicDescription, session: &CliSession) -> Result<(), CliError> {
-    if session.json() {
-        return write_json(&topic_json(topic, true));
-    }
+/// Prints a topic that was just created, and so is empty.
+pub(super) fn created_json(topic: &TopicDescription) -> Result<(), CliError> {
+    write_json(&topic_json(topic, &BTreeSet::new(), true))
+}
+
+pub(super) fn measured_json(measured: &MeasuredTopic) -> Result<(), CliError> {
+    write_json(&topic_json(&measured.topic, &measured.unknown, true))
+}
+
+fn topic(measured: &MeasuredTopic, all_configs: bool) -> Result<(), CliError> {
+    let MeasuredTopic { topic, unknown, .. } = measured;
     write_line(&format!(
         "{}  id {}  replication factor {}",
         topic.name, topic.id, topic.replication_factor
@@ -88,13 +107,21 @@ pub(super) fn topic(topic: &TopicDescription, session: &CliSession) -> Result<()
         "BYTES",
         "",
     ];
-    write_table(headings, topic.partitions.iter().map(partition_row))?;
+    write_table(
+        headings,
+        topic
+            .partitions
+            .iter()
+            .map(|one| partition_row(one, unknown)),
+    )?;
     write_line("")?;
     if topic.configs.is_empty() {
         return write_line("configs are not shown without describe-configs on the topic");
     }
     let set = topic.configs.iter().filter(|config| config.is_set);
     let defaults = topic.configs.iter().filter(|config| !config.is_set);
+    let (defaults, hidden): (Vec<_>, Vec<_>) =
+        defaults.partition(|config| all_configs || MAIN_CONFIGS.contains(&config.name.as_str()));
     let rows = set.chain(defaults).map(|config| {
         let origin = if config.is_set { "topic" } else { "default" };
         [
@@ -104,22 +131,39 @@ pub(super) fn topic(topic: &TopicDescription, session: &CliSession) -> Result<()
             config.note.clone(),
         ]
     });
-    write_table(["CONFIG", "VALUE", "SET BY", ""], rows)
+    write_table(["CONFIG", "VALUE", "SET BY", ""], rows)?;
+    match hidden.len() {
+        0 => Ok(()),
+        others => write_line(&format!(
+            "--all-configs shows {others} more, which have their defaults"
+        )),
+    }
 }
 
-/// Like [`topic`], followed by the cluster-wide size and rates if they are known.
+/// Warns of each config among `typed` whose effect differs from Kafka's.
+pub(super) fn warn_of_configs(topic: &TopicDescription, typed: &BTreeMap<String, String>) {
+    for config in &topic.configs {
+        if typed.contains_key(&config.name) && !config.note.is_empty() {
+            notice(&format!("warning: {}: {}", config.name, config.note));
+        }
+    }
+}
+
+/// Shows one topic with its partitions and configs, and with `usage` its cluster-wide size and rates.
 pub(super) fn topic_with_usage(
-    described: &TopicDescription,
+    described: &MeasuredTopic,
     usage: Option<&TopicUsage>,
+    all_configs: bool,
     session: &CliSession,
 ) -> Result<(), CliError> {
+    warn_of_unknown(described.unknown.len());
     if session.json() {
         return write_json(&DescribedTopicJson {
-            topic: topic_json(described, true),
+            topic: topic_json(&described.topic, &described.unknown, true),
             usage: usage.map(usage_json),
         });
     }
-    topic(described, session)?;
+    topic(described, all_configs)?;
     match usage {
         Some(usage) => write_line(&format!("\n{}", usage_line(usage))),
         None => Ok(()),
@@ -127,34 +171,42 @@ pub(super) fn topic_with_usage(
 }
 
 /// Lists topics; in JSON, one per line.
-pub(super) fn topics(topics: &[TopicDescription], session: &CliSession) -> Result<(), CliError> {
+pub(super) fn topics(topics: &[MeasuredTopic], session: &CliSession) -> Result<(), CliError> {
+    warn_of_unknown(topics.iter().map(|one| one.unknown.len()).sum());
     if session.json() {
         return topics
             .iter()
-            .try_for_each(|topic| write_json(&topic_json(topic, false)));
+            .try_for_each(|one| write_json(&topic_json(&one.topic, &one.unknown, false)));
     }
-    let rows = topics.iter().map(|topic| {
-        let records = topic
-            .partitions
-            .iter()
-            .map(|p| p.high_watermark.since(p.log_start));
+    let rows = topics.iter().map(|MeasuredTopic { topic, unknown, .. }| {
+        let sum = |of: fn(&PartitionDescription) -> u64| {
+            known_number(
+                unknown
+                    .is_empty()
+                    .then(|| topic.partitions.iter().map(of).sum()),
+            )
+        };
         [
             topic.name.clone(),
             topic.partitions.len().to_string(),
             topic.replication_factor.to_string(),
-            records.sum::<u64>().to_string(),
-            topic
-                .partitions
-                .iter()
-                .map(|p| p.bytes)
-                .sum::<u64>()
-                .to_string(),
+            sum(|one| one.high_watermark.since(one.log_start)),
+            sum(|one| one.bytes),
         ]
     });
     write_table(
         ["TOPIC", "PARTITIONS", "REPLICAS", "OFFSETS", "BYTES"],
         rows,
     )
+}
+
+fn warn_of_unknown(partitions: usize) {
+    if partitions > 0 {
+        let partitions = quantity(partitions as u64, "partition");
+        notice(&format!(
+            "warning: no leader reported the offsets and size of {partitions}"
+        ));
+    }
 }
 
 /// Prints the new log starts. The first refusal fails the command.
@@ -185,7 +237,11 @@ pub(super) fn log_starts(starts: Vec<LogStart>, session: &CliSession) -> Result<
     }
 }
 
-fn topic_json(topic: &TopicDescription, with_configs: bool) -> TopicJson<'_> {
+fn topic_json<'a>(
+    topic: &'a TopicDescription,
+    unknown: &UnknownPartitions,
+    with_configs: bool,
+) -> TopicJson<'a> {
     let configs = topic
         .configs
         .iter()
@@ -193,12 +249,28 @@ fn topic_json(topic: &TopicDescription, with_configs: bool) -> TopicJson<'_> {
     TopicJson {
         name: &topic.name,
         id: &topic.id,
-        partitions: topic.partitions.iter().map(partition_json).collect(),
+        partitions: topic
+            .partitions
+            .iter()
+            .map(|one| partition_json(one, unknown))
+            .collect(),
         configs: with_configs.then(|| configs.collect()),
     }
 }
 
-fn partition_json(partition: &PartitionDescription) -> PartitionJson {
+/// The log start, the high watermark and the bytes.
+fn statistics(partition: &PartitionDescription, unknown: &UnknownPartitions) -> [Option<u64>; 3] {
+    let is_known = !unknown.contains(&partition.partition);
+    [
+        partition.log_start.get(),
+        partition.high_watermark.get(),
+        partition.bytes,
+    ]
+    .map(|number| is_known.then_some(number))
+}
+
+fn partition_json(partition: &PartitionDescription, unknown: &UnknownPartitions) -> PartitionJson {
+    let [log_start, high_watermark, bytes] = statistics(partition, unknown);
     let ids = |brokers: &[BrokerId]| brokers.iter().map(|broker| broker.get()).collect();
     PartitionJson {
         partition: partition.partition.get(),
@@ -209,9 +281,9 @@ fn partition_json(partition: &PartitionDescription) -> PartitionJson {
         adding: ids(&partition.adding),
         removing: ids(&partition.removing),
         epoch: partition.epoch,
-        log_start: partition.log_start.get(),
-        high_watermark: partition.high_watermark.get(),
-        bytes: partition.bytes,
+        log_start,
+        high_watermark,
+        bytes,
         doubts: partition.doubts.iter().map(doubt_json).collect(),
         error: partition
             .problem
@@ -228,7 +300,8 @@ fn doubt_json(doubt: &ReplicaDoubt) -> DoubtJson {
     }
 }
 
-fn partition_row(partition: &PartitionDescription) -> [String; 9] {
+fn partition_row(partition: &PartitionDescription, unknown: &UnknownPartitions) -> [String; 9] {
+    let [log_start, high_watermark, bytes] = statistics(partition, unknown).map(known_number);
     let ids = |brokers: &[BrokerId]| {
         let ids: Vec<_> = brokers.iter().map(BrokerId::to_string).collect();
         ids.join(",")
@@ -241,9 +314,9 @@ fn partition_row(partition: &PartitionDescription) -> [String; 9] {
         partition.leader_epoch.to_string(),
         ids(&partition.replicas),
         ids(&partition.in_sync),
-        partition.log_start.to_string(),
-        partition.high_watermark.to_string(),
-        partition.bytes.to_string(),
+        log_start,
+        high_watermark,
+        bytes,
         remark(partition),
     ]
 }

@@ -7,10 +7,12 @@ use std::time::Duration;
 use broker::{ReplicaFailure, ReplicaStats, TopicReplicas};
 use grpc_api::numbers::{broker_id, count};
 use model::{PartitionIndex, Timestamp, TopicName};
+use queue_service::QueueStats;
 use rpc::{v1, wire_offset, wire_partition};
 use tokio::time::Instant;
 
 use super::disk::{DiskHistory, disk_space};
+use super::queues::QueueHistory;
 use super::traffic::TrafficHistory;
 use crate::monitor::MonitorService;
 
@@ -22,6 +24,7 @@ const STOPPED_MAX: usize = 1_000;
 pub(super) struct BrokerHistory {
     traffic: TrafficHistory,
     disk: DiskHistory,
+    queues: QueueHistory,
     stopped_since_ms: BTreeMap<(TopicName, PartitionIndex), i64>,
 }
 
@@ -45,16 +48,18 @@ impl BrokerHistory {
 }
 
 impl MonitorService {
-    /// Adds a point to the histories of traffic and disk.
+    /// Adds a point to the histories of traffic and disk, and notes what waits.
     pub(in crate::monitor) async fn sample_broker(&self) {
         let now_ms = self.now_ms();
         let disk = self.read_disk().await;
         self.off_thread(move |this| {
             let (taken, traffic) = (Instant::now(), this.broker.take_traffic());
             let failures = this.broker.replica_failures();
+            let queues = this.named_queues();
             let mut history = this.brokers.history.lock();
             history.traffic.record(now_ms, taken, traffic);
             history.stopped(failures, now_ms);
+            history.queues.observe(&queues, now_ms);
             if let Some(disk) = disk {
                 history.disk.record(now_ms, disk);
             }
@@ -76,12 +81,14 @@ impl MonitorService {
         let now_ms = self.now_ms();
         let local = self.broker.local_replicas(None);
         let failures = self.broker.replica_failures();
+        let queues = self.named_queues();
         let mut history = self.brokers.history.lock();
         let mut sample = v1::GetBrokerSampleResponse {
             as_of_ms: now_ms,
             disk: disk.map(|disk| history.disk.complete(now_ms, disk)),
             rates: history.traffic.rates(Instant::now()),
             stopped: history.stopped(failures, now_ms),
+            queues: Some(history.queues.observe(&queues, now_ms)),
             ..v1::GetBrokerSampleResponse::default()
         };
         for topic in &local {
@@ -92,6 +99,20 @@ impl MonitorService {
             }
         }
         sample
+    }
+
+    /// The queues in the logs led here, without hidden ones, which no command can name.
+    fn named_queues(&self) -> Vec<QueueStats> {
+        let mut stats = self.queues.queue_stats();
+        stats.retain(|QueueStats { queue, .. }| {
+            let path = queue.path();
+            self.queues.topology(|known| {
+                known
+                    .queue(&path.vhost, &path.name)
+                    .is_ok_and(|named| named.number == queue.number)
+            })
+        });
+        stats
     }
 
     /// A current sample with the broker's rates and at most one topic.

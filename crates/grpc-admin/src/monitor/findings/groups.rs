@@ -18,6 +18,11 @@ pub(super) fn falling_back(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFindi
     groups.into_iter().map(falling_group).collect()
 }
 
+pub(super) fn abandoned(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
+    let groups = furthest_behind_first(evidence, v1::GroupProgress::Abandoned);
+    groups.into_iter().map(abandoned_group).collect()
+}
+
 fn furthest_behind_first<'a>(
     evidence: &'a HealthEvidence<'_>,
     progress: v1::GroupProgress,
@@ -79,6 +84,21 @@ fn falling_group(group: &v1::GroupSummary) -> v1::HealthFinding {
         ),
         command: command_on("strand group history", name_of(group)),
         ..group_finding(group, Kind::GroupFallingBack, "is falling back")
+    }
+}
+
+fn abandoned_group(group: &v1::GroupSummary) -> v1::HealthFinding {
+    let unread = group
+        .lag_records
+        .map(|records| counted(records, "unread record"));
+    v1::HealthFinding {
+        detail: format!(
+            "It has {} and no member to read on. Retention may delete records before it reads them. Start its \
+             consumers, or delete the group if it is not needed.",
+            unread.as_deref().unwrap_or("unread records")
+        ),
+        command: command_on("strand group describe", name_of(group)),
+        ..group_finding(group, Kind::GroupAbandoned, "has no consumers")
     }
 }
 

@@ -7,6 +7,7 @@ use model::{BrokerId, PartitionIndex, TopicName};
 use rpc::v1;
 
 use super::starts::{ConditionStart, ConditionStarts};
+use crate::monitor::brokers::queue_resource;
 use crate::monitor::groups::{name_of, without_hidden_topics};
 
 /// The state of the cluster at one time.
@@ -77,14 +78,16 @@ pub(super) struct HealthEvidence<'a> {
     /// The stopped replicas, with their brokers.
     pub(super) stopped: Vec<(i32, &'a v1::StoppedReplica)>,
     pub(super) disks: Vec<(i32, &'a v1::DiskSpace)>,
-    /// The groups that are stuck or falling back.
+    /// The queues whose messages or dead letters wait, each summed over the brokers.
+    pub(super) queues: Vec<v1::QueueSample>,
+    /// The groups that are stuck, falling back or abandoned.
     pub(super) groups: Vec<v1::GroupSummary>,
     /// Whether the caller may learn about brokers, disks and moves.
     pub(super) sees_cluster: bool,
 }
 
 impl HealthEvidence<'_> {
-    /// Removes the topics and groups that are not visible.
+    /// Removes the topics, queues and groups that are not visible. Rules name a queue as a topic.
     pub(super) fn hide(
         &mut self,
         is_topic_visible: impl Fn(&str) -> bool,
@@ -97,6 +100,8 @@ impl HealthEvidence<'_> {
             .blocked_moves
             .retain(|one| is_topic_visible(&one.topic));
         self.stopped.retain(|(_, one)| is_topic_visible(&one.topic));
+        self.queues
+            .retain(|one| is_topic_visible(&queue_resource(one)));
         self.groups.retain(|one| is_group_visible(name_of(one)));
         for group in &mut self.groups {
             *group = without_hidden_topics(group, &is_topic_visible);

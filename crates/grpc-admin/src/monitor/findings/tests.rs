@@ -53,6 +53,7 @@ fn after<'a>(seconds: i64, mut observed: HealthObservation) -> HealthEvidence<'a
         transient_max: grpc_api::GrpcApiSettings::MONITOR_INTERVAL_DEFAULT,
         stopped: Vec::new(),
         disks: Vec::new(),
+        queues: Vec::new(),
         groups: Vec::new(),
         sees_cluster: true,
     }
@@ -289,4 +290,52 @@ fn hidden_topics_and_groups_appear_in_no_finding() {
         !text.contains("orders") && !text.contains("secret"),
         "{text}"
     );
+}
+
+#[test]
+fn an_abandoned_group_is_a_warning() {
+    let mut evidence = after(0, HealthObservation::default());
+    evidence
+        .groups
+        .push(group("g", v1::GroupProgress::Abandoned, 120.0));
+    assert!(is_troubled(&evidence.groups[0]));
+    assert_eq!(
+        headlines(&evidence),
+        ["Group `g` has no consumers, 2 min behind."]
+    );
+    assert!(!assess(&evidence).0[0].is_urgent);
+}
+
+#[test]
+fn a_queue_is_a_finding_once_its_messages_or_dead_letters_wait() {
+    let queue = |vhost: &str, name: &str, held, dead, forwards_dead| v1::QueueSample {
+        vhost: vhost.to_owned(),
+        name: name.to_owned(),
+        ready: 5_000,
+        held,
+        dead,
+        unconsumed_since_ms: Some(0),
+        dead_since_ms: (dead > 0).then_some(0),
+        forwards_dead,
+    };
+    let mut evidence = after(9, HealthObservation::default());
+    evidence.queues = vec![
+        queue("/", "mail", 0, 0, false),
+        queue("/", "polled", 1, 14, false),
+        queue("my shop", "retry", 1, 1, true),
+    ];
+    let all = [
+        "Queue `mail` has 5,000 ready messages and no consumer.",
+        "Queue `polled` has 14 dead letters.",
+        "Queue `retry` in vhost `my shop` has 1 dead letter.",
+    ];
+    assert_eq!(headlines(&evidence), [all[1]]);
+    evidence.observed.now_ms = 10_000;
+    assert_eq!(headlines(&evidence), all);
+    assert_eq!(
+        assess(&evidence).0[2].command,
+        "strand queue dead-letters --vhost='my shop' retry"
+    );
+    evidence.hide(|resource| resource == "/queues/mail", |_| true);
+    assert_eq!(headlines(&evidence), [all[0]]);
 }

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use broker::{Broker, CommitPosition, GroupPositions, NamedPartition};
-use futures_util::future::join_all;
+use broker::{Broker, CommitPosition, GroupPositions, GroupProtocol, NamedPartition};
+use futures_util::future::{join, join_all};
 use grpc_api::deadline::Deadline;
 use grpc_api::group::{GroupService, LagAmount, UnreadRecord, offset_query};
-use model::{BrokerId, PartitionIndex, TopicId};
+use model::{BrokerId, GroupName, PartitionIndex, TopicId, TopicName};
 use rpc::v1::offset_query::Position;
 use rpc::{v1, wire_offset};
 use tokio::task::yield_now;
@@ -31,6 +31,19 @@ pub(super) struct LeaderOffsets {
     pub(super) ends: HashMap<PartitionOfId, i64>,
     /// The first record from each committed offset that is below its end; `None` if they are all deleted.
     pub(super) firsts: HashMap<(PartitionOfId, i64), Option<UnreadRecord>>,
+    /// The partitions of share groups, sorted. A group without any is missing.
+    pub(super) shared: HashMap<GroupName, Vec<SharedPartitionLag>>,
+}
+
+/// A share group's lag in one partition.
+#[derive(Debug)]
+pub(super) struct SharedPartitionLag {
+    pub(super) topic: TopicName,
+    pub(super) partition: i32,
+    /// `None` if it is unknown.
+    pub(super) lag: Option<LagAmount>,
+    /// False if the group has members, and none of them subscribes to the topic.
+    pub(super) is_in_use: bool,
 }
 
 /// A partition and the offsets that groups read next in it.
@@ -53,8 +66,12 @@ impl LeaderOffsets {
         for wanted in by_leader(broker, groups).into_values() {
             lookups.push(Self::at_leader(service, wanted, previous, deadline));
         }
-        let mut all = Self::default();
-        for found in join_all(lookups).await {
+        let (found, shared) = join(join_all(lookups), shared_lags(service, groups)).await;
+        let mut all = Self {
+            shared,
+            ..Self::default()
+        };
+        for found in found {
             all.ends.extend(found.ends);
             all.firsts.extend(found.firsts);
         }
@@ -152,6 +169,37 @@ impl LeaderOffsets {
         };
         is_current.then_some(first)
     }
+}
+
+pub(super) fn is_share(group: &GroupPositions) -> bool {
+    group.listing.kind == GroupProtocol::Share
+}
+
+async fn shared_lags(
+    service: &GroupService,
+    groups: &[&GroupPositions],
+) -> HashMap<GroupName, Vec<SharedPartitionLag>> {
+    let groups: Vec<_> = groups.iter().filter(|group| is_share(group)).collect();
+    let names: Vec<_> = groups.iter().map(|group| &group.listing.group).collect();
+    let found = service.share_lags(&names, REQUEST_TIMEOUT).await;
+    let mut shared = HashMap::new();
+    for (group, partitions) in groups.into_iter().zip(found) {
+        let read = |one: v1::GroupPartition| {
+            let topic = TopicName::new(&one.topic).ok()?;
+            let lag = one.lag.zip(one.lag_seconds);
+            Some(SharedPartitionLag {
+                is_in_use: group.topics.is_empty() || group.topics.contains(&topic),
+                topic,
+                partition: one.partition,
+                lag: lag.map(|(records, seconds)| LagAmount { records, seconds }),
+            })
+        };
+        if !partitions.is_empty() {
+            let lags = partitions.into_iter().filter_map(read).collect();
+            shared.insert(group.listing.group.clone(), lags);
+        }
+    }
+    shared
 }
 
 /// The partition, and the offset that is read next in it: without a commit, the first.

@@ -8,7 +8,7 @@ use model::limits::BEHIND_SECONDS;
 use rpc::v1::GroupProgress;
 use rpc::{v1, wire_partition};
 
-use super::lookup::{LeaderOffsets, PartitionOfId, next_read};
+use super::lookup::{LeaderOffsets, PartitionOfId, SharedPartitionLag, next_read};
 
 /// How long a record must stay unread beside members, and how long a commit or a departed member counts as a member.
 const PATIENCE_MS: i64 = 60_000;
@@ -48,6 +48,25 @@ struct PartitionSums {
     stuck_count: i32,
 }
 
+impl PartitionSums {
+    /// A share group goes on past a record that fails, so it is never stuck.
+    fn of_share_group(partitions: &[SharedPartitionLag]) -> Self {
+        let mut sums = Self::default();
+        for one in partitions.iter().filter(|one| one.is_in_use) {
+            match one.lag {
+                Some(lag) => sums.add(lag),
+                None => sums.has_unknown = true,
+            }
+        }
+        sums
+    }
+
+    fn add(&mut self, lag: LagAmount) {
+        self.lag.records = self.lag.records.saturating_add(lag.records);
+        self.lag.seconds = self.lag.seconds.max(lag.seconds);
+    }
+}
+
 impl ProgressWatch {
     /// Takes the next sample. The summary has no `last_hour`.
     pub(super) fn observe(
@@ -68,8 +87,13 @@ impl ProgressWatch {
         let uncommitted = positions.iter().filter(|one| one.committed.is_none());
         let uncommitted: BTreeSet<_> = uncommitted.map(|one| next_read(one).0).collect();
         self.uncommitted.retain(|id, _| uncommitted.contains(id));
-        let sums = self.add_up(&positions, offsets, now_ms);
-        let total = (group.partitions.is_some() && !sums.has_unknown).then_some(sums.lag);
+        let shared = offsets.shared.get(&group.listing.group);
+        let sums = match shared {
+            Some(partitions) => PartitionSums::of_share_group(partitions),
+            None => self.add_up(&positions, offsets, now_ms),
+        };
+        let has_lag = shared.is_some() || group.partitions.is_some();
+        let total = (has_lag && !sums.has_unknown).then_some(sums.lag);
         let is_behind = sums.lag.seconds > BEHIND_SECONDS;
         if is_behind || total.is_some() {
             self.note_behind(is_behind, now_ms);
@@ -83,10 +107,12 @@ impl ProgressWatch {
             .and_then(|lag| self.growth(lag.seconds, now_ms));
         let progress = match growth {
             _ if sums.stuck.is_some() => GroupProgress::Stuck,
+            _ if !has_members && is_behind => GroupProgress::Abandoned,
             _ if !has_members => GroupProgress::Idle,
             Some(growth) if growth >= TREND_SECONDS_MIN => GroupProgress::FallingBack,
             Some(growth) if growth <= -TREND_SECONDS_MIN => GroupProgress::CatchingUp,
             _ if is_behind => GroupProgress::Behind,
+            _ if group.listing.members == 0 => GroupProgress::NoMembers,
             _ if total.is_some() => GroupProgress::KeepsUp,
             _ => GroupProgress::Unspecified,
         };
@@ -192,8 +218,7 @@ impl ProgressWatch {
                 continue;
             };
             let Some(first) = first else { continue };
-            sums.lag.records = sums.lag.records.saturating_add(lag.records);
-            sums.lag.seconds = sums.lag.seconds.max(lag.seconds);
+            sums.add(lag);
             let since_ms = known_ms.unwrap_or(now_ms).min(now_ms);
             self.waiting.push((key, since_ms));
             let is_neglected = (self.attended)
@@ -244,8 +269,11 @@ fn positions_in_use(group: &GroupPositions) -> Vec<&CommitPosition> {
         .collect()
 }
 
-/// Whether a group has members and is behind.
+/// Whether a group is behind, with or without members.
 pub(super) fn is_behind(group: &v1::GroupSummary) -> bool {
-    use GroupProgress::{Behind, CatchingUp, FallingBack, Stuck};
-    matches!(group.progress(), Behind | CatchingUp | FallingBack | Stuck)
+    use GroupProgress::{Abandoned, Behind, CatchingUp, FallingBack, Stuck};
+    matches!(
+        group.progress(),
+        Behind | CatchingUp | FallingBack | Stuck | Abandoned
+    )
 }

@@ -291,6 +291,7 @@ fn monitor() -> Vec<Call> {
         get_cluster_summary [Describe Cluster] GetClusterSummaryRequest {};
         preview_drain [Describe Cluster] PreviewDrainRequest {};
         preview_decommission [Describe Cluster] PreviewDecommissionRequest {};
+        preview_partitions [Alter Topic] PreviewPartitionsRequest { name: name.into(), total: 2 };
         get_broker_sample [Describe Cluster] GetBrokerSampleRequest { topic: name.into() };
         get_group_sample [Describe Cluster] GetGroupSampleRequest {};
     }
@@ -339,6 +340,7 @@ fn vhosts() -> Vec<Call> {
         list_vhosts [Describe Cluster] ListVhostsRequest {};
         set_policy [Alter Cluster] SetPolicyRequest { vhost: name.into() };
         list_policies [Describe Cluster] ListPoliciesRequest { vhost: name.into() };
+        check_definitions [Describe Cluster] CheckDefinitionsRequest {};
         delete_policy [Alter Cluster] DeletePolicyRequest { name: name.into() };
         delete_vhost [Alter Cluster] DeleteVhostRequest { name: name.into() };
         list_connections [Describe Cluster] ListConnectionsRequest {};

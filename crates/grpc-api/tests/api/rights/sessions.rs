@@ -1,9 +1,11 @@
 //! A user without any rule exchanges a password for a session.
 
+use broker::{AccessChange, UserChange, UserExpectation};
+use model::access::{Operation, ResourceType};
 use rpc::v1;
 use tonic::{Request, Status};
 
-use super::{Client, closed_stage, open_stage};
+use super::{Client, FOUND, app, change, closed_stage, open_stage, rule, set_rules};
 use crate::stage::{Stage, reason};
 
 /// `app:right`
@@ -36,7 +38,7 @@ async fn stage() -> (Stage, Client, String) {
     let stage = closed_stage(&[]).await;
     set_password(&stage, Some("right")).await;
     let admin = stage.broker.admin_caller();
-    let created = stage.broker.create_token(&admin, super::app(), None).await;
+    let created = stage.broker.create_token(&admin, app(), None).await;
     let (client, token) = (Client::with(&stage, None), created.unwrap().1);
     (stage, client, token.expose().to_owned())
 }
@@ -147,4 +149,39 @@ async fn deleting_ends_only_a_session_of_the_caller() {
         assert_eq!(logs_in(&client, &session).await, !ends);
     }
     assert!(logs_in(&client, &token).await);
+}
+
+#[tokio::test]
+async fn a_session_that_ends_while_a_list_is_filtered_gets_an_error_and_no_shorter_list() {
+    // With these hidden topics before it, the list yields before it reaches the visible one.
+    let stage = closed_stage(&["a", "b", "c"]).await;
+    for polls in 1.. {
+        set_rules(
+            &stage,
+            &[rule(Operation::Describe, ResourceType::Topic, FOUND)],
+        )
+        .await;
+        let client = Client::app(&stage);
+        let mut topics = client.topics();
+        let mut listing =
+            std::pin::pin!(topics.list_topics(client.request(v1::ListTopicsRequest {
+                page_size: 1,
+                ..Default::default()
+            })));
+        for _ in 0..polls {
+            if let std::task::Poll::Ready(listed) = futures_util::poll!(&mut listing) {
+                assert_eq!(listed.unwrap().into_inner().topics.len(), 1);
+                assert!(polls > 1, "the list has never waited");
+                return;
+            }
+            tokio::task::yield_now().await;
+        }
+        change(&stage, AccessChange::DeleteUser(app())).await;
+        match listing.await {
+            Ok(listed) => assert_eq!(listed.into_inner().topics.len(), 1, "after {polls} polls"),
+            refused => assert_eq!(reason(refused), "NOT_PROVEN"),
+        }
+        let again = UserChange::new(app(), UserExpectation::Missing);
+        change(&stage, AccessChange::PutUser(again)).await;
+    }
 }

@@ -151,3 +151,26 @@ async fn retention_is_applied_where_the_leader_is_reached_and_the_others_are_nam
         assert_eq!(reason_in(result.error), expected, "{}", result.partition);
     }
 }
+
+#[tokio::test]
+async fn a_call_that_waits_at_a_silent_broker_fails_and_does_not_wait_for_its_pings() {
+    let network = Arc::<Network>::default();
+    let (several, leader, via) = stage(network.clone()).await;
+    // This leader keeps its quorum and answers pings, so only the silence can end the call.
+    let fetch = v1::FetchRequest {
+        partitions: vec![from("t", 0, 0)],
+        max_wait_ms: 120_000,
+        ..v1::FetchRequest::default()
+    };
+    network.cut(leader as u64, via as u64);
+    let mut api = several.consumer(via);
+    let answer = tokio::time::timeout(PATIENCE, api.fetch(fetch)).await;
+    let error = answer
+        .unwrap()
+        .unwrap()
+        .into_inner()
+        .results
+        .remove(0)
+        .error;
+    assert_eq!(reason_in(error), "NOT_LEADER");
+}

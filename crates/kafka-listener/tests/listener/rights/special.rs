@@ -170,3 +170,17 @@ async fn the_client_id_of_forwarded_requests_grants_nothing() {
         i16::from(ErrorCode::ClusterAuthorizationFailed)
     );
 }
+
+#[tokio::test]
+async fn a_client_without_the_right_is_refused_by_id_too_and_learns_no_name() {
+    let stage = closed().await;
+    let (names, mut client) = (existing(&stage).await, stage.client().await);
+    let fetched = client.ask(&names.fetch(), 13).await;
+    assert_eq!(fetched.responses[0].partitions[0].error_code, DENIED);
+    let produced = client.ask(&names.produce(), 13).await;
+    let refused = &produced.responses[0].partition_responses[0];
+    assert_eq!(
+        (refused.error_code, &refused.error_message),
+        (DENIED, &None)
+    );
+}

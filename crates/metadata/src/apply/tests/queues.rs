@@ -31,6 +31,26 @@ fn enabling_creates_the_queue_logs_and_names_the_founders() {
 }
 
 #[test]
+fn pacing_needs_queues_and_raises_the_format_of_every_later_snapshot() {
+    let pace = Command::decode(&Command::PaceQueues.encode().unwrap()).unwrap();
+    assert_eq!(pace.least_version(), 11);
+    refused(&mut cluster_of(1), &pace);
+    let mut state = enabled(3);
+    let answer = Ok(state.apply(&pace).unwrap().answer);
+    assert_eq!(decode_answer(&encode_answer(&answer)), Ok(answer));
+    for sessions in [None, Some(None), Some(Some(Default::default()))] {
+        state.access = sessions.map(|sessions| crate::access::AccessState {
+            sessions,
+            version: 1,
+            ..Default::default()
+        });
+        let bytes = state.encode_snapshot();
+        assert_eq!(bytes[3], 11);
+        assert_eq!(ClusterState::decode_snapshot(&bytes).as_ref(), Ok(&state));
+    }
+}
+
+#[test]
 fn of_two_concurrent_commands_the_first_counts() {
     let mut state = cluster_of(3);
     let [first, second] = [1, 2].map(|id| planned(&state, id).unwrap());

@@ -8,8 +8,7 @@ const NO_RECOMPRESSION: &str = "the broker never recompresses";
 const NO_COMPACTION: &str = "compaction does not exist yet";
 const NO_TIERS: &str = "tiered storage does not exist yet";
 const NO_THROTTLE: &str = "a broker's replication throttle applies to all moving partitions";
-const FLUSH: &str =
-    "syncs are governed by `durability`: with `fsync` every acknowledged record is synced";
+const FLUSH: &str = "syncs are governed by `durability`: `fsync` syncs every acknowledged record, and `page-cache` ignores this limit";
 
 /// Every topic config, sorted by name.
 pub const TOPIC_CONFIGS: &[ConfigRow] = &[

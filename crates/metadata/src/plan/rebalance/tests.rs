@@ -81,7 +81,7 @@ fn distinct_racks(state: &ClusterState, replicas: &[ReplicaId]) -> usize {
 fn an_even_cluster_is_left_alone() {
     let mut state = cluster_of(3);
     create(&mut state, 1, 6, 3);
-    assert_eq!(state.plan_rebalance(&no_brokers()), Ok(vec![]));
+    assert_eq!(state.plan_rebalance(&no_brokers(), [].into()), Ok(vec![]));
 }
 
 #[test]
@@ -89,13 +89,13 @@ fn a_new_broker_gets_its_share_and_no_more_is_moved_than_that() {
     let mut state = cluster_of(3);
     create(&mut state, 1, 40, 3);
     add(&mut state, 3, None);
-    let moves = state.plan_rebalance(&no_brokers()).unwrap();
+    let moves = state.plan_rebalance(&no_brokers(), [].into()).unwrap();
     let new = ReplicaId::new(3);
     let copied = moves.iter().filter(|m| m.replicas.contains(&new)).count();
     assert_eq!(copied, 30);
     carry_out(&mut state, moves);
     assert!(loads(&state).iter().all(|load| *load == (10, 30)));
-    assert_eq!(state.plan_rebalance(&no_brokers()), Ok(vec![]));
+    assert_eq!(state.plan_rebalance(&no_brokers(), [].into()), Ok(vec![]));
 }
 
 #[test]
@@ -104,13 +104,13 @@ fn brokers_that_drain_or_cannot_be_reached_neither_give_nor_get() {
     create(&mut state, 1, 9, 2);
     add(&mut state, 3, None);
     let three = BTreeSet::from([BrokerId::new(3)]);
-    assert_eq!(state.plan_rebalance(&three), Ok(vec![]));
+    assert_eq!(state.plan_rebalance(&three, [].into()), Ok(vec![]));
     let drain = crate::command::DrainBroker {
         broker: BrokerId::new(3),
         start_counter: 1,
     };
     state.apply(&Command::DrainBroker(drain)).unwrap();
-    assert_eq!(state.plan_rebalance(&no_brokers()), Ok(vec![]));
+    assert_eq!(state.plan_rebalance(&no_brokers(), [].into()), Ok(vec![]));
 }
 
 #[test]
@@ -130,7 +130,13 @@ fn preferred_leaders_are_evened_by_reordering_alone() {
         })
         .collect();
     carry_out(&mut state, all_on_0);
-    assert_eq!(state.plan_rebalance(&no_brokers()).unwrap().len(), 4);
+    assert_eq!(
+        state
+            .plan_rebalance(&no_brokers(), [].into())
+            .unwrap()
+            .len(),
+        4
+    );
     // A founder that has not opened the groups yet could no longer vote afterwards.
     let away = BTreeSet::from([BrokerId::new(2)]);
     assert_eq!(state.plan_even_leaders(&away, 1), vec![]);
@@ -163,7 +169,7 @@ proptest! {
             .topics()
             .flat_map(|topic| (0..).zip(topic.partitions()).map(|(i, p)| ((topic.id(), i), distinct_racks(&state, &p.replicas))))
             .collect();
-        let moves = state.plan_rebalance(&no_brokers()).unwrap();
+        let moves = state.plan_rebalance(&no_brokers(), [].into()).unwrap();
         carry_out(&mut state, moves);
         for topic in state.topics() {
             for (index, partition) in (0..).zip(topic.partitions()) {
@@ -174,7 +180,7 @@ proptest! {
         if racks.iter().all(Option::is_none) {
             prop_assert!(spread(loads.iter().map(|load| load.1)) <= 1, "{:?}", loads);
         }
-        prop_assert_eq!(state.plan_rebalance(&no_brokers()), Ok(vec![]));
+        prop_assert_eq!(state.plan_rebalance(&no_brokers(), [].into()), Ok(vec![]));
     }
 
     #[test]
@@ -191,7 +197,7 @@ proptest! {
         state.apply(&Command::DecommissionBroker(leaves)).unwrap();
         let mut rounds = 0;
         loop {
-            let moves = state.plan_decommission(leaves, &no_brokers(), at_a_time);
+            let moves = state.plan_decommission(leaves, &no_brokers(), &BTreeMap::new(), at_a_time);
             if moves.is_empty() {
                 break;
             }
@@ -207,4 +213,25 @@ proptest! {
             prop_assert_eq!(distinct_racks(&state, &partition.replicas), wanted);
         }
     }
+}
+
+#[test]
+fn no_broker_gets_more_replicas_than_it_takes() {
+    let mut state = cluster_of(3);
+    create(&mut state, 1, 40, 3);
+    add(&mut state, 3, None);
+    let limits = [(ReplicaId::new(3), 10)].into();
+    let moves = state.plan_rebalance(&no_brokers(), limits).unwrap();
+    carry_out(&mut state, moves);
+    assert_eq!(loads(&state)[3].1, 10);
+}
+
+#[test]
+fn a_decommission_fills_no_broker_above_its_limit() {
+    let mut state = cluster_of(3);
+    create(&mut state, 1, 9, 1);
+    let limits = [(ReplicaId::new(0), 3), (ReplicaId::new(1), 5)].into();
+    let moves = state.plan_decommission(BrokerId::new(2), &no_brokers(), &limits, usize::MAX);
+    let targets: Vec<_> = moves.into_iter().flat_map(|one| one.replicas).collect();
+    assert_eq!(targets, [ReplicaId::new(1); 2]);
 }

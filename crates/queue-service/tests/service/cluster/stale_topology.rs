@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use broker_fixture::{PATIENCE, Stage, eventually, numbered, partition};
+use broker_fixture::{PATIENCE, Stage, eventually, name, numbered, partition};
 use bytes::Bytes;
-use model::GroupId;
 use model::name::QUEUE_LOGS_TOPIC;
+use model::{GroupId, GroupName};
 use queue_service::{
     AmqpMessage, LeaseClaim, LeaseTerm, MessageId, MessageLease, QueueError, QueueStorage,
-    Settlement,
+    Settlement, TopologyChange,
 };
 use tokio::time::timeout;
 
@@ -102,4 +102,39 @@ async fn a_dead_letter_waits_until_its_leader_has_the_current_topology() {
     // If the leader has changed, the letter is forwarded already.
     let forwarded = timeout(PATIENCE, target.consume(1)).await;
     assert_eq!(forwarded.ok(), Some(numbered("m", 1)), "{dropped:?}");
+}
+
+#[tokio::test]
+async fn a_share_group_starts_by_configs_that_its_broker_has_not_seen_yet() {
+    let stage = Stage::of(3).await;
+    stage.create(0, "t", 1, 3).await;
+    stage.produce_values("t", numbered("m", 2)).await;
+    TestQueue::declare(stage.queues(0), "first", &[]).await;
+    stage.all_ready().await;
+    let stale = stage.replica(2);
+    stage.network.alter(move |from, to, request| {
+        if request.group == GroupId::State(4) && [from.get(), to.get()].contains(&stale) {
+            request.group = GroupId::State(99);
+        }
+    });
+    let change = TopologyChange::SetShareGroupConfigs {
+        group: "g".into(),
+        set: [("share.auto.offset.reset".to_owned(), "earliest".to_owned())].into(),
+        remove: [].into(),
+    };
+    eventually("the others have a leader", async || {
+        stage
+            .queues(0)
+            .change_topology(change.clone())
+            .await
+            .is_ok()
+    })
+    .await;
+    let (group, topic) = (GroupName::new("g").unwrap(), name("t"));
+    let mut declaring = std::pin::pin!(stage.queues(2).declare_share_queue(&group, &topic));
+    // It must not choose the start now.
+    assert!(futures_util::FutureExt::now_or_never(&mut declaring).is_none());
+    stage.network.alter(|_, _, _| {});
+    let (queue, queues) = (declaring.await.unwrap(), stage.queues(2).clone());
+    assert_eq!(TestQueue { queues, queue }.counts().await.ready, 2);
 }

@@ -1,8 +1,10 @@
 //! Publishing, consuming, timers and dead letters.
 
-use broker_fixture::{eventually, numbered, settings, start, start_with};
+use broker_fixture::{PATIENCE, START, eventually, numbered, settings, start, start_with};
+use model::batch::{BatchBuilder, Codec};
 use queue_service::{LeaseTerm, QueueError, Settlement};
 use segment_log::disk::SimulatedDisk;
+use tokio::time::timeout;
 
 use super::{SHORT_LEASE, TestQueue, bodies, number, receive};
 
@@ -130,6 +132,32 @@ async fn a_deleted_queue_cancels_its_consumer_and_a_stale_publish_does_not_reviv
     };
     queues.publish(&[stale]).await.wait().await.unwrap();
     assert_eq!(queue.counts().await.ready, 0);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_consumer_that_stops_reading_keeps_no_turn_to_decompress() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let mut compressed = BatchBuilder::new(Codec::Lz4);
+    compressed.push(START, None, Some(&[b'm'; 1000][..]), &[]);
+    node.produce("t", compressed.build().unwrap())
+        .await
+        .unwrap();
+    let queue = TestQueue::declare(&node.queues, "q", &[("x-strandline-topic", "t".into())]).await;
+    let turns = node.broker.decompression_permits();
+    let all = turns.available_permits() as u32;
+    let taken = turns.acquire_many(all).await.unwrap();
+    let mut subscription = queue.subscribe(1).await;
+    let stuck = timeout(std::time::Duration::from_secs(1), subscription.next(1, 1)).await;
+    assert!(stuck.is_err(), "it needs no turn");
+    drop(taken);
+    drop(
+        timeout(PATIENCE, turns.acquire_many(all))
+            .await
+            .expect("every turn is free"),
+    );
+    assert_eq!(receive(&mut subscription, 1).await.len(), 1);
     node.stop().await;
 }
 

@@ -59,6 +59,23 @@ async fn a_malformed_record_becomes_a_dead_letter_and_blocks_nothing() {
 }
 
 #[tokio::test]
+async fn counting_a_window_writes_nothing_to_a_partition_that_it_has_not_reached() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let over = [("x-strandline-topic", "t".into())];
+    let queue = TestQueue::declare(&node.queues, "q", &over).await;
+    queue.publish(&numbered("m", 2)).await;
+    let topic = name("t");
+    let added = node.broker.create_partitions(&topic, 2, None).await;
+    added.unwrap();
+    let status = node.queues.queue_status(&queue.queue).await.unwrap();
+    assert_eq!((status.total.ready, status.partitions.len()), (2, 2));
+    let stats = node.queues.queue_stats();
+    assert!(stats.iter().all(|one| one.partition.get() == 0));
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn a_deleted_topic_ends_the_consumers_of_its_window() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     node.create("t", 2, &[]).await;

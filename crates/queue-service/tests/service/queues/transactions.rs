@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker_fixture::{numbered, start};
 use bytes::Bytes;
+use futures_util::FutureExt;
 use queue_service::{
     LeaseTerm, MessageLease, Publication, QueueDefinition, QueueError, Settlement,
 };
@@ -94,5 +95,33 @@ async fn a_target_that_was_declared_again_keeps_a_transaction_from_accepting() {
     let committed = queues.commit_queue_transaction(&results, settles);
     assert!(matches!(committed.await, Err(QueueError::Deleted { .. })));
     assert_eq!(input.counts().await.held, 1);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_target_that_is_declared_again_during_the_commit_gets_the_message() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queues = &node.queues;
+    let input = TestQueue::declare(queues, "in", &[]).await;
+    let output = loop {
+        let output = TestQueue::declare(queues, "out", &[]).await.queue;
+        if output.storage == input.queue.storage {
+            break output;
+        }
+        queues.delete_queue(&output, false, false).await.unwrap();
+    };
+    let settles = vec![hold_one(&input).await];
+    let results = [Publication {
+        queues: vec![output.clone()],
+        ..result_for(&input, 1)
+    }];
+    let mut committed = queues.commit_queue_transaction(&results, settles);
+    // It has chosen one round for both, and checks its leases.
+    assert!((&mut committed).now_or_never().is_none());
+    queues.delete_queue(&output, false, false).await.unwrap();
+    let successor = TestQueue::declare(queues, "out", &[]).await;
+    committed.await.unwrap();
+    assert_eq!(input.counts().await.accepted_total, 1);
+    assert_eq!(successor.consume(1).await, ["x"]);
     node.stop().await;
 }

@@ -51,6 +51,18 @@ fn refusal(append: &Append) -> AppendRefusal {
 }
 
 #[test]
+fn the_gap_of_a_repair_is_replicated_and_its_fence_is_not() {
+    let gap = stamped(Batch::without_records(4), 9, 2);
+    assert!(entries(&append(vec![gap, records(13, 2)]), LEADER).is_ok());
+    let fence = stamped(crate::offline::repair_fence(), 9, 2);
+    assert_eq!(
+        refusal(&append(vec![fence])),
+        AppendRefusal::Repaired { index: 5 }
+    );
+    assert_eq!(answer::decode(REPAIR_FENCE), None);
+}
+
+#[test]
 fn a_sound_append_is_made_entries_of() {
     let found = entries(&append(sound()), LEADER).unwrap();
     let ids: Vec<_> = found.iter().map(|entry| entry.log_id).collect();

@@ -100,7 +100,9 @@ impl LogCopier {
         self.pace.take(bytes).await;
         let log = self.log.clone();
         let appended = blocking(move || {
-            let _space = log.reserve(bytes).map_err(io::Error::other)?;
+            // The replica has held these entries, or most of them, when producers were stopped.
+            let space = log.reserve_replicated(model::SpacePriority::Forwarding, bytes);
+            let _space = space.map_err(io::Error::other)?;
             let appended = log.append_synced(next, batches, Box::new(drop));
             appended.map_err(io::Error::other)?;
             log.sync().map_err(io::Error::other)

@@ -54,8 +54,11 @@ impl DoubtTask {
     ) {
         let this = self.clone();
         let home = what.home.clone();
+        let (directory, path) = (what.context.directory.clone(), what.path.clone());
         let waiting = async move { this.run(what).await };
-        self.task.begin(&home, waiting, || (), done);
+        // A reply to a peer, or a thread of the directory, may still hold the log that the group is about to open.
+        let close = move || directory.release_log(&path);
+        self.task.begin(&home, waiting, close, done);
     }
 
     async fn run(&self, what: RecoveringReplica) -> DoubtEnded {

@@ -12,6 +12,8 @@ use crate::segment::{ActiveSegment, SegmentFile};
 
 /// How much is read and rewritten at once, in bytes.
 const STEP_BYTES: u64 = 1 << 20;
+/// How far after the last batch a torn write is looked for, in bytes.
+const LOOK_AHEAD_BYTES: u64 = 64 << 10;
 
 /// The active segment and its file.
 pub(super) type ResumedSegment = (ActiveSegment, Arc<dyn DiskFile>);
@@ -37,17 +39,19 @@ impl Recovery<'_> {
             let file = facts.name.log_file();
             return Err(self.damaged_at(&file, facts.bytes, reason, facts.end_index));
         }
+        let path = self.path.join(facts.name.log_file());
+        let after_zeros =
+            || has_data_from(&*file, facts.bytes).then(|| "data after zeros".to_owned());
+        if let Some(reason) = bad.or_else(after_zeros) {
+            tracing::warn!(file = %path.display(), byte = facts.bytes, offset = %facts.end_offset, reason, "cut a torn tail");
+        }
         if facts.bytes == 0 {
             self.remove(&[facts.name])?;
             self.end = self.end.or(Some(facts.end()));
             return Ok(None);
         }
-        let path = self.path.join(facts.name.log_file());
         self.truncate_and_sync(&*file, facts.bytes, noted_position)
             .map_err(|error| self.io(error))?;
-        if let Some(reason) = bad {
-            tracing::warn!(file = %path.display(), byte = facts.bytes, reason, "cut a torn tail");
-        }
         self.end = Some(facts.end());
         let now = self.shared.clock.now();
         // A restart must not reset the segment's age, or an idle segment would never be sealed.
@@ -88,4 +92,13 @@ impl Recovery<'_> {
         }
         file.sync()
     }
+}
+
+/// Whether the next bytes of the file are anything but reserved zeros: a power cut may lose a batch's first sector and
+/// keep later ones.
+fn has_data_from(file: &dyn DiskFile, position: u64) -> bool {
+    let length = file.length().saturating_sub(position).min(LOOK_AHEAD_BYTES);
+    let mut bytes = vec![0; length as usize];
+    let read = file.read_at(FilePosition::new(position), &mut bytes);
+    read.is_ok() && bytes.iter().fold(0, |any, byte| any | byte) != 0
 }

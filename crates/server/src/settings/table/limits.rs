@@ -60,6 +60,16 @@ pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
     help: "How much memory the batches of all producers together may hold; more wait.",
 };
 
+pub(crate) static OFFSETS_MEMORY_MAX: Setting<Bytes> = Setting {
+    name: "offsets_memory_max",
+    placeholder: "BYTES",
+    kind: Bytes::within(BrokerSettings::OFFSETS_MEMORY),
+    default: Default::Budget(BrokerSettings::OFFSETS_MEMORY_DEFAULT),
+    variable_too: None,
+    help: "The memory for committed offsets, a third for each coordinator of groups. Beyond it, commits that add an \
+           offset or metadata are refused; those of new groups already at seven eighths. Give all brokers the same.",
+};
+
 pub(crate) static FETCH_BYTES_MAX: Setting<Bytes> = Setting {
     name: "fetch_bytes_max",
     placeholder: "BYTES",
@@ -76,6 +86,16 @@ pub(crate) static FETCH_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
     default: Default::Budget(BrokerSettings::BYTES_IN_FLIGHT_DEFAULT),
     variable_too: None,
     help: "The total size of fetch responses being sent; further fetches wait.",
+};
+
+pub(crate) static QUEUE_MEMORY_MAX: Setting<Bytes> = Setting {
+    name: "queue_memory_max",
+    placeholder: "BYTES",
+    kind: Bytes::within(BrokerSettings::QUEUE_MEMORY),
+    default: Default::Budget(BrokerSettings::QUEUE_MEMORY_DEFAULT),
+    variable_too: None,
+    help: "The memory for the messages that wait in queues, without their bodies. At the limit AMQP publishers are \
+           blocked and others are refused, until a tenth of it is free.",
 };
 
 pub(crate) static FETCH_WAIT_MAX: Setting<Interval> = Setting {

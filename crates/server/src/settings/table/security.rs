@@ -102,6 +102,16 @@ pub(crate) static REQUIRE_TLS: Setting<Switch> = Setting {
            TLS and plaintext. Set it only once all clients use TLS and all brokers have the cluster key.",
 };
 
+pub(crate) static ALLOW_PLAINTEXT_PASSWORDS: Setting<Switch> = Setting {
+    name: "allow_plaintext_passwords",
+    placeholder: SWITCH,
+    kind: Switch,
+    default: Default::Is("false"),
+    variable_too: None,
+    help: "Whether a closed cluster accepts passwords and tokens without TLS, on every port. Anyone on the network path \
+           can read them, so set it only behind a proxy that ends TLS, or on a network that you trust.",
+};
+
 pub(crate) static KEY_RELOAD_INTERVAL: Setting<Interval> = Setting {
     name: "key_reload_interval",
     placeholder: "DURATION",
@@ -113,26 +123,50 @@ pub(crate) static KEY_RELOAD_INTERVAL: Setting<Interval> = Setting {
     default: Default::Is("10s"),
     variable_too: None,
     help: "How often the files of keys and certificates are read again. An invalid file is logged, and the previous \
-           content stays in force.",
+           content stays in force. Also the pause after a fetch of the JWT keys that has failed, or that an unknown key \
+           has caused.",
 };
 
 pub(crate) static JWT_KEYS: Setting<FilePath> = Setting {
     name: "jwt_keys",
+    placeholder: "FILE|URL",
+    kind: FilePath,
+    default: Default::Unset("those that jwt_issuer publishes"),
+    variable_too: None,
+    help: "An identity provider's public keys, as JWKS or PEM: a file, or an https URL. Needs jwt_issuer and \
+           jwt_audience.",
+};
+
+pub(crate) static JWT_CA: Setting<FilePath> = Setting {
+    name: "jwt_ca",
     placeholder: "FILE",
     kind: FilePath,
-    default: Default::Unset("none: no JWT is accepted"),
+    default: Default::Unset("the system's root certificates"),
     variable_too: None,
-    help: "An identity provider's public keys, as JWKS or PEM. Existing users may log in over TLS with a JWT that \
-           these keys sign. Needs jwt_issuer and jwt_audience.",
+    help: "The CA certificates, in PEM, of the server from which the JWT keys are fetched.",
+};
+
+pub(crate) static JWT_REFRESH_INTERVAL: Setting<Interval> = Setting {
+    name: "jwt_refresh_interval",
+    placeholder: "DURATION",
+    kind: Interval {
+        least: Duration::from_millis(10),
+        most: Duration::from_secs(24 * 3600),
+    },
+    default: Default::Is("5m"),
+    variable_too: None,
+    help: "How often the JWT keys are fetched from a URL, and so how long a key that the provider has withdrawn stays \
+           valid. A JWT of an unknown key has them fetched at once.",
 };
 
 pub(crate) static JWT_ISSUER: Setting<Name> = Setting {
     name: "jwt_issuer",
     placeholder: "ISSUER",
     kind: CLAIM,
-    default: Default::Unset("none"),
+    default: Default::Unset("none: no JWT is accepted"),
     variable_too: None,
-    help: "The value that a JWT's `iss` claim must have.",
+    help: "The value that a JWT's `iss` claim must have. Existing users may log in with a JWT that this issuer signs. \
+           Without jwt_keys it must be an https URL, whose OpenID configuration names the keys. Needs jwt_audience.",
 };
 
 pub(crate) static JWT_AUDIENCE: Setting<Name> = Setting {
@@ -141,7 +175,16 @@ pub(crate) static JWT_AUDIENCE: Setting<Name> = Setting {
     kind: CLAIM,
     default: Default::Unset("none"),
     variable_too: None,
-    help: "The value that a JWT's `aud` claim must include.",
+    help: "The value that a JWT's audience claim must include.",
+};
+
+pub(crate) static JWT_AUDIENCE_CLAIM: Setting<Name> = Setting {
+    name: "jwt_audience_claim",
+    placeholder: "CLAIM",
+    kind: CLAIM,
+    default: Default::Is("aud"),
+    variable_too: None,
+    help: "The claim of a JWT that holds the audience, such as client_id for tokens that have no `aud`.",
 };
 
 pub(crate) static JWT_USER_CLAIM: Setting<Name> = Setting {

@@ -24,16 +24,29 @@ const JWT: [(&str, &str); 3] = [
 
 #[test]
 fn a_security_setting_that_lacks_another_is_refused_with_both_names() {
-    let cases: [(&[(&str, &str)], &str); 9] = [
+    let cases: [(&[(&str, &str)], &str); 13] = [
         (&OWN_CERTIFICATE[..1], "tls_certificate needs tls_key"),
         (&OWN_CERTIFICATE[1..], "tls_key needs tls_certificate"),
         (&[("tls_client_ca", "ca.pem")], "tls_client_ca needs TLS"),
         (&[("require_tls", "true")], "require_tls needs TLS"),
         (&[("tls_names", "a")], "tls_names needs cluster_key"),
-        (&JWT, "jwt_keys needs TLS"),
+        (&JWT, "jwt_issuer needs TLS"),
         (&JWT[..2], "jwt_keys needs jwt_issuer and jwt_audience"),
-        (&JWT[1..], "jwt_issuer needs jwt_keys"),
-        (&JWT[2..], "jwt_audience needs jwt_keys"),
+        (&JWT[1..2], "jwt_issuer needs jwt_audience"),
+        (&JWT[2..], "jwt_audience needs jwt_issuer"),
+        (
+            &[("jwt_issuer", "joe"), JWT[2]],
+            "jwt_issuer needs jwt_keys",
+        ),
+        (
+            &[("jwt_keys", "http://example.com/keys"), JWT[1], JWT[2]],
+            "jwt_keys needs a file, or an https URL",
+        ),
+        (&[("jwt_ca", "ca.pem")], "jwt_ca needs JWT keys"),
+        (
+            &[("jwt_ca", "ca.pem"), JWT[0], JWT[1], JWT[2]],
+            "jwt_ca needs JWT keys",
+        ),
     ];
     for (flags, expected) in cases {
         let refusal = given(flags).refusal();

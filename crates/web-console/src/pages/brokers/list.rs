@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use readable::{byte_rate, count, counted, span};
-use rpc::v1::{self, BrokerState, HealthFindingKind, Operation};
+use rpc::v1::{self, BrokerState, Operation};
 
 use super::stopping::{is_small, verdict};
 use super::{all_brokers, broker_state, disk_bar, moves};
@@ -104,12 +104,7 @@ async fn broker_findings(visit: &Visit) -> Markup {
             );
         }
     };
-    findings.retain(|one| {
-        !matches!(
-            one.kind(),
-            HealthFindingKind::GroupStuck | HealthFindingKind::GroupFallingBack
-        )
-    });
+    findings.retain(|one| one.group.is_none() && one.queue.is_none());
     html! {
         @for one in findings.iter().take(FINDINGS_MAX) { (health_finding(one, visit.now)) }
         @if findings.len() > FINDINGS_MAX { p { a href=(links::page("")) { "More findings are on the overview" } } }

@@ -9,7 +9,7 @@ use super::{behind_since, describe, first_unread, is_share_group, progress, tabl
 use crate::links;
 use crate::parts::chart::{ChartLine, ChartUnit, TimeChart, chosen_span};
 use crate::parts::finding::{Tone, finding, remark};
-use crate::parts::frame::{PageHeading, empty, fact};
+use crate::parts::frame::{PageHeading, fact};
 use crate::parts::text::{known, name, name_link, sentence, time};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 use crate::visit::{Visit, on_group};
@@ -42,32 +42,29 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         .as_ref()
         .ok()
         .and_then(|history| history.summary.as_ref());
-    // A share group without members reports no protocol, so its queues identify it.
-    let queues = match found.partitions.iter().any(|one| one.committed.is_some()) {
-        true => Vec::new(),
-        false => share_queues(visit, group).await,
+    let is_shared = found.info.as_ref().is_some_and(is_share_group);
+    let queues = match is_shared {
+        true => share_queues(visit, group).await,
+        false => Vec::new(),
     };
-    let is_shared = !queues.is_empty() || found.info.as_ref().is_some_and(is_share_group);
+    let may_reset = may_reset && !is_shared;
     let content = html! {
-        (heading(group, &found, may_reset && !is_shared, may_delete))
-        @if is_shared {
-            div #queues { (share_notice(&queues)) }
-        } @else {
-            div #trouble .findings {
-                @if let Some(summary) = summary { (trouble(group, summary, &found, may_reset, visit.now)) }
-            }
-            (facts(summary, &found, visit.now))
-            @match &history {
-                Ok(history) => { (chart(visit, history, history_span)) }
-                Err(error) => {
-                    div #chart {
-                        (finding(Tone::Neutral, html! { "Its history is not available." },
-                            sentence(&error.message), html! {}))
-                    }
+        (heading(group, &found, may_reset, may_delete))
+        div #trouble .findings {
+            @if let Some(summary) = summary { (trouble(group, summary, &found, may_reset, visit.now)) }
+            @if is_shared { (share_notice(&queues)) }
+        }
+        (facts(summary, &found, visit.now))
+        @match &history {
+            Ok(history) => { (chart(visit, history, history_span)) }
+            Err(error) => {
+                div #chart {
+                    (finding(Tone::Neutral, html! { "Its history is not available." },
+                        sentence(&error.message), html! {}))
                 }
             }
-            (tables::partitions(visit, group, &found, may_reset)?)
         }
+        (tables::partitions(visit, group, &found, may_reset)?)
         (tables::members(&found.members))
     };
     Ok(ConsolePage::new(ConsoleArea::Groups, group, content)
@@ -123,6 +120,11 @@ fn trouble(
             Tone::Warning,
             "It is falling back.",
             "Its lag has grown for five minutes. Add members, up to one per partition, or process records faster.",
+        ),
+        (None, GroupProgress::Abandoned) if found.members.is_empty() => remark(
+            Tone::Warning,
+            "It has no consumers.",
+            "Records wait, and retention may delete them unread. Start its consumers, or delete the group.",
         ),
         (None, GroupProgress::Idle) if found.members.is_empty() => remark(
             Tone::Neutral,
@@ -252,12 +254,20 @@ async fn share_queues(visit: &Visit, group: &str) -> Vec<v1::QueueInfo> {
 }
 
 fn share_notice(queues: &[v1::QueueInfo]) -> Markup {
-    let content = html! {
-        p { "Its members lease single records and commit no offsets. Its queues, one per topic, show its progress." }
-        ul.bullets { @for queue in queues { li { (name_link(links::queue(&queue.vhost, &queue.name), &queue.name)) } } }
-        p { a href=(links::page("queues")) { "See all queues" } }
+    let detail = html! {
+        "Its members lease single records. “Committed” is the first record that is neither acknowledged nor dead."
+        @if !queues.is_empty() { " Leases and dead letters are in its queues: " }
+        @for (index, queue) in queues.iter().enumerate() {
+            @if index > 0 { ", " }
+            (name_link(links::queue(&queue.vhost, &queue.name), &queue.name))
+        }
     };
-    empty("This is a share group", content)
+    finding(
+        Tone::Neutral,
+        html! { "This is a share group." },
+        detail,
+        html! {},
+    )
 }
 
 #[cfg(test)]

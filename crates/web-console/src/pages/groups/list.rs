@@ -44,7 +44,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     let views = views.map(|(view, number)| filter_tab(visit, shown, view, number));
     let heading = PageHeading {
         title: "Groups",
-        summary: html! { "A group is as far behind as its oldest unread record is old. Idle groups have no members." },
+        summary: html! { "A group is as far behind as its oldest unread record is old. Idle groups have no members and are not behind." },
         ..PageHeading::default()
     };
     let content = html! {

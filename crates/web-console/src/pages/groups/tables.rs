@@ -5,8 +5,8 @@ use model::limits::BEHIND_SECONDS;
 use readable::{count, counted, listed, span};
 use rpc::v1;
 
-use super::first_unread;
 use super::member::member_label;
+use super::{first_unread, is_share_group};
 use crate::links;
 use crate::parts::chart::bar;
 use crate::parts::finding::Tone;
@@ -42,7 +42,7 @@ pub(super) fn partitions(
         th scope="col" { span.hidden { "Action" } }
     };
     let full_bar_seconds = longest.max(BEHIND_SECONDS);
-    let rows = html! { @for one in rows { (partition_row(group, one, &found.members, full_bar_seconds, may_reset)) } };
+    let rows = html! { @for one in rows { (partition_row(group, one, found, full_bar_seconds, may_reset)) } };
     let content = match sorted.is_empty() {
         true => {
             html! { p.quiet { "It has no assignment and no committed offset in a topic that you can see." } }
@@ -56,7 +56,7 @@ pub(super) fn partitions(
 fn partition_row(
     group: &str,
     one: &v1::GroupPartition,
-    members: &[v1::GroupMember],
+    found: &v1::DescribeGroupResponse,
     full_bar_seconds: f64,
     may_reset: bool,
 ) -> Markup {
@@ -64,7 +64,12 @@ fn partition_row(
         .lag_seconds
         .is_some_and(|seconds| seconds > BEHIND_SECONDS);
     let tone = if is_behind { Tone::Warning } else { Tone::Good };
-    let unread = first_unread(one);
+    let members = &found.members;
+    // A share group's unread records may have gaps.
+    let unread = match found.info.as_ref().is_some_and(is_share_group) {
+        true => first_unread(one).and(one.committed),
+        false => first_unread(one),
+    };
     let is_waiting = one
         .lag_seconds
         .is_some_and(|seconds| seconds > WAITING_SECONDS);

@@ -124,7 +124,7 @@ impl OverviewStats {
             .and_then(|groups| groups.counts.as_ref());
         html! {
             dl #facts .facts {
-                @if let Some(cluster) = self.summary() { (fact("Brokers", number(Some(cluster.brokers.len() as i64)), "")) }
+                @if let Some(cluster) = self.summary() { (broker_count(&cluster.brokers)) }
                 (fact("Topics", number(topics.map(|topics| topics.all)), &note(topics.map_or(0, |topics| topics.troubled), "in trouble")))
                 (fact("Groups", number(groups.map(|groups| groups.all)), &note(groups.map_or(0, |groups| groups.behind), "behind")))
                 @if let Some(cluster) = self.summary() {
@@ -138,6 +138,26 @@ impl OverviewStats {
                 }
             }
         }
+    }
+}
+
+/// The brokers that run, of those that should.
+fn broker_count(brokers: &[v1::BrokerSummary]) -> Markup {
+    let states = brokers
+        .iter()
+        .filter_map(|one| Some(one.info.as_ref()?.state()));
+    let states = states.filter(|state| *state != v1::BrokerState::Decommissioned);
+    let all = states.clone().count();
+    match states
+        .filter(|state| *state == v1::BrokerState::Unreachable)
+        .count()
+    {
+        0 => fact("Brokers", html! { (all) }, ""),
+        away => fact(
+            "Brokers",
+            html! { (all - away) " of " (all) },
+            &format!("{away} unreachable"),
+        ),
     }
 }
 

@@ -10,6 +10,7 @@ use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, unless_allowed};
 use crate::parts::frame::section;
+use crate::parts::list::chosen;
 use crate::parts::preview::{PreviewFrame, text_field, word_field};
 use crate::parts::text::{name, name_link};
 use crate::reply::{ConsoleArea, PageError, PageReply, PageResult};
@@ -55,9 +56,15 @@ fn requested(visit: &Visit) -> Result<v1::CreateQueueRequest, PageError> {
         max_length: query.number::<u32>("max-length")?.map(i64::from),
         ..Default::default()
     };
+    let starts_latest = chosen(visit, "start", &[("earliest", false), ("latest", true)])?.1;
+    if starts_latest && query.get("topic").is_none() {
+        return Err(PageError::invalid(
+            "only a window has a first record; name its topic, or choose `earliest`",
+        ));
+    }
     let window = query.get("topic").map(|topic| v1::QueueWindow {
         topic: topic.trim().to_owned(),
-        start: (query.text("start") == "latest").then_some(Start::Latest(true)),
+        start: starts_latest.then_some(Start::Latest(true)),
     });
     if window.is_some() && options.message_ttl_ms.or(options.max_length).is_some() {
         let message =
@@ -102,6 +109,7 @@ async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
 
 async fn preview(visit: &Visit) -> Result<Markup, PageError> {
     let request = requested(visit)?;
+    check(&request)?;
     if let Some(window) = &request.window {
         let name = window.topic.clone();
         let mut topics = visit.api.topic();
@@ -143,6 +151,22 @@ async fn preview(visit: &Visit) -> Result<Markup, PageError> {
         }
     };
     Ok(section("preview", "Preview", html! {}, content))
+}
+
+/// What CreateQueue refuses of this form's fields. It has no dry run.
+fn check(request: &v1::CreateQueueRequest) -> Result<(), PageError> {
+    let (name, options) = (&request.name, request.options.as_ref());
+    let lease_ms = options.and_then(|options| options.lease_ms);
+    let problem = if name.len() > usize::from(u8::MAX) || name.contains(['\r', '\n']) {
+        "a queue's name has at most 255 bytes and no line breaks"
+    } else if name.starts_with("amq.") {
+        "queue names that start with `amq.` are reserved; choose another"
+    } else if lease_ms.is_some_and(|millis| !(100..=12 * 3_600_000).contains(&millis)) {
+        "a lease lasts 100 ms to 12 hours"
+    } else {
+        return Ok(());
+    };
+    Err(PageError::invalid(problem))
 }
 
 fn flags(request: &v1::CreateQueueRequest) -> Vec<String> {

@@ -14,7 +14,7 @@ use crate::parts::action::copy_button;
 use crate::parts::finding::{Tone, finding};
 use crate::parts::frame::{PageHeading, fact, section};
 use crate::parts::list::{PAGE_SIZE, table};
-use crate::parts::text::{name, name_link, none};
+use crate::parts::text::{name_link, none};
 use crate::reply::{ConsoleArea, ConsolePage, PageResult};
 use crate::visit::Visit;
 
@@ -49,7 +49,7 @@ fn heading(queue: &ShownQueue) -> Markup {
         @if info.topic.is_empty() { "A list: it stores the messages that are sent to it." }
         @else if queue.is_stream() { "A stream: AMQP clients read the topic " (topic) " by offset." }
         @else { "A window: it hands out the records of the topic " (topic) "." }
-        @if !info.share_group.is_empty() { " It belongs to the share group " (name(&info.share_group)) "." }
+        @if !info.share_group.is_empty() { " It belongs to the share group " (name_link(links::group(&info.share_group), &info.share_group)) "." }
     };
     let may_purge = queue.may_read && !queue.is_stream() && !info.exclusive;
     let actions = html! {
@@ -81,8 +81,12 @@ fn findings(queue: &ShownQueue, receive: &str) -> Markup {
         )
     };
     let mut found = Vec::new();
-    // A worker that polls is no consumer, but it holds messages.
-    if counts.ready > 0 && counts.consumers == 0 && counts.held == 0 {
+    // A worker that polls is no consumer, but it holds messages. A share group's page knows its members.
+    if counts.ready > 0
+        && counts.consumers == 0
+        && counts.held == 0
+        && queue.info.share_group.is_empty()
+    {
         let headline = format!(
             "{} ready, and no consumer.",
             counted(counts.ready, "message")
@@ -139,15 +143,34 @@ fn facts(queue: &ShownQueue) -> Markup {
                 (number("Delayed", counts.delayed, ""))
                 (number("Held", counts.held, ""))
                 (number("Dead", counts.dead, ""))
-                (number("Consumers", counts.consumers, ""))
+                @if queue.info.share_group.is_empty() { (number("Consumers", counts.consumers, "")) }
                 @if let Some(age) = counts.oldest_age_ms { (fact("Oldest", html! { (millis_span(age)) }, "")) }
                 @if queue.info.topic.is_empty() { (fact("Size", html! { (size(counts.bytes)) }, "")) }
                 (number("Delivered", counts.delivered_total, &again))
                 (number("Acknowledged", counts.acknowledged_total, ""))
                 (number("Died", counts.dead_total, "in all"))
+                (dropped(queue.info.dropped.as_ref()))
             }
         }
     }
+}
+
+fn dropped(dropped: Option<&v1::DroppedMessages>) -> Markup {
+    let Some(dropped) = dropped else {
+        return fact(
+            "Dropped",
+            html! { "?" },
+            "a broker of 0.1.0 does not count them",
+        );
+    };
+    let mut reasons: Vec<_> = dropped.by_reason.iter().collect();
+    reasons.sort_by_key(|(reason, messages)| (Reverse(**messages), *reason));
+    let total = reasons.iter().map(|(_, messages)| **messages).sum();
+    let named = |(reason, messages): &(&String, &i64)| {
+        format!("{} {}", count(**messages), reason.replace('_', " "))
+    };
+    let note = reasons.iter().map(named).collect::<Vec<_>>().join(", ");
+    fact("Dropped", html! { (count(total)) }, &note)
 }
 
 fn partitions(queue: &ShownQueue) -> Markup {

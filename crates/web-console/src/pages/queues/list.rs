@@ -98,12 +98,17 @@ fn row(queue: &v1::QueueInfo) -> Markup {
         Some(age) => html! { (millis_span(age)) },
         None => none(),
     });
+    // A share group's members do not attach to its queue.
+    let consumers = match queue.share_group.as_str() {
+        "" => leased(|counts| counts.consumers),
+        group => html! { a href=(links::group(group)) { "Members" } },
+    };
     let cells = [
         ("n", number(|counts| counts.ready)),
         ("n later", leased(|counts| counts.delayed)),
         ("n late", leased(|counts| counts.held)),
         ("n", dead),
-        ("n late", leased(|counts| counts.consumers)),
+        ("n late", consumers),
         ("n later", known(oldest)),
     ];
     html! {

@@ -39,6 +39,9 @@ async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
     let (info, counts) = (&queue.info, &queue.counts);
     let obstacle = unless_allowed(queue.may_read)
         .or(queue.is_stream().then_some("A stream cannot be purged."))
+        .or(info
+            .exclusive
+            .then_some("Only the connection that declared the queue can purge it."))
         .or((counts.ready + counts.delayed == 0).then_some("There is nothing to purge."));
     let button = ActionButton {
         label: &format!("Purge {}", info.name),

@@ -47,7 +47,10 @@ pub(super) fn settings(queue: &v1::QueueInfo) -> Markup {
 fn delivery(options: &v1::QueueOptions) -> Markup {
     html! {
         dt { "Lease" }
-        dd { "A worker holds a message for " (millis_span(options.lease_ms())) ", unless it renews the lease." }
+        dd {
+            "An AMQP consumer holds a message until it settles it, closes its channel or reaches its consumer timeout. "
+            "Other workers hold it for " (millis_span(options.lease_ms())) ", unless they renew the lease."
+        }
         dt { "Attempts" }
         dd {
             @if options.attempts() > 0 {

@@ -12,6 +12,7 @@ use readable::{count, counted};
 use rpc::v1::{self, Operation};
 
 use crate::links;
+use crate::pages::groups::is_share_group;
 use crate::pages::overview::is_complete;
 use crate::parts::frame::PageHeading;
 use crate::parts::list::chosen;
@@ -134,6 +135,8 @@ pub(super) struct TopicGroupNames {
     pub(super) names: Vec<String>,
     /// Those that are not in `names`.
     pub(super) others: i64,
+    /// Those of `names` that are share groups.
+    shared: Vec<String>,
     /// Whether every coordinator answered, and no rule can hide a group from the visitor.
     pub(super) is_complete: bool,
 }
@@ -149,8 +152,10 @@ pub(super) async fn groups_of(visit: &Visit, topic: &str) -> TopicGroupNames {
     };
     let response = response.into_inner();
     let infos = response.groups.into_iter().filter_map(|group| group.info);
+    let shared = infos.clone().filter(is_share_group).map(|info| info.group);
     let names: Vec<_> = infos.map(|info| info.group).collect();
     TopicGroupNames {
+        shared: shared.collect(),
         others: (response.position.unwrap_or_default().total - names.len() as i64).max(0),
         is_complete: is_complete(response.coverage.as_ref()) && !visit.is_cluster_closed,
         names,
@@ -177,6 +182,8 @@ async fn not_read_by(visit: &Visit, topic: &str, partition: i32, offset: i64) ->
     let (mut unread, mut unchecked) = (Vec::new(), groups.others);
     for (group, commit) in groups.names.iter().zip(commits) {
         match commit {
+            // It acknowledges single records, and commits no offset.
+            _ if groups.shared.contains(group) => unchecked += 1,
             Ok(Some(next)) if next > offset => {}
             Ok(_) => unread.push(group.clone()),
             Err(_) => unchecked += 1,

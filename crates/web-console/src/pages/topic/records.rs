@@ -82,6 +82,12 @@ impl RecordsPage {
         let name = topic.info.name.as_str();
         let selection = RecordSelection::parse(visit.query(), &topic.info)?;
         let origin = chosen(visit, "from", &ORIGINS)?.1;
+        let is_at_an_end = matches!(origin, PageOrigin::Newest | PageOrigin::Oldest);
+        if is_at_an_end && !visit.query().text("at").trim().is_empty() {
+            return Err(PageError::invalid(
+                "to start at an offset or a time, choose that under `From`; or clear the field",
+            ));
+        }
         let _slot = visit.slots.page().await?;
         let mut failures = BTreeMap::new();
         let (direction, mut offsets) =
@@ -177,14 +183,7 @@ impl RecordsPage {
                 @let action = html! { @if error.code == Code::Unavailable { a.button href=(visit.address) { "Try again" } } };
                 (finding(Tone::Warning, html! { (noun) " " (names) " could not be read." }, sentence(&error.message), action))
             }
-            @if self.selection.is_by_key {
-                (finding(
-                    Tone::Neutral,
-                    html! { "Only partition " (partitions.start) " is searched: the broker puts this key there." },
-                    html! { "It may be elsewhere if partitions were added, or if the producer chose the partition or hashes keys differently, as librdkafka does." },
-                    button("all", "Look in all partitions"),
-                ))
-            } @else if partitions.len() > 1 && total > MERGED_MAX {
+            @if partitions.len() > 1 && total > MERGED_MAX {
                 (finding(
                     Tone::Neutral,
                     html! { "This page covers " (described(partitions)) " of " (count(total.into())) "." },
@@ -365,9 +364,6 @@ fn filters(visit: &Visit, topic: &ShownTopic) -> Markup {
     let asked = query.text("partition");
     let first = RecordSelection::parse(query, &topic.info).map_or(0, |one| one.partitions.start);
     let mut options = vec![(String::new(), "Any".to_owned())];
-    if asked == "all" || query.get("key").is_some() {
-        options.push(("all".to_owned(), "All".to_owned()));
-    }
     let starts = (0..total).step_by(MERGED_MAX as usize);
     let windows = starts.map(|start| window(start, total));
     let windows = windows.filter(|window| total > MERGED_MAX && window.len() > 1);

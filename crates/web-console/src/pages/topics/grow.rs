@@ -62,6 +62,13 @@ pub(super) async fn preview(visit: &Visit, topic: &v1::TopicInfo) -> Result<Mark
         return Err(PageError::invalid(message));
     }
     let [is_allowed] = visit.may([on_topic(Operation::Alter, &topic.name)]).await;
+    if is_allowed {
+        let request = v1::PreviewPartitionsRequest {
+            name: topic.name.clone(),
+            total,
+        };
+        visit.api.monitor().preview_partitions(request).await?;
+    }
     let label = format!("Add {}", counted(after - before, "partition"));
     let button = ActionButton {
         label: &label,

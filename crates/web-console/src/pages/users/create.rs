@@ -2,7 +2,7 @@
 
 use futures_util::TryFutureExt;
 use maud::{Markup, html};
-use model::access::UserName;
+use model::access::{RoleName, UserName};
 use readable::listed;
 use rpc::v1;
 
@@ -65,6 +65,9 @@ async fn preview(visit: &Visit, user: &str) -> Result<Markup, PageError> {
     UserName::new(user).map_err(|error| PageError::invalid(error.to_string()))?;
     let (users, may_manage) = tokio::join!(all_users(visit), may_manage(visit));
     let (users, roles) = (users?, roles(visit));
+    for role in &roles {
+        RoleName::new(role).map_err(|error| PageError::invalid(error.to_string()))?;
+    }
     let exists = users.iter().any(|one| one.name == user);
     let options: Vec<_> = roles.iter().map(|role| format!("--role={role}")).collect();
     let button = ActionButton {

@@ -70,6 +70,7 @@ fn requested(query: &FormFields) -> Result<v1::Rule, PageError> {
         host: access.host.clone(),
         operation: access.operation.code().into(),
         deny,
+        topics_only: false,
     })
 }
 

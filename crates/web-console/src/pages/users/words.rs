@@ -109,7 +109,7 @@ pub(super) fn rule_sentence(rule: &v1::Rule) -> Markup {
         @else if rule.prefixed {
             (every) (noun) @if !shown.is_empty() { " that starts with " code { (name(shown)) } }
         } @else if rule.name == WILDCARD {
-            (every) (noun) @if kind == "topic" { ", queue and exchange" }
+            (every) (noun) @if kind == "topic" && !rule.topics_only { ", queue and exchange" }
         } @else { " the " (noun) " " code { (name(shown)) } }
         @if let Some(vhost) = vhost { " in the vhost " code { (name(&vhost.replace("%2F", "/").replace("%25", "%"))) } }
         @if !rule.host.is_empty() { ", from " (rule.host) }

@@ -19,22 +19,24 @@ const REQUESTS_IN_FLIGHT: usize = 256;
 const RETRY_FOR: Duration = Duration::from_secs(30);
 
 /// A definition's vhost, and what makes it the same as another.
-type ImportIdentity = (String, String);
+pub(super) type ImportIdentity = (String, String);
 
 /// A refusal is reported and the import goes on. If the cluster becomes unavailable, it ends.
 pub(super) async fn run(
     items: &[ImportItem],
-    is_dry_run: bool,
     admin: &Admin,
     report: &mut ImportReport,
 ) -> Result<(), CliError> {
-    let existing = &answered(existing(items, is_dry_run, admin)).await?;
+    let existing = &answered(existing(items, admin)).await?;
     let bar = progress::counting(items.len() as u64, "definitions");
     for of_a_kind in items.chunk_by(|a, b| a.kind() == b.kind()) {
         let requests = of_a_kind.iter().map(|item| async move {
             let outcome = match existing.contains(&identity(&item.vhost, &item.definition)) {
-                true => Ok(false),
-                false if is_dry_run => Ok(true),
+                true if !item.is_typed_policy() => Ok(false),
+                // An older broker may have stored it for every type of queue.
+                true => retry_quietly(RETRY_FOR, || create(item, admin))
+                    .await
+                    .map(|_| false),
                 false => retry_quietly(RETRY_FOR, || create(item, admin)).await,
             };
             (item, outcome)
@@ -76,10 +78,9 @@ async fn create(item: &ImportItem, admin: &Admin) -> Result<bool, CallError> {
     }
 }
 
-/// What needs no request. A real import declares exchanges, queues and bindings again, so that the broker compares them.
-async fn existing(
+/// The vhosts and policies that exist, and need neither a request nor its right. The broker compares the rest.
+pub(super) async fn existing(
     items: &[ImportItem],
-    is_dry_run: bool,
     admin: &Admin,
 ) -> Result<BTreeSet<ImportIdentity>, CallError> {
     let wanted: BTreeSet<_> = items.iter().map(|item| item.vhost.as_str()).collect();
@@ -91,56 +92,17 @@ async fn existing(
         if !wanted.contains(vhost.as_str()) {
             continue;
         }
-        let admin = admin.clone().in_vhost(&vhost);
-        let mut definitions = vec![ImportDefinition::Vhost];
+        found.insert(identity(&vhost, &ImportDefinition::Vhost));
         if with_policies {
-            definitions.extend(
-                admin
-                    .list_policies()
-                    .await?
-                    .into_iter()
-                    .map(ImportDefinition::Policy),
-            );
+            let policies = admin.clone().in_vhost(&vhost).list_policies().await?;
+            let policies = policies.into_iter().map(ImportDefinition::Policy);
+            found.extend(policies.map(|policy| identity(&vhost, &policy)));
         }
-        if is_dry_run {
-            definitions.extend(
-                admin
-                    .list_exchanges()
-                    .await?
-                    .into_iter()
-                    .map(ImportDefinition::Exchange),
-            );
-            definitions.extend(
-                admin
-                    .list_bindings(None, None)
-                    .await?
-                    .into_iter()
-                    .map(ImportDefinition::Binding),
-            );
-            definitions.extend(admin.list_queues("").await?.into_iter().map(|queue| {
-                ImportDefinition::Queue(Box::new(NewQueue {
-                    name: queue.name,
-                    ..NewQueue::default()
-                }))
-            }));
-        }
-        found.extend(
-            definitions
-                .iter()
-                .map(|definition| identity(&vhost, definition)),
-        );
     }
     Ok(found)
 }
 
-fn identity(vhost: &str, definition: &ImportDefinition) -> ImportIdentity {
-    let within = match definition {
-        ImportDefinition::Exchange(exchange) => format!("exchange {}", exchange.name),
-        ImportDefinition::Queue(queue) => format!("queue {}", queue.name),
-        // Every field counts, and tables hold doubles, which have no order.
-        ImportDefinition::Vhost | ImportDefinition::Policy(_) | ImportDefinition::Binding(_) => {
-            format!("{definition:?}")
-        }
-    };
-    (vhost.to_owned(), within)
+/// Every field counts, and tables hold doubles, which have no order.
+pub(super) fn identity(vhost: &str, definition: &ImportDefinition) -> ImportIdentity {
+    (vhost.to_owned(), format!("{definition:?}"))
 }

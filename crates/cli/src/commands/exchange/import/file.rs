@@ -78,6 +78,13 @@ pub(super) struct ExportedQueue {
     pub(super) arguments: AmqpTable,
 }
 
+impl ExportedQueue {
+    pub(super) fn is_stream(&self) -> bool {
+        matches!(self.kind.as_deref(), Some("stream" | "rabbit_stream_queue"))
+            || self.arguments.get("x-queue-type") == Some(&"stream".into())
+    }
+}
+
 #[derive(Debug, Deserialize)]
 pub(super) struct ExportedBinding {
     pub(super) vhost: Option<String>,

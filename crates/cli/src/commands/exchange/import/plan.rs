@@ -22,6 +22,14 @@ use crate::failure::{CliError, ExitKind};
 /// Beyond this, not every integer is a double.
 const EXACT_DOUBLE_MAX: f64 = (1_u64 << 53) as f64;
 
+/// The policy keys that only streams take.
+const STREAM_KEYS: [&str; 4] = [
+    "max-age",
+    "stream-max-segment-size-bytes",
+    "stream-filter-size-bytes",
+    "initial-cluster-size",
+];
+
 /// One thing to create.
 #[derive(Debug)]
 pub(super) struct ImportItem {
@@ -47,6 +55,12 @@ impl ImportItem {
             ImportDefinition::Queue(_) => ImportKind::Queues,
             ImportDefinition::Binding(_) => ImportKind::Bindings,
         }
+    }
+
+    /// Whether it is a policy with a key that only one type of queue takes, but that older brokers store for all.
+    pub(super) fn is_typed_policy(&self) -> bool {
+        let is_typed = |key: &String| key.starts_with("ha-") || key == "target-group-size";
+        matches!(&self.definition, ImportDefinition::Policy(it) if it.definition.keys().any(is_typed))
     }
 
     pub(super) fn label(&self) -> String {
@@ -81,6 +95,8 @@ struct ImportPlanner<'a> {
     chosen: Option<&'a str>,
     is_whole_broker: bool,
     vhosts: BTreeSet<String>,
+    /// The vhosts in which the file has a stream.
+    with_streams: BTreeSet<String>,
     /// The vhost, type and name of each queue and exchange that is left out.
     left_out: BTreeSet<(String, &'static str, String)>,
     items: Vec<ImportItem>,
@@ -106,6 +122,10 @@ impl ImportPlan {
                 );
                 planner.vhosts.insert(vhost);
             }
+        }
+        for queue in file.queues.iter().flatten().filter(|it| it.is_stream()) {
+            let vhost = planner.target(queue.vhost.clone());
+            planner.with_streams.extend(vhost);
         }
         file.policies
             .into_iter()
@@ -176,8 +196,7 @@ impl ImportPlanner<'_> {
             let reason = format!(
                 "a queue that is declared without x-queue-type is classic here, not {kind}"
             );
-            let remedy =
-                "have clients declare x-queue-type, or they cannot redeclare the imported queues";
+            let remedy = "have clients declare x-queue-type for new queues; the imported ones keep their type";
             self.report.leave_out(
                 ImportKind::DefaultQueueTypes,
                 vhost.to_owned(),
@@ -191,7 +210,7 @@ impl ImportPlanner<'_> {
         let Some(vhost) = self.target(entry.vhost) else {
             return;
         };
-        let (federation, definition): (AmqpTable, AmqpTable) = entry
+        let (federation, mut definition): (AmqpTable, AmqpTable) = entry
             .definition
             .into_iter()
             .partition(|(key, _)| key.starts_with("federation-upstream"));
@@ -204,13 +223,31 @@ impl ImportPlanner<'_> {
                 remedy,
             );
             if definition.is_empty() {
-                return;
+                // A key without effect. The policy still keeps those of lower priority from its queues.
+                definition.insert("queue-leader-locator".to_owned(), "client-local".into());
             }
+        }
+        let apply_to = entry.apply_to.unwrap_or_else(|| "all".to_owned());
+        let has_stream_key = STREAM_KEYS.iter().any(|key| definition.contains_key(*key));
+        let is_for_streams = has_stream_key || apply_to == "streams";
+        let may_limit_streams = matches!(&*apply_to, "all" | "queues")
+            && definition.contains_key("max-length-bytes")
+            && self.with_streams.contains(&vhost);
+        if is_for_streams || may_limit_streams {
+            self.report.leave_out(
+                ImportKind::StreamPolicies,
+                label(&vhost, &entry.name),
+                "policies do not apply to streams, which keep all messages unless they have limits of their own",
+                "set retention.ms and retention.bytes of the streams' topics with `strand topic alter`",
+            );
+        }
+        if is_for_streams {
+            return;
         }
         let policy = PolicyDescription {
             name: entry.name,
             pattern: entry.pattern,
-            apply_to: entry.apply_to.unwrap_or_else(|| "all".to_owned()),
+            apply_to,
             priority: entry.priority.unwrap_or(0),
             definition: with_integers(definition),
         };

@@ -75,3 +75,16 @@ fn another_kind_of_file_is_refused_with_the_position_of_the_fault() {
         assert!(found.contains(problem), "{found}");
     }
 }
+
+#[test]
+fn what_a_policy_says_of_streams_or_federation_is_listed_as_left_out() {
+    let text = r#"{"queues": [{"name": "s", "type": "stream"}], "policies": [
+        {"name": "age", "pattern": "", "definition": {"max-age": "1D"}},
+        {"name": "addressed", "pattern": "", "apply-to": "streams", "definition": {"max-length-bytes": 1}},
+        {"name": "bytes", "pattern": "", "definition": {"max-length-bytes": 1}},
+        {"name": "federated", "pattern": "", "definition": {"federation-upstream-set": "all"}}]}"#;
+    let plan = plan(text, None);
+    assert_eq!(labels(&plan), ["/", "bytes", "federated", "s"]);
+    let left_out: Vec<_> = plan.report.left_out.into_values().flatten().collect();
+    assert_eq!(left_out, ["federated", "age", "addressed", "bytes"]);
+}

@@ -1,10 +1,12 @@
 use broker::{CommitPosition, GroupOverview, GroupPositions, GroupProtocol, GroupState};
-use grpc_api::group::UnreadRecord;
+use grpc_api::group::{LagAmount, UnreadRecord};
 use model::{MemberId, Offset, PartitionIndex, Timestamp, TopicId, TopicName};
-use rpc::v1::GroupProgress::{Behind, CatchingUp, FallingBack, Idle, KeepsUp, Stuck, Unspecified};
+use rpc::v1::GroupProgress::{
+    Abandoned, Behind, CatchingUp, FallingBack, Idle, KeepsUp, NoMembers, Stuck, Unspecified,
+};
 
 use super::*;
-use crate::monitor::groups::lookup::next_read;
+use crate::monitor::groups::lookup::{SharedPartitionLag, next_read};
 
 const START_MS: i64 = 1_800_000_000_000;
 const END: i64 = 1_000_000;
@@ -160,7 +162,7 @@ fn time_without_members_counts_neither_as_stuck_nor_as_falling_back() {
     for round in 0..40 {
         assert_eq!(
             stage.sample(0, &[(5, Some(100 + 10 * round))]).progress(),
-            Idle
+            Abandoned
         );
     }
     assert_eq!(stage.sample(1, &[(5, Some(500))]).progress(), Behind);
@@ -180,9 +182,9 @@ fn a_consumer_that_crashes_between_samples_is_stuck_until_it_stays_away() {
         seen,
         [
             &[Behind][..],
-            &[Idle; 5][..],
+            &[Abandoned; 5][..],
             &[Stuck; 7][..],
-            &[Idle; 3][..]
+            &[Abandoned; 3][..]
         ]
         .concat()
     );
@@ -195,7 +197,7 @@ fn a_commit_counts_as_a_member_for_a_minute_and_alone_makes_no_group_stuck() {
         stage.add("g", 0, &[(5, Some(100))]).last_commit = Some(Timestamp::from_millis(at(0)));
         assert_eq!(
             stage.tick().progress(),
-            if round < 6 { Behind } else { Idle }
+            if round < 6 { Behind } else { Abandoned }
         );
     }
 }
@@ -238,7 +240,51 @@ fn a_silent_leader_hides_the_total_but_does_not_restart_the_wait() {
 }
 
 #[test]
-fn a_share_group_has_no_lag() {
+fn a_group_without_members_never_keeps_up() {
+    let mut stage = TrackerStage::default();
+    for round in 0..8 {
+        stage.add("g", 0, &[CAUGHT_UP]).last_commit = Some(Timestamp::from_millis(at(0)));
+        assert_eq!(
+            stage.tick().progress(),
+            if round < 6 { NoMembers } else { Idle }
+        );
+    }
+}
+
+#[test]
+fn a_share_group_has_the_lag_of_the_topics_in_use_unless_a_leader_is_silent() {
+    let mut stage = TrackerStage::default();
+    let mut sample = |members, partitions: &[(Option<i64>, bool)]| {
+        stage.add("g", members, &[]).partitions = None;
+        let lag =
+            |(partition, &(records, is_in_use)): (i32, &(Option<i64>, bool))| SharedPartitionLag {
+                topic: TopicName::new("orders").unwrap(),
+                partition,
+                lag: records.map(|records| LagAmount {
+                    records,
+                    seconds: records as f64,
+                }),
+                is_in_use,
+            };
+        let lags = (0..).zip(partitions).map(lag).collect();
+        stage
+            .offsets
+            .shared
+            .insert(GroupName::new("g").unwrap(), lags);
+        let summary = stage.tick();
+        (summary.progress(), summary.lag_records)
+    };
+    let partitions = [(Some(3), true), (Some(4), true), (Some(500), false)];
+    assert_eq!(sample(1, &partitions), (KeepsUp, Some(7)));
+    assert_eq!(
+        sample(1, &[(Some(3), true), (None, true)]),
+        (Unspecified, None)
+    );
+    assert_eq!(sample(0, &[(Some(500), true)]), (Abandoned, Some(500)));
+}
+
+#[test]
+fn a_group_whose_members_are_no_consumers_has_no_lag() {
     let mut stage = TrackerStage::default();
     stage.add("g", 2, &[]).partitions = None;
     let summary = stage.tick();

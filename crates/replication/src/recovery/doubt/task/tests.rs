@@ -1,4 +1,4 @@
-//! The state that a replica keeps when its doubt ends.
+//! What a replica keeps when its doubt ends.
 
 use model::{GroupId, ReplicaId};
 use segment_log::disk::SimulatedDisk;
@@ -18,26 +18,40 @@ async fn once_a_doubt_has_ended_nothing_passes_for_committed_that_was_so_before(
     }
 }
 
+#[tokio::test]
+async fn a_handle_that_outlives_the_task_does_not_keep_the_group_from_opening_the_log() {
+    let what = replica();
+    let (directory, path) = (what.context.directory.clone(), what.path.clone());
+    let _outliving = directory.open_log(&path, LogSettings::default()).unwrap();
+    let task = DoubtTask::new(1, 0);
+    task.begin(what, drop);
+    task.stop().await;
+    directory.open_log(&path, LogSettings::default()).unwrap();
+}
+
+fn replica() -> RecoveringReplica {
+    RecoveringReplica {
+        home: Handle::current(),
+        group: GroupId::METADATA,
+        path: "partitions/t/0".into(),
+        key: b"p".to_vec(),
+        settings: LogSettings::default(),
+        others: Arc::new(Vec::new),
+        context: surroundings(SimulatedDisk::new(1).mount()),
+    }
+}
+
 /// Readmits the replica under a leader of this term, or accepts the loss if there is none.
 async fn end_doubt_of(leader: Option<u64>, expected: Vote) {
-    let around = surroundings(SimulatedDisk::new(1).mount());
-    let (votes, directory) = (around.votes.clone(), around.directory.clone());
-    let key = b"p".to_vec();
+    let what = replica();
+    let (votes, directory) = (what.context.votes.clone(), what.context.directory.clone());
+    let key = what.key.clone();
     let committed = RaftLogId {
         leader_id: CommittedTerm::new(3),
         index: 77,
     };
     let vote = Vote::new_committed(3, 1);
     votes.save(&key, vote, Some(committed)).unwrap();
-    let what = RecoveringReplica {
-        home: Handle::current(),
-        group: GroupId::METADATA,
-        path: "partitions/t/0".into(),
-        key: key.clone(),
-        settings: LogSettings::default(),
-        others: Arc::new(Vec::new),
-        context: around,
-    };
     let following = LogCopier {
         log: directory
             .open_log(&what.path, what.settings.clone())

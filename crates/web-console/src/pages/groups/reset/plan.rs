@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use readable::{counted, format_millis, parse_utc_millis};
-use rpc::v1;
 use rpc::v1::reset_offsets_request::To;
+use rpc::{Reason, v1};
 
 use crate::address::FormFields;
 use crate::reply::PageError;
@@ -27,6 +27,13 @@ pub(super) struct PlannedReset {
 impl ResetSelection {
     /// A partition needs no topic if the group reads only one of `topics`.
     pub(super) fn parse(query: &FormFields, topics: &[&str], now: i64) -> Result<Self, PageError> {
+        let is_unused =
+            |field: &&str| *field != query.text("to") && !query.text(field).trim().is_empty();
+        if let Some(field) = ["time", "offset", "shift"].into_iter().find(is_unused) {
+            return Err(PageError::invalid(format!(
+                "the {field} belongs to another choice; select that one, or clear the field"
+            )));
+        }
         let to = match query.text("to") {
             "earliest" => To::Earliest(v1::ResetToEarliest {}),
             "latest" => To::Latest(v1::ResetToLatest {}),
@@ -122,7 +129,14 @@ impl ResetSelection {
             dry_run: true,
         };
         let found = visit.api.group().reset_offsets(request).await?;
-        Ok(found.into_inner().results)
+        let mut results = found.into_inner().results;
+        for result in &mut results {
+            // The page names the members and disables its button.
+            result
+                .error
+                .take_if(|error| error.known_reason() == Some(Reason::GroupHasMembers));
+        }
+        Ok(results)
     }
 }
 

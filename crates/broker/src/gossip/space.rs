@@ -1,0 +1,231 @@
+//! Exchanges disk headroom and the state of the queues' memory, so that a leader admits no more than its followers can
+//! store. A broker of an earlier version reports neither, and counts as having plenty.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use model::{BrokerId, DiskHeadroom, ReplicaId, SpacePriority};
+use parking_lot::Mutex;
+use replication::GroupHandle;
+use tokio::time::{Instant, sleep};
+
+use crate::Broker;
+
+/// More headroom is reported as this much, so that it causes no traffic and no checks.
+pub(crate) const PLENTY_BYTES: u64 = 1 << 30;
+const INTERVAL: Duration = Duration::from_millis(500);
+/// While a disk has less than plenty.
+const SHORT_INTERVAL: Duration = Duration::from_millis(100);
+/// How often the rest of the load is counted.
+const LOAD_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What a broker knows of the others' space, and what it reports of its own.
+#[derive(Default)]
+pub(crate) struct ClusterSpace {
+    /// Whether `peers.short` has an entry; read for every batch.
+    is_any_short: AtomicBool,
+    peers: Mutex<PeerSpace>,
+    is_memory_full: AtomicBool,
+}
+
+#[derive(Default)]
+struct PeerSpace {
+    short: BTreeMap<ReplicaId, (BrokerId, DiskHeadroom)>,
+    unreachable: BTreeSet<ReplicaId>,
+    /// This broker's reserved bytes at about the time of the reports. Followers will take what it has reserved since.
+    reserved_then: u64,
+    memory_full: Option<BrokerId>,
+}
+
+/// Publishes this broker's load and reads the others'. Never returns.
+pub(super) async fn run(broker: &Broker) {
+    let (mut load, mut counted) = (broker.load(), Instant::now());
+    let mut reserved = 0;
+    loop {
+        if counted.elapsed() >= LOAD_INTERVAL {
+            (load, counted) = (broker.load(), Instant::now());
+        }
+        let headroom = broker.replication.measure_headroom();
+        let writable = headroom.map(|it| it.of(SpacePriority::Producing));
+        let shown = writable.map_or(f64::NAN, |bytes| bytes as f64);
+        metrics::gauge!("strandline_data_writable_bytes").set(shown);
+        load.headroom = headroom.map(reported);
+        load.is_queue_memory_full = broker.space.is_memory_full.load(Ordering::Relaxed);
+        load.is_leaving |= broker.leaving.load(Ordering::Acquire);
+        broker.gossip.publish_load(load);
+        let peers = read_peers(broker, reserved);
+        reserved = broker.replication.reserved_total();
+        let is_any_short = !peers.short.is_empty();
+        *broker.space.peers.lock() = peers;
+        (broker.space.is_any_short).store(is_any_short, Ordering::Relaxed);
+        let is_short = is_any_short || writable.is_some_and(|bytes| bytes < PLENTY_BYTES);
+        sleep(if is_short { SHORT_INTERVAL } else { INTERVAL }).await;
+    }
+}
+
+fn reported(headroom: DiskHeadroom) -> DiskHeadroom {
+    DiskHeadroom(headroom.0.map(|bytes| bytes.min(PLENTY_BYTES)))
+}
+
+fn read_peers(broker: &Broker, reserved_then: u64) -> PeerSpace {
+    let mut peers = PeerSpace {
+        reserved_then,
+        ..PeerSpace::default()
+    };
+    let all: Vec<_> = broker.state(|state| state.brokers().map(|it| (it.id, it.replica)).collect());
+    for (id, replica) in all {
+        if id == broker.settings.identity.broker {
+            continue;
+        }
+        if !broker.gossip.is_reachable(id) {
+            peers.unreachable.insert(replica);
+            continue;
+        }
+        let load = broker.gossip.load(id).unwrap_or_default();
+        let is_short =
+            |headroom: &DiskHeadroom| headroom.of(SpacePriority::Producing) < PLENTY_BYTES;
+        if let Some(headroom) = load.headroom.filter(is_short) {
+            peers.short.insert(replica, (id, headroom));
+        }
+        if load.is_queue_memory_full {
+            peers.memory_full.get_or_insert(id);
+        }
+    }
+    peers
+}
+
+impl PeerSpace {
+    /// See [`Broker::short_follower`]. `spent` bytes of each report are taken already.
+    fn obstacle(
+        &self,
+        voters: &BTreeSet<ReplicaId>,
+        (priority, bytes): (SpacePriority, u64),
+        spent: u64,
+        needs_all: bool,
+    ) -> Option<(BrokerId, u64)> {
+        let left = |headroom: &DiskHeadroom| headroom.of(priority).saturating_sub(spent);
+        let known = voters.iter().filter_map(|voter| self.short.get(voter));
+        let lacking: Vec<_> = known.filter(|(_, it)| left(it) < bytes).collect();
+        let absent = voters.intersection(&self.unreachable).count();
+        let has_quorum = 2 * (lacking.len() + absent) < voters.len();
+        let stops = |headroom: &DiskHeadroom| match priority {
+            _ if !has_quorum => true,
+            SpacePriority::Producing => needs_all,
+            // Waiting protects nothing on a disk that takes no batch at all.
+            SpacePriority::Forwarding => needs_all && headroom.of(SpacePriority::Moving) > 0,
+            _ => false,
+        };
+        let (broker, headroom) = lacking.into_iter().find(|(_, it)| stops(it))?;
+        Some((*broker, left(headroom)))
+    }
+}
+
+impl Broker {
+    /// A follower whose disk keeps this leader from admitting `bytes`, and what it has left. A quorum must have the
+    /// space; with `needs_all`, messages and dead letters wait for every follower.
+    pub fn short_follower(
+        &self,
+        group: &GroupHandle,
+        priority: SpacePriority,
+        bytes: u64,
+        needs_all: bool,
+    ) -> Option<(BrokerId, u64)> {
+        if !self.space.is_any_short.load(Ordering::Relaxed) {
+            return None;
+        }
+        let (voters, reserved) = (group.members().voters, self.replication.reserved_total());
+        let peers = self.space.peers.lock();
+        // A slow follower has not counted the older of the uncommitted entries either.
+        let spent = (reserved.saturating_sub(peers.reserved_then)).max(group.uncommitted_bytes());
+        peers.obstacle(&voters, (priority, bytes), spent, needs_all)
+    }
+
+    /// Of this broker and those of `replicas`, the one where producers may write the least, and how many bytes.
+    pub fn least_headroom(&self, replicas: &BTreeSet<ReplicaId>) -> (BrokerId, u64) {
+        let own = self.replication.headroom().of(SpacePriority::Producing);
+        let own = (self.settings.identity.broker, own);
+        if !self.space.is_any_short.load(Ordering::Relaxed) {
+            return own;
+        }
+        let reserved = self.replication.reserved_total();
+        let peers = self.space.peers.lock();
+        let spent = reserved.saturating_sub(peers.reserved_then);
+        let known = replicas
+            .iter()
+            .filter_map(|replica| peers.short.get(replica));
+        let left =
+            known.map(|(id, it)| (*id, it.of(SpacePriority::Producing).saturating_sub(spent)));
+        left.fold(
+            own,
+            |least, next| if next.1 < least.1 { next } else { least },
+        )
+    }
+
+    /// Reports the memory of the waiting messages here, and whether it is over its budget.
+    pub fn report_queue_memory(&self, bytes: u64, is_full: bool) {
+        let limit = self.settings.queue_memory_max;
+        metrics::gauge!("strandline_queues_memory_bytes").set(bytes as f64);
+        metrics::gauge!("strandline_queues_memory_max_bytes").set(limit as f64);
+        self.space.is_memory_full.store(is_full, Ordering::Relaxed);
+    }
+
+    /// A reachable broker whose waiting messages are over their budget, this one first.
+    pub fn queue_memory_full_at(&self) -> Option<BrokerId> {
+        match self.space.is_memory_full.load(Ordering::Relaxed) {
+            true => Some(self.settings.identity.broker),
+            false => self.space.peers.lock().memory_full,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use SpacePriority::{Consuming, Forwarding, Freeing, Producing};
+
+    use super::*;
+
+    /// The broker that stops 100 bytes at leader 0, with these reports of brokers 1 and 2.
+    fn stopped_by(
+        reports: [Option<[u64; 5]>; 2],
+        priority: SpacePriority,
+        all: bool,
+    ) -> Option<u32> {
+        let mut peers = PeerSpace::default();
+        for (id, report) in (1_u32..).zip(reports) {
+            let replica = ReplicaId::new(id.into());
+            match report {
+                Some(it) => drop(
+                    peers
+                        .short
+                        .insert(replica, (BrokerId::new(id), DiskHeadroom(it))),
+                ),
+                None => drop(peers.unreachable.insert(replica)),
+            }
+        }
+        let voters = (0..3).map(ReplicaId::new).collect();
+        let found = peers.obstacle(&voters, (priority, 100), 50, all);
+        found.map(|(broker, _)| broker.get())
+    }
+
+    #[test]
+    fn records_need_a_quorum_with_space_and_messages_need_every_follower() {
+        let (fits, short) = (Some([150; 5]), Some([149, 149, 900, 900, 900]));
+        assert_eq!(stopped_by([fits, fits], Producing, true), None);
+        assert_eq!(stopped_by([fits, short], Producing, false), None);
+        assert_eq!(stopped_by([fits, short], Producing, true), Some(2));
+        assert_eq!(stopped_by([fits, short], Forwarding, true), Some(2));
+        assert_eq!(stopped_by([short, short], Producing, false), Some(1));
+        assert_eq!(stopped_by([None, short], Producing, false), Some(2));
+        assert_eq!(stopped_by([None, fits], Producing, true), None);
+    }
+
+    #[test]
+    fn one_follower_without_a_byte_stops_nothing_that_frees_space() {
+        let (fits, full) = (Some([150; 5]), Some([0; 5]));
+        assert_eq!(stopped_by([fits, full], Forwarding, true), None);
+        assert_eq!(stopped_by([fits, full], Consuming, true), None);
+        assert_eq!(stopped_by([full, full], Consuming, false), Some(1));
+        assert_eq!(stopped_by([full, full], Freeing, false), None);
+    }
+}

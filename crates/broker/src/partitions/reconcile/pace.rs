@@ -1,0 +1,49 @@
+//! Opens partitions no faster than they elect their first leaders.
+//!
+//! A new replica without a leader ticks, asks for votes and syncs them, again and again while its peers have not opened
+//! theirs. A thousand of those take the cores, the blocking threads and the peers' queues from the heartbeats of older
+//! partitions, whose leaders are then deposed. So all brokers open in the same order, and each waits for the elections.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep};
+
+use super::open::{ToOpen, open};
+use crate::Broker;
+
+/// How many new partitions may be without a leader, for each that may be opening.
+const ELECTIONS_PER_OPEN: usize = 2;
+
+/// After this long a partition no longer holds up others.
+const ELECTION_WAIT_MAX: Duration = Duration::from_secs(2);
+const ELECTION_POLL: Duration = Duration::from_millis(10);
+
+/// Opens the partitions; false if one must be retried.
+pub(super) async fn open_all(broker: &Broker, mut opening: Vec<ToOpen>, is_paced: bool) -> bool {
+    let at_a_time = broker.settings().parallel_opens_max.max(1);
+    let (opens, window) = (&Semaphore::new(at_a_time), at_a_time * ELECTIONS_PER_OPEN);
+    opening.sort_by_key(ToOpen::group);
+    // No partition waits for the last ones.
+    let paced = usize::from(is_paced) * opening.len().saturating_sub(window);
+    let open_one = |(at, wanted): (usize, ToOpen)| async move {
+        let turn = opens.acquire().await;
+        let is_done = open(broker, &wanted).await;
+        drop(turn);
+        let deadline = Instant::now() + ELECTION_WAIT_MAX;
+        while at < paced
+            && wanted.is_electing(broker)
+            && Instant::now() < deadline
+            && !broker.is_stopping()
+        {
+            sleep(ELECTION_POLL).await;
+        }
+        is_done
+    };
+    stream::iter(opening.into_iter().enumerate())
+        .map(open_one)
+        .buffer_unordered(window)
+        .fold(true, |all, is_done| async move { all && is_done })
+        .await
+}

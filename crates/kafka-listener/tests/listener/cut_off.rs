@@ -1,0 +1,138 @@
+//! A broker disconnects a client that misses a leader only if another broker may know one.
+
+use broker_fixture::{Stage, eventually, name};
+use kafka_listener::{KafkaListenerSettings, KafkaProtocolListener};
+use kafka_wire::ApiRequest;
+use kafka_wire::messages::api_versions::ApiVersionsRequest;
+use kafka_wire::messages::create_acls::{AclCreation, CreateAclsRequest};
+use kafka_wire::messages::describe_cluster::DescribeClusterRequest;
+use kafka_wire::messages::find_coordinator::FindCoordinatorRequest;
+use kafka_wire::messages::metadata::MetadataRequest;
+use model::{BrokerId, GroupName};
+use tls::BrokerTls;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+
+use crate::stage::Client;
+
+/// A connection to one of the cluster's brokers.
+async fn connect(stage: &Stage, broker: u32) -> Client {
+    let settings = KafkaListenerSettings::new(1 << 20, 8 << 20);
+    let kafka = KafkaProtocolListener::new(stage.queues(broker).clone(), settings);
+    let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let stream = TcpStream::connect(port.local_addr().unwrap())
+        .await
+        .unwrap();
+    tokio::spawn(async move {
+        let (accepted, _) = port.accept().await.unwrap();
+        let socket = BrokerTls::default().accept(accepted).await.unwrap();
+        let (_stop, stopped) = watch::channel(false);
+        kafka.serve(socket, None, Box::new(|| {}), stopped).await;
+    });
+    Client::new(stream)
+}
+
+/// Asks until the broker closes the connection after a response.
+async fn ask_until_closed<R: ApiRequest>(client: &mut Client, request: &R, version: i16) {
+    client.ask(request, version).await;
+    let is_closed = async || client.is_closed_by(request, version).await;
+    eventually("the connection is closed", is_closed).await;
+}
+
+fn all_topics() -> MetadataRequest {
+    MetadataRequest {
+        topics: None,
+        ..MetadataRequest::default()
+    }
+}
+
+#[tokio::test]
+async fn a_broker_that_is_cut_off_does_not_confirm_an_acl_from_its_stale_rules() {
+    let stage = Stage::of(3).await;
+    let follower = (stage.broker(0).controller().unwrap().get() + 1) % 3;
+    let mut client = connect(&stage, follower).await;
+    let deny_all = CreateAclsRequest {
+        creations: vec![AclCreation {
+            resource_type: 2,
+            resource_name: "*".to_owned(),
+            resource_pattern_type: 3,
+            principal: "User:app".to_owned(),
+            host: "*".to_owned(),
+            operation: 2,
+            permission_type: 2,
+        }],
+    };
+    assert_eq!(client.ask(&deny_all, 3).await.results[0].error_code, 0);
+    stage.cut_off(follower);
+    assert_ne!(client.ask(&deny_all, 3).await.results[0].error_code, 0);
+}
+
+#[tokio::test]
+async fn a_broker_that_is_cut_off_sends_its_clients_away_and_still_describes_the_cluster() {
+    let stage = Stage::of(3).await;
+    stage.create(0, "t", 1, 3).await;
+    let old = stage.leader("t").await;
+    let (mut client, mut operator) = (connect(&stage, old).await, connect(&stage, old).await);
+    let mut elsewhere = connect(&stage, (old + 1) % 3).await;
+    let know_topic = async || (0..3).all(|via| stage.broker(via).topic(&name("t")).is_ok());
+    eventually("all know the topic", know_topic).await;
+    stage.cut_off(old);
+    let is_replaced = async || {
+        let answer = elsewhere.ask(&all_topics(), 9).await;
+        ![-1, old.cast_signed()].contains(&answer.topics[0].partitions[0].leader_id)
+    };
+    eventually(
+        "a broker that elects keeps its client and names the next leader",
+        is_replaced,
+    )
+    .await;
+
+    // The test's gossip crosses cuts, so the old leader would hear of its successor.
+    for broker in (0..3).filter(|other| *other != old) {
+        stage.gossip.set_gone(BrokerId::new(broker), true);
+    }
+    ask_until_closed(&mut client, &all_topics(), 9).await;
+    let group = GroupName::new("g").unwrap();
+    let is_lost = async || stage.broker(old).coordinator_of(&group).is_none();
+    eventually("it knows no coordinator", is_lost).await;
+    let find = FindCoordinatorRequest {
+        key: group.to_string(),
+        ..FindCoordinatorRequest::default()
+    };
+    ask_until_closed(&mut connect(&stage, old).await, &find, 2).await;
+
+    let described = operator.ask(&DescribeClusterRequest::default(), 1).await;
+    assert_eq!(described.brokers.len(), 3);
+    assert!(
+        !operator
+            .is_closed_by(&ApiVersionsRequest::default(), 0)
+            .await
+    );
+}
+
+#[tokio::test]
+async fn a_partition_whose_only_broker_is_down_costs_no_connection() {
+    let mut stage = Stage::of(3).await;
+    stage.create(0, "t", 1, 1).await;
+    let down = stage.leader("t").await;
+    stage.kill(down).await;
+    let via = (down + 1) % 3;
+    let knows_topic = async || stage.broker(via).topic(&name("t")).is_ok();
+    eventually("it knows the topic", knows_topic).await;
+    let mut client = connect(&stage, via).await;
+    let answer = client.ask(&all_topics(), 9).await;
+    assert_eq!(answer.topics[0].partitions[0].leader_id, -1);
+    for include_fenced_brokers in [false, true] {
+        let request = DescribeClusterRequest {
+            include_fenced_brokers,
+            ..DescribeClusterRequest::default()
+        };
+        let brokers = client.ask(&request, 2).await.brokers;
+        let fenced = brokers.iter().filter(|one| one.is_fenced);
+        let fenced: Vec<_> = fenced.map(|one| one.broker_id).collect();
+        assert_eq!(
+            fenced,
+            Vec::from_iter(include_fenced_brokers.then_some(down.cast_signed()))
+        );
+    }
+}

@@ -1,0 +1,99 @@
+//! When publishers must stop: a disk is nearly full, or the waiting messages take too much memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{PartitionIndex, ReplicaId, TopicId};
+use parking_lot::RwLock;
+
+use crate::QueueService;
+use crate::machine::QueueMachine;
+
+/// AMQP publishers are paused this long before messages are refused, so that those in flight are still stored.
+pub(crate) const PAUSE_HEADROOM_BYTES: u64 = 8 << 20;
+
+/// Publishers continue below this share of the memory budget, in percent.
+const RESUME_PERCENT: u64 = 90;
+
+/// The brokers that hold queue logs, as of the last scan.
+#[derive(Default)]
+pub(crate) struct QueueLogHosts(RwLock<BTreeSet<ReplicaId>>);
+
+/// Counts the memory of the messages in this broker's replicas.
+#[derive(Default)]
+pub(crate) struct MemoryWatch {
+    /// Each engine's count of changes, and its bytes then.
+    counted: BTreeMap<(TopicId, PartitionIndex), (u64, u64)>,
+    is_full: bool,
+}
+
+impl MemoryWatch {
+    /// Counts again, and raises or clears the alarm.
+    pub(crate) fn scan(&mut self, service: &QueueService) {
+        let before = std::mem::take(&mut self.counted);
+        for found in service.broker.open_partitions() {
+            let (group, key) = (
+                &found.partition.group,
+                (found.topic_id(), found.partition.partition),
+            );
+            if !group.has_attached() {
+                continue;
+            }
+            let changes = *group.attached_changes().borrow();
+            let known = before.get(&key).filter(|(then, _)| *then == changes);
+            let count = || group.read_attached(|it: &QueueMachine| it.0.message_memory());
+            let bytes = known.map(|(_, bytes)| *bytes).or_else(count);
+            self.counted.insert(key, (changes, bytes.unwrap_or(0)));
+        }
+        let bytes: u64 = self.counted.values().map(|(_, bytes)| bytes).sum();
+        let limit = service.broker.settings().queue_memory_max;
+        let is_full = bytes
+            >= if self.is_full {
+                limit / 100 * RESUME_PERCENT
+            } else {
+                limit
+            };
+        match (std::mem::replace(&mut self.is_full, is_full), is_full) {
+            (false, true) => tracing::warn!(
+                bytes,
+                limit,
+                "waiting messages have reached queue_memory_max, stopping publishers"
+            ),
+            (true, false) => tracing::info!(
+                bytes,
+                limit,
+                "waiting messages are below queue_memory_max, publishers continue"
+            ),
+            _ => {}
+        }
+        service.broker.report_queue_memory(bytes, is_full);
+        *service.queue_clients.hosts.0.write() = service.broker.state(|state| {
+            let logs = state
+                .queue_logs()
+                .into_iter()
+                .flat_map(|it| it.partitions());
+            logs.flat_map(|log| log.replicas.iter().copied()).collect()
+        });
+    }
+}
+
+impl QueueService {
+    /// Why publishers should pause, if this broker or one with a queue log is short of disk space or of memory.
+    pub fn queues_blocked(&self) -> Option<String> {
+        let (broker, left) = self
+            .broker
+            .least_headroom(&self.queue_clients.hosts.0.read());
+        match left < PAUSE_HEADROOM_BYTES {
+            true => Some(format!(
+                "low on disk: broker {broker} has {left} bytes left for new messages"
+            )),
+            false => self.memory_alarm(),
+        }
+    }
+
+    pub(crate) fn memory_alarm(&self) -> Option<String> {
+        let broker = self.broker.queue_memory_full_at()?;
+        Some(format!(
+            "low on memory: the waiting messages on broker {broker} have reached queue_memory_max; consume or purge queues, or raise it"
+        ))
+    }
+}

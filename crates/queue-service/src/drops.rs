@@ -1,0 +1,115 @@
+//! Logs the messages that a rule drops, and counts those that go with a queue which deletes itself.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use queues::QueueNumber;
+use tokio::time::{Instant, timeout};
+use topology::{QueueDefinition, QueuePath, TopologyChange};
+
+use crate::operate::is_stream;
+use crate::{QueueError, QueueService};
+
+/// A broker logs this many lines about drops in this time.
+const LINES_MAX: u32 = 20;
+pub(crate) const DROP_LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A deletion does not wait longer for the count of its messages.
+const COUNT_WAIT_MAX: Duration = Duration::from_millis(500);
+
+#[derive(Default)]
+pub(crate) struct DropLog {
+    lines: Mutex<LineBudget>,
+    with_queues: AtomicU64,
+}
+
+#[derive(Default)]
+struct LineBudget {
+    since: Option<Instant>,
+    written: u32,
+    skipped: u64,
+}
+
+impl LineBudget {
+    /// If a line may be written, how many were skipped before it.
+    fn admit(&mut self, now: Instant) -> Option<u64> {
+        if self
+            .since
+            .is_none_or(|since| now >= since + DROP_LOG_INTERVAL)
+        {
+            (self.since, self.written) = (Some(now), 0);
+        }
+        if self.written == LINES_MAX {
+            self.skipped += 1;
+            return None;
+        }
+        self.written += 1;
+        Some(std::mem::take(&mut self.skipped))
+    }
+}
+
+impl DropLog {
+    /// `messages` gives their number and reason.
+    pub(crate) fn write(&self, queue: &QueuePath, messages: &str) {
+        if let Some(skipped) = self.lines.lock().admit(Instant::now()) {
+            let (vhost, queue) = (&*queue.vhost, &*queue.name);
+            let lines_skipped = (skipped > 0).then_some(skipped);
+            tracing::warn!(
+                vhost,
+                queue,
+                messages,
+                lines_skipped,
+                "a queue has dropped messages"
+            );
+        }
+    }
+}
+
+impl QueueService {
+    /// The messages in the expired, auto-delete and exclusive queues that this broker has deleted since its start.
+    pub fn dropped_with_queues(&self) -> u64 {
+        self.drops.with_queues.load(Ordering::Relaxed)
+    }
+
+    /// Deletes queues that are unused, or have lost their connection or their topic, and reports their messages.
+    pub(crate) async fn delete_unused_queues(
+        self: &Arc<Self>,
+        numbers: Vec<QueueNumber>,
+    ) -> Result<(), QueueError> {
+        let queues: Vec<Arc<QueueDefinition>> = self.topology(|known| {
+            let queues = numbers.iter().filter_map(|it| known.queue_by_number(*it));
+            queues.filter(|queue| !is_stream(queue)).cloned().collect()
+        });
+        let totals = timeout(COUNT_WAIT_MAX, self.queue_totals(&queues)).await;
+        let totals = totals.unwrap_or_else(|_| vec![None; queues.len()]);
+        let change = TopologyChange::DeleteQueues(numbers);
+        // Otherwise another broker was first, and reports them.
+        if !self.propose_topology(&change).await?.is_changed {
+            return Ok(());
+        }
+        for (queue, counts) in queues.iter().zip(totals) {
+            let messages = counts.map(|it| it.ready + it.delayed + it.held + it.dead);
+            (self.drops.with_queues).fetch_add(messages.unwrap_or(0), Ordering::Relaxed);
+            if messages != Some(0) {
+                let messages = messages.map_or_else(|| "?".to_owned(), |it| it.to_string());
+                (self.drops).write(queue.path(), &format!("{messages} queue_unused"));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_lines_are_written_and_the_next_one_counts_the_rest() {
+        let (mut lines, now) = (LineBudget::default(), Instant::now());
+        let written: Vec<_> = (0..1000).filter_map(|_| lines.admit(now)).collect();
+        assert_eq!(written, [0; 20]);
+        assert_eq!(lines.admit(now + DROP_LOG_INTERVAL), Some(980));
+    }
+}

@@ -1,0 +1,210 @@
+//! Dead letters that cannot be forwarded, and messages that must not die with another.
+
+use std::sync::Arc;
+
+use broker_fixture::{PATIENCE, eventually, numbered, start};
+use model::batch::RecordHeader;
+use queue_service::{
+    ConsumerTerms, FieldValue, LeaseTerm, Publication, QueueDelivery, QueueService, Settlement,
+};
+use segment_log::disk::SimulatedDisk;
+
+use super::{TestQueue, bodies, number, receive};
+
+/// A queue whose messages expire at once, into the queue that their routing key names.
+async fn relay(queues: &Arc<QueueService>, name: &str, more: &[(&str, FieldValue)]) -> TestQueue {
+    let arguments = [
+        ("x-message-ttl", number(0)),
+        ("x-dead-letter-exchange", "".into()),
+    ];
+    TestQueue::declare(queues, name, &[&arguments, more].concat()).await
+}
+
+async fn pass(relay: &TestQueue, target: &str, body: &str) {
+    // No exchange, the routing key, no properties.
+    let envelope = [&[0, target.len() as u8], target.as_bytes(), &[0, 0]].concat();
+    let message = Publication {
+        queues: vec![relay.queue.clone()],
+        value: Some(body.to_owned().into()),
+        headers: vec![RecordHeader {
+            key: "amqp".into(),
+            value: Some(envelope.into()),
+        }],
+        ..Publication::default()
+    };
+    relay.queues.publish(&[message]).await.wait().await.unwrap();
+}
+
+#[tokio::test]
+async fn letters_pass_those_that_another_target_refuses_and_each_target_keeps_its_order() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let limited = [
+        ("x-max-length", number(1)),
+        ("x-overflow", "reject-publish".into()),
+    ];
+    let full = TestQueue::declare(&node.queues, "full", &limited).await;
+    let free = TestQueue::declare(&node.queues, "free", &[]).await;
+    let relay = relay(&node.queues, "relay", &[]).await;
+    let sent = numbered("m", 4);
+    for body in &sent {
+        pass(&relay, "full", body).await;
+        pass(&relay, "free", body).await;
+        assert_eq!(free.consume(1).await, std::slice::from_ref(body));
+    }
+    relay.reaches((0, 0, 3)).await;
+    assert_eq!(full.consume(4).await, sent);
+    relay.reaches((0, 0, 0)).await;
+    free.reaches((0, 0, 0)).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_letter_that_is_too_large_for_a_stream_stays_alone() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let stream = TestQueue::declare(&node.queues, "s", &[("x-queue-type", "stream".into())]).await;
+    let relay = relay(&node.queues, "relay", &[]).await;
+    pass(&relay, "s", &"x".repeat(2 << 20)).await;
+    pass(&relay, "s", "small").await;
+    stream.reaches((1, 0, 0)).await;
+    relay.reaches((0, 0, 1)).await;
+    node.set("s", "max.message.bytes", "3000000").await;
+    stream.reaches((2, 0, 0)).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_letter_without_a_route_waits_if_that_is_asked_for_and_is_counted_otherwise() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let free = TestQueue::declare(&node.queues, "free", &[]).await;
+    let at_least_once = [
+        ("x-queue-type", "quorum".into()),
+        ("x-dead-letter-strategy", "at-least-once".into()),
+    ];
+    let keeping = relay(&node.queues, "keeping", &at_least_once).await;
+    let dropping = relay(&node.queues, "dropping", &[]).await;
+    pass(&dropping, "dropping", "circles").await;
+    for (relay, dead, dropped) in [(&keeping, 1, ""), (&dropping, 0, "1 unroutable, 1 cycle")] {
+        pass(relay, "later", &relay.queue.path().name).await;
+        pass(relay, "free", "passes").await;
+        assert_eq!(free.consume(1).await, ["passes"]);
+        relay.reaches((0, 0, dead)).await;
+        assert_eq!(relay.counts().await.dropped.to_string(), dropped);
+    }
+    let later = TestQueue::declare(&node.queues, "later", &[]).await;
+    assert_eq!(later.consume(1).await, ["keeping"]);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn the_messages_of_a_queue_that_deletes_itself_are_counted() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let deleted = TestQueue::declare(&node.queues, "deleted", &[]).await;
+    deleted.publish(&numbered("m", 1)).await;
+    node.queues
+        .delete_queue(&deleted.queue, false, false)
+        .await
+        .unwrap();
+    let queue = TestQueue::declare(&node.queues, "q", &[("x-expires", number(1000))]).await;
+    let subscription = queue.subscribe(1).await;
+    queue.publish(&numbered("m", 5)).await;
+    drop(subscription);
+    eventually("they are counted", async || {
+        node.queues.dropped_with_queues() > 0
+    })
+    .await;
+    assert_eq!(node.queues.dropped_with_queues(), 5);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_worker_that_fails_whatever_comes_with_a_bad_message_loses_only_that() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let lease = LeaseTerm::Timed(PATIENCE);
+    for (name, is_window, is_subscribed) in [
+        ("a", false, false),
+        ("b", true, false),
+        ("c", false, true),
+        ("d", true, true),
+    ] {
+        let mut arguments = vec![("x-strandline-attempts", number(3))];
+        if is_window {
+            arguments.extend([
+                ("x-strandline-topic", "t".into()),
+                ("x-strandline-start", "latest".into()),
+            ]);
+        }
+        let queue = TestQueue::declare(&node.queues, name, &arguments).await;
+        queue.publish(&numbered("m", 20)).await;
+        let terms = ConsumerTerms {
+            limit: 50,
+            priority: 0,
+            is_exclusive: false,
+            is_pulling: false,
+            lease,
+        };
+        let mut subscription = match is_subscribed {
+            true => Some(
+                node.queues
+                    .subscribe_queue(&queue.queue, terms)
+                    .await
+                    .unwrap(),
+            ),
+            false => None,
+        };
+        let mut counts = queue.counts().await;
+        while counts.accepted_total + counts.dead_total < 20 {
+            let held: Vec<QueueDelivery> = match &mut subscription {
+                Some(subscription) => receive(subscription, 50).await,
+                None => queue.take(50, lease).await,
+            };
+            let how = match bodies(&held).contains(&"m7".to_owned()) {
+                true => Settlement::Fail(None),
+                false => Settlement::Accept,
+            };
+            queue.settle(&held, how).await;
+            counts = queue.counts().await;
+        }
+        assert_eq!(counts.dropped.to_string(), "1 delivery_limit", "{name}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_last_attempt_does_not_wait_for_the_backlog_of_another_partition() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 2, &[]).await;
+    let arguments = [
+        ("x-strandline-topic", "t".into()),
+        ("x-strandline-attempts", number(2)),
+    ];
+    let queue = TestQueue::declare(&node.queues, "q", &arguments).await;
+    queue.publish(&["bad".to_owned()]).await;
+    let bad = queue.take(1, LeaseTerm::Session).await;
+    queue.settle(&bad, Settlement::Fail(None)).await;
+    queue.publish(&numbered("m", 1000)).await;
+    queue.reaches((1001, 0, 0)).await;
+    let terms = ConsumerTerms {
+        limit: 4,
+        priority: 0,
+        is_exclusive: false,
+        is_pulling: false,
+        lease: LeaseTerm::Timed(PATIENCE),
+    };
+    let mut worker = node
+        .queues
+        .subscribe_queue(&queue.queue, terms)
+        .await
+        .unwrap();
+    let mut before = 0;
+    loop {
+        let held = receive(&mut worker, 4).await;
+        if bodies(&held) == ["bad"] {
+            break;
+        }
+        before += held.len();
+        assert!(before < 100, "its partition stands still");
+        queue.settle(&held, Settlement::Accept).await;
+    }
+    node.stop().await;
+}

@@ -1,0 +1,105 @@
+//! The disk space of a state group's commands, and what callers may ask about space.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use model::{DiskHeadroom, Offset, SpacePriority};
+use segment_log::{NoSpace, SpaceReservation};
+use tokio::sync::oneshot;
+
+use super::RaftGroup;
+use crate::group_handle::GroupHandle;
+use crate::process;
+use crate::raft::proposal::{LogStartChange, Proposal};
+use crate::raft::responder::Proposer;
+use crate::replication::Replication;
+
+/// The deletions of this long share one checkpoint.
+const TRIM_DELAY: Duration = Duration::from_millis(500);
+
+impl Replication {
+    /// What each priority may still write to the disk. Asks the filesystem nothing.
+    pub fn headroom(&self) -> DiskHeadroom {
+        self.directory().headroom()
+    }
+
+    /// Like [`Replication::headroom`], after asking the filesystem. `None` if it does not answer.
+    pub fn measure_headroom(&self) -> Option<DiskHeadroom> {
+        self.directory().measure_headroom()
+    }
+
+    /// The bytes that all groups have reserved since the start, as leaders and as followers.
+    pub fn reserved_total(&self) -> u64 {
+        self.directory().reserved_total()
+    }
+}
+
+impl GroupHandle {
+    /// Names the commands of a state group that have [`SpacePriority::Freeing`]; the others have
+    /// [`SpacePriority::Committing`]. `frees` is called only when space is short. Only the first call counts.
+    pub fn set_freeing_commands(&self, frees: fn(&[u8]) -> bool) {
+        self.group
+            .shared
+            .commands()
+            .frees_space
+            .get_or_init(|| frees);
+    }
+
+    /// Notes that clients write to this state group all the time. As a follower on a full disk it then lags, like a
+    /// partition, and leaves the ballast to the groups that delete.
+    pub fn mark_busy(&self) {
+        (self.group.shared.commands().is_busy).store(true, Ordering::Relaxed);
+    }
+
+    /// The bytes that this leader has admitted and not yet committed.
+    pub fn uncommitted_bytes(&self) -> u64 {
+        self.group.uncommitted.held()
+    }
+}
+
+impl RaftGroup {
+    pub(super) fn reserve_command(
+        self: &Arc<Self>,
+        command: &[u8],
+        bytes: u64,
+    ) -> Result<SpaceReservation, NoSpace> {
+        let log = &self.shared.log;
+        log.reserve(bytes).or_else(|_| {
+            let frees = self.shared.commands().frees_space.get();
+            if !frees.is_some_and(|frees| frees(command)) {
+                return log.reserve_as(SpacePriority::Committing, bytes);
+            }
+            if log.has_large_state() {
+                self.trim_soon();
+            }
+            log.reserve_as(SpacePriority::Freeing, bytes)
+        })
+    }
+
+    /// Has every replica store the state again. Otherwise a deletion frees nothing before the segment is full.
+    fn trim_soon(self: &Arc<Self>) {
+        if (self.shared.commands().is_trim_due).swap(true, Ordering::AcqRel) {
+            return;
+        }
+        let group = Arc::downgrade(self);
+        process::spawn_on(&self.home, async move {
+            tokio::time::sleep(TRIM_DELAY).await;
+            let Some(group) = group.upgrade() else { return };
+            (group.shared.commands().is_trim_due).store(false, Ordering::Release);
+            let Ok(term) = group.serving_term() else {
+                return;
+            };
+            // A state machine ignores this entry, but it begins a segment.
+            let start = Proposal::LogStart(LogStartChange {
+                to: Offset::ZERO,
+                producers_below: Offset::ZERO,
+            });
+            let unheard = Proposer::Caller {
+                answer: oneshot::channel().0,
+                bytes: None,
+            };
+            group.write(term, start, unheard).await;
+        });
+    }
+}

@@ -1,0 +1,90 @@
+//! Reserves a follower's disk space.
+//!
+//! A follower that is short of space refuses entries and lags, so that its disk keeps the space for the groups that it
+//! leads. But no entry that frees space can commit behind one that a quorum refuses. So if the leader's commit index
+//! stands still, the follower takes uncommitted entries with the highest priority.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use model::SpacePriority;
+use model::batch::Batch;
+use model::batch::control::{self, ControlKind};
+use segment_log::{NoSpace, SpaceReservation};
+use tokio::time::Instant;
+
+use crate::raft::shared::GroupShared;
+use crate::raft::types::RaftLogId;
+
+const SMALL_ENTRY_BYTES: usize = 4096;
+
+/// How long the commit index must stand still, and how long the follower then counts as needed.
+const STALL: Duration = Duration::from_millis(500);
+
+#[derive(Default)]
+pub(super) struct FollowerSpace {
+    /// The leader's commit index at the last refusal, and when it was first seen.
+    stalled: Option<(Option<RaftLogId>, Instant)>,
+    needed_until: Option<Instant>,
+}
+
+impl FollowerSpace {
+    /// Reserves space for the `new` entries of an append that ends with `last`.
+    pub(super) fn reserve(
+        &mut self,
+        shared: &GroupShared,
+        new: &[Batch],
+        last: Option<RaftLogId>,
+        committed: Option<RaftLogId>,
+    ) -> Result<Option<SpaceReservation>, NoSpace> {
+        let counted = new.iter().filter(|batch| !is_rafts_own(batch));
+        let bytes: u64 = counted.map(|batch| batch.total_bytes() as u64).sum();
+        if bytes == 0 {
+            return Ok(None);
+        }
+        let reserve = |priority| shared.log.reserve_replicated(priority, bytes).map(Some);
+        // Usually there is plenty, and the entries' priority does not matter.
+        reserve(SpacePriority::Producing)
+            .or_else(|_| reserve(priority_of(shared, new)))
+            .or_else(|full| match last > committed && self.is_needed(committed) {
+                true => reserve(SpacePriority::Freeing),
+                false => Err(full),
+            })
+    }
+
+    fn is_needed(&mut self, committed: Option<RaftLogId>) -> bool {
+        let now = Instant::now();
+        self.stalled.take_if(|(at, _)| *at != committed);
+        let (_, since) = self.stalled.get_or_insert((committed, now));
+        if now >= *since + STALL {
+            self.needed_until = Some(now + STALL);
+        }
+        self.needed_until.is_some_and(|until| now < until)
+    }
+}
+
+/// The log does not store priorities, so this is the highest that such entries usually have.
+fn priority_of(shared: &GroupShared, entries: &[Batch]) -> SpacePriority {
+    let is_command = |batch: &Batch| batch.header().is_internal();
+    let is_small = |batch: &Batch| batch.total_bytes() <= SMALL_ENTRY_BYTES;
+    let is_busy = || shared.commands().is_busy.load(Ordering::Relaxed);
+    match entries.iter().all(is_command) {
+        true if entries.iter().all(is_small) => match shared.is_state_group() && !is_busy() {
+            // A broker learns from these what to delete, and needs them to become ready after a start.
+            true => SpacePriority::Freeing,
+            // Settlements and commits would use up the ballast.
+            false => SpacePriority::Consuming,
+        },
+        true if shared.is_state_group() => SpacePriority::Committing,
+        true => SpacePriority::Consuming,
+        // Its leader stops publishers for the fullest replica.
+        false if shared.log.holds_messages() => SpacePriority::Moving,
+        false => SpacePriority::Producing,
+    }
+}
+
+/// The slack covers these, and they may free space.
+fn is_rafts_own(batch: &Batch) -> bool {
+    batch.total_bytes() <= SMALL_ENTRY_BYTES
+        && control::decode(batch).is_ok_and(|(kind, _)| kind != ControlKind::Command)
+}

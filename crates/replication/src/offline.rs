@@ -1,0 +1,225 @@
+//! The stored states, votes and entries of groups, for the offline repair of a sole replica. No I/O.
+
+use std::any::Any;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use bytes::{BufMut, Bytes, BytesMut};
+use model::batch::Batch;
+use model::batch::control::{self, ControlKind};
+use model::{LogId, LogIndex, Offset, PartitionIndex, ReplicaId, Term, Timestamp, TopicId};
+use openraft::EmptyNode;
+use segment_log::journal::Values;
+
+use crate::attached::{self, AttachedMachine};
+use crate::raft::apply::{Applied, REPAIR_FENCE};
+use crate::raft::checkpoint::AppliedPosition;
+use crate::raft::machine::Machine;
+use crate::raft::types::{Membership, StoredMembership, Vote, from_raft, to_raft};
+use crate::raft::{entry, membership, votes};
+use crate::replication::{log_key, log_path, state_key, state_path};
+
+/// The journal of votes, relative to the data directory.
+pub const VOTES_FILE: &str = votes::FILE;
+
+/// A group, as its directory names it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StoredGroupName {
+    /// A state group.
+    State(String),
+    /// A partition.
+    Partition(TopicId, PartitionIndex),
+}
+
+impl StoredGroupName {
+    /// The group whose directory this is.
+    pub fn of(path: &Path) -> Option<Self> {
+        let parts: Vec<_> = path.to_str()?.split('/').collect();
+        let name = match parts[..] {
+            [_, name] => Self::State(name.to_owned()),
+            [_, topic, number] => Self::Partition(
+                topic.parse().ok()?,
+                PartitionIndex::new(number.parse().ok()?),
+            ),
+            _ => return None,
+        };
+        (name.path() == path).then_some(name)
+    }
+
+    /// Its directory, relative to the data directory.
+    pub fn path(&self) -> PathBuf {
+        match self {
+            Self::State(name) => state_path(name),
+            Self::Partition(topic, partition) => log_path(*topic, *partition),
+        }
+    }
+
+    /// The term of its vote among the journal's values.
+    pub fn voted_term(&self, votes: &Values) -> Option<u64> {
+        votes::stored_vote(votes.get(&self.key())?).map(|vote| vote.leader_id.term)
+    }
+
+    /// Sets its vote to a candidacy of `replica` after both the stored term and `term`, so that an election precedes
+    /// any new entry.
+    pub fn vote_after(&self, votes: &mut Values, term: Term, replica: ReplicaId) {
+        let last = self.voted_term(votes).unwrap_or(0).max(term.get());
+        votes.insert(
+            self.key(),
+            votes::encode_vote(Vote::new(last + 1, replica.get())),
+        );
+    }
+
+    fn key(&self) -> Vec<u8> {
+        match self {
+            Self::State(name) => state_key(name),
+            Self::Partition(topic, partition) => log_key(*topic, *partition),
+        }
+    }
+}
+
+/// A decoded checkpoint or snapshot.
+#[derive(Clone, Debug)]
+pub struct StoredGroupState {
+    /// The last entry that it covers.
+    pub last: LogId,
+    /// That entry's end offset.
+    pub end_offset: Offset,
+    /// The voters and learners.
+    pub members: Vec<ReplicaId>,
+    /// The state machine's bytes.
+    pub machine: Bytes,
+}
+
+impl StoredGroupState {
+    /// `None` if the bytes are malformed or cover no entry.
+    pub fn decode(mut bytes: Bytes) -> Option<Self> {
+        let position = AppliedPosition::decode(&mut bytes)?;
+        Some(Self {
+            last: from_raft(position.last?).ok()?,
+            end_offset: position.high_watermark,
+            members: replicas(position.membership.membership()),
+            machine: bytes,
+        })
+    }
+
+    /// A partition without producers or an attached machine.
+    pub fn of_empty_partition((last, end_offset): (LogId, Offset), sole: ReplicaId) -> Self {
+        let (mut empty, mut machine) = (Machine::partition(), BytesMut::new());
+        empty.purged_below(end_offset);
+        empty.encode(&mut machine);
+        Self {
+            last,
+            end_offset,
+            members: vec![sole],
+            machine: machine.freeze(),
+        }
+    }
+
+    /// The bytes of a checkpoint or snapshot, in which all members vote.
+    pub fn encode(&self) -> Bytes {
+        let last = Some(to_raft(self.last));
+        let position = AppliedPosition {
+            last,
+            high_watermark: self.end_offset,
+            membership: StoredMembership::new(last, voters(&self.members)),
+        };
+        let mut bytes = BytesMut::new();
+        position.encode(&mut bytes);
+        bytes.put_slice(&self.machine);
+        bytes.freeze()
+    }
+}
+
+/// Applies a partition's entries as a replica does.
+pub struct PartitionReplay {
+    applied: Applied,
+    has_passed_fence: bool,
+}
+
+impl PartitionReplay {
+    /// Starts from a stored state, or before the first entry. Fails if the state is malformed.
+    pub fn new<M: AttachedMachine + Default>(
+        from: Option<&StoredGroupState>,
+    ) -> Result<Self, String> {
+        let mut applied = Applied::new(Machine::partition_with(attached::make::<M>));
+        if let Some(state) = from {
+            applied.restore(&state.encode())?;
+        }
+        let has_passed_fence = false;
+        Ok(Self {
+            applied,
+            has_passed_fence,
+        })
+    }
+
+    /// Applies the next entry. Fails if this version cannot decode it.
+    pub fn apply(&mut self, index: LogIndex, batch: &Batch) -> io::Result<()> {
+        let is_fence = control::decode(batch)
+            .is_ok_and(|(kind, payload)| kind == ControlKind::Answer && payload == REPAIR_FENCE);
+        let mut entry = entry::from_batch(index, batch.clone())?;
+        if is_fence {
+            self.has_passed_fence = true;
+            entry.payload = crate::raft::types::Payload::Blank;
+        }
+        self.applied.apply(&entry).map(drop)
+    }
+
+    /// Whether a [`repair_fence`] was applied, at which a broker would stop.
+    pub fn has_passed_fence(&self) -> bool {
+        self.has_passed_fence
+    }
+
+    /// The attached machine, from the first command on.
+    pub fn attached<M: AttachedMachine>(&mut self) -> Option<&mut M> {
+        let Machine::Partition { attached, .. } = &mut self.applied.machine else {
+            return None;
+        };
+        let machine: &mut dyn Any = attached.as_deref_mut()?.as_mut();
+        machine.downcast_mut()
+    }
+
+    /// The voters and learners.
+    pub fn members(&self) -> Vec<ReplicaId> {
+        replicas(self.applied.position.membership.membership())
+    }
+
+    /// The first offset that clients may read.
+    pub fn log_start(&self) -> Offset {
+        self.applied.machine.first_offset()
+    }
+
+    /// The bytes of a checkpoint of the current state.
+    pub fn checkpoint(&self) -> Bytes {
+        Bytes::clone(&self.applied.freeze())
+    }
+}
+
+/// An entry that makes `replica` the only member.
+pub fn sole_member_entry(replica: ReplicaId) -> Batch {
+    let members = membership::encode(&voters(&[replica]));
+    control::encode(ControlKind::Membership, &members, Timestamp::from_millis(0))
+}
+
+/// The voters and learners, if the entry names them.
+pub fn members_in(entry: &Batch) -> Option<Vec<ReplicaId>> {
+    let (kind, mut payload) = control::decode(entry).ok()?;
+    let members = (kind == ControlKind::Membership).then(|| membership::decode(&mut payload))??;
+    Some(replicas(&members))
+}
+
+/// The entry before a checkpoint that does not follow from the log. No broker applies or replicates it, so none can
+/// arrive at another state.
+pub fn repair_fence() -> Batch {
+    control::encode(ControlKind::Answer, REPAIR_FENCE, Timestamp::from_millis(0))
+}
+
+fn replicas(members: &Membership) -> Vec<ReplicaId> {
+    members.nodes().map(|(id, _)| ReplicaId::new(*id)).collect()
+}
+
+fn voters(replicas: &[ReplicaId]) -> Membership {
+    let ids: BTreeSet<u64> = replicas.iter().map(|replica| replica.get()).collect();
+    let nodes: BTreeMap<_, _> = ids.iter().map(|id| (*id, EmptyNode {})).collect();
+    Membership::new(vec![ids], nodes).unwrap_or_default()
+}

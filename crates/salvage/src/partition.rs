@@ -1,0 +1,260 @@
+//! Verifies one partition, and rebuilds the state that a broker needs to open it.
+
+use std::ops::Range;
+
+use model::batch::control::{self, ControlKind};
+use model::{Offset, PartitionIndex, ReplicaId, Timestamp, TopicId};
+use queues::QueueNumber;
+use replication::offline::{PartitionReplay, StoredGroupName, StoredGroupState, repair_fence};
+use segment_log::salvage::{SalvageDirectory, SalvagedEntry};
+use topology::{QueuePath, Topology};
+
+use crate::OfflineRepairError;
+use crate::queue_engine::SalvageEngine;
+use crate::report::{RepairLoss, RepairLossKind};
+use crate::state_group::SurveyedGroup;
+
+/// A partition as a repair leaves it.
+pub(crate) struct SalvagedPartition {
+    pub(crate) topic: TopicId,
+    pub(crate) number: PartitionIndex,
+    pub(crate) group: SurveyedGroup,
+    pub(crate) members: Vec<ReplicaId>,
+    /// The queues that have state here, with the revisions of their settings.
+    pub(crate) queues: Vec<(QueueNumber, u64)>,
+    /// The highest queue number that its commands name.
+    pub(crate) last_queue: u64,
+    pub(crate) has_lists: bool,
+    /// The lost offsets that clients could still have read.
+    lost_records: Vec<Range<Offset>>,
+    /// Lost entries without records, which no checkpoint covers. `None` if the state before the log start is lost too.
+    lost_changes: Option<u64>,
+    lost_messages: Vec<(QueueNumber, u64)>,
+    /// The messages that the replay has dropped after a gap, rightly or not.
+    dropped_messages: Vec<(QueueNumber, u64)>,
+    /// Intact records whose queues are unknown.
+    orphaned: Vec<Range<Offset>>,
+}
+
+impl SalvagedPartition {
+    pub(crate) fn read(
+        directory: &SalvageDirectory,
+        (topic, number): (TopicId, PartitionIndex),
+        replica: ReplicaId,
+    ) -> Result<Self, OfflineRepairError> {
+        let name = StoredGroupName::Partition(topic, number);
+        let mut partition = Self {
+            group: SurveyedGroup::read(directory, name, replica)?,
+            topic,
+            number,
+            members: Vec::new(),
+            queues: Vec::new(),
+            last_queue: 0,
+            has_lists: false,
+            lost_records: Vec::new(),
+            lost_changes: Some(0),
+            lost_messages: Vec::new(),
+            dropped_messages: Vec::new(),
+            orphaned: Vec::new(),
+        };
+        let is_made_up = partition.replace_lost_snapshot(replica)?;
+        let mut replay = partition.replay()?;
+        partition.members = replay.members();
+        let lost = partition
+            .group
+            .log
+            .losses()
+            .map(|lost| lost.offsets.clone());
+        let lost: Vec<_> = lost.collect();
+        let start = replay.log_start();
+        let readable = lost.iter().map(|lost| lost.start.max(start)..lost.end);
+        partition.lost_records = readable.filter(|offsets| !offsets.is_empty()).collect();
+        let needs_checkpoint = !lost.is_empty() || is_made_up || replay.has_passed_fence();
+        if let Some(machine) = replay.attached::<SalvageEngine>() {
+            partition.queues = machine.engine.queues().collect();
+            partition.last_queue = machine.last_queue;
+            partition.has_lists = machine.engine.list_floor().is_some();
+            if needs_checkpoint {
+                partition.store_queues(&mut replay, lost)?;
+            }
+        }
+        Ok(partition)
+    }
+
+    /// Returns whether no stored state can replace it.
+    fn replace_lost_snapshot(&mut self, replica: ReplicaId) -> Result<bool, OfflineRepairError> {
+        let group = &mut self.group;
+        let Some((reason, start)) = group.lost_snapshot.take().zip(group.log.purged()) else {
+            return Ok(false);
+        };
+        let stored = group.checkpoint(start.0.index.next())?;
+        let is_made_up = stored.is_none();
+        let state = stored.unwrap_or_else(|| StoredGroupState::of_empty_partition(start, replica));
+        group.log.replace_snapshot(&state.encode(), reason);
+        if group.newest.is_none() {
+            group.newest = Some(state);
+            self.lost_changes = None;
+        }
+        Ok(is_made_up)
+    }
+
+    /// Applies the entries after the newest state.
+    fn replay(&mut self) -> Result<PartitionReplay, OfflineRepairError> {
+        let (log, from) = (&self.group.log, self.group.replay_from());
+        let undecodable = |reason: String| OfflineRepairError::undecodable(log.path(), reason);
+        let replay = PartitionReplay::new::<SalvageEngine>(self.group.newest.as_ref());
+        let mut replay = replay.map_err(undecodable)?;
+        let mut is_first_gap = self.lost_changes.is_some();
+        log.visit(from, |entry| match entry {
+            SalvagedEntry::Batch(index, batch) => {
+                (replay.apply(index, batch)).map_err(|error| undecodable(error.to_string()))
+            }
+            SalvagedEntry::Loss(lost) => {
+                let others = lost.count - u64::from(!lost.offsets.is_empty()).min(lost.count);
+                self.lost_changes = self.lost_changes.map(|count| count + others);
+                if let Some(machine) = replay.attached::<SalvageEngine>() {
+                    if is_first_gap {
+                        machine.count_drops_from_here();
+                    }
+                    machine.pass_gap();
+                }
+                is_first_gap = false;
+                Ok(())
+            }
+        })?;
+        Ok(replay)
+    }
+
+    /// Appends a checkpoint with the queues' state, which replaying the log would not give.
+    fn store_queues(
+        &mut self,
+        replay: &mut PartitionReplay,
+        mut lost: Vec<Range<Offset>>,
+    ) -> Result<(), OfflineRepairError> {
+        let log = &mut self.group.log;
+        // The command that moved a record out of a purged segment may be lost.
+        lost.extend(log.purged().map(|(_, offset)| Offset::ZERO..offset));
+        if log.faults().is_empty() {
+            log.add_fault("the checkpoint of an earlier repair is damaged or missing");
+        }
+        let (index, fence) = log.append_segment(repair_fence(), None);
+        let applied = replay.apply(index, &fence);
+        applied.map_err(|error| OfflineRepairError::undecodable(log.path(), error))?;
+        if let Some(machine) = replay.attached::<SalvageEngine>() {
+            self.lost_messages = machine.drop_lost(&lost, (index, log.end_offset()));
+            // With all commands, the replay drops what the broker dropped.
+            if self.lost_changes != Some(0) {
+                self.dropped_messages = machine.dropped();
+            }
+            self.orphaned = std::mem::take(&mut machine.orphaned);
+        }
+        let blank = control::encode(ControlKind::Blank, &[], Timestamp::from_millis(0));
+        log.append_segment(blank, Some(&replay.checkpoint()));
+        Ok(())
+    }
+
+    /// What it has lost, as a partition of the topic `name`.
+    pub(crate) fn losses(
+        &self,
+        name: &str,
+        is_queue_log: bool,
+        topology: &Topology,
+    ) -> Vec<RepairLoss> {
+        let number = self.number;
+        let place = format!("topic `{name}` partition {number}");
+        let loss = |kind, count, text: String| RepairLoss {
+            topic: Some(name.to_owned()),
+            partition: Some(number.get()),
+            ..RepairLoss::new(kind, count, format!("{place}: {text}"))
+        };
+        let of_offsets = |kind, offsets: &Range<Offset>, remark: &str| {
+            let (first, end) = (offsets.start.get(), offsets.end.get());
+            let text = format!(
+                "{} records, offsets {first} to {}{remark}",
+                end - first,
+                end - 1
+            );
+            RepairLoss {
+                first_offset: Some(first),
+                end_offset: Some(end),
+                ..loss(kind, Some(end - first), text)
+            }
+        };
+        let remark = match is_queue_log {
+            true => format!(
+                "; they held messages of {}, settled or not",
+                self.lists(topology)
+            ),
+            false => String::new(),
+        };
+        let records = self.lost_records.iter();
+        let mut all: Vec<_> = records
+            .map(|it| of_offsets(RepairLossKind::Records, it, &remark))
+            .collect();
+        let remark = format!("{remark}, and are intact but in no queue");
+        let orphaned = self.orphaned.iter().filter(|_| is_queue_log);
+        all.extend(orphaned.map(|it| of_offsets(RepairLossKind::Messages, it, &remark)));
+        all.extend(
+            self.queue_losses(topology)
+                .map(|(path, count, text)| RepairLoss {
+                    vhost: Some(path.vhost.to_string()),
+                    queue: Some(path.name.to_string()),
+                    ..loss(RepairLossKind::Messages, Some(count), text)
+                }),
+        );
+        let has_queues = is_queue_log || !self.queues.is_empty();
+        let consequence = match has_queues {
+            true => "settled messages may be delivered again",
+            false => "deleted records may be readable again",
+        };
+        let changes = match self.lost_changes {
+            Some(0) => None,
+            Some(count) => Some(format!("up to {count} changes of its state: {consequence}")),
+            None if is_queue_log => Some(format!(
+                "its state before the log start, with any unsettled messages that were sent before it; {consequence}"
+            )),
+            None => Some(format!("its state before the log start: {consequence}")),
+        };
+        all.extend(changes.map(|text| loss(RepairLossKind::Changes, self.lost_changes, text)));
+        all
+    }
+
+    /// The queues that have lost messages, each with the count and a description.
+    fn queue_losses<'a>(
+        &'a self,
+        topology: &'a Topology,
+    ) -> impl Iterator<Item = (QueuePath, u64, String)> {
+        let path_of = |queue: &QueueNumber| Some(topology.queue_by_number(*queue)?.path().clone());
+        let lost = self.lost_messages.iter().filter_map(move |(queue, count)| {
+            let path = path_of(queue)?;
+            let text = format!("{count} unsettled messages of {path}");
+            Some((path, *count, text))
+        });
+        let dropped = self.dropped_messages.iter().filter_map(move |(queue, count)| {
+            let path = path_of(queue)?;
+            let text = format!(
+                "up to {count} messages of {path}: it refused or dropped them after the lost changes, and with those it may have kept them"
+            );
+            Some((path, *count, text))
+        });
+        lost.chain(dropped)
+    }
+
+    /// Names some of the lists that a queue log holds.
+    fn lists(&self, topology: &Topology) -> String {
+        const NAMED_MAX: usize = 10;
+        let here = topology::QueueStorage::List { log: self.number };
+        let all = topology
+            .vhosts()
+            .flat_map(|vhost| topology.queues(vhost, None));
+        let mut lists = all
+            .filter(|queue| queue.storage == here)
+            .map(|queue| queue.path().to_string());
+        let named: Vec<_> = lists.by_ref().take(NAMED_MAX).collect();
+        match (named.is_empty(), lists.count()) {
+            (true, _) => "deleted queues or delayed exchanges".to_owned(),
+            (false, 0) => named.join(" or "),
+            (false, more) => format!("{} or {more} other queues", named.join(", ")),
+        }
+    }
+}

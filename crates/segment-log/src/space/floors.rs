@@ -1,0 +1,82 @@
+//! How much free space each priority must leave. No I/O.
+//!
+//! ```text
+//! Producing   ─ leaves 2 MiB, the rest of the debts, and a segment of each log that may have dead letters to
+//! Forwarding  ─ leaves 3 MiB and a segment of each log with messages to
+//! Committing  ─ leaves 512 KiB, half of the consuming debt and the other large checkpoints to
+//! Moving      ─ leaves 512 KiB to
+//! Consuming   ─ leaves half of the slack and the large checkpoints of logs with messages to
+//! Freeing     ─ leaves the other half to Raft's own entries, journals, indexes and small files
+//! ```
+
+use model::{SpaceDebt, SpacePriority};
+
+/// The slack, in bytes: this, and more per open log.
+const SLACK_BYTES: u64 = 1 << 20;
+/// One block for an entry and one for a small file.
+const SLACK_BYTES_PER_LOG: u64 = 8 << 10;
+const CONSUMING_BYTES: u64 = 512 << 10;
+const MOVING_BYTES: u64 = 512 << 10;
+/// A segment of each coordinator; their logs are trimmed at each segment's end.
+const COMMITTING_BYTES: u64 = 3 << 20;
+const FORWARDING_BYTES: u64 = 2 << 20;
+
+/// What one log needs kept free, in bytes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct LogDemand {
+    pub(super) debt: SpaceDebt,
+    /// Whether it has had a debt since it was opened.
+    pub(super) holds_messages: bool,
+    /// Its messages are copied out of a segment before that is deleted.
+    pub(super) largest_segment: u64,
+    /// The size of its checkpoint, if that is too large for the slack.
+    pub(super) state: u64,
+}
+
+/// For each priority, the bytes that all logs need kept free beyond the floor of the next higher one.
+#[derive(Debug, Default)]
+pub(super) struct SpaceFloors([u64; 5]);
+
+impl SpaceFloors {
+    pub(super) fn replace(&mut self, old: LogDemand, new: LogDemand) {
+        for ((sum, old), new) in self.0.iter_mut().zip(old.steps()).zip(new.steps()) {
+            *sum = sum.wrapping_sub(old).wrapping_add(new);
+        }
+    }
+
+    /// The bytes that must stay free after a write of this priority.
+    pub(super) fn of(&self, priority: SpacePriority, open_logs: u64) -> u64 {
+        let half_slack = (SLACK_BYTES + SLACK_BYTES_PER_LOG * open_logs) / 2;
+        let fixed = [
+            FORWARDING_BYTES,
+            COMMITTING_BYTES,
+            MOVING_BYTES,
+            CONSUMING_BYTES,
+            half_slack,
+        ];
+        let steps = self.0.iter().zip(fixed).skip(priority as usize);
+        half_slack + steps.map(|(demand, fixed)| demand + fixed).sum::<u64>()
+    }
+}
+
+impl LogDemand {
+    fn steps(self) -> [u64; 5] {
+        let SpaceDebt {
+            consuming,
+            forwarding,
+        } = self.debt;
+        let segment_if = |debt: u64| if debt > 0 { self.largest_segment } else { 0 };
+        // A new checkpoint and a new snapshot are written before the old ones are deleted.
+        let (of_messages, of_others) = match self.holds_messages {
+            true => (2 * self.state, 0),
+            false => (0, 2 * self.state),
+        };
+        [
+            consuming / 2 + forwarding + segment_if(forwarding),
+            segment_if(consuming),
+            consuming / 2 + of_others,
+            0,
+            of_messages,
+        ]
+    }
+}

@@ -1,0 +1,65 @@
+"""librdkafka asks the broker that it used last for leaders and coordinators, so a broker that is cut off must disconnect it."""
+
+import time
+import unittest
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from broker import Cluster
+from peer_links import PeerLinks
+from scenario import AGAINST
+
+BROKERS = range(3)
+# On a quiet machine it takes 2 to 3 s. A client that stays with its broker never goes on.
+WAIT_S = 20
+QUIET = {"log_level": 0}
+
+
+@unittest.skipIf(AGAINST, "only brokers of one's own can be cut off")
+class CutOff(unittest.TestCase):
+    def setUp(self):
+        self.links = PeerLinks(len(BROKERS))
+        self.cluster = Cluster("--hibernate-after", "10ms", links=self.links)
+        self.addCleanup(self.cluster.close)
+        self.addCleanup(self.links.close)
+        self.admin = AdminClient({**QUIET, "bootstrap.servers": self.cluster.kafka})
+
+    def test_a_producer_and_a_committer_leave_a_broker_that_is_cut_off_both_ways(self):
+        self.go_on_after(lambda old, others: [pair for other in others for pair in ((old, other), (other, old))])
+
+    def test_they_leave_a_broker_that_can_send_but_not_receive(self):
+        self.go_on_after(lambda old, others: [(other, old) for other in others])
+
+    def go_on_after(self, cut):
+        """One broker leads the partition and coordinates the group, and is the clients' only address. The partition hibernates at once."""
+        old = self.admin.describe_consumer_groups(["readers"])["readers"].result().coordinator.id
+        others = [id for id in BROKERS if id != old]
+        self.admin.create_topics([NewTopic("t", 1, replica_assignment=[[old, *others]])])["t"].result()
+        settings = {**QUIET, "bootstrap.servers": self.cluster.kafka.split(",")[old]}
+        producer = Producer({**settings, "message.timeout.ms": WAIT_S * 1000})
+        consumer = Consumer({**settings, "group.id": "readers", "enable.auto.commit": False, "session.timeout.ms": WAIT_S * 1000})
+        self.addCleanup(consumer.close)
+        self.produce(producer)
+        self.commit(consumer, 1)
+        self.links.cut(cut(old, others))
+        began = time.monotonic()
+        self.produce(producer)
+        self.commit(consumer, 2)
+        print(f"went on after {time.monotonic() - began:.1f} s", end=" ")
+
+    def produce(self, producer):
+        errors = []
+        producer.produce("t", b"record", on_delivery=lambda error, _: errors.append(error and error.str()))
+        producer.flush()
+        self.assertEqual(errors, [None])
+
+    def commit(self, consumer, offset):
+        deadline = time.monotonic() + WAIT_S
+        while True:
+            try:
+                return consumer.commit(offsets=[TopicPartition("t", 0, offset)], asynchronous=False)
+            except KafkaException:
+                if time.monotonic() > deadline:
+                    raise
+                time.sleep(0.1)
