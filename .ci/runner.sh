@@ -119,6 +119,16 @@ stop_jobs() {
   wait
 }
 
+# failures LOG: the panics of Rust's tests, which may be far from the end; or else the end.
+failures() {
+  if grep -q '^test result: FAILED' "$1"; then
+    sed -n '/^failures:$/,/^test result: FAILED/p' "$1" | grep -A 8 ' panicked at ' | cut -c -500 | head -n 60
+    tail -n 10 "$1"
+  else
+    tail -n 60 "$1"
+  fi
+}
+
 # Sets the exit status: 0 only if every chosen step has passed.
 summarize() {
   local status=$? name failed=()
@@ -129,7 +139,7 @@ summarize() {
     ! is_chosen "$name" || [ -e "$state/$name.passed" ] || failed+=("$name")
   done
   for name in "${failed[@]}"; do
-    [ -e "$state/$name.log" ] && printf '\nci: ===== the end of %s, again =====\n' "$name" && tail -n 60 "$state/$name.log"
+    [ -e "$state/$name.log" ] && printf '\nci: ===== what failed in %s, again =====\n' "$name" && failures "$state/$name.log"
   done
   echo
   print_row step 'wall s' 'CPU s' budget ''

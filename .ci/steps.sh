@@ -54,7 +54,7 @@ step_script_lints() {
   forbid_needless_skips
   (cd .ci && ensure_venv)
   .ci/.venv/bin/ruff check --no-cache .
-  check_types tests/amqp --strict oracle servers.py management.py rabbitmqctl
+  check_types tests/amqp --strict oracle cluster.py servers.py management.py rabbitmqctl
   check_types tests/console --strict .
   check_types deploy/check --strict on_kubernetes
   # These programs have few annotations, and their libraries are not installed here.
@@ -191,7 +191,7 @@ prepare_tests() {
 # .ci/full runs enough seeds to check the simulation's coverage, and every fault twice.
 lengthen_tests() {
   [ "$tier" = full ] || return 0
-  export STRAND_SIM_COVER=1 STRAND_FAULT_CYCLES=2 STRAND_TEST_PARTITIONS=300
+  export STRAND_SIM_COVER=1 STRAND_FAULT_CYCLES=2 STRAND_TEST_PARTITIONS=300 STRAND_TEST_FULL_DISKS=all
 }
 
 # alone COMMAND...: in a network of its own, if that can be: brokers restart on ports that another suite must not take.

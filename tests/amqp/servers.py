@@ -10,18 +10,18 @@ import socket
 import subprocess
 import tempfile
 import time
+import unittest
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from skips import skip
+from skips import list_skip, skip
 
 HERE = Path(__file__).parent
 READY_SECONDS = 120
 DISK_BYTES = 4 << 30
 READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), .*amqp 127\.0\.0\.1:(\d+),")
-# Debian's /usr/sbin/rabbitmq-server would switch to the system's user and directories.
-RABBITMQ = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
+RABBITMQ = HERE / "target/rabbitmq"
 
 
 class Strandline(NamedTuple):
@@ -64,7 +64,11 @@ def wait_until_ready(process: "subprocess.Popen[str]") -> Strandline:
 @contextlib.contextmanager
 def rabbitmq(config: str, port: int = 0, disk: str | None = None) -> Iterator[int]:
     """The AMQP port of a ready node with these lines in its `rabbitmq.conf`. It has a port mapper of its own."""
-    if not RABBITMQ.exists() or not shutil.which("epmd"):
+    if not (RABBITMQ / "installed").exists():
+        if not shutil.which("micromamba"):
+            # Debian does not have it, so not even root can be expected to.
+            list_skip("the AMQP tests with rabbitmq-server", "RabbitMQ 4 is installed by micromamba, which is not on PATH")
+            raise unittest.SkipTest("no micromamba")
         skip("the AMQP tests with rabbitmq-server", "it cannot be installed")
     free_port, mapper_port, node_port = free_ports(3)
     port = port or free_port
@@ -73,6 +77,7 @@ def rabbitmq(config: str, port: int = 0, disk: str | None = None) -> Iterator[in
         Path(home, "plugins").write_text("[rabbitmq_jms_topic_exchange].")
         environment = without_settings() | {
             "HOME": home,
+            "PATH": f"{RABBITMQ}/bin:{os.environ['PATH']}",
             "ERL_EPMD_PORT": str(mapper_port),
             "RABBITMQ_NODENAME": "oracle@localhost",
             "RABBITMQ_DIST_PORT": str(node_port),
@@ -87,7 +92,7 @@ def rabbitmq(config: str, port: int = 0, disk: str | None = None) -> Iterator[in
         }
         with (
             running(["epmd", "-address", "127.0.0.1"], environment),
-            running([str(RABBITMQ)], environment) as process,
+            running([f"{RABBITMQ}/lib/rabbitmq/sbin/rabbitmq-server"], environment) as process,
         ):
             wait_until_listening(process, port)
             yield port

@@ -14,8 +14,7 @@ from skips import skip
 KNOWN = tomllib.loads((HERE / "known_differences.toml").read_text())
 ALONE = full_disk.full_disk_blocks_publishers.__name__
 CONSUMER_TIMEOUT_MILLIS = 10_000
-# RabbitMQ 4's limit for a message is 16 MiB.
-RABBITMQ_CONFIG = f"consumer_timeout = {CONSUMER_TIMEOUT_MILLIS}\nmax_message_size = {16 << 20}\n"
+RABBITMQ_CONFIG = f"consumer_timeout = {CONSUMER_TIMEOUT_MILLIS}\n"
 
 
 class Oracle(unittest.TestCase):
@@ -23,8 +22,8 @@ class Oracle(unittest.TestCase):
 
     def test_strandline_answers_as_rabbitmq_does(self):
         with own_disk() as disk, rabbitmq(RABBITMQ_CONFIG, disk=disk) as port:
-            if not (version := version_at(port)).startswith(KNOWN["rabbitmq"] + "."):
-                skip("the comparison with RabbitMQ", f"it needs version {KNOWN['rabbitmq']}, and this is {version}")
+            version = version_at(port)
+            self.assertTrue(version.startswith(KNOWN["rabbitmq"] + "."), f"the differences are not listed for {version}")
             theirs = play_all(port, disk)
         with own_disk() as disk, strandline("--amqp-consumer-timeout", f"{CONSUMER_TIMEOUT_MILLIS}ms", disk=disk) as broker:
             ours = play_all(broker.amqp_port, disk)

@@ -93,18 +93,27 @@ def deleted_queue_cancels_its_consumers(play: Play) -> None:
 
 
 @script
-def prefetch_holds_for_later_consumers(play: Play) -> None:
+def prefetch_holds_for_each_consumer(play: Play) -> None:
     c = play.connect()
     c.declare("~q", b"1", b"2", b"3", b"4", b"5")
     c.call("basic.qos", count=2)
-    c.call("basic.consume", queue="~q", consumer="a")
-    c.receive(2)
-    c.call("basic.qos", count=1)
-    c.call("basic.consume", queue="~q", consumer="b")
+    for consumer in "ab":
+        c.call("basic.consume", queue="~q", consumer=consumer)
+        c.receive(2)
+    c.wait_for("~q", messages=1)
+    c.send("basic.ack", tag=1)
     c.receive()
-    c.wait_for("~q", messages=2)
-    c.send("basic.ack", tag=2, multiple=True)
-    c.receive(2)
+
+
+@script
+def prefetch_reaches_a_running_consumer(play: Play) -> None:
+    c, observer = play.connect(), play.connect()
+    c.declare("~q", b"1", b"2", b"3")
+    c.call("basic.qos", count=1)
+    c.call("basic.consume", queue="~q", consumer="c")
+    c.receive()
+    c.call("basic.qos", count=2)
+    observer.wait_for("~q", consumers=1)
 
 
 @script
@@ -290,6 +299,16 @@ def delivery_limit(play: Play) -> None:
     c.call("basic.consume", queue="~q", consumer="c")
     for _ in range(3):
         c.send("basic.reject", tag=c.receive()["tag"], requeue=True)
+    c.drain("~dead", 1)
+
+
+@script
+def nack_counts_against_the_delivery_limit(play: Play) -> None:
+    c = with_dead_letters(play, queue_type="quorum", delivery_limit=2)
+    c.publish("~q")
+    c.call("basic.consume", queue="~q", consumer="c")
+    for _ in range(3):
+        c.send("basic.nack", tag=c.receive()["tag"], requeue=True)
     c.drain("~dead", 1)
 
 

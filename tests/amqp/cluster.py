@@ -1,0 +1,33 @@
+"""Runs three brokers on loopback, with default timers."""
+
+import contextlib
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from servers import broker_command, free_ports, running, wait_until_ready, without_settings
+
+
+class Member(NamedTuple):
+    process: "subprocess.Popen[str]"
+    amqp_port: int
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+@contextlib.contextmanager
+def three_brokers() -> Iterator[list[Member]]:
+    """A ready cluster. A test may kill the first broker; the others must still run at the end."""
+    peers = [f"127.0.0.1:{port}" for port in free_ports(3)]
+    with tempfile.TemporaryDirectory(prefix="strandline-amqp-") as home, contextlib.ExitStack() as stack:
+        processes = []
+        for number, peer in enumerate(peers):
+            flags = ["--id", str(number), "--peer", peer, "--cluster-peers", ",".join(peers)]
+            processes.append(stack.enter_context(running([*broker_command(f"{home}/{number}", 0), *flags], without_settings())))
+        yield [Member(process, wait_until_ready(process).amqp_port) for process in processes]
+        for process in processes[1:]:
+            if process.poll() is not None:
+                raise RuntimeError(f"a broker has ended with status {process.returncode}")
