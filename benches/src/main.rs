@@ -46,6 +46,7 @@
 //! | `queues` | one queue with confirms and acknowledgements: rate, CPU, latency | RabbitMQ, LavinMQ, NATS JetStream | – |
 //! | `deep-queue` | ten million messages: memory, restarts, a new leader, a neighbour's p99, disk | the empty queue | – |
 //! | `many-queues` | 50,000 queues; 10,000 connections with a consumer each | none of them | – |
+//! | `churn` | topics, groups, queues and producers that come and go: memory, files, disk; memory after a drain | an early period | – |
 //! | `console-lists` | the console's pages with 10,000 topics and groups: time, size; idle CPU and memory | `/healthz` | – |
 //! | `console-load` | produce at a fixed rate beside live readers, idle tabs and searches: p50, p99; `/healthz` | nobody looking | – |
 //! | `versus` | the loads of P1, P4 and P6 in short passes | the build that `--before` names | – |
@@ -132,6 +133,7 @@ fn run(options: Options) -> Result<()> {
         before: options.before,
         kafka_version: options.kafka_version,
         seconds: options.seconds,
+        minutes: options.minutes.max(1),
         messages: options.messages.max(1),
         queues: options.queues,
         connections: options.connections,

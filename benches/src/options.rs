@@ -62,6 +62,10 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 1.0)]
     pub(crate) seconds: f64,
 
+    /// How long `churn` runs its load.
+    #[arg(long, default_value_t = 4)]
+    pub(crate) minutes: u32,
+
     /// Number of messages in `deep-queue`.
     #[arg(long, default_value_t = 10_000_000)]
     pub(crate) messages: u64,
@@ -150,6 +154,8 @@ pub(crate) enum Target {
     DeepQueue,
     /// 50,000 queues; 10,000 AMQP connections.
     ManyQueues,
+    /// Topics, groups, queues and producers that come and go on three brokers; memory after a drain.
+    Churn,
     /// The console's pages with 10,000 topics and 10,000 groups.
     ConsoleLists,
     /// Produce latency beside the console's live readers, idle tabs and searches.

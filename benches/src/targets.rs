@@ -3,6 +3,7 @@
 mod bulk_produce;
 mod catch_up;
 mod check;
+mod churn;
 mod client;
 mod console_lists;
 mod console_load;
@@ -58,6 +59,8 @@ pub(crate) struct Setup {
     pub(crate) kafka_version: String,
     /// How long each pass of `queues` publishes.
     pub(crate) seconds: f64,
+    /// How long `churn` runs its load.
+    pub(crate) minutes: u32,
     /// The length of the deep queue.
     pub(crate) messages: u64,
     /// The sizes of `many-queues`.
@@ -109,6 +112,7 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::Queues => queues::measure(setup),
         Target::DeepQueue => deep_queue::measure(setup),
         Target::ManyQueues => many_queues::measure(setup),
+        Target::Churn => churn::measure(setup),
         Target::ConsoleLists => console_lists::measure(setup),
         Target::ConsoleLoad => console_load::measure(setup),
         Target::Versus => versus::measure(setup),

@@ -194,7 +194,7 @@ fn only_used_log(broker: &Broker) -> Result<usize> {
 }
 
 /// The allocated bytes below a directory. A file that is deleted meanwhile counts as none.
-fn disk_bytes(directory: &Path) -> u64 {
+pub(super) fn disk_bytes(directory: &Path) -> u64 {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let bytes = entries.map(|entry| match entry.metadata() {
         Ok(metadata) if metadata.is_dir() => disk_bytes(&entry.path()),
