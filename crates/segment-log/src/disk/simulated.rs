@@ -17,6 +17,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
@@ -78,6 +79,11 @@ impl SimulatedDisk {
     /// becomes durable; later syncs succeed. Cleared by a reboot.
     pub fn fail_next_sync(&self, path_suffix: &str) {
         self.state.lock().failing_syncs.push(path_suffix.to_owned());
+    }
+
+    /// Makes every sync of a file block its thread this long, in real time.
+    pub fn delay_syncs(&self, delay: Duration) {
+        self.state.lock().sync_delay = delay;
     }
 
     /// Reads that touch this range of the file fail with `EIO`, whatever name it has later.

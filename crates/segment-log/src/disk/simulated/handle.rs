@@ -113,6 +113,8 @@ impl DiskFile for SimulatedFile {
     }
 
     fn sync(&self) -> io::Result<()> {
+        let delay = self.state.lock().sync_delay;
+        std::thread::sleep(delay);
         self.state.lock().mutate(self.epoch, |state| {
             let path = state.names.file(self.node)?.path.clone();
             let fails = state.take_failing_sync(&path);

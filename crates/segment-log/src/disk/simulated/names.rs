@@ -26,6 +26,12 @@ pub(super) struct FileNode {
     pub(super) open: Arc<()>,
 }
 
+impl FileNode {
+    fn is_open(&self) -> bool {
+        Arc::strong_count(&self.open) > 1
+    }
+}
+
 #[derive(Default)]
 pub(super) struct DirectoryNode {
     pub(super) cached: BTreeMap<String, NodeId>,
@@ -262,18 +268,19 @@ impl DirectoryTree {
         self.forget_unreachable();
     }
 
-    /// The sum of the lengths of all files that have a name.
+    /// The sum of the lengths of all files that have a name or are open.
     pub(super) fn used_bytes(&self) -> u64 {
-        self.nodes
-            .values()
-            .filter_map(|node| match node {
-                Inode::Directory(directory) => Some(directory.cached.values()),
-                Inode::File(_) => None,
-            })
-            .flatten()
-            .filter_map(|id| self.file(*id).ok())
-            .map(|file| file.content.length())
-            .sum()
+        let mut used = Vec::new();
+        for (id, node) in &self.nodes {
+            match node {
+                Inode::Directory(directory) => used.extend(directory.cached.values()),
+                Inode::File(file) => used.extend(file.is_open().then_some(id)),
+            }
+        }
+        used.sort_unstable();
+        used.dedup();
+        let files = used.into_iter().filter_map(|id: NodeId| self.file(id).ok());
+        files.map(|file| file.content.length()).sum()
     }
 
     /// The node that a power cut now would certainly leave at a path.
@@ -340,7 +347,7 @@ impl DirectoryTree {
             }
         }
         self.nodes.retain(|id, node| {
-            let is_open = matches!(node, Inode::File(file) if Arc::strong_count(&file.open) > 1);
+            let is_open = matches!(node, Inode::File(file) if file.is_open());
             is_open || reached.contains(id)
         });
     }

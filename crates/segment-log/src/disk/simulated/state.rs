@@ -3,6 +3,7 @@
 use std::io;
 use std::ops::Range;
 use std::path::Path;
+use std::time::Duration;
 
 use rustix::io::Errno;
 
@@ -21,6 +22,7 @@ pub(super) struct SimulatedDiskState {
     pub(super) capacity: Option<u64>,
     /// Suffixes of paths whose next sync fails.
     pub(super) failing_syncs: Vec<String>,
+    pub(super) sync_delay: Duration,
     /// Mutating operations left until the one that fails.
     pub(super) operations_left: Option<u64>,
     /// The upcoming calls that fail with `EMFILE`.
@@ -39,6 +41,7 @@ impl SimulatedDiskState {
             operations: 0,
             capacity: None,
             failing_syncs: Vec::new(),
+            sync_delay: Duration::ZERO,
             operations_left: None,
             without_handle: 0..0,
             is_dying: false,
