@@ -32,10 +32,11 @@ fn every_broker_shows_what_was_written_or_that_it_does_not_know() {
     let mut cluster = Cluster::start_with(4, &["--monitor-interval", "1s"]);
     let _consumer = write(&cluster);
     for id in cluster.ids() {
-        join_consumer(&cluster, "consumer", "orders");
-        join_share(&cluster, "shared", "jobs");
         let asked = Asked(&cluster, id);
         for check in [topics, groups, queues, findings] {
+            // Renews their sessions.
+            join_consumer(&cluster, "consumer", "orders");
+            join_share(&cluster, "shared", "jobs");
             holds(|| check(asked));
         }
     }
@@ -260,6 +261,9 @@ fn findings(asked: Asked<'_>) -> Verdict {
     let health: Value = serde_json::from_slice(&ran.stdout).map_err(|_| ran.to_string())?;
     let mut found = health["findings"].as_array().unwrap().clone();
     found.retain(|one| one["kind"] != "disk-filling" && one["group"] != "partial");
+    // These two never commit, which is a finding after a minute.
+    let is_idle = |one: &Value| one["group"] == "classic" || one["group"] == "consumer";
+    found.retain(|one| !(one["kind"] == "group-stuck" && is_idle(one)));
     let found = Value::from(found);
     same(
         column(&found, "kind"),

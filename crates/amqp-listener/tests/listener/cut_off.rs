@@ -58,6 +58,7 @@ async fn every_client_is_sent_away_in_time_and_its_exclusive_queue_awaits_it_at_
     assert_eq!(heir.refused(exclusive.clone()).await.code, 405);
 
     stage.cut_off(2);
+    stage.gossip.set_gone(model::BrokerId::new(2), true);
     let cut = Instant::now();
     busy.send(ack(1, false)).await;
     busy.put("q", &["result"]).await;
@@ -81,7 +82,6 @@ async fn every_client_is_sent_away_in_time_and_its_exclusive_queue_awaits_it_at_
     late.tune(2047, "/").await;
     assert_eq!(late.refusal().await.code, 320);
 
-    stage.gossip.set_gone(model::BrokerId::new(2), true);
     assert_eq!(heir.next().await.method.name(), "queue.declare-ok");
     stage.network.heal();
     let is_back = async || stage.queues(2).cut_off_reason().is_none();

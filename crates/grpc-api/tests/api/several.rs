@@ -94,8 +94,9 @@ impl Several {
             };
             Some(leader.get() as usize)
         };
-        eventually(|| known().is_some()).await;
-        known().unwrap()
+        let found = std::cell::Cell::new(None);
+        eventually(|| known().inspect(|it| found.set(Some(*it))).is_some()).await;
+        found.get().unwrap()
     }
 
     fn producer(&self, via: usize) -> ProducerClient<Channel> {

@@ -49,7 +49,7 @@ fn all_topics() -> MetadataRequest {
 #[tokio::test]
 async fn a_broker_that_is_cut_off_does_not_confirm_an_acl_from_its_stale_rules() {
     let stage = Stage::of(3).await;
-    let follower = (stage.broker(0).controller().unwrap().get() + 1) % 3;
+    let follower = (stage.controller().await + 1) % 3;
     let mut client = connect(&stage, follower).await;
     let deny_all = CreateAclsRequest {
         creations: vec![AclCreation {
@@ -69,7 +69,7 @@ async fn a_broker_that_is_cut_off_does_not_confirm_an_acl_from_its_stale_rules()
 
 #[tokio::test]
 async fn a_broker_that_is_cut_off_sends_its_clients_away_and_still_describes_the_cluster() {
-    let stage = Stage::of(3).await;
+    let stage = Stage::calm(3).await;
     stage.create(0, "t", 1, 3).await;
     let old = stage.leader("t").await;
     let (mut client, mut operator) = (connect(&stage, old).await, connect(&stage, old).await);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use broker::{GroupError, GroupHeartbeat, JoinGroup, MemberSettings, TopicSubscription};
-use broker_fixture::{PATIENCE, Stage, batch, eventually, name, partition};
+use broker_fixture::{PATIENCE, Stage, batch, eventually, eventually_some, name, partition};
 use model::batch::ProducerStamp;
 use model::{Acks, BrokerId, GroupName, MemberId, ProducerId};
 use tokio::time::{Instant, timeout};
@@ -68,10 +68,9 @@ async fn only_the_brokers_at_a_cut_link_send_clients_on_and_only_after_an_electi
 
 #[tokio::test]
 async fn a_coordinator_that_is_cut_off_ends_the_requests_that_wait_in_it() {
-    let stage = Stage::of(3).await;
+    let stage = Stage::calm(3).await;
     stage.create(0, "t", 3, 3).await;
     let (group, member) = (GroupName::new("g").unwrap(), MemberId::new("a").unwrap());
-    let old = stage.broker(0).coordinator_of(&group).unwrap().get();
     let hour = 60 * 60 * 1_000;
     let settings = MemberSettings {
         subscription: TopicSubscription {
@@ -82,8 +81,12 @@ async fn a_coordinator_that_is_cut_off_ends_the_requests_that_wait_in_it() {
         rebalance_timeout_ms: hour,
         ..MemberSettings::default()
     };
-    let join = JoinGroup::new(group.clone(), member.clone(), settings, None);
-    let joined = stage.broker(old).join_group(join).await.unwrap();
+    let (old, joined) = eventually_some("a coordinator serves", async || {
+        let old = stage.broker(0).coordinator_of(&group)?.get();
+        let join = JoinGroup::new(group.clone(), member.clone(), settings.clone(), None);
+        Some((old, stage.broker(old).join_group(join).await.ok()?))
+    })
+    .await;
     let until = Instant::now() + 10 * PATIENCE;
     let poll = GroupHeartbeat::new(group, member, joined.epoch, joined.partitions, until);
     stage.cut_off(old);

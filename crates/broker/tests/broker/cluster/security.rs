@@ -148,14 +148,14 @@ async fn only_the_first_session_needs_every_broker_and_none_outlives_its_passwor
 
 #[tokio::test]
 async fn a_change_is_in_force_on_every_broker_but_those_that_are_named() {
-    let mut stage = Stage::of(3).await;
+    let mut stage = Stage::calm(3).await;
     for via in 0..3 {
         let name = format!("user-{via}");
         put_user(stage.broker(via), &name, None).await;
         assert_eq!(stage.broker(via).spread_access().await, []);
         assert!((0..3).all(|at| stage.broker(at).user(&user(&name)).is_some()));
     }
-    let leader = stage.broker(0).controller().unwrap().get();
+    let leader = stage.controller().await;
     let slow = (leader + 1) % 3;
     stage.cut_off(slow);
     change(

@@ -116,8 +116,10 @@ async fn a_target_that_is_declared_again_during_the_commit_gets_the_message() {
         ..result_for(&input, 1)
     }];
     let mut committed = queues.commit_queue_transaction(&results, settles);
-    // It has chosen one round for both, and checks its leases.
+    // It has chosen one round for both, and checks its leases. A running log could answer that within the first poll.
+    let paused = node.pause_core().await;
     assert!((&mut committed).now_or_never().is_none());
+    drop(paused);
     queues.delete_queue(&output, false, false).await.unwrap();
     let successor = TestQueue::declare(queues, "out", &[]).await;
     committed.await.unwrap();
