@@ -148,3 +148,23 @@ async fn a_queue_outlasts_the_loss_of_its_quorum() {
     stage.network.heal();
     assert_eq!(queue.consume(2).await, numbered("m", 2));
 }
+
+#[tokio::test]
+async fn a_log_resumes_although_its_commands_together_take_longer_than_one_may() {
+    let disk = SimulatedDisk::new(1);
+    let node = start(disk.mount()).await;
+    let arguments = [
+        ("x-expires", number(5 * MINUTE)),
+        ("x-message-ttl", number(500)),
+    ];
+    let queue = TestQueue::declare(&node.queues, "q", &arguments).await;
+    queue.publish(&numbered("m", 1)).await;
+    let paused = node.pause_core().await;
+    // The outage, which the message's late timer shows.
+    sleep(Duration::from_secs(2)).await;
+    disk.delay_syncs(Duration::from_millis(1300));
+    drop(paused);
+    queue.publish(&numbered("later", 1)).await;
+    disk.delay_syncs(Duration::ZERO);
+    node.stop().await;
+}

@@ -94,6 +94,26 @@ async fn deleting_groups_frees_a_disk_full_of_offsets() {
     case(Free(&[20]), Offsets, DeleteGroups).await;
 }
 
+#[tokio::test]
+async fn commits_leave_a_followers_ballast_to_what_frees_space() {
+    let stage = Stage::of(3).await;
+    stage.create(0, "large", 1, 3).await;
+    let is_full = async || {
+        // Another program takes whatever becomes free.
+        stage.leave_free(2, 0);
+        stage.broker(2).least_headroom(&BTreeSet::new()).1 == 0
+    };
+    let mut stored = 0;
+    for round in 0..300 {
+        eventually("the disk is measured", is_full).await;
+        // It refuses those that it coordinates.
+        let committed = commit(&stage, &format!("g{round}"), 3000).await;
+        stored += usize::from(committed.is_ok());
+    }
+    let ballast = stage.file_bytes(2, "ballast");
+    assert!(ballast >= 512 << 10, "{ballast} after {stored} commits");
+}
+
 /// The whole matrix takes minutes, so it needs `STRAND_TEST_FULL_DISKS=all`, or a part of the lines that its cases
 /// print. Without that, one case runs.
 #[tokio::test]
