@@ -14,6 +14,7 @@ use queues::{
     QueueOperation,
 };
 use tokio::sync::Semaphore;
+use tokio::task::unconstrained;
 use tokio::time::{Instant, sleep, timeout_at};
 use topology::{DeadLetterTarget, Publication, QueueDefinition};
 
@@ -21,7 +22,7 @@ use super::leader::LedLog;
 use super::link::refusal;
 use super::maintain::STEP_INTERVAL;
 use super::{DeadLetter, QueueLogId, changed};
-use crate::QueueError;
+use crate::{PublishTicket, QueueError};
 
 /// The limits of one step for one queue.
 const STEP_LETTERS_MAX: u32 = 1024;
@@ -29,6 +30,10 @@ const STEP_BYTES_MAX: usize = 256 << 10;
 
 /// How many queues of a log have a step under way. A queue that waits for a retry does not count.
 const STEPS_MAX: usize = 64;
+
+/// How long a step waits for its targets, once while it sends and once after that. One without a quorum would hold
+/// up the letters for the others.
+const CONFIRM_WAIT_MAX: Duration = Duration::from_secs(1);
 
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(2);
@@ -72,6 +77,7 @@ async fn forward_all(led: &LedLog, queue: QueueNumber, steps: &Semaphore) -> Que
         queue,
         steps,
         confirmed: BTreeSet::new(),
+        unanswered: Vec::new(),
         refusing: BTreeSet::new(),
         seen_end: MessageId(0),
         obstacle: None,
@@ -114,6 +120,8 @@ struct DeadLetterForwarder<'a> {
     steps: &'a Semaphore,
     /// The target queues that have a letter which is not removed yet, so that a retry does not repeat it there.
     confirmed: BTreeSet<(MessageId, QueueNumber)>,
+    /// The copies whose outcome came too late for their step. Their targets count as refusing until it is known.
+    unanswered: Vec<((MessageId, QueueNumber), PublishTicket)>,
     /// The target queues that have refused a letter since the last retry began.
     refusing: BTreeSet<QueueNumber>,
     /// The id after the last letter that was read.
@@ -147,6 +155,7 @@ impl DeadLetterForwarder<'_> {
         let (mut doubted, mut from, seen_end) =
             (refused_before.clone(), MessageId(0), self.seen_end);
         self.obstacle = None;
+        self.note_late_answers(&mut doubted);
         // After an error their letters still wait, so they stay doubted.
         while let Some(next) = (self.step(from, &mut doubted).await)
             .inspect_err(|_| self.refusing.extend(&refused_before))?
@@ -159,6 +168,22 @@ impl DeadLetterForwarder<'_> {
             };
         }
         Ok(())
+    }
+
+    /// A copy that has failed is sent again by the retry.
+    fn note_late_answers(&mut self, doubted: &mut BTreeSet<QueueNumber>) {
+        let (mut slow, mut failing) = (BTreeSet::new(), BTreeSet::new());
+        self.unanswered.retain(|(sent, ticket)| {
+            let outcome = ticket.outcome();
+            match outcome {
+                None => self.refusing.insert(sent.1),
+                Some(Ok(())) => self.confirmed.insert(*sent) | slow.insert(sent.1),
+                Some(Err(_)) => failing.insert(sent.1),
+            };
+            outcome.is_none()
+        });
+        // Otherwise a slow target would get one letter per retry.
+        doubted.retain(|target| failing.contains(target) || !slow.contains(target));
     }
 
     /// Forwards the letters that die meanwhile.
@@ -191,9 +216,13 @@ impl DeadLetterForwarder<'_> {
         // A stale topology could lack the binding, and an unroutable letter is dropped.
         service.confirm_topology().await?;
         let Some(queue) = self.definition().filter(|queue| has_target(queue)) else {
-            // The log will follow the topology.
-            sleep(RETRY_PAUSE_MIN).await;
-            return Ok(None);
+            // The log will follow the topology, unless a repair has lost a change.
+            let reason = "the queue has no dead-letter target; set one with a policy";
+            let due = self.led.served.engine(QueueEngine::to_forward);
+            return match due.is_some_and(|due| due.contains(&self.queue)) {
+                true => Err(QueueError::unavailable(reason)),
+                false => Ok(None),
+            };
         };
         let outcomes = match &queue.dead_letter_target {
             Some(DeadLetterTarget::Topic {
@@ -243,6 +272,7 @@ impl DeadLetterForwarder<'_> {
         let keeps_unroutable = service.topology(|it| it.keeps_unroutable_letters(queue));
         let mut tickets = Vec::new();
         let mut outcomes = vec![Ok(None); letters.len()];
+        let until = Instant::now() + CONFIRM_WAIT_MAX;
         for (index, letter) in letters.iter().enumerate() {
             let (record, now) = (&letter.record, service.broker.clock().now());
             let routed = service.topology(|it| it.route_dead(queue, record, letter.reason, now));
@@ -256,40 +286,64 @@ impl DeadLetterForwarder<'_> {
                     if self.confirmed.contains(&sent) {
                         continue;
                     }
-                    let allowed = match self.refusing.contains(&target.number) {
-                        true => Err(QueueError::unavailable(format!(
-                            "{} has refused an earlier letter",
-                            target.path()
-                        ))),
-                        false => service.check_dead_letter(queue, &target),
+                    let ticket = match self.send(queue, target, &mut publication, until).await {
+                        Ok(ticket) => ticket,
+                        Err(refused) => {
+                            self.refusing.insert(sent.1);
+                            outcomes[index] = outcomes[index].clone().and(Err(refused));
+                            continue;
+                        }
                     };
-                    if let Err(refused) = allowed {
-                        self.refusing.insert(target.number);
-                        outcomes[index] = outcomes[index].clone().and(Err(refused));
-                        continue;
-                    }
-                    publication.queues = vec![target];
-                    let copy = std::slice::from_ref(&publication);
-                    let ticket = service.publish_as(SpacePriority::Forwarding, copy).await;
-                    match doubted.remove(&sent.1) {
-                        true => self.note(sent, ticket.wait().await, &mut outcomes[index]),
-                        false => tickets.push((index, sent, ticket)),
+                    if doubted.remove(&sent.1) {
+                        self.note(sent, ticket, until, &mut outcomes[index]).await;
+                    } else {
+                        tickets.push((index, sent, ticket));
                     }
                 }
             }
         }
+        let until = Instant::now() + CONFIRM_WAIT_MAX;
         for (index, sent, ticket) in tickets {
-            self.note(sent, ticket.wait().await, &mut outcomes[index]);
+            self.note(sent, ticket, until, &mut outcomes[index]).await;
         }
         outcomes
     }
 
-    fn note(
+    /// Queues one copy for writing. After an error it is not written.
+    async fn send(
+        &self,
+        queue: &QueueDefinition,
+        target: Arc<QueueDefinition>,
+        copy: &mut Publication,
+        until: Instant,
+    ) -> Result<PublishTicket, QueueError> {
+        let service = &self.led.served.service;
+        let is_behind =
+            || QueueError::unavailable(format!("{} has not taken earlier messages", target.path()));
+        if self.refusing.contains(&target.number) {
+            return Err(is_behind());
+        }
+        service.check_dead_letter(queue, &target)?;
+        copy.queues = vec![target.clone()];
+        // It waits for memory. Unconstrained, or yielding to other tasks would pass for that.
+        let queued = service.publish_as(SpacePriority::Forwarding, std::slice::from_ref(copy));
+        timeout_at(until, unconstrained(queued))
+            .await
+            .map_err(|_| is_behind())
+    }
+
+    async fn note(
         &mut self,
         sent: (MessageId, QueueNumber),
-        stored: Result<(), QueueError>,
+        ticket: PublishTicket,
+        until: Instant,
         outcome: &mut LetterOutcome,
     ) {
+        let stored = timeout_at(until, ticket.wait()).await;
+        let stored = stored.unwrap_or_else(|_| {
+            self.unanswered.push((sent, ticket));
+            Err(QueueError::unavailable("a target has not answered yet"))
+        });
         match stored {
             Ok(()) => drop(self.confirmed.insert(sent)),
             Err(error) => {

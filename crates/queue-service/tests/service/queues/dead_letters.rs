@@ -1,13 +1,16 @@
 //! Dead letters that cannot be forwarded, and messages that must not die with another.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use broker_fixture::{PATIENCE, eventually, numbered, start};
+use broker_fixture::{PATIENCE, Stage, Warnings, eventually, numbered, start};
+use model::GroupId;
 use model::batch::RecordHeader;
 use queue_service::{
     ConsumerTerms, FieldValue, LeaseTerm, Publication, QueueDelivery, QueueService, Settlement,
 };
 use segment_log::disk::SimulatedDisk;
+use tokio::time::{sleep, timeout};
 
 use super::{TestQueue, bodies, number, receive};
 
@@ -55,6 +58,117 @@ async fn letters_pass_those_that_another_target_refuses_and_each_target_keeps_it
     assert_eq!(full.consume(4).await, sent);
     relay.reaches((0, 0, 0)).await;
     free.reaches((0, 0, 0)).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn letters_pass_those_for_a_target_without_a_leader_which_gets_each_once() {
+    let mut stage = Stage::calm(3).await;
+    stage.create(0, "t", 1, 1).await;
+    let holder = stage.leader("t").await;
+    let queues = stage.queues((holder + 1) % 3).clone();
+    let away = TestQueue::declare(&queues, "away", &[("x-strandline-topic", "t".into())]).await;
+    let free = TestQueue::declare(&queues, "free", &[]).await;
+    let relay = relay(&queues, "relay", &[]).await;
+    stage.all_ready().await;
+    stage.stop(holder).await;
+    let sent = numbered("m", 3);
+    let passing = async {
+        for body in &sent {
+            pass(&relay, "away", body).await;
+            pass(&relay, "free", body).await;
+            assert_eq!(free.consume(1).await, std::slice::from_ref(body));
+        }
+    };
+    // A write to the topic fails only after 30 s.
+    timeout(Duration::from_secs(20), passing).await.unwrap();
+    stage.start(holder).await;
+    relay.reaches((0, 0, 0)).await;
+    away.reaches((3, 0, 0)).await;
+    assert_eq!(away.consume(3).await, sent);
+}
+
+#[tokio::test]
+async fn letters_pass_those_for_many_targets_whose_log_has_no_memory_left() {
+    let mut stage = Stage::calm(3).await;
+    stage.create(0, "t", 1, 1).await;
+    let holder = stage.leader("t").await;
+    let queues = stage.queues((holder + 1) % 3).clone();
+    let over = [("x-strandline-topic", "t".into())];
+    let mut targets = Vec::new();
+    for name in numbered("away", 25) {
+        targets.push(TestQueue::declare(&queues, &name, &over).await);
+    }
+    let free = TestQueue::declare(&queues, "free", &[]).await;
+    let relay = relay(&queues, "relay", &[]).await;
+    stage.all_ready().await;
+    stage.stop(holder).await;
+    // Either may lead the relay's log. The third message waits for memory, and so do all later ones.
+    for broker in stage.running() {
+        let target = targets[0].at(stage.queues(broker)).await;
+        let body = "x".repeat(15 << 20);
+        target.send(&body).await;
+        target.send(&body).await;
+        tokio::spawn(async move { target.send(&body).await });
+    }
+    for target in &targets {
+        pass(&relay, &target.queue.path().name, "waits").await;
+    }
+    pass(&relay, "free", "passes").await;
+    let passed = timeout(Duration::from_secs(15), free.consume(1)).await;
+    assert_eq!(passed.unwrap(), ["passes"]);
+}
+
+#[tokio::test]
+async fn no_letter_overtakes_a_refused_one_after_the_topology_was_unavailable() {
+    let stage = Stage::calm(3).await;
+    let limited = [
+        ("x-max-length-bytes", number(12)),
+        ("x-overflow", "reject-publish".into()),
+    ];
+    let full = TestQueue::declare(stage.queues(0), "full", &limited).await;
+    let free = TestQueue::declare(stage.queues(0), "free", &[]).await;
+    let relay = relay(stage.queues(0), "relay", &[]).await;
+    stage.all_ready().await;
+    let catch_up = async || {
+        pass(&relay, "free", "mark").await;
+        free.consume(1).await;
+    };
+    let sent = ["first", "too long", "short"];
+    for body in sent {
+        pass(&relay, "full", body).await;
+        catch_up().await;
+    }
+    stage.network.alter(|_, _, request| {
+        if request.group == GroupId::State(4) {
+            request.group = GroupId::State(99);
+        }
+    });
+    // The outage: the longest pause before a retry, and that retry's wait for the topology's leader.
+    sleep(Duration::from_secs(14)).await;
+    stage.network.alter(|_, _, _| {});
+    catch_up().await;
+    assert_eq!(full.consume(3).await, sent);
+}
+
+#[tokio::test]
+async fn letters_whose_target_a_repair_has_lost_wait_with_a_warning() {
+    let warnings = Warnings::of("queue_service");
+    tracing::subscriber::set_global_default(warnings.clone()).unwrap();
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let mut lost = TestQueue::declare(&node.queues, "lost", &[]).await;
+    // The log gets settings that the topology does not know.
+    let definition = Arc::make_mut(&mut lost.queue);
+    definition.settings = relay(&node.queues, "relay", &[])
+        .await
+        .queue
+        .settings
+        .clone();
+    definition.revision += 1;
+    pass(&lost, "any", "m").await;
+    let is_it = |line: &String| line.contains("'lost'") && line.contains("no dead-letter target");
+    eventually("it warns", async || warnings.lines.lock().iter().any(is_it)).await;
+    lost.reaches((0, 0, 1)).await;
     node.stop().await;
 }
 
