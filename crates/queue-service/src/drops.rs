@@ -17,7 +17,7 @@ const LINES_MAX: u32 = 20;
 pub(crate) const DROP_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A deletion does not wait longer for the count of its messages.
-const COUNT_WAIT_MAX: Duration = Duration::from_millis(500);
+const COUNT_WAIT_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(crate) struct DropLog {
