@@ -1,6 +1,6 @@
 //! A leader is cut off from the other brokers but not from its clients, which move to the new leader.
 
-use std::thread::sleep;
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use kafka_wire::ErrorCode;
@@ -157,6 +157,55 @@ fn a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broke
     pass(old, "at the other\n");
     network.cut(third, old);
     pass(old, "it hears no broker\n");
+}
+
+#[test]
+fn commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off() {
+    const NAME: &str =
+        "cut_off::commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off";
+    let Some((network, cluster)) = cluster_in_network(NAME) else {
+        return;
+    };
+    for queue in ["q", "purged", "deleted"] {
+        cluster.strand_at(1, &["queue", "create", queue]).ok();
+        cluster.strand_at(1, &["queue", "send", queue, "m"]).ok();
+    }
+    let window = ["queue", "create", "window", "--topic", TOPIC];
+    cluster.strand_at(1, &window).ok();
+    let server = cluster.grpc(0);
+    let run = |line: &str| {
+        let arguments: Vec<_> = line.split(' ').chain(["--server", &server]).collect();
+        let ran = strand(&arguments, b"");
+        println!("{line} took {:?}\n{}", ran.took, ran.stderr);
+        assert!(ran.took < MOVED_WITHIN, "{ran}");
+        ran
+    };
+    network.isolate(0, &[1, 2]);
+    thread::scope(|scope| {
+        // Its batch may be on its way before the cut shows, and then the outcome is unknown.
+        scope.spawn(|| run("queue send window early"));
+        for line in [
+            "group list",
+            "queue create early",
+            "queue describe q",
+            "queue send q early",
+            "queue dead-letters q",
+        ] {
+            scope.spawn(|| run(line).ok());
+        }
+    });
+    thread::scope(|scope| {
+        for line in [
+            "topic create other",
+            "queue send window late",
+            "queue receive q --max 1 --ack",
+            "queue purge purged --yes",
+            "queue delete deleted --yes",
+            "exchange create e",
+        ] {
+            scope.spawn(|| run(line).ok());
+        }
+    });
 }
 
 /// Three brokers with the topic, each in a network of its own; `None` where the test runs in another process, or not at all.

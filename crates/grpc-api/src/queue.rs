@@ -77,6 +77,7 @@ impl QueueRpcService {
         if operation == Operation::Read {
             check_not_exclusive(&queue)?;
         }
+        self.queues.check_in_reach(&queue).map_err(failure::queue)?;
         Ok(queue)
     }
 }

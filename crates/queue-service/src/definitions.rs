@@ -69,7 +69,7 @@ impl QueueService {
     ) -> Result<TopologyOutcome, QueueError> {
         let group = self.topology_group().ok_or_else(no_leader)?;
         let command = change.encode();
-        let deadline = Instant::now() + LEADER_WAIT_MAX;
+        let began = Instant::now();
         let mut may_be_written = false;
         let answer = loop {
             let error = match group.propose(command.clone()).boxed().await {
@@ -81,7 +81,7 @@ impl QueueService {
                 error,
                 ProposeError::NoSpace(_) | ProposeError::Stopped { .. }
             );
-            if is_final || Instant::now() >= deadline {
+            if is_final || began.elapsed() >= self.leader_wait_max() {
                 return Err(not_changed(&error, may_be_written));
             }
             sleep(LEADER_RETRY).await;

@@ -17,6 +17,9 @@ use crate::{QueueError, QueueService};
 /// How long a change, or a read that must be current, waits for the topology's leader. It outlasts an election.
 pub(crate) const LEADER_WAIT_MAX: Duration = Duration::from_secs(10);
 
+/// How long anything waits for a leader while this broker is cut off. It outlasts noticing that the cut has healed.
+pub(crate) const CUT_OFF_WAIT_MAX: Duration = Duration::from_secs(2);
+
 pub(crate) const LEADER_RETRY: Duration = Duration::from_millis(20);
 
 /// After this long, clients are served from the local copy.
@@ -72,14 +75,25 @@ impl QueueService {
     /// Waits until all acknowledged changes of the topology are applied here, or fails.
     #[boxed]
     pub(crate) async fn confirm_topology(&self) -> Result<(), QueueError> {
-        let attempts = Box::pin(async {
+        let mut attempts = Box::pin(async {
             self.broker.registered().await;
             while !self.try_catch_up().await {
                 sleep(LEADER_RETRY).await;
             }
         });
-        let confirmed = timeout(LEADER_WAIT_MAX, attempts).await;
-        confirmed.map_err(|_| no_leader())
+        let began = Instant::now();
+        while began.elapsed() < self.leader_wait_max() {
+            if timeout(CONTACT_CHECK_INTERVAL, &mut attempts).await.is_ok() {
+                return Ok(());
+            }
+        }
+        Err(no_leader())
+    }
+
+    /// How long a request may wait for the topology's leader, as things stand.
+    pub(crate) fn leader_wait_max(&self) -> Duration {
+        self.cut_off_reason()
+            .map_or(LEADER_WAIT_MAX, |_| CUT_OFF_WAIT_MAX)
     }
 
     /// Like [`QueueService::confirm_topology`], but of a series of publishes only the first waits for a leader.
@@ -139,7 +153,7 @@ impl QueueService {
         }
     }
 
-    /// Why AMQP clients should use another broker, if this one has been without a majority of the others for a while.
+    /// Why clients should use another broker, if this one has been without a majority of the others for a while.
     pub fn cut_off_reason(&self) -> Option<&'static str> {
         let is_cut_off = &self.queue_clients.freshness.is_cut_off;
         is_cut_off.load(Ordering::Acquire).then_some(

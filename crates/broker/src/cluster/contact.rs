@@ -66,7 +66,8 @@ impl Broker {
         !voters.is_empty() && heard <= voters.len() / 2
     }
 
-    fn hears(&self, replica: ReplicaId) -> bool {
+    /// Whether a replica's broker is connected, and has answered recently.
+    pub fn hears(&self, replica: ReplicaId) -> bool {
         let limit = self.election_timeouts(CONTACT_TIMEOUTS);
         self.is_replica_reachable(replica) && self.metadata.broker_silence(replica) < Some(limit)
     }

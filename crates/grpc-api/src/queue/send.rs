@@ -37,12 +37,22 @@ impl QueueRpcService {
             });
         }
         let mut results = Vec::with_capacity(tickets.len());
+        let mut unavailable = 0;
         for ticket in tickets {
             let error = match ticket {
-                Ok(ticket) => ticket.wait().await.err().map(failure::queue),
+                Ok(ticket) => {
+                    let error = ticket.wait().await.err();
+                    unavailable +=
+                        usize::from(matches!(error, Some(QueueError::Unavailable { .. })));
+                    error.map(failure::queue)
+                }
                 Err(error) => Some(error),
             };
             results.push(v1::EntryResult { error });
+        }
+        // Clients repeat a refused call at another broker, but not its refused entries.
+        if unavailable == results.len() {
+            self.queues.check_in_reach(&queue).map_err(failure::queue)?;
         }
         Ok(v1::SendResponse { results })
     }

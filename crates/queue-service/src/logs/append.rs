@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 use topology::{Publication, QueueDefinition};
 
-use super::call::{RetryPause, error_of, send};
+use super::call::{RetryPause, answer_wait_max, error_of, send};
 use super::missed::check_not_replaced;
 use super::protocol::{LeaderFault, LeaderRequest};
 use super::records::{
@@ -215,7 +215,6 @@ async fn run(service: Arc<QueueService>, log: QueueLogId, appender: Arc<TopicApp
             continue;
         };
         may_end = false;
-        let deadline = draft.created + ANSWER_WAIT_MAX;
         let written = match draft.records.build() {
             Some(batch) => {
                 write(
@@ -224,7 +223,7 @@ async fn run(service: Arc<QueueService>, log: QueueLogId, appender: Arc<TopicApp
                     batch,
                     draft.priority,
                     &mut producer,
-                    deadline,
+                    draft.created,
                 )
                 .await
             }
@@ -248,7 +247,7 @@ async fn write(
     mut batch: Batch,
     priority: SpacePriority,
     producer: &mut Option<ProducerStamp>,
-    deadline: Instant,
+    created: Instant,
 ) -> Result<(), LeaderFault> {
     let mut stamp = match producer.take() {
         Some(stamp) => stamp,
@@ -263,7 +262,7 @@ async fn write(
     let mut pause = RetryPause::default();
     let mut may_be_written = false;
     let mut fault = LeaderFault::Unavailable("earlier records have taken too long".to_owned());
-    while Instant::now() < deadline && !service.broker.is_stopping() {
+    while created.elapsed() < answer_wait_max(service, log) && !service.broker.is_stopping() {
         let request = LeaderRequest::Append;
         let sending = async {
             send(service, log, request, Some(batch.clone()), priority)
@@ -271,7 +270,7 @@ async fn write(
                 .await
         };
         let timed_out = |_| Err(LeaderFault::Unknown("the leader has not answered".into()));
-        match timeout_at(deadline, sending)
+        match timeout_at(created + ANSWER_WAIT_MAX, sending)
             .await
             .unwrap_or_else(timed_out)
         {

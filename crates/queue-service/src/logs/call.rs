@@ -11,12 +11,13 @@ use model::{GroupId, ReplicaId, SpacePriority};
 use queues::QueueNumber;
 use replication::{ServiceCallError, ServiceMessage};
 use tokio::time::{Instant, sleep};
-use topology::{DEFAULT_VHOST, QueuePath};
+use topology::{DEFAULT_VHOST, QueueDefinition, QueuePath};
 
 use super::protocol::{
     LeaderFault, LeaderRequest, LeaderResult, QueueCall, decode_answer, encode_batch, encode_call,
 };
 use super::{ANSWER_WAIT_MAX, QueueLogId, service};
+use crate::freshness::CUT_OFF_WAIT_MAX;
 use crate::{QueueError, QueueService};
 
 /// How long a peer may take beyond a request's own wait.
@@ -126,11 +127,50 @@ fn leader_of(service: &QueueService, log: &QueueLogId) -> Result<ReplicaId, Lead
         partition,
     };
     let view = service.broker.leader_view(topic, group);
-    view.map(|view| view.leader).ok_or_else(|| {
+    let leader = view.map(|view| view.leader);
+    // A request to a silent broker would have an unknown outcome.
+    let is_heard = |other| other != service.broker.replica() && service.broker.hears(other);
+    if let Some(reason) = service.cut_off_reason()
+        && !leader.is_some_and(is_heard)
+    {
+        return Err(LeaderFault::Unavailable(reason.to_owned()));
+    }
+    leader.ok_or_else(|| {
         LeaderFault::Unavailable(format!(
             "partition {partition} of topic `{topic}` has no leader; see `strand topic describe {topic}`"
         ))
     })
+}
+
+/// Whether this broker is cut off from most others, and from the log's leader.
+fn is_out_of_reach(service: &QueueService, log: &QueueLogId) -> bool {
+    service.cut_off_reason().is_some()
+        && matches!(leader_of(service, log), Err(LeaderFault::Unavailable(_)))
+}
+
+/// How long an operation may wait for this log, as things stand.
+pub(super) fn answer_wait_max(service: &QueueService, log: &QueueLogId) -> Duration {
+    match is_out_of_reach(service, log) {
+        true => CUT_OFF_WAIT_MAX,
+        false => ANSWER_WAIT_MAX,
+    }
+}
+
+impl QueueService {
+    /// Fails while this broker is cut off from all logs of a queue, so that a client can safely ask another.
+    pub fn check_in_reach(&self, queue: &QueueDefinition) -> Result<(), QueueError> {
+        match self.cut_off_reason() {
+            Some(reason)
+                if self
+                    .logs_of(queue)?
+                    .iter()
+                    .all(|log| is_out_of_reach(self, log)) =>
+            {
+                Err(QueueError::unavailable(reason))
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 /// Resolves once a request to `asked` is no longer worth waiting for.
@@ -146,6 +186,9 @@ async fn leader_replaced(
                 return LeaderFault::Unknown("the log's leader has changed".to_owned());
             }
             Err(LeaderFault::TopicDeleted) => return LeaderFault::TopicDeleted,
+            Err(fault) if service.cut_off_reason().is_some() => {
+                return LeaderFault::Unknown(fault.to_string());
+            }
             _ if service.broker.is_stopping() => {
                 return LeaderFault::Unknown("the broker is shutting down".to_owned());
             }
@@ -160,7 +203,7 @@ pub(super) async fn ask(
     log: &QueueLogId,
     request: LeaderRequest,
 ) -> LeaderResult {
-    let deadline = Instant::now() + ANSWER_WAIT_MAX;
+    let began = Instant::now();
     let mut pause = RetryPause::default();
     loop {
         // Erases the type, which is too deep for the compiler in the listeners' futures.
@@ -176,7 +219,8 @@ pub(super) async fn ask(
         .await
         {
             Err(LeaderFault::Unavailable(reason) | LeaderFault::Unknown(reason)) => {
-                if Instant::now() >= deadline || service.broker.is_stopping() {
+                if began.elapsed() >= answer_wait_max(service, log) || service.broker.is_stopping()
+                {
                     return Err(LeaderFault::Unavailable(reason));
                 }
                 pause.wait().await;

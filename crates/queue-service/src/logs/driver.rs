@@ -12,7 +12,7 @@ use replication::process::spawn;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::call::{RetryPause, ask, send};
+use super::call::{RetryPause, answer_wait_max, ask, send};
 use super::ledger::IDLE_MAX;
 use super::protocol::{LeaderFault, LeaderReply, LeaderRequest};
 use super::service::skip_deleted;
@@ -37,7 +37,6 @@ enum DriverExit {
 
 pub(super) async fn run(service: Arc<QueueService>, link: Arc<QueueLink>) {
     let opened = Notify::new();
-    let session_timeout = service.broker.settings().queue_session_timeout;
     let closing = async {
         let mut closing = service.queue_logs.closing.subscribe();
         drop(closing.wait_for(|closing| *closing).await);
@@ -47,7 +46,7 @@ pub(super) async fn run(service: Arc<QueueService>, link: Arc<QueueLink>) {
         biased;
         () = poll_events(&service, &link, &opened) => DriverExit::TopicDeleted,
         () = send_rounds(&service, &link, &opened) => DriverExit::TopicDeleted,
-        session = tick_until_idle(&link, session_timeout) => DriverExit::Idle(session),
+        session = tick_until_idle(&service, &link) => DriverExit::Idle(session),
         () = forget_settled_queues(&service, &link) => DriverExit::Shutdown,
         () = closing => DriverExit::Shutdown,
         () = service.broker.wait_for_shutdown() => DriverExit::Shutdown,
@@ -166,14 +165,16 @@ fn log_loss(link: &QueueLink) {
 }
 
 /// Returns the session to end. The check and the reset share one lock, so no operation is left without a driver.
-async fn tick_until_idle(link: &QueueLink, session_timeout: Duration) -> Option<QueueSessionId> {
+async fn tick_until_idle(service: &QueueService, link: &QueueLink) -> Option<QueueSessionId> {
+    let session_timeout = service.broker.settings().queue_session_timeout;
     loop {
         sleep(TICK_INTERVAL).await;
         if link.update(|ledger| ledger.fence(session_timeout, Instant::now())) {
             log_loss(link);
         }
+        let wait_max = answer_wait_max(service, &link.log);
         let stopped = link.update(|ledger| {
-            ledger.tick(Instant::now()).then(|| {
+            ledger.tick(Instant::now(), wait_max).then(|| {
                 ledger.is_running = false;
                 ledger.reset(&shutting_down())
             })

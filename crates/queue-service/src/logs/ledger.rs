@@ -13,7 +13,6 @@ use queues::{
 use tokio::time::Instant;
 use topology::QueueDefinition;
 
-use super::ANSWER_WAIT_MAX;
 use super::consumer::ConsumerInbox;
 use super::missed::MissedRecords;
 use super::protocol::LeaderFault;
@@ -367,12 +366,12 @@ impl LinkLedger {
     }
 
     /// Fails what has waited too long. Called every second; returns whether the link is idle.
-    pub(super) fn tick(&mut self, now: Instant) -> bool {
+    pub(super) fn tick(&mut self, now: Instant, wait_max: Duration) -> bool {
         let problem = self.problem.clone();
         self.fail_rounds(|round, may_have_applied| {
-            (now >= round.created + ANSWER_WAIT_MAX).then(|| {
+            (now >= round.created + wait_max).then(|| {
                 let problem = problem.as_deref().unwrap_or("it is overloaded");
-                let seconds = ANSWER_WAIT_MAX.as_secs();
+                let seconds = wait_max.as_secs();
                 let reason = format!("the queue's log has not answered in {seconds} s: {problem}");
                 failure(reason, may_have_applied)
             })

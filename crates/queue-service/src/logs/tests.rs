@@ -313,7 +313,9 @@ fn after_the_deadline_settles_still_apply_and_late_takes_are_returned() {
     let taken = bench.take(1);
     let in_flight = bench.next().unwrap();
     let (published, settled) = (bench.publish(), bench.submit(accept(0, 1)));
-    bench.ledger.tick(Instant::now() + ANSWER_WAIT_MAX);
+    bench
+        .ledger
+        .tick(Instant::now() + ANSWER_WAIT_MAX, ANSWER_WAIT_MAX);
     for ticket in [taken, settled] {
         let reply = ticket.reply();
         assert!(matches!(reply, Err(QueueError::OutcomeUnknown { .. })));
@@ -436,12 +438,12 @@ fn a_long_outbox_is_acknowledged_by_one_empty_round() {
 fn a_link_is_not_idle_while_it_may_hold_messages() {
     let mut bench = LinkBench::holding(1);
     let later = Instant::now() + IDLE_MAX + Duration::from_secs(1);
-    assert!(!bench.ledger.tick(later));
+    assert!(!bench.ledger.tick(later, ANSWER_WAIT_MAX));
     let held: BTreeSet<_> = std::mem::take(&mut bench.ledger.holding)
         .into_keys()
         .collect();
     assert_eq!(held, BTreeSet::from([bench.queue.number]));
-    assert!(bench.ledger.tick(later));
+    assert!(bench.ledger.tick(later, ANSWER_WAIT_MAX));
 }
 
 #[test]
