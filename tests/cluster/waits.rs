@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use rpc::{Reason, v1};
 
-use strandline_tests::harness::Cluster;
+use strandline_tests::harness::{Cluster, eventually, strand};
 
 use crate::lines::{all_there, produce};
 use stage::{Fake, Strand};
@@ -260,4 +260,40 @@ fn a_decommission_is_waited_for_also_when_the_broker_that_was_asked_is_killed() 
     assert_eq!(described["brokers"][1]["state"], "decommissioned");
     cluster.restart(0);
     all_there(&cluster, TOPIC, 500);
+}
+
+#[test]
+fn sizes_and_lags_that_a_broker_does_not_know_are_shown_as_unknown() {
+    let fake = Fake::start();
+    fake.view().brokers = active(&[&fake]);
+    fake.view().moves = vec![under_way(v1::MoveState::Waiting, None)];
+    for (command, unknown) in [("brokers", 1), ("moves", 2)] {
+        let ran = strand(&["cluster", command, "--server", &fake.address], b"").ok();
+        assert_eq!(ran.text().matches('?').count(), unknown, "{ran}");
+    }
+}
+
+#[test]
+fn without_a_quorum_a_command_says_why_it_waits_and_succeeds_once_there_is_one() {
+    let mut cluster = Cluster::start(3);
+    cluster.strand_at(0, &["queue", "create", "q"]).ok();
+    cluster.kill(1);
+    cluster.kill(2);
+    // Until then it may propose a change, whose outcome is unknown.
+    eventually("it knows that it has no quorum", || {
+        cluster
+            .log(0)
+            .contains("no majority of the brokers")
+            .then_some(())
+    });
+    let commands: [&[&str]; 3] = [
+        &["group", "list"],
+        &["queue", "describe", "q"],
+        &["topic", "create", "t"],
+    ];
+    let waiting = commands.map(|command| Strand::run(&cluster.grpc(0), command));
+    waiting.iter().for_each(|it| it.says("trying again: "));
+    cluster.launch(1);
+    cluster.launch(2);
+    waiting.into_iter().for_each(|it| it.ends(0));
 }

@@ -19,6 +19,7 @@ use tokio::runtime::Builder;
 
 use crate::arguments::{Cli, CliCommand, GlobalArgs};
 use crate::failure::{CliError, ExitKind};
+use crate::retry::report_refusals;
 use crate::session::CliSession;
 use crate::target::{self, AdminSocketUse};
 
@@ -58,6 +59,10 @@ fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError
         })?;
     let outcome = runtime.block_on(async {
         let session = CliSession::open(profile, global.format()).await?;
+        // These report their retries themselves, and a script may read all of stderr as one JSON error.
+        if !matches!(command, CliCommand::Produce(_) | CliCommand::Consume(_)) && !session.json() {
+            tokio::spawn(report_refusals(session.client.retried_refusals()));
+        }
         match command {
             CliCommand::Topic(command) => topic::run(command, &session).await,
             CliCommand::Produce(args) => (produce::run(args, &session).await)

@@ -118,6 +118,21 @@ pub(crate) async fn report_retries(
     }
 }
 
+/// Reports why the client is retrying calls, unless that was the last report too.
+pub(crate) async fn report_refusals(mut retried: watch::Receiver<Option<CallError>>) {
+    let mut last = None;
+    while retried.changed().await.is_ok() {
+        let next = retried
+            .borrow_and_update()
+            .as_ref()
+            .map(CallError::to_string);
+        if let Some(reason) = next.as_ref().filter(|_| next != last) {
+            notice(&format!("trying again: {reason}"));
+        }
+        last = next;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use rpc::v1;
 use thiserror::Error;
+use tokio::sync::watch;
 use tonic::Status;
 
 use crate::admin::{Admin, BrokerDescription};
@@ -38,6 +39,7 @@ pub struct AddressError {
 pub struct Client {
     brokers: Arc<BrokerPool>,
     settings: Arc<ClientSettings>,
+    retried: watch::Sender<Option<CallError>>,
 }
 
 impl Client {
@@ -102,12 +104,23 @@ impl Client {
         Ok(Self {
             brokers: Arc::new(BrokerPool::new(addresses, settings.clone(), connector)?),
             settings,
+            retried: watch::Sender::new(None),
         })
     }
 
     /// The address of the broker for the next call.
     pub fn address(&self) -> String {
         self.brokers.current().0
+    }
+
+    /// Changes once for each call that brokers still refuse after 4 s, for example without a quorum. The client retries
+    /// such a call until its `request_timeout`.
+    pub fn retried_refusals(&self) -> watch::Receiver<Option<CallError>> {
+        self.retried.subscribe()
+    }
+
+    pub(crate) fn report_retried(&self, error: CallError) {
+        self.retried.send_replace(Some(error));
     }
 
     /// Lists the cluster's brokers and remembers them for failover. On error, the known brokers stay unchanged.

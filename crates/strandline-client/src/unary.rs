@@ -28,6 +28,9 @@ const BACKOFF_MAX: Duration = Duration::from_millis(500);
 /// time out, which hides the refusal and leaves the outcome unknown.
 const LAST_ATTEMPT: Duration = Duration::from_secs(1);
 
+/// Shorter failures are not reported: an election ends them.
+const REPORT_AFTER: Duration = Duration::from_secs(4);
+
 /// When a call may be retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RetryPolicy {
@@ -78,6 +81,7 @@ impl Client {
         send: impl AsyncFn(&mut A, Request<M>) -> Result<Response<R>, Status>,
     ) -> Result<R, CallError> {
         let end = Instant::now() + self.request_timeout();
+        let mut report_at = Some(Instant::now() + REPORT_AFTER);
         let last_attempt = LAST_ATTEMPT.min(self.request_timeout() / 4);
         let mut backoff = BACKOFF_MIN;
         let mut out_of_reach = 0;
@@ -115,6 +119,9 @@ impl Client {
                 return Err(error);
             }
             if !error.is_no_answer() {
+                if report_at.take_if(|at| *at <= Instant::now()).is_some() {
+                    self.report_retried(error);
+                }
                 sleep(backoff).await;
                 backoff = (backoff * 2).min(BACKOFF_MAX);
             }
