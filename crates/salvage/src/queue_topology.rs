@@ -93,11 +93,12 @@ impl<'a> TopologyReplay<'a> {
                 }
             }
         }
-        // The replayed settings could drop messages, so the logs keep theirs until the next change.
         for (number, revision) in evidence.revisions.iter().filter(|_| is_after_gap) {
-            if replay.topology.set_revision(*number, *revision)
-                && !replay.recovered.contains(number)
-            {
+            if replay.recovered.contains(number) {
+                // No client knows its new name, so under its old settings it could expire.
+                replay.topology.set_revision(*number, revision + 1);
+            } else if replay.topology.set_revision(*number, *revision) {
+                // The replayed settings could drop messages, so the logs keep theirs until the next change.
                 replay.diverged.push(*number);
             }
         }
@@ -155,7 +156,7 @@ impl<'a> TopologyReplay<'a> {
                 is_durable: true,
                 is_auto_delete: false,
                 owner: None,
-                arguments: FieldTable::default(),
+                arguments: FieldTable::default().with("x-strandline-dead-letters", "keep".into()),
                 share_group: None,
             },
             storage: QueueStorage::List {
@@ -179,7 +180,7 @@ impl<'a> TopologyReplay<'a> {
             let path = self.topology.queue_by_number(*number)?.path();
             let text = match kind {
                 RepairLossKind::Name => format!("the name of a queue: its messages are in {path}"),
-                _ => format!("a policy change: {path} keeps its limits, but not its lease or dead-letter exchange; repeat the change"),
+                _ => format!("perhaps a change of a policy or a share group's config: {path} keeps its limits, but may have an older lease or dead-letter target; set again what is missing"),
             };
             Some(RepairLoss {
                 vhost: Some(path.vhost.to_string()),

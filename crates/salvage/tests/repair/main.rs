@@ -187,6 +187,26 @@ fn a_queue_that_holds_the_settings_of_a_lost_change_is_named_and_takes_the_next_
 }
 
 #[test]
+fn a_queue_that_has_lost_its_name_gets_settings_that_keep_its_messages() {
+    let expiring = QueueOperation::Configure {
+        revision: 3,
+        source: MessageSource::List,
+        settings: Box::new(QueueSettings {
+            unused_after: Some(std::time::Duration::from_secs(60)),
+            ..QueueSettings::default()
+        }),
+    };
+    let stage = Stage::with_rounds(QueueSettings::default(), &[vec![expiring]]);
+    stage.garble(Path::new(TOPOLOGY), 1);
+    stage.repair();
+    let topology = Topology::decode(&stage.state(TOPOLOGY)).unwrap();
+    let queue = topology.queue("/", "recovered-1").unwrap();
+    assert!(queue.revision > 3, "the log would not take them");
+    assert_eq!(queue.settings.unused_after, None);
+    assert_eq!(queue.settings.dead_letters, queues::DeadLetterPolicy::Keep);
+}
+
+#[test]
 fn lost_records_are_named_by_topic_partition_and_offsets() {
     let stage = Stage::written();
     stage.garble(&orders_log(), 2);
