@@ -45,7 +45,7 @@ pub enum OpenGroupError {
     /// This version cannot decode the log's contents.
     #[error("the group's log cannot be decoded: {source}")]
     Contents { source: io::Error },
-    /// The votes were lost, or are older than the log.
+    /// The group has no vote left.
     #[error(
         "the group at {} has entries of term {term}, but no vote in it: this replica has forgotten whom it voted for, \
          because the file `votes` is cut short or outdated; {REPAIR_ADVICE}",

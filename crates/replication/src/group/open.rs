@@ -55,7 +55,7 @@ fn open_contents(
         key: opening.key.into(),
     };
     let contents = |source| OpenGroupError::Contents { source };
-    let vote = votes.votes.read(&votes.key).map_err(contents)?;
+    let mut vote = votes.votes.read(&votes.key).map_err(contents)?;
     let has_voted = vote.is_some();
     let is_untouched = log.ends().last.is_none() && !has_voted;
     if let GroupStart::Found(voters) = &opening.start
@@ -76,14 +76,10 @@ fn open_contents(
     let replica = around.settings.replica;
     let last_term = log.ends().last.map_or(0, |last| last.term.get());
     if vote.is_some_and(|vote| vote.leader_id.term < last_term) && !newcomer.is_new() {
-        if is_sole_voter(&log, &applied.position, replica)
-            .map_err(|failure| stopped_by(&log, failure))?
-        {
-            refuse_forgotten_vote(&log)?;
-        }
         // Otherwise a leader of an earlier term could truncate committed entries.
         tracing::warn!(log = %log.path().display(), term = last_term, "the vote is older than the log and is raised: `votes` was cut short, unless the log was repaired from other replicas");
         enter_term(&log, &votes, last_term, replica)?;
+        vote = Some(Vote::new(last_term, replica.get()));
     }
     let doubt = log.doubt();
     let may_lack_records = doubt.is_some() || log.was_left_unsynced();

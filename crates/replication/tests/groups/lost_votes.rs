@@ -31,16 +31,14 @@ async fn a_replica_with_entries_of_a_leader_and_without_its_vote_does_not_open()
 }
 
 #[tokio::test]
-async fn a_sole_voter_whose_vote_is_older_than_its_log_does_not_open() {
+async fn a_sole_voter_whose_vote_is_older_than_its_log_serves_in_a_new_term() {
     let (disk, settings) = (SimulatedDisk::new(1), LogSettings::default());
     let process = Process::start(disk.mount());
-    drop(process.serve(&settings).await);
+    let term = process.serve(&settings).await.status().term;
     process.stop().await;
     outdate_votes(&disk);
     let process = Process::start(disk.mount());
-    let error = process.open(&settings).await.err().unwrap();
-    assert!(matches!(error, OpenGroupError::VoteLost { .. }), "{error}");
-    assert!(error.to_string().contains("strand log repair"), "{error}");
+    assert!(process.serve(&settings).await.status().term > term);
     process.stop().await;
 }
 
