@@ -1,7 +1,11 @@
 //! An option is used, is refused, or gets a warning that it has no effect.
 
+use kafka_wire::messages::create_topics::{
+    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+};
 use serde_json::json;
-use strandline_tests::harness::{Broker, Ran, SecretFiles, SecuredBroker, strand};
+use strandline_tests::harness::kafka::ask;
+use strandline_tests::harness::{Broker, Ran, SecretFiles, SecuredBroker, eventually, strand};
 
 #[track_caller]
 fn typed(broker: &Broker, line: &str) -> Ran {
@@ -122,4 +126,36 @@ fn a_dry_run_shows_its_plan_and_fails_for_a_user_who_may_not_act() {
     assert_eq!(refused.json()["broker"], 0);
     secured.admin("security allow app alter cluster");
     secured.strand_as("app", line, b"").ok();
+}
+
+#[test]
+fn the_log_names_the_configs_of_a_kafka_client_that_are_not_in_force() {
+    let broker = Broker::start();
+    let configs = [
+        ("max.message.bytes", "104857600"),
+        ("durability", "page-cache"),
+        ("flush.messages", "1"),
+    ];
+    let configs = configs.map(|(name, value)| CreatableTopicConfig {
+        name: name.to_owned(),
+        value: Some(value.to_owned()),
+    });
+    let request = CreateTopicsRequest {
+        topics: vec![CreatableTopic {
+            name: "t".to_owned(),
+            num_partitions: 1,
+            replication_factor: 1,
+            configs: configs.into(),
+            ..CreatableTopic::default()
+        }],
+        ..CreateTopicsRequest::default()
+    };
+    assert_eq!(ask(broker.kafka(), &request, 7).topics[0].error_code, 0);
+    for (event, value) in [
+        ("max.message.bytes is lowered", "104857600"),
+        ("stored but not in force", "flush.messages"),
+    ] {
+        let is_it = |line: &str| line.contains(event) && line.contains(value);
+        eventually(event, || broker.log().lines().any(is_it).then_some(()));
+    }
 }

@@ -44,7 +44,7 @@ pub(super) fn to_set(
         tracing::warn!(
             wanted = value.trim(),
             limit = BATCH_BYTES_LIMIT,
-            "a request asks for a `max.message.bytes` above the largest batch, which takes its place"
+            "max.message.bytes is lowered to the largest batch"
         );
         *value = BATCH_BYTES_LIMIT.to_string();
     }
