@@ -32,6 +32,8 @@ const AT_REST: Duration = Duration::from_secs(20);
 const RATIO_MAX: f64 = 1.1;
 
 const PARTITIONS: usize = 4;
+/// The groups, and the queues, of one cycle. With fewer, their logs are not trimmed within the first half of an hour.
+const CYCLE_OBJECTS: u64 = 8;
 /// The records, and the messages, of one cycle.
 const CYCLE_MESSAGES: u64 = 200;
 const DRAINED_MESSAGES: u64 = 1_000_000;
@@ -92,15 +94,18 @@ fn come_and_go(setup: &Setup) -> Result<Vec<Figure>> {
     Ok(figures.collect())
 }
 
-/// Creates, uses and deletes a topic, a producer, a group and a queue, all through one broker.
+/// Creates, uses and deletes a topic, a producer, groups and queues, all through one broker.
 fn cycle(cluster: &Cluster, number: usize) -> Result<()> {
     let brokers: Vec<_> = cluster.running().collect();
     let broker = brokers[number % brokers.len()];
     let name = format!("churn-{number}");
     cluster.create_topic(&name, PARTITIONS, Durability::Fsync)?;
     block_on(produce(broker.address(), &name)).context("producing")?;
-    use_group(broker.address(), &name).context("using a group")?;
-    use_queue(broker.amqp_address()?, &format!("{name}-queue")).context("using a queue")?;
+    for index in 0..CYCLE_OBJECTS {
+        let own = format!("{name}-{index}");
+        use_group(broker.address(), &own, &name).context("using a group")?;
+        use_queue(broker.amqp_address()?, &own).context("using a queue")?;
+    }
     with_topics(broker.address(), async |mut topics| {
         topics.delete_topic(DeleteTopicRequest { name }).await?;
         Ok(())
@@ -119,10 +124,10 @@ async fn produce(server: SocketAddr, topic: &str) -> Result<()> {
 }
 
 /// Joins a new group, leaves it, commits an offset and deletes the group.
-fn use_group(server: SocketAddr, topic: &str) -> Result<()> {
+fn use_group(server: SocketAddr, group: &str, topic: &str) -> Result<()> {
     connected(server, async |channel| {
         let mut groups = GroupClient::new(channel);
-        let (group, member) = (format!("{topic}-group"), format!("{topic}-member"));
+        let (group, member) = (group.to_owned(), format!("{group}-member"));
         let join = JoinGroupRequest {
             group: group.clone(),
             member: member.clone(),
@@ -152,7 +157,7 @@ fn use_group(server: SocketAddr, topic: &str) -> Result<()> {
 fn use_queue(server: SocketAddr, queue: &str) -> Result<()> {
     let mut connection = AmqpConnection::open(server)?;
     connection.declare(queue, &FieldTable::default())?;
-    fill_and_drain(server, queue, CYCLE_MESSAGES)?;
+    fill_and_drain(server, queue, CYCLE_MESSAGES / CYCLE_OBJECTS)?;
     connection.call(&AmqpMethod::QueueDelete {
         queue: queue.into(),
         if_unused: false,
