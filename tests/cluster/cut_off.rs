@@ -172,6 +172,9 @@ fn commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off() {
     }
     let window = ["queue", "create", "window", "--topic", TOPIC];
     cluster.strand_at(1, &window).ok();
+    cluster
+        .strand_at(1, &["exchange", "bind", "amq.fanout", "--queue", "q"])
+        .ok();
     let server = cluster.grpc(0);
     let run = |line: &str| {
         let arguments: Vec<_> = line.split(' ').chain(["--server", &server]).collect();
@@ -202,6 +205,7 @@ fn commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off() {
             "queue purge purged --yes",
             "queue delete deleted --yes",
             "exchange create e",
+            "exchange publish amq.fanout body",
         ] {
             scope.spawn(|| run(line).ok());
         }

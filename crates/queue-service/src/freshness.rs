@@ -18,7 +18,7 @@ use crate::{QueueError, QueueService};
 pub(crate) const LEADER_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// How long anything waits for a leader while this broker is cut off. It outlasts noticing that the cut has healed.
-pub(crate) const CUT_OFF_WAIT_MAX: Duration = Duration::from_secs(2);
+pub(crate) const CUT_OFF_WAIT_MAX: Duration = Duration::from_secs(1);
 
 pub(crate) const LEADER_RETRY: Duration = Duration::from_millis(20);
 
@@ -102,7 +102,7 @@ impl QueueService {
         let failed_at = &self.queue_clients.freshness.failed_at;
         let last = *failed_at.lock();
         let is_current = match last.is_some_and(|at| at.elapsed() < FAILURE_MEMORY) {
-            true => self.try_catch_up().await,
+            true => self.cut_off_reason().is_none() && self.try_catch_up().await,
             false => self.confirm_topology().await.is_ok(),
         };
         *failed_at.lock() = (!is_current).then(Instant::now);

@@ -94,7 +94,10 @@ impl QueueSubscription {
             }
             match self.unread.read(count, bytes_max).await {
                 Ok(deliveries) if deliveries.is_empty() => {}
-                Err(error) if error.is_transient() => sleep(RETRY_INTERVAL).await,
+                Err(error) if error.is_transient() => match self.service.cut_off_reason() {
+                    Some(_) => return Err(QueueError::SessionLost),
+                    None => sleep(RETRY_INTERVAL).await,
+                },
                 outcome => return outcome,
             }
         }

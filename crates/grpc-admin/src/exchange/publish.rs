@@ -8,7 +8,9 @@ use grpc_api::queue::listing::refresh_vhost;
 use grpc_api::{amqp_fields, failure};
 use model::access::{Operation, Principal, QuotaKey, Resource};
 use prost::Message as _;
-use queue_service::{AmqpMessage, ExchangePath, Publication, PublishTicket, QueueRights};
+use queue_service::{
+    AmqpMessage, ExchangePath, Publication, PublishTicket, QueueError, QueueRights,
+};
 use rpc::{InvalidField, v1};
 
 use super::ExchangeService;
@@ -59,6 +61,12 @@ impl ExchangeService {
                 }
             };
             pending.push((result, ticket));
+        }
+        // Clients repeat a refused call at another broker, but not its refused entries.
+        if let Some(reason) = self.queues.cut_off_reason().map(str::to_owned)
+            && pending.iter().all(|(_, ticket)| ticket.is_none())
+        {
+            return Err(failure::queue(QueueError::Unavailable { reason }));
         }
         let mut results = Vec::with_capacity(pending.len());
         for (mut result, ticket) in pending {

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use model::batch::RecordHeader;
 use model::{PartitionIndex, SpacePriority, TopicName};
 use queues::{
@@ -22,7 +23,7 @@ use super::leader::LedLog;
 use super::link::refusal;
 use super::maintain::STEP_INTERVAL;
 use super::{DeadLetter, QueueLogId, changed};
-use crate::{PublishTicket, QueueError};
+use crate::{QueueError, QueueService};
 
 /// The limits of one step for one queue.
 const STEP_LETTERS_MAX: u32 = 1024;
@@ -30,6 +31,9 @@ const STEP_BYTES_MAX: usize = 256 << 10;
 
 /// How many queues of a log have a step under way. A queue that waits for a retry does not count.
 const STEPS_MAX: usize = 64;
+
+/// How many copies of a log's letters wait for memory beyond their step. Further ones are sent by a retry.
+const PARKED_MAX: usize = 16;
 
 /// How long a step waits for its targets, once while it sends and once after that. One without a quorum would hold
 /// up the letters for the others.
@@ -44,13 +48,14 @@ const SEARCH_PAUSE_FACTOR: u32 = 4;
 pub(super) async fn run(led: &LedLog) {
     let mut changes = led.served.partition.group.attached_changes();
     let steps = Semaphore::new(STEPS_MAX);
+    let parked = Arc::new(Semaphore::new(PARKED_MAX));
     let mut busy = BTreeSet::new();
     let mut forwarding = FuturesUnordered::new();
     loop {
         let due = led.served.engine(QueueEngine::to_forward);
         for queue in due.into_iter().flatten() {
             if busy.insert(queue) {
-                forwarding.push(forward_all(led, queue, &steps));
+                forwarding.push(forward_all(led, queue, &steps, &parked));
             }
         }
         // A queue that has ended may have new dead letters already, so that counts as a change.
@@ -71,11 +76,17 @@ pub(super) async fn run(led: &LedLog) {
 }
 
 /// Forwards until the queue has no dead letter left, then returns its number.
-async fn forward_all(led: &LedLog, queue: QueueNumber, steps: &Semaphore) -> QueueNumber {
+async fn forward_all(
+    led: &LedLog,
+    queue: QueueNumber,
+    steps: &Semaphore,
+    parked: &Arc<Semaphore>,
+) -> QueueNumber {
     let mut forwarder = DeadLetterForwarder {
         led,
         queue,
         steps,
+        parked,
         confirmed: BTreeSet::new(),
         unanswered: Vec::new(),
         refusing: BTreeSet::new(),
@@ -118,10 +129,11 @@ struct DeadLetterForwarder<'a> {
     led: &'a LedLog,
     queue: QueueNumber,
     steps: &'a Semaphore,
+    parked: &'a Arc<Semaphore>,
     /// The target queues that have a letter which is not removed yet, so that a retry does not repeat it there.
     confirmed: BTreeSet<(MessageId, QueueNumber)>,
     /// The copies whose outcome came too late for their step. Their targets count as refusing until it is known.
-    unanswered: Vec<((MessageId, QueueNumber), PublishTicket)>,
+    unanswered: Vec<((MessageId, QueueNumber), PendingCopy)>,
     /// The target queues that have refused a letter since the last retry began.
     refusing: BTreeSet<QueueNumber>,
     /// The id after the last letter that was read.
@@ -134,6 +146,9 @@ struct DeadLetterForwarder<'a> {
 
 /// What has become of a letter: it is forwarded, it is dropped for a reason, or it stays.
 type LetterOutcome = Result<Option<DropReason>, QueueError>;
+
+/// Resolves once a target has stored or refused its copy of a letter.
+type PendingCopy = BoxFuture<'static, Result<(), QueueError>>;
 
 impl DeadLetterForwarder<'_> {
     fn definition(&self) -> Option<Arc<QueueDefinition>> {
@@ -173,8 +188,8 @@ impl DeadLetterForwarder<'_> {
     /// A copy that has failed is sent again by the retry.
     fn note_late_answers(&mut self, doubted: &mut BTreeSet<QueueNumber>) {
         let (mut slow, mut failing) = (BTreeSet::new(), BTreeSet::new());
-        self.unanswered.retain(|(sent, ticket)| {
-            let outcome = ticket.outcome();
+        self.unanswered.retain_mut(|(sent, copy)| {
+            let outcome = copy.now_or_never();
             match outcome {
                 None => self.refusing.insert(sent.1),
                 Some(Ok(())) => self.confirmed.insert(*sent) | slow.insert(sent.1),
@@ -270,7 +285,7 @@ impl DeadLetterForwarder<'_> {
     ) -> Vec<LetterOutcome> {
         let service = &self.led.served.service;
         let keeps_unroutable = service.topology(|it| it.keeps_unroutable_letters(queue));
-        let mut tickets = Vec::new();
+        let mut copies = Vec::new();
         let mut outcomes = vec![Ok(None); letters.len()];
         let until = Instant::now() + CONFIRM_WAIT_MAX;
         for (index, letter) in letters.iter().enumerate() {
@@ -286,62 +301,45 @@ impl DeadLetterForwarder<'_> {
                     if self.confirmed.contains(&sent) {
                         continue;
                     }
-                    let ticket = match self.send(queue, target, &mut publication, until).await {
-                        Ok(ticket) => ticket,
-                        Err(refused) => {
-                            self.refusing.insert(sent.1);
-                            outcomes[index] = outcomes[index].clone().and(Err(refused));
-                            continue;
-                        }
+                    let allowed = match self.refusing.contains(&target.number) {
+                        true => Err(QueueError::unavailable(format!(
+                            "{} has not taken an earlier letter",
+                            target.path()
+                        ))),
+                        false => service.check_dead_letter(queue, &target),
                     };
-                    if doubted.remove(&sent.1) {
-                        self.note(sent, ticket, until, &mut outcomes[index]).await;
-                    } else {
-                        tickets.push((index, sent, ticket));
+                    if let Err(refused) = allowed {
+                        self.refusing.insert(target.number);
+                        outcomes[index] = outcomes[index].clone().and(Err(refused));
+                        continue;
+                    }
+                    publication.queues = vec![target];
+                    let (copy, is_queued) =
+                        send(service.clone(), publication.clone(), until, self.parked).await;
+                    match doubted.remove(&sent.1) || !is_queued {
+                        true => self.note(sent, copy, until, &mut outcomes[index]).await,
+                        false => copies.push((index, sent, copy)),
                     }
                 }
             }
         }
         let until = Instant::now() + CONFIRM_WAIT_MAX;
-        for (index, sent, ticket) in tickets {
-            self.note(sent, ticket, until, &mut outcomes[index]).await;
+        for (index, sent, copy) in copies {
+            self.note(sent, copy, until, &mut outcomes[index]).await;
         }
         outcomes
-    }
-
-    /// Queues one copy for writing. After an error it is not written.
-    async fn send(
-        &self,
-        queue: &QueueDefinition,
-        target: Arc<QueueDefinition>,
-        copy: &mut Publication,
-        until: Instant,
-    ) -> Result<PublishTicket, QueueError> {
-        let service = &self.led.served.service;
-        let is_behind =
-            || QueueError::unavailable(format!("{} has not taken earlier messages", target.path()));
-        if self.refusing.contains(&target.number) {
-            return Err(is_behind());
-        }
-        service.check_dead_letter(queue, &target)?;
-        copy.queues = vec![target.clone()];
-        // It waits for memory. Unconstrained, or yielding to other tasks would pass for that.
-        let queued = service.publish_as(SpacePriority::Forwarding, std::slice::from_ref(copy));
-        timeout_at(until, unconstrained(queued))
-            .await
-            .map_err(|_| is_behind())
     }
 
     async fn note(
         &mut self,
         sent: (MessageId, QueueNumber),
-        ticket: PublishTicket,
+        mut copy: PendingCopy,
         until: Instant,
         outcome: &mut LetterOutcome,
     ) {
-        let stored = timeout_at(until, ticket.wait()).await;
+        let stored = timeout_at(until, &mut copy).await;
         let stored = stored.unwrap_or_else(|_| {
-            self.unanswered.push((sent, ticket));
+            self.unanswered.push((sent, copy));
             Err(QueueError::unavailable("a target has not answered yet"))
         });
         match stored {
@@ -363,7 +361,7 @@ impl DeadLetterForwarder<'_> {
 
     /// Writes to a share group's dead-letter topic. Returns each letter's outcome.
     async fn append(
-        &self,
+        &mut self,
         queue: &QueueDefinition,
         topic: &TopicName,
         copies_record: bool,
@@ -408,6 +406,29 @@ impl DeadLetterForwarder<'_> {
             _ => Ok(outcomes),
         }
     }
+}
+
+/// Also returns whether the copy was queued for writing in time. If not, it keeps its turn in the wait for memory.
+async fn send(
+    service: Arc<QueueService>,
+    copy: Publication,
+    until: Instant,
+    parked: &Arc<Semaphore>,
+) -> (PendingCopy, bool) {
+    let queuing = async move { service.publish_as(SpacePriority::Forwarding, &[copy]).await };
+    // Otherwise yielding to other tasks would pass for waiting.
+    let mut queuing = unconstrained(queuing).boxed();
+    if let Ok(ticket) = timeout_at(until, &mut queuing).await {
+        return (async move { ticket.wait().await }.boxed(), true);
+    }
+    let slot = parked.clone().try_acquire_owned();
+    let late = async move {
+        let slot = slot.map_err(|_| QueueError::unavailable("a target has no memory left"))?;
+        let ticket = queuing.await;
+        drop(slot);
+        ticket.wait().await
+    };
+    (late.boxed(), false)
 }
 
 fn no_route() -> QueueError {

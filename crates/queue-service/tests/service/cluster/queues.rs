@@ -114,3 +114,18 @@ async fn an_orderly_shutdown_returns_held_messages_at_once() {
     let again = timeout(Duration::from_secs(6), staying.take(1, LeaseTerm::Session));
     assert_eq!(bodies(&again.await.expect("the session has ended")), ["m0"]);
 }
+
+#[tokio::test]
+async fn a_consumer_of_a_window_that_cannot_read_its_messages_ends_when_its_broker_is_cut_off() {
+    let stage = Stage::of(3).await;
+    stage.create(0, "t", 1, 1).await;
+    let lost = (stage.leader("t").await + 1) % 3;
+    let over = [("x-strandline-topic", "t".into())];
+    let queue = TestQueue::declare(stage.queues(lost), "q", &over).await;
+    queue.publish(&numbered(&"x".repeat(600_000), 4)).await;
+    let mut subscription = queue.subscribe(10).await;
+    receive(&mut subscription, 1).await;
+    stage.cut_off(lost);
+    let ended = timeout(PATIENCE, subscription.next(1, 1)).await;
+    assert_eq!(ended.unwrap().err(), Some(QueueError::SessionLost));
+}

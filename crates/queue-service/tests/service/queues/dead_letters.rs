@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_fixture::{PATIENCE, Stage, Warnings, eventually, numbered, start};
+use broker_fixture::{
+    PATIENCE, Stage, Warnings, eventually, numbered, settings, start, start_with,
+};
 use model::GroupId;
 use model::batch::RecordHeader;
 use queue_service::{
@@ -117,6 +119,34 @@ async fn letters_pass_those_for_many_targets_whose_log_has_no_memory_left() {
     pass(&relay, "free", "passes").await;
     let passed = timeout(Duration::from_secs(15), free.consume(1)).await;
     assert_eq!(passed.unwrap(), ["passes"]);
+}
+
+#[tokio::test]
+async fn a_letter_gets_its_turn_among_publishers_that_wait_long_for_memory() {
+    let (disk, mut settings) = (SimulatedDisk::new(1), settings());
+    settings.produce_bytes_in_flight_max = 32 << 10;
+    let node = start_with(disk.mount(), settings).await.unwrap();
+    let busy = TestQueue::declare(&node.queues, "busy", &[]).await;
+    let target = TestQueue::declare(&node.queues, "target", &[]).await;
+    let relay = relay(&node.queues, "relay", &[]).await;
+    // One message fits at a time, so a turn comes after 2 s.
+    let body = ["x".repeat(20 << 10)];
+    disk.delay_syncs(Duration::from_millis(50));
+    let publishers = (0..40).map(async |_| {
+        loop {
+            busy.publish(&body).await;
+        }
+    });
+    let forwarded = async {
+        pass(&relay, "target", &body[0]).await;
+        target.reaches((1, 0, 0)).await;
+    };
+    tokio::select! {
+        _ = futures_util::future::join_all(publishers) => {}
+        () = forwarded => {}
+    }
+    disk.delay_syncs(Duration::ZERO);
+    node.stop().await;
 }
 
 #[tokio::test]
