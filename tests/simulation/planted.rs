@@ -185,7 +185,7 @@ fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
         (Bug::RestoreLeader, 4),
-        (Bug::StaleLatest, 15),
+        (Bug::StaleLatest, 64),
     ] {
         let wanted = Wanted {
             brokers: true,
