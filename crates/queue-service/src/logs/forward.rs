@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, ready};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use model::batch::RecordHeader;
@@ -14,6 +14,7 @@ use queues::{
     DeathReason, DropReason, MessageId, MessageRun, OperationReply, QueueEngine, QueueNumber,
     QueueOperation,
 };
+use replication::process::spawn;
 use tokio::sync::Semaphore;
 use tokio::task::unconstrained;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -285,7 +286,7 @@ impl DeadLetterForwarder<'_> {
     ) -> Vec<LetterOutcome> {
         let service = &self.led.served.service;
         let keeps_unroutable = service.topology(|it| it.keeps_unroutable_letters(queue));
-        let mut copies = Vec::new();
+        let (mut copies, mut sent_to) = (Vec::new(), BTreeSet::new());
         let mut outcomes = vec![Ok(None); letters.len()];
         let until = Instant::now() + CONFIRM_WAIT_MAX;
         for (index, letter) in letters.iter().enumerate() {
@@ -314,8 +315,10 @@ impl DeadLetterForwarder<'_> {
                         continue;
                     }
                     publication.queues = vec![target];
+                    // It would overtake an earlier copy that fails while it waits.
+                    let parked = sent_to.insert(sent.1).then_some(self.parked);
                     let (copy, is_queued) =
-                        send(service.clone(), publication.clone(), until, self.parked).await;
+                        send(service.clone(), publication.clone(), until, parked).await;
                     match doubted.remove(&sent.1) || !is_queued {
                         true => self.note(sent, copy, until, &mut outcomes[index]).await,
                         false => copies.push((index, sent, copy)),
@@ -408,12 +411,13 @@ impl DeadLetterForwarder<'_> {
     }
 }
 
-/// Also returns whether the copy was queued for writing in time. If not, it keeps its turn in the wait for memory.
+/// Also returns whether the copy was queued for writing in time. If not, it goes on waiting for memory in a slot of
+/// `parked`, or fails.
 async fn send(
     service: Arc<QueueService>,
     copy: Publication,
     until: Instant,
-    parked: &Arc<Semaphore>,
+    parked: Option<&Arc<Semaphore>>,
 ) -> (PendingCopy, bool) {
     let queuing = async move { service.publish_as(SpacePriority::Forwarding, &[copy]).await };
     // Otherwise yielding to other tasks would pass for waiting.
@@ -421,13 +425,13 @@ async fn send(
     if let Ok(ticket) = timeout_at(until, &mut queuing).await {
         return (async move { ticket.wait().await }.boxed(), true);
     }
-    let slot = parked.clone().try_acquire_owned();
-    let late = async move {
-        let slot = slot.map_err(|_| QueueError::unavailable("a target has no memory left"))?;
-        let ticket = queuing.await;
-        drop(slot);
-        ticket.wait().await
+    let Some(slot) = parked.and_then(|it| it.clone().try_acquire_owned().ok()) else {
+        let refused = QueueError::unavailable("a target has no memory left");
+        return (ready(Err(refused)).boxed(), false);
     };
+    // A task, because memory that is granted to a future is unused until that is polled.
+    let queued = spawn(queuing.inspect(|_| drop(slot)));
+    let late = async move { queued.await.map_err(QueueError::unavailable)?.wait().await };
     (late.boxed(), false)
 }
 

@@ -150,6 +150,35 @@ async fn a_letter_gets_its_turn_among_publishers_that_wait_long_for_memory() {
 }
 
 #[tokio::test]
+async fn a_letter_that_waits_for_memory_does_not_overtake_one_that_is_refused_meanwhile() {
+    let (disk, mut settings) = (SimulatedDisk::new(1), settings());
+    settings.produce_bytes_in_flight_max = 32 << 10;
+    let node = start_with(disk.mount(), settings).await.unwrap();
+    let limited = [
+        ("x-max-length-bytes", number(21_000)),
+        ("x-overflow", "reject-publish".into()),
+    ];
+    let full = TestQueue::declare(&node.queues, "full", &limited).await;
+    let forwards = [
+        ("x-dead-letter-exchange", "".into()),
+        ("x-dead-letter-routing-key", "full".into()),
+    ];
+    let source = TestQueue::declare(&node.queues, "source", &forwards).await;
+    let sent = [2_000, 20_000, 18_000].map(|bytes| "x".repeat(bytes));
+    full.publish(&sent[..1]).await;
+    source.publish(&sent[1..]).await;
+    let held = source.take(2, LeaseTerm::Session).await;
+    // The first letter holds the memory for longer than a step waits.
+    disk.delay_syncs(Duration::from_millis(1300));
+    source.settle(&held, Settlement::Reject).await;
+    // The second of these gets memory only after the letters.
+    source.publish(&sent[1..]).await;
+    disk.delay_syncs(Duration::ZERO);
+    assert!(full.consume(3).await == sent);
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn no_letter_overtakes_a_refused_one_after_the_topology_was_unavailable() {
     let stage = Stage::calm(3).await;
     let limited = [
