@@ -1,47 +1,47 @@
 //! Measures Strandline's performance targets, each against a floor: a minimal baseline from the same run.
 //!
 //! ```sh
-//! cargo run --release -p strandline-benches -- p1          # one target
+//! cargo run --release -p strandline-benches -- bulk-cpu          # one target
 //! cargo run --release -p strandline-benches -- all         # nearly all, in about forty minutes
 //! cargo run --release -p strandline-benches -- all --json  # machine-readable
-//! cargo run --release -p strandline-benches -- kafka --markdown               # against Apache Kafka, in about twenty minutes, as a table
-//! cargo run --release -p strandline-benches -- kafka --before PROGRAM         # and against another build
+//! cargo run --release -p strandline-benches -- one-partition --markdown               # against Apache Kafka, in about twenty minutes, as a table
+//! cargo run --release -p strandline-benches -- one-partition --before PROGRAM         # and against another build
 //! ```
 //!
 //! The broker is the release binary `strand broker`, built by cargo if necessary, in a process of its own on free
 //! loopback ports; its data is in the target directory, on a real disk, and is removed afterwards. `STRAND_BENCH_DATA`
 //! names another directory, to measure another filesystem.
 //!
-//! `kafka` needs Java 17 or newer and Maven, which downloads Apache Kafka into the target directory once.
+//! `one-partition` needs Java 17 or newer and Maven, which downloads Apache Kafka into the target directory once.
 //!
 //! P1, P2, P3, P6, P8 and P17 are measured on the gRPC port and on the Kafka port, in turns.
 //!
 //! | | what is measured | floor, same run | what limits it |
 //! |---|---|---|---|
-//! | `p1` | bulk produce: broker CPU-s per GB, 64 KiB batches, 64 in flight on one connection, page-cache | receive + CRC-32C + `pwrite` | the kernel's writing and receiving |
-//! | `p2` | bulk produce: GB/s over one connection | the same on two threads, overlapped | one core receives and writes; shared processors |
-//! | `p3` | instructions per batch, 655 records against 1 of the same bytes | one record | must not depend on records |
-//! | `p4` | durable produce, 1 KiB: 64 streams of one in flight, one stream of 64 | bare group commit, 64 callers | the time of a sync, wake-ups |
-//! | `p5` | durable produce, 64 partitions at a fixed rate, p99 from when a batch was due | one partition | a write per partition, and the journal's sync |
-//! | `p6` | idle acknowledge latency, 1 KiB, page-cache | gRPC: tonic echo; Kafka: TCP echo | wake-ups between processors; the tasks that a batch goes through |
-//! | `p7` | quorum fsync on three brokers: p50 of one in flight; CPU | round trip + local durable commit; one broker | two syncs at a time, wake-ups of five processes |
-//! | `p8` | catch-up fetch: broker CPU-s per GB | `sendfile`; gRPC: tonic server stream | gRPC: the copy from the map into the socket; Kafka: a round trip and mapped pages |
-//! | `p9` | resident memory of an empty broker at rest | – | the program's own pages, tables of its libraries |
-//! | `p10` | start to first acknowledged record; after `kill -9` | start of a process | syncs of new files; the tail's scan |
-//! | `p11` | leader killed to next acknowledge | the election timeout | the time until a follower starts an election |
-//! | `p12` | the rate over 1,000 partitions, three brokers | over 10 | a batch per write and per peer frame |
-//! | `kafka` | P13, P14: the same loads on Apache Kafka; a lone 1 KiB batch | Kafka; a bare sink | the broker's own work on a request |
-//! | `p15` | produce at 100 MB/s while segments are sealed, deleted, scrubbed: p99.9; topics created meanwhile | undisturbed | the disk, which all share |
-//! | `p16` | durable produce over 1,000 partitions, syncs of 2 ms more: p99, syncs, CPU | one partition | a write per partition, and the journal's sync |
-//! | `p17` | reading 1,000 partitions from start to end | one partition | many small runs |
-//! | `rest` | 10,000 idle partitions on three brokers: memory, CPU, waking, elections, a start | no partition | the syncs of votes and term tables |
+//! | `bulk-cpu` | bulk produce: broker CPU-s per GB, 64 KiB batches, 64 in flight on one connection, page-cache | receive + CRC-32C + `pwrite` | the kernel's writing and receiving |
+//! | `bulk-throughput` | bulk produce: GB/s over one connection | the same on two threads, overlapped | one core receives and writes; shared processors |
+//! | `instructions` | instructions per batch, 655 records against 1 of the same bytes | one record | must not depend on records |
+//! | `durable` | durable produce, 1 KiB: 64 streams of one in flight, one stream of 64 | bare group commit, 64 callers | the time of a sync, wake-ups |
+//! | `durable-partitions` | durable produce, 64 partitions at a fixed rate, p99 from when a batch was due | one partition | a write per partition, and the journal's sync |
+//! | `idle-latency` | idle acknowledge latency, 1 KiB, page-cache | gRPC: tonic echo; Kafka: TCP echo | wake-ups between processors; the tasks that a batch goes through |
+//! | `quorum` | quorum fsync on three brokers: p50 of one in flight; CPU | round trip + local durable commit; one broker | two syncs at a time, wake-ups of five processes |
+//! | `catch-up` | catch-up fetch: broker CPU-s per GB | `sendfile`; gRPC: tonic server stream | gRPC: the copy from the map into the socket; Kafka: a round trip and mapped pages |
+//! | `memory` | resident memory of an empty broker at rest | – | the program's own pages, tables of its libraries |
+//! | `start` | start to first acknowledged record; after `kill -9` | start of a process | syncs of new files; the tail's scan |
+//! | `failover` | leader killed to next acknowledge | the election timeout | the time until a follower starts an election |
+//! | `many-partitions` | the rate over 1,000 partitions, three brokers | over 10 | a batch per write and per peer frame |
+//! | `one-partition` | P13, P14: the same loads on Apache Kafka; a lone 1 KiB batch | Kafka; a bare sink | the broker's own work on a request |
+//! | `disturbed` | produce at 100 MB/s while segments are sealed, deleted, scrubbed: p99.9; topics created meanwhile | undisturbed | the disk, which all share |
+//! | `slow-disk` | durable produce over 1,000 partitions, syncs of 2 ms more: p99, syncs, CPU | one partition | a write per partition, and the journal's sync |
+//! | `spread-reads` | reading 1,000 partitions from start to end | one partition | many small runs |
+//! | `hibernation` | 10,000 idle partitions on three brokers: memory, CPU, waking, elections, a start | no partition | the syncs of votes and term tables |
 //! | `profile` | a lone and a bulk batch on the Kafka port, hop by hop | a bare sink | – |
 //! | `client` | the Rust client: records/s in and out, p50 from end to end | the bare API | encoding and decoding batches |
 //! | `groups` | durable commits/s; rebalances of 100 members and 1,000 partitions | – | a sync per round of commits; the members' round trips |
 //! | `tls` | produce and fetch with 100,000 rules, over plaintext and TLS: CPU, throughput | an open broker without a key | encryption at both ends; no `sendfile` |
 //! | `tls-peers` | P7's loads and bulk produce with TLS between three brokers | three without a key | each batch is encrypted and decrypted twice |
 //! | `handshakes` | connections of one call: TLS, login by certificate, by password | plaintext | key exchange and signatures; PBKDF2 |
-//! | `check` | an uncached access check with 100,000 rules; their memory | 10 rules | cache misses |
+//! | `access-check` | an uncached access check with 100,000 rules; their memory | 10 rules | cache misses |
 //! | `queue-cost` | catch-up fetch of a topic written beside a busy window: GB/s, CPU, log bytes | the same batches without a queue | a run of batches ends at each command |
 //! | `queues` | one queue with confirms and acknowledgements: rate, CPU, latency | RabbitMQ, LavinMQ, NATS JetStream | – |
 //! | `deep-queue` | ten million messages: memory, restarts, a new leader, a neighbour's p99, disk | the empty queue | – |
@@ -50,15 +50,15 @@
 //! | `console-lists` | the console's pages with 10,000 topics and groups: time, size; idle CPU and memory | `/healthz` | – |
 //! | `console-load` | produce at a fixed rate beside live readers, idle tabs and searches: p50, p99; `/healthz` | nobody looking | – |
 //! | `versus` | the loads of P1, P4 and P6 in short passes | the build that `--before` names | – |
-//! | `aa` | P1's floor against itself | the same | how far noise alone moves a ratio |
-//! | `micro` | the storage in this process | bare system calls | – |
+//! | `noise` | P1's floor against itself | the same | how far noise alone moves a ratio |
+//! | `storage` | the storage in this process | bare system calls | – |
 //! | `floors` | the floors without a broker | – | – |
 //!
 //! # How to read it
 //! - Only ratios mean anything on a shared machine, and only those taken in one run. Subjects take turns (A B, B A,
 //!   A B …); the first round is discarded; the ratio is the median of the per-round ratios. It is followed by
 //!   the minimum, the maximum and the 95 % confidence interval of the median (bootstrap).
-//! - `aa` shows the noise between two identical subjects. Smaller differences are not significant.
+//! - `noise` shows the noise between two identical subjects. Smaller differences are not significant.
 //! - CPU time is the server's process alone, user and system, by the kernel's scheduler. What the kernel does on its
 //!   own threads (page writeback) is not counted.
 //! - With all processors, broker and load generator disturb each other's caches and wake each other across

@@ -38,7 +38,7 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) rate: Option<f64>,
 
-    /// Number of partitions, with three replicas each, for P12 (default: 1,000) and `rest` (default: 10,000).
+    /// Number of partitions, with three replicas each, for P12 (default: 1,000) and `hibernation` (default: 10,000).
     #[arg(long)]
     pub(crate) partitions: Option<usize>,
 
@@ -50,11 +50,11 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 10.0)]
     pub(crate) gigabytes: f64,
 
-    /// A second broker binary to compare with in the targets `kafka` and `versus`.
+    /// A second broker binary to compare with in the targets `one-partition` and `versus`.
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) before: Option<PathBuf>,
 
-    /// Apache Kafka version for the target `kafka`.
+    /// Apache Kafka version for the target `one-partition`.
     #[arg(long, value_name = "VERSION", default_value = "4.4.0")]
     pub(crate) kafka_version: String,
 
@@ -99,39 +99,56 @@ pub(crate) struct Options {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Target {
     /// Broker CPU of bulk produce.
-    P1,
+    #[value(alias = "p1")]
+    BulkCpu,
     /// Throughput of bulk produce.
-    P2,
+    #[value(alias = "p2")]
+    BulkThroughput,
     /// Instructions per batch, many records against one.
-    P3,
+    #[value(alias = "p3")]
+    Instructions,
     /// Durable produce, one partition.
-    P4,
+    #[value(alias = "p4")]
+    Durable,
     /// Durable produce, 64 partitions at a fixed rate.
-    P5,
+    #[value(alias = "p5")]
+    DurablePartitions,
     /// Idle acknowledge latency.
-    P6,
+    #[value(alias = "p6")]
+    IdleLatency,
     /// Three brokers, quorum fsync.
-    P7,
+    #[value(alias = "p7")]
+    Quorum,
     /// Broker CPU of catch-up fetch.
-    P8,
+    #[value(alias = "p8")]
+    CatchUp,
     /// Resident memory at rest.
-    P9,
+    #[value(alias = "p9")]
+    Memory,
     /// Start to first acknowledged record, and after `kill -9`.
-    P10,
+    #[value(alias = "p10")]
+    Start,
     /// Time from killing the leader of three brokers to the next acknowledgement.
-    P11,
+    #[value(alias = "p11")]
+    Failover,
     /// The same total rate over 10 and 1,000 partitions of three replicas.
-    P12,
+    #[value(alias = "p12")]
+    ManyPartitions,
     /// P13 and P14: the same loads on Apache Kafka. Needs Java and Maven.
-    Kafka,
+    #[value(alias = "kafka")]
+    OnePartition,
     /// Produce while segments are sealed, deleted and scrubbed.
-    P15,
+    #[value(alias = "p15")]
+    Disturbed,
     /// Durable produce over 1,000 partitions, on a slow disk.
-    P16,
+    #[value(alias = "p16")]
+    SlowDisk,
     /// Reading 1,000 partitions.
-    P17,
+    #[value(alias = "p17")]
+    SpreadReads,
     /// 10,000 idle partitions of three replicas: memory, CPU, wake-up, elections, restart.
-    Rest,
+    #[value(alias = "rest")]
+    Hibernation,
     /// CPU time of a single and of a bulk batch, by stage. Needs perf.
     Profile,
     /// The Rust client against the bare gRPC API.
@@ -145,7 +162,8 @@ pub(crate) enum Target {
     /// New connections: plaintext, TLS, and logins by certificate and by password.
     Handshakes,
     /// Time of an uncached access check, and memory of 100,000 rules.
-    Check,
+    #[value(alias = "check")]
+    AccessCheck,
     /// Catch-up fetch of a topic with queue commands in its log, against one without.
     QueueCost,
     /// One queue, against RabbitMQ, LavinMQ and NATS JetStream where they are installed.
@@ -163,12 +181,14 @@ pub(crate) enum Target {
     /// The loads of P1, P4 and P6, against the build that --before names.
     Versus,
     /// A floor against itself, to show this machine's current noise.
-    Aa,
+    #[value(alias = "aa")]
+    Noise,
     /// The storage alone, in this process, against bare system calls.
-    Micro,
+    #[value(alias = "micro")]
+    Storage,
     /// The floors alone, without a broker.
     Floors,
-    /// All targets except `floors`, `kafka`, `profile` and `versus`.
+    /// All targets except `floors`, `one-partition`, `profile` and `versus`.
     All,
 }
 
@@ -182,13 +202,28 @@ impl Target {
         all.filter(|target| {
             !matches!(
                 target,
-                Self::All | Self::Floors | Self::Kafka | Self::Profile | Self::Versus
+                Self::All | Self::Floors | Self::OnePartition | Self::Profile | Self::Versus
             )
         })
         .collect()
     }
 
     pub(crate) fn needs_broker(self) -> bool {
-        !matches!(self, Self::Aa | Self::Micro | Self::Floors)
+        !matches!(self, Self::Noise | Self::Storage | Self::Floors)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_former_names_still_select_their_targets() {
+        let numbered = (1..=12).chain(15..=17).map(|number| format!("p{number}"));
+        let named = ["kafka", "rest", "check", "aa", "micro"].map(str::to_owned);
+        for name in numbered.chain(named) {
+            assert!(Target::from_str(&name, false).is_ok(), "{name}");
+        }
+        assert_eq!(Target::from_str("p4", false), Ok(Target::Durable));
     }
 }
