@@ -1,4 +1,4 @@
-//! Runs Apache Kafka as one combined controller and broker, on free loopback ports.
+//! Runs Apache Kafka as nodes that are both controller and broker, on free loopback ports.
 //!
 //! The JVM options are those of `kafka-server-start.sh`, the settings those of the release's `server.properties`. Maven
 //! downloads the jars once.
@@ -18,12 +18,12 @@ use anyhow::{Context, Result, ensure};
 
 use crate::cluster::free_ports;
 use crate::harness::Child;
-use crate::kafka_topics::is_ready;
+use crate::kafka_topics::listed_brokers;
 
 use jars::jars;
 
-/// From Kafka 4's `kafka-server-start.sh` and `kafka-run-class.sh`, except that only warnings are logged.
-const JVM_OPTIONS: [&str; 9] = [
+/// From Kafka 4's `kafka-server-start.sh` and `kafka-run-class.sh`.
+const JVM_OPTIONS: [&str; 8] = [
     "-Xmx1G",
     "-Xms1G",
     "-server",
@@ -32,13 +32,11 @@ const JVM_OPTIONS: [&str; 9] = [
     "-XX:InitiatingHeapOccupancyPercent=35",
     "-XX:+ExplicitGCInvokesConcurrent",
     "-Djava.awt.headless=true",
-    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 ];
 
 /// From the release's `config/server.properties`, without addresses and paths.
 const SETTINGS: &str = "\
 process.roles=broker,controller
-node.id=1
 inter.broker.listener.name=PLAINTEXT
 controller.listener.names=CONTROLLER
 listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
@@ -85,42 +83,57 @@ impl ApacheKafka {
         format!("Apache Kafka {} on Java {}", self.version, self.java)
     }
 
-    /// Starts Kafka on an empty data directory and waits until its client port responds.
-    pub(crate) fn start(&self, data: &Path) -> Result<(Child, SocketAddr)> {
-        let ports = free_ports(2)?;
-        let (clients, controller) = (ports[0], ports[1]);
-        let settings = data.with_extension("properties");
-        let locations = format!(
-            "listeners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{controller}\n\
-             advertised.listeners=PLAINTEXT://127.0.0.1:{clients}\n\
-             controller.quorum.bootstrap.servers=127.0.0.1:{controller}\n\
-             log.dirs={}\n",
-            data.display()
-        );
-        fs::write(&settings, format!("{SETTINGS}{locations}"))
-            .context("writing Kafka's settings")?;
-        self.format(&settings)?;
-        let words_path = data.with_extension("log");
-        let words = File::create(&words_path).context("creating a file for Kafka's words")?;
-        let mut command = Command::new("java");
-        command.args(JVM_OPTIONS).arg("-cp").arg(&self.class_path);
-        command.arg("kafka.Kafka").arg(&settings);
-        command.stdout(words.try_clone()?).stderr(words);
-        let child = Child::spawn(&mut command)?;
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, clients));
-        let ready = await_answer(address).with_context(|| {
-            let words = fs::read_to_string(&words_path).unwrap_or_default();
-            format!("starting Kafka; it said: {words}")
-        });
-        ready.map(|()| (child, address))
+    /// `java`, with Kafka's jars on its class path.
+    pub(crate) fn java(&self) -> Command {
+        let mut java = Command::new("java");
+        java.arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn");
+        java.arg("-cp").arg(&self.class_path);
+        java
+    }
+
+    /// Starts a cluster on empty directories in `home`. Returns the first node's address once it lists all nodes.
+    pub(crate) fn start(&self, home: &Path, nodes: usize) -> Result<(Vec<Child>, SocketAddr)> {
+        let ports = free_ports(2 * nodes)?;
+        let (clients, controllers) = ports.split_at(nodes);
+        let voters = controllers.iter().enumerate();
+        let voters: Vec<_> = voters
+            .map(|(id, port)| format!("{id}@127.0.0.1:{port}"))
+            .collect();
+        let log_path = home.join("kafka.log");
+        let log = File::create(&log_path).context("creating Kafka's log file")?;
+        let mut processes = Vec::new();
+        for (id, (client, controller)) in clients.iter().zip(controllers).enumerate() {
+            let data = home.join(format!("kafka-{id}"));
+            let settings = data.with_extension("properties");
+            let text = format!(
+                "{SETTINGS}node.id={id}\n\
+                 listeners=PLAINTEXT://127.0.0.1:{client},CONTROLLER://127.0.0.1:{controller}\n\
+                 advertised.listeners=PLAINTEXT://127.0.0.1:{client}\n\
+                 controller.quorum.voters={}\n\
+                 log.dirs={}\n",
+                voters.join(","),
+                data.display()
+            );
+            fs::write(&settings, text).context("writing Kafka's settings")?;
+            self.format(&settings)?;
+            let mut command = self.java();
+            command.args(JVM_OPTIONS).arg("kafka.Kafka").arg(&settings);
+            command.stdout(log.try_clone()?).stderr(log.try_clone()?);
+            processes.push(Child::spawn(&mut command)?);
+        }
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, clients[0]));
+        await_brokers(address, nodes).with_context(|| {
+            let said = fs::read_to_string(&log_path).unwrap_or_default();
+            format!("starting Kafka; it said: {said}")
+        })?;
+        Ok((processes, address))
     }
 
     /// A data directory must be formatted before the first start.
     fn format(&self, settings: &Path) -> Result<()> {
-        let done = Command::new("java")
-            .arg("-cp")
-            .arg(&self.class_path)
-            .args(["kafka.tools.StorageTool", "format", "--standalone"])
+        let done = self
+            .java()
+            .args(["kafka.tools.StorageTool", "format"])
             .args(["--cluster-id", CLUSTER_ID, "--config"])
             .arg(settings)
             .output()
@@ -137,7 +150,7 @@ fn java_version() -> Result<String> {
     let asked = asked.map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => anyhow::anyhow!(
             "`java` is missing: Apache Kafka 4 needs Java 17 or newer \
-             (Debian, Ubuntu: `apt install openjdk-17-jre-headless maven`)"
+             (Debian, Ubuntu: `apt install openjdk-17-jdk-headless maven`)"
         ),
         _ => anyhow::Error::new(error).context("running `java -version`"),
     })?;
@@ -150,14 +163,16 @@ fn java_version() -> Result<String> {
     Ok(version.to_owned())
 }
 
-fn await_answer(address: SocketAddr) -> Result<()> {
+fn await_brokers(address: SocketAddr, nodes: usize) -> Result<()> {
     let deadline = Instant::now() + READY_WITHIN;
     loop {
-        match is_ready(address) {
-            Ok(true) => return Ok(()),
+        match listed_brokers(address) {
+            Ok(listed) if listed == nodes => return Ok(()),
             answer if Instant::now() >= deadline => {
-                answer?;
-                anyhow::bail!("it lists no broker after {READY_WITHIN:?}");
+                anyhow::bail!(
+                    "it lists {} of {nodes} brokers after {READY_WITHIN:?}",
+                    answer?
+                );
             }
             _ => thread::sleep(POLL_INTERVAL),
         }

@@ -11,7 +11,7 @@ use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::{CreateTopicRequest, DescribeClusterRequest, GetTopicRequest};
 
 use crate::broker::{Broker, Durability, LISTENERS, PEER_LISTENER, connected, with_topics};
-use crate::harness::{Pass, profile_if_asked};
+use crate::harness::{Pass, measure_processes};
 
 /// The number of brokers, and the replication factor.
 pub(crate) const BROKERS: usize = 3;
@@ -150,12 +150,7 @@ impl Cluster {
 
     /// Runs a load and adds the CPU time of all brokers to the result.
     pub(crate) fn measure(&self, load: impl FnOnce() -> Result<Pass>) -> Result<Pass> {
-        profile_if_asked(&self.process_ids(), || {
-            let before = self.cpu_seconds()?;
-            let mut pass = load()?;
-            pass.server_cpu_seconds = self.cpu_seconds()? - before;
-            Ok(pass)
-        })
+        measure_processes(&self.process_ids(), load)
     }
 
     /// Total CPU seconds of the running brokers so far.

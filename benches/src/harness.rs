@@ -16,7 +16,7 @@ mod slow_disk;
 mod statistics;
 
 pub(crate) use alternation::{Rounds, Subject, alternate, take_turns};
-pub(crate) use child::{Child, announce, exit_with_parent};
+pub(crate) use child::{Child, announce, exit_with_parent, measure_processes};
 pub(crate) use figure::{Bound, Figure, print_json, print_table};
 pub(crate) use hops::{HOPS, profile, profile_every_pass, profile_if_asked};
 pub(crate) use latency::Latencies;

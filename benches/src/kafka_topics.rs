@@ -1,5 +1,6 @@
 //! Creates topics over the Kafka protocol, with the same request for every kind of broker.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -13,19 +14,24 @@ use kafka_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, Meta
 use crate::wire::KafkaConnection;
 
 /// Timeout for a new partition's leader election.
-const LED_WITHIN: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const LED_WITHIN: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Creates a topic of one partition, and waits until it has a leader.
-pub(crate) fn create_topic(server: SocketAddr, name: &str, configs: &[(&str, &str)]) -> Result<()> {
+/// Creates a topic with a replica on every broker, and waits until each partition has a leader.
+pub(crate) fn create_topic(
+    server: SocketAddr,
+    name: &str,
+    partitions: usize,
+    configs: &[(&str, &str)],
+) -> Result<()> {
     let config = |(name, value): &(&str, &str)| CreatableTopicConfig {
         name: (*name).to_owned(),
         value: Some((*value).to_owned()),
     };
     let topic = CreatableTopic {
         name: name.to_owned(),
-        num_partitions: 1,
-        replication_factor: 1,
+        num_partitions: i32::try_from(partitions)?,
+        replication_factor: i16::try_from(listed_brokers(server)?)?,
         configs: configs.iter().map(config).collect(),
         ..CreatableTopic::default()
     };
@@ -38,7 +44,7 @@ pub(crate) fn create_topic(server: SocketAddr, name: &str, configs: &[(&str, &st
     let (code, message) = (result.error_code, &result.error_message);
     ensure!(code == 0, "cannot create {name}: error {code} {message:?}");
     let deadline = Instant::now() + LED_WITHIN;
-    while !is_led(&metadata(&mut broker, name)?) {
+    while leaders(server, name).is_err() {
         if Instant::now() >= deadline {
             bail!("{name} has no leader within {LED_WITHIN:?}");
         }
@@ -47,14 +53,14 @@ pub(crate) fn create_topic(server: SocketAddr, name: &str, configs: &[(&str, &st
     Ok(())
 }
 
-/// Whether the server's metadata response lists at least one broker.
-pub(crate) fn is_ready(server: SocketAddr) -> Result<bool> {
+/// The number of brokers in the server's metadata response.
+pub(crate) fn listed_brokers(server: SocketAddr) -> Result<usize> {
     let request = MetadataRequest {
         topics: Some(Vec::new()),
         ..MetadataRequest::default()
     };
     let answer = KafkaConnection::open(server)?.call(&request)?;
-    Ok(!answer.brokers.is_empty())
+    Ok(answer.brokers.len())
 }
 
 fn metadata(broker: &mut KafkaConnection, topic: &str) -> Result<MetadataResponse> {
@@ -69,8 +75,21 @@ fn metadata(broker: &mut KafkaConnection, topic: &str) -> Result<MetadataRespons
     })
 }
 
-fn is_led(metadata: &MetadataResponse) -> bool {
-    let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
-    let mut led = partitions.map(|partition| partition.error_code == 0 && partition.leader_id >= 0);
-    led.next().unwrap_or(false)
+/// The partitions that each leader's address leads. Fails if one has no leader.
+pub(crate) fn leaders(server: SocketAddr, topic: &str) -> Result<BTreeMap<SocketAddr, Vec<i32>>> {
+    let answer = metadata(&mut KafkaConnection::open(server)?, topic)?;
+    let mut led = BTreeMap::<_, Vec<_>>::new();
+    for partition in answer.topics.iter().flat_map(|topic| &topic.partitions) {
+        let leader = answer
+            .brokers
+            .iter()
+            .find(|it| it.node_id == partition.leader_id);
+        let leader = leader.with_context(|| format!("a partition of {topic} has no leader"))?;
+        let address = SocketAddr::new(server.ip(), u16::try_from(leader.port)?);
+        led.entry(address)
+            .or_default()
+            .push(partition.partition_index);
+    }
+    ensure!(!led.is_empty(), "{topic} is not listed");
+    Ok(led)
 }

@@ -7,12 +7,14 @@ mod kafka_clients;
 mod kafka_consumer;
 mod kafka_open_loop;
 mod kafka_producer;
+mod keyed;
 mod one_batch;
 mod open_loop;
 mod protocol;
 mod queue;
 mod raw_tcp;
 mod subscriber;
+mod tailing;
 mod through;
 
 pub(crate) use batches::{ORDER_TEXT, batch_of, encoded_batch, order_batch, produce_frame};
@@ -20,14 +22,16 @@ pub(crate) use closed_loop::{ClosedLoop, Until};
 pub(crate) use connects::Connects;
 pub(crate) use kafka_clients::KafkaClients;
 pub(crate) use kafka_open_loop::KafkaOpenLoop;
+pub(crate) use keyed::KeyedProducer;
 pub(crate) use one_batch::acknowledged;
 pub(crate) use open_loop::OpenLoop;
 pub(crate) use protocol::{CatchUp, Producer, Protocol};
 pub(crate) use queue::{
     AmqpPublisher, BusyWindow, QueueAt, QueueProtocol, SMALL_BYTES, Tally, WINDOW, consume,
-    create_work_queue, first_delivery, publish,
+    create_work_queue, first_delivery, get_each, large_messages, publish, request_and_reply,
 };
 pub(crate) use raw_tcp::{raw_ping_pong, receive_all, send_batches};
+pub(crate) use tailing::TailingClients;
 pub(crate) use through::through;
 
 use std::future::Future;

@@ -24,8 +24,8 @@ pub(crate) struct Options {
     #[arg(long, conflicts_with = "json")]
     pub(crate) markdown: bool,
 
-    /// Number of measured rounds; the median is reported. A warm-up round runs first. Default: 7; 3 for `queue-cost`
-    /// and `queues`.
+    /// Number of measured rounds; the median is reported. A warm-up round runs first. Default: 7; 3 beside a peer,
+    /// and for `queue-cost` and `quiet-partitions`.
     #[arg(long)]
     pub(crate) rounds: Option<usize>,
 
@@ -50,15 +50,15 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 10.0)]
     pub(crate) gigabytes: f64,
 
-    /// A second broker binary to compare with in the targets `one-partition` and `versus`.
+    /// A second broker binary to compare with in `versus`, and beside Apache Kafka or RabbitMQ 4.
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) before: Option<PathBuf>,
 
-    /// Apache Kafka version for the target `one-partition`.
+    /// The version of Apache Kafka to compare with.
     #[arg(long, value_name = "VERSION", default_value = "4.4.0")]
     pub(crate) kafka_version: String,
 
-    /// How long each pass of `queues` publishes.
+    /// How long each pass of `queues` and `rabbitmq` publishes.
     #[arg(long, default_value_t = 1.0)]
     pub(crate) seconds: f64,
 
@@ -134,9 +134,19 @@ pub(crate) enum Target {
     /// The same total rate over 10 and 1,000 partitions of three replicas.
     #[value(alias = "p12")]
     ManyPartitions,
-    /// P13 and P14: the same loads on Apache Kafka. Needs Java and Maven.
+    /// Large and small batches to one partition, beside Apache Kafka. Needs Java and Maven.
     #[value(alias = "kafka")]
     OnePartition,
+    /// A producer with keys over 100 and 1,000 partitions, beside Apache Kafka. Needs Java and Maven.
+    Keyed,
+    /// The same on three brokers.
+    KeyedCluster,
+    /// A Java consumer that follows 1,000 partitions, beside Apache Kafka. Needs a JDK and Maven.
+    Tailing,
+    /// CPU of three brokers with 100 partitions that are written once a second.
+    QuietPartitions,
+    /// Request and reply, single workers, large and pipelined messages, beside RabbitMQ 4. Needs micromamba.
+    Rabbitmq,
     /// Produce while segments are sealed, deleted and scrubbed.
     #[value(alias = "p15")]
     Disturbed,
@@ -188,7 +198,7 @@ pub(crate) enum Target {
     Storage,
     /// The floors alone, without a broker.
     Floors,
-    /// All targets except `floors`, `one-partition`, `profile` and `versus`.
+    /// All targets except `floors`, `profile`, `versus`, and those that need Apache Kafka or RabbitMQ.
     All,
 }
 
@@ -202,7 +212,15 @@ impl Target {
         all.filter(|target| {
             !matches!(
                 target,
-                Self::All | Self::Floors | Self::OnePartition | Self::Profile | Self::Versus
+                Self::All
+                    | Self::Floors
+                    | Self::OnePartition
+                    | Self::Keyed
+                    | Self::KeyedCluster
+                    | Self::Tailing
+                    | Self::Rabbitmq
+                    | Self::Profile
+                    | Self::Versus
             )
         })
         .collect()

@@ -12,11 +12,13 @@ use anyhow::{Context, Result, ensure};
 
 use crate::broker::Durability;
 use crate::cluster::free_ports;
-use crate::harness::Child;
+use crate::harness::{Child, target_directory};
 
 const READY_WITHIN: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// The version that the target `rabbitmq` compares with.
+pub(crate) const RABBITMQ_VERSION: &str = "4.2.5";
 /// The script behind Debian's wrapper, which would switch to the system's user and directories.
 const DEBIAN_RABBITMQ: &str = "/usr/lib/rabbitmq/bin/rabbitmq-server";
 /// Raises the flow control above the publisher's window; by default a quorum queue accepts 32 messages at a time.
@@ -34,6 +36,32 @@ pub(crate) struct Rival {
 pub(crate) fn rabbitmq_program() -> Option<PathBuf> {
     let debian = Some(PathBuf::from(DEBIAN_RABBITMQ)).filter(|path| path.is_file());
     debian.or_else(|| on_path("rabbitmq-server"))
+}
+
+/// RabbitMQ 4's start script. micromamba installs it from conda-forge into the target directory once.
+pub(crate) fn rabbitmq_4() -> Result<PathBuf> {
+    let prefix = target_directory()?.join(format!("rabbitmq-{RABBITMQ_VERSION}"));
+    let marker = prefix.join("installed");
+    if !marker.exists() {
+        let done = Command::new("micromamba")
+            .args([
+                "create",
+                "--quiet",
+                "--yes",
+                "--override-channels",
+                "--channel",
+                "conda-forge",
+                "--prefix",
+            ])
+            .arg(&prefix)
+            .args([&format!("rabbitmq-server={RABBITMQ_VERSION}"), "erlang=27"])
+            .output()
+            .context("running micromamba, which installs RabbitMQ 4; put it on PATH")?;
+        let said = String::from_utf8_lossy(&done.stderr);
+        ensure!(done.status.success(), "RabbitMQ is not installed: {said}");
+        fs::write(marker, "")?;
+    }
+    Ok(prefix.join("lib/rabbitmq/sbin/rabbitmq-server"))
 }
 
 /// Finds a program on `PATH`.
@@ -60,9 +88,14 @@ impl Rival {
         fs::create_dir_all(home)?;
         let ports = free_ports(3)?;
         let (amqp, mapper, distribution) = (ports[0], ports[1], ports[2]);
+        // Erlang is in the same prefix as `lib/rabbitmq/sbin/rabbitmq-server`.
+        let erlang = program.ancestors().nth(4).map(|prefix| prefix.join("bin"));
+        let path = env::var_os("PATH").unwrap_or_default();
+        let path = env::join_paths(erlang.into_iter().chain(env::split_paths(&path)))?;
         // Without this one, Erlang would start a daemon that outlives the benchmark.
         let mut epmd = Command::new("epmd");
-        epmd.args(["-address", "127.0.0.1", "-port", &mapper.to_string()]);
+        epmd.env("PATH", &path)
+            .args(["-address", "127.0.0.1", "-port", &mapper.to_string()]);
         let port_mapper = Self::start(&mut epmd, home, mapper)?.process;
         let settings = format!(
             "listeners.tcp.1 = 127.0.0.1:{amqp}\nvm_memory_high_watermark.relative = 0.6\n"
@@ -83,6 +116,7 @@ impl Rival {
         }
         command
             .env("HOME", home)
+            .env("PATH", &path)
             .env("ERL_EPMD_PORT", mapper.to_string())
             .env("ERL_FLAGS", "-kernel inet_dist_use_interface {127,0,0,1}")
             // Makes the script replace itself with the Erlang VM, so that the child's CPU time is the server's.

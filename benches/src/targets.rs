@@ -1,5 +1,6 @@
 //! The benchmarks, one module per performance target.
 
+mod beside;
 mod bulk_produce;
 mod catch_up;
 mod check;
@@ -23,7 +24,9 @@ mod many_queues;
 mod memory;
 mod queue_cost;
 mod queues;
+mod quiet_partitions;
 mod quorum;
+mod rabbitmq;
 mod spread_appends;
 mod spread_reads;
 mod start;
@@ -46,8 +49,8 @@ pub(crate) struct Setup {
     pub(crate) broker: PathBuf,
     /// The number of measured rounds.
     pub(crate) rounds: usize,
-    /// The same for the targets of queues, which have a lower default.
-    pub(crate) queue_rounds: usize,
+    /// The same for the targets with long rounds, which have a lower default.
+    pub(crate) long_rounds: usize,
     /// Overrides the default batches per second.
     pub(crate) rate: Option<f64>,
     /// Overrides the default number of partitions.
@@ -75,7 +78,10 @@ pub(crate) struct Setup {
 /// Describes the method, for targets whose figures need that explanation.
 pub(crate) fn method(target: Target, setup: &Setup) -> Result<Option<String>> {
     match target {
-        Target::OnePartition => kafka::method(setup).map(Some),
+        Target::Rabbitmq => Ok(Some(rabbitmq::method())),
+        Target::OnePartition | Target::Keyed | Target::KeyedCluster | Target::Tailing => {
+            kafka::method(setup).map(Some)
+        }
         Target::Queues => queues::method(setup).map(Some),
         _ => Ok(None),
     }
@@ -100,6 +106,11 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::SlowDisk => spread_appends::measure(setup),
         Target::SpreadReads => spread_reads::measure(setup),
         Target::OnePartition => kafka::measure(setup),
+        Target::Keyed => kafka::keyed::measure(setup, false),
+        Target::KeyedCluster => kafka::keyed::measure(setup, true),
+        Target::Tailing => kafka::tailing::measure(setup),
+        Target::QuietPartitions => quiet_partitions::measure(setup),
+        Target::Rabbitmq => rabbitmq::measure(setup),
         Target::Hibernation => hibernation::measure(setup),
         Target::Profile => kafka::profile::measure(setup),
         Target::Client => client::measure(setup),

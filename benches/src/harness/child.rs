@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub(crate) struct Child {
     process: process::Child,
     /// Kept open, because printing to a closed pipe would kill the child.
-    _output: Option<BufReader<ChildStdout>>,
+    output: Option<BufReader<ChildStdout>>,
 }
 
 impl Child {
@@ -34,7 +34,7 @@ impl Child {
             .with_context(|| format!("starting {}", command.get_program().display()))?;
         Ok(Self {
             process,
-            _output: None,
+            output: None,
         })
     }
 
@@ -56,7 +56,7 @@ impl Child {
                 bail!("the child ended before it was ready: {status}");
             }
             if let Some(value) = found(line.trim_end()) {
-                child._output = Some(output);
+                child.output = Some(output);
                 return Ok((child, value));
             }
         }
@@ -84,13 +84,21 @@ impl Child {
 
     /// Runs a load and adds the child's CPU time and memory to the result.
     pub(crate) fn measure(&self, load: impl FnOnce() -> Result<Pass>) -> Result<Pass> {
-        profile_if_asked(&[self.id()], || {
-            let before = self.cpu_seconds()?;
-            let mut pass = load()?;
-            pass.server_cpu_seconds = self.cpu_seconds()? - before;
-            pass.server_memory = Resident::of(self.id())?;
-            Ok(pass)
-        })
+        measure_processes(&[self.id()], load)
+    }
+
+    /// Writes a line to the child, and returns its next line.
+    pub(crate) fn ask(&mut self, question: &str) -> Result<String> {
+        writeln!(
+            self.process.stdin.as_mut().context("no pipe")?,
+            "{question}"
+        )?;
+        let mut answer = String::new();
+        self.output
+            .as_mut()
+            .context("no pipe")?
+            .read_line(&mut answer)?;
+        Ok(answer)
     }
 
     /// Sends SIGTERM and waits for the exit.
@@ -125,6 +133,22 @@ impl Drop for Child {
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
+}
+
+/// Runs a load and adds the total CPU time and memory of the processes to the result.
+pub(crate) fn measure_processes(ids: &[u32], load: impl FnOnce() -> Result<Pass>) -> Result<Pass> {
+    let used = || ids.iter().copied().map(cpu_seconds).sum::<Result<f64, _>>();
+    profile_if_asked(ids, || {
+        let before = used()?;
+        let mut pass = load()?;
+        pass.server_cpu_seconds = used()? - before;
+        for id in ids {
+            let memory = Resident::of(*id)?;
+            pass.server_memory.all += memory.all;
+            pass.server_memory.anonymous += memory.anonymous;
+        }
+        Ok(pass)
+    })
 }
 
 const ANNOUNCEMENT: &str = "listening on ";

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::iter::repeat_n;
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use kafka_wire::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
@@ -57,13 +57,22 @@ pub(super) fn run(load: &Producer<'_>, server: Route) -> Result<Pass> {
 
 /// A framed request that produces `batch` to partition 0 of a topic.
 pub(super) fn produce_request(topic: &str, batch: &Bytes) -> Result<Vec<u8>> {
-    let batch = PartitionProduceData {
-        index: 0,
+    produce_request_to(topic, &[0], batch)
+}
+
+/// A framed request that produces `batch` to each of the partitions.
+pub(super) fn produce_request_to(
+    topic: &str,
+    partitions: &[i32],
+    batch: &Bytes,
+) -> Result<Vec<u8>> {
+    let batch = |index: &i32| PartitionProduceData {
+        index: *index,
         records: Some(batch.clone()),
     };
     let topic = TopicProduceData {
         name: topic.to_owned(),
-        partition_data: vec![batch],
+        partition_data: partitions.iter().map(batch).collect(),
         ..TopicProduceData::default()
     };
     kafka_frame(&ProduceRequest {
@@ -77,10 +86,11 @@ pub(super) fn produce_request(topic: &str, batch: &Bytes) -> Result<Vec<u8>> {
 /// Fails if the response contains an error or no partition.
 pub(super) fn check(response: &ProduceResponse) -> Result<()> {
     let topic = response.responses.first();
-    let answer = topic.and_then(|topic| topic.partition_responses.first());
-    let answer = answer.context("an answer without a partition")?;
-    match (answer.error_code, &answer.error_message) {
-        (0, _) => Ok(()),
-        (code, message) => bail!("a batch was refused: error {code} {message:?}"),
+    let answers = topic.map_or(&[][..], |topic| &topic.partition_responses);
+    ensure!(!answers.is_empty(), "an answer without a partition");
+    for answer in answers {
+        let (code, message) = (answer.error_code, &answer.error_message);
+        ensure!(code == 0, "a batch was refused: error {code} {message:?}");
     }
+    Ok(())
 }

@@ -6,6 +6,7 @@
 mod amqp;
 mod grpc;
 mod nats;
+mod single;
 mod tally;
 mod window;
 
@@ -23,6 +24,7 @@ use tally::stamp;
 
 pub(crate) use amqp::{AmqpPublisher, consume, first_delivery};
 pub(crate) use nats::create_work_queue;
+pub(crate) use single::{get_each, large_messages, request_and_reply};
 pub(crate) use tally::Tally;
 pub(crate) use window::BusyWindow;
 

@@ -3,20 +3,24 @@
 //! Only one broker runs at a time. Each turn starts a new process and warms it up, because the JVM's compiled code
 //! differs between starts.
 
+pub(super) mod keyed;
 mod life;
 pub(super) mod profile;
 mod rows;
 mod server;
+pub(super) mod tailing;
 mod warm_up;
 
 use anyhow::Result;
 
 use super::Setup;
+use super::beside::Metric;
 use crate::apache_kafka::ApacheKafka;
 use crate::floor::FloorServer;
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, take_turns};
-use life::{Batches, Contender, Load};
-use rows::{Metric, ROWS, SINK_ROW};
+use life::{Batches, Load};
+use rows::{ROWS, SINK_ROW};
+use server::Contender;
 
 /// Subject indexes. The bare sink comes last.
 const STRAND: usize = 0;
@@ -41,7 +45,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     subjects.push(Subject::new("bare sink", || {
         Ok(vec![sunk_alone(&batches)?])
     }));
-    let mut lives = take_turns(setup.rounds, subjects, |_| "done".to_owned())?;
+    let mut lives = take_turns(setup.long_rounds, subjects, |_| "done".to_owned())?;
     let sunk = lives.pop().unwrap_or_default().concat();
     let of_load = |load: usize| -> Vec<Vec<Pass>> {
         let passes = |lives: &Vec<Vec<Pass>>| lives.iter().map(|life| life[load].clone()).collect();
@@ -68,7 +72,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
 
 /// Describes the method for the report.
 pub(super) fn method(setup: &Setup) -> Result<String> {
-    let (kafka, rounds) = (ApacheKafka::find(&setup.kafka_version)?, setup.rounds);
+    let (kafka, rounds) = (ApacheKafka::find(&setup.kafka_version)?, setup.long_rounds);
     Ok(format!(
         "{} (1 GiB heap and settings as released) and Strandline ran in turns, each alone on the machine, started afresh and warmed \
          up in each of {rounds} rounds. The same client sent both the same loads over Kafka's protocol, to topics with the same \

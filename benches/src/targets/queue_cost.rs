@@ -40,7 +40,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
             let subjects = (topics.iter()).map(|(name, topic)| {
                 Subject::new(name, move || read(broker, protocol, topic, bytes))
             });
-            let rounds = alternate(setup.queue_rounds, subjects.collect())?;
+            let rounds = alternate(setup.long_rounds, subjects.collect())?;
             for (subject, (name, _)) in topics.iter().enumerate().skip(1) {
                 let figure = |of: &str, value: fn(&Pass) -> f64, unit: &'static str| {
                     let what = format!("{size}, {name}: catch-up fetch on {protocol}, {of}");

@@ -66,7 +66,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let subjects = (contenders.iter())
         .map(|it| Subject::new(it.name, move || turn(it, scratch, duration)))
         .collect();
-    let turns = take_turns(setup.queue_rounds + 1, subjects, summary)?;
+    let turns = take_turns(setup.long_rounds + 1, subjects, summary)?;
     let index = |name: &str| contenders.iter().position(|it| it.name == name);
     let mut figures = Vec::new();
     for (name, floor_is, bound) in PAIRS {

@@ -2,7 +2,10 @@
 
 use std::net::SocketAddr;
 
-use amqp_wire::{AmqpFrame, AmqpMethod, FieldTable, FramePayload, PROTOCOL_HEADER, put_method};
+use amqp_wire::{
+    AmqpFrame, AmqpMethod, BasicProperties, FieldTable, FramePayload, PROTOCOL_HEADER,
+    put_body_frame_start, put_content_header, put_frame_end, put_method,
+};
 use anyhow::{Result, bail};
 use bytes::Bytes;
 
@@ -11,6 +14,8 @@ use super::Socket;
 /// The only channel.
 pub(crate) const CHANNEL: u16 = 1;
 const FRAME_BYTES_MAX: u32 = 131_072;
+/// A frame's header and end.
+const FRAME_OVERHEAD: usize = 8;
 
 pub(crate) struct AmqpConnection {
     pub(crate) socket: Socket,
@@ -84,6 +89,35 @@ impl AmqpConnection {
         Ok(())
     }
 
+    /// Sends a message through the default exchange.
+    pub(crate) fn publish(
+        &mut self,
+        queue: &str,
+        properties: &BasicProperties,
+        body: &[u8],
+    ) -> Result<()> {
+        self.put(&AmqpMethod::BasicPublish {
+            exchange: "".into(),
+            routing_key: queue.into(),
+            mandatory: false,
+            immediate: false,
+        });
+        put_content_header(
+            &mut self.socket.output,
+            CHANNEL,
+            body.len() as u64,
+            &properties.encode(),
+        );
+        for part in body.chunks(FRAME_BYTES_MAX as usize - FRAME_OVERHEAD) {
+            let output = &mut self.socket.output;
+            put_body_frame_start(output, CHANNEL, part.len());
+            output.extend_from_slice(part);
+            put_frame_end(output);
+            self.socket.flush()?;
+        }
+        Ok(())
+    }
+
     /// Buffers a method for the channel.
     pub(crate) fn put(&mut self, method: &AmqpMethod) {
         put_method(&mut self.socket.output, CHANNEL, method);
@@ -100,7 +134,7 @@ impl AmqpConnection {
     }
 
     /// Waits for the next method, skipping content.
-    fn method(&mut self) -> Result<AmqpMethod> {
+    pub(crate) fn method(&mut self) -> Result<AmqpMethod> {
         loop {
             if let FramePayload::Method(method) = self.frame()? {
                 return Ok(method);

@@ -15,7 +15,7 @@ use bytes::BytesMut;
 use super::{Publisher, Tally, Worker};
 use crate::wire::{AmqpConnection, CHANNEL};
 
-const PERSISTENT: u8 = 2;
+pub(super) const PERSISTENT: u8 = 2;
 const CONSUMER_TAG: &str = "w";
 
 const DELIVERED_WITHIN: Duration = Duration::from_secs(120);

@@ -1,19 +1,14 @@
 //! One broker run: start on an empty directory, warm up, then run each load in turn.
 
-use std::fs::File;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
 use bytes::Bytes;
 
-use super::server::Server;
+use super::server::Contender;
 use super::warm_up::warm_up;
-use crate::apache_kafka::ApacheKafka;
-use crate::broker::Broker;
 use crate::harness::{Pass, Scratch};
-use crate::kafka_topics::create_topic;
 use crate::load::{CatchUp, KafkaClients, KafkaOpenLoop, Producer, Protocol, encoded_batch};
 
 const LARGE_BYTES: usize = 64 << 10;
@@ -31,16 +26,6 @@ const ALONE_BATCHES: u64 = 10_000;
 pub(super) const IN_FLIGHT: usize = 64;
 const CLIENTS_WARM_UP: Duration = Duration::from_secs(1);
 const CLIENTS_MEASURED: Duration = Duration::from_secs(5);
-
-/// Kafka's default, used for every broker. Kafka is slower with smaller segments.
-const SEGMENT_BYTES: &str = "1073741824";
-
-/// A broker to benchmark.
-#[derive(Clone, Copy)]
-pub(super) enum Contender<'a> {
-    Strand(&'a Path),
-    ApacheKafka(&'a ApacheKafka),
-}
 
 /// A workload. Its discriminant is the index of its pass in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,40 +135,19 @@ impl Contender<'_> {
     /// Starts the broker and runs one pass of each load, in order.
     pub(super) fn live(self, name: &str, batches: &Batches) -> Result<Vec<Pass>> {
         let scratch = Scratch::new()?;
-        let server = self.start(&scratch.path().join("data"))?;
-        self.create(&server, "warm-up", false)?;
+        let server = self.start(scratch.path(), false)?;
+        server.create("warm-up", 1, false)?;
         warm_up(&server, "warm-up", batches)?;
         let pass = |load: Load| {
             if load != Load::CatchUp {
-                self.create(&server, load.topic(), load == Load::Durable)?;
+                server.create(load.topic(), 1, load == Load::Durable)?;
             }
             // Flush dirty pages, so that this load does not pay for the previous one.
-            rustix::fs::syncfs(File::open(scratch.path())?)?;
+            scratch.sync()?;
             let pass = server.measure(|address| load.run(address, batches))?;
             eprintln!("    {name}, {load:?}: {}", pass.summary());
             Ok(pass)
         };
         Load::ALL.into_iter().map(pass).collect()
-    }
-
-    fn start(self, data: &Path) -> Result<Server> {
-        Ok(match self {
-            Self::Strand(program) => Server::Strand(Broker::start(program, data)?),
-            Self::ApacheKafka(kafka) => {
-                let (process, address) = kafka.start(data)?;
-                Server::ApacheKafka(process, address)
-            }
-        })
-    }
-
-    fn create(self, server: &Server, topic: &str, durable: bool) -> Result<()> {
-        let mut configs = vec![("segment.bytes", SEGMENT_BYTES)];
-        configs.extend(match (self, durable) {
-            (Self::Strand(_), true) => Some(("durability", "fsync")),
-            (Self::Strand(_), false) => Some(("durability", "page-cache")),
-            (Self::ApacheKafka(_), true) => Some(("flush.messages", "1")),
-            (Self::ApacheKafka(_), false) => None,
-        });
-        create_topic(server.address(), topic, &configs)
     }
 }

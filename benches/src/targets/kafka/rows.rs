@@ -1,34 +1,10 @@
 //! The report's rows: metrics and their targets.
 
 use super::life::Load;
-use crate::harness::{Bound, Pass};
-
-/// A value derived from a pass.
-#[derive(Clone, Copy)]
-pub(super) struct Metric {
-    pub(super) name: &'static str,
-    pub(super) unit: &'static str,
-    pub(super) of: fn(&Pass) -> f64,
-}
-
-const fn metric(name: &'static str, unit: &'static str, of: fn(&Pass) -> f64) -> Metric {
-    Metric { name, unit, of }
-}
-
-const THROUGHPUT: Metric = metric("throughput", "GB/s", Pass::gigabytes_per_second);
-const CPU: Metric = metric("broker CPU", "cpu-s/GB", Pass::cpu_seconds_per_gigabyte);
-const RATE: Metric = metric("rate", "batches/s", Pass::batches_per_second);
-const CPU_EACH: Metric = metric("broker CPU", "us/batch", Pass::cpu_microseconds_per_batch);
-const P50: Metric = metric("p50", "us", Pass::p50);
-const P99: Metric = metric("p99", "us", Pass::p99);
-const P999: Metric = metric("p99.9", "us", Pass::p999);
-const MEMORY: Metric = metric("memory afterwards", "MiB", |pass| {
-    pass.server_memory.anonymous
-});
-/// Includes mapped files, whose pages belong to the page cache.
-const RESIDENT: Metric = metric("memory and mapped files", "MiB", |pass| {
-    pass.server_memory.all
-});
+use crate::harness::Bound;
+use crate::targets::beside::{
+    CPU, CPU_EACH, MEMORY, Metric, P50, P99, P999, RATE, RESIDENT, THROUGHPUT,
+};
 
 /// Each row's load, metric and target for the ratio to Apache Kafka.
 pub(super) const ROWS: &[(Load, Metric, Bound)] = &[

@@ -8,12 +8,12 @@ use super::server::Server;
 use crate::harness::Pass;
 use crate::load::{CatchUp, Producer, Protocol};
 
-/// A broker is warm after this many consecutive passes that do not beat the cheapest one by `CHEAPER_BY`.
+/// A broker is warm after this many consecutive passes that do not beat the best one by `BETTER_BY`.
 const STEADY_PASSES: usize = 6;
-const CHEAPER_BY: f64 = 0.03;
+const BETTER_BY: f64 = 0.03;
 /// A minimum is needed because noise can look like a steady state.
 const PASSES_MIN: usize = 12;
-const PASSES_MAX: usize = 40;
+const PASSES_MAX: usize = 60;
 
 const SMALL_BATCHES: u64 = 10_000;
 const LARGE_BATCHES: u64 = 2_000;
@@ -42,18 +42,20 @@ pub(super) fn warm_up(server: &Server, topic: &str, batches: &Batches) -> Result
     Ok(())
 }
 
-fn until_steady(what: &str, pass: impl Fn() -> Result<Pass>) -> Result<()> {
-    let (mut cheapest, mut steady) = (f64::INFINITY, 0);
+/// Repeats a pass until neither its CPU time per batch nor its rate improves.
+pub(super) fn until_steady(what: &str, mut pass: impl FnMut() -> Result<Pass>) -> Result<()> {
+    let (mut cheapest, mut fastest, mut steady) = (f64::INFINITY, 0.0, 0);
     let mut first = None;
     for number in 1..=PASSES_MAX {
-        let cost = pass()?.cpu_microseconds_per_batch();
+        let pass = pass()?;
+        let (cost, rate) = (pass.cpu_microseconds_per_batch(), pass.batches_per_second());
         let first = *first.get_or_insert(cost);
-        steady = if cost < cheapest * (1.0 - CHEAPER_BY) {
+        steady = if cost < cheapest * (1.0 - BETTER_BY) || rate > fastest * (1.0 + BETTER_BY) {
             0
         } else {
             steady + 1
         };
-        cheapest = cheapest.min(cost);
+        (cheapest, fastest) = (cheapest.min(cost), rate.max(fastest));
         if number >= PASSES_MIN && steady >= STEADY_PASSES {
             eprintln!(
                 "    warm after {number} passes: {what} from {first:.0} to {cheapest:.0} cpu-us"
