@@ -1,5 +1,7 @@
 //! Everything that openraft sees: its types, the log store, the state machine, the network.
 
+pub(crate) mod append;
+pub(crate) mod applier;
 pub(crate) mod apply;
 pub(crate) mod check;
 pub(crate) mod checkpoint;

@@ -1,25 +1,18 @@
-//! openraft's log storage on a segment log: the leader's decision, durability, votes.
+//! openraft's log storage on a segment log: appends, truncations, purges and votes.
 
 use std::io;
 use std::sync::Arc;
 
-use model::batch::Batch;
-use model::batch::control::{self, ControlKind};
 use model::{LogId, LogIndex, Offset};
-use openraft::entry::RaftPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use segment_log::ReadLogError;
 use segment_log::planted::{self, Bug};
 
-use super::decide::{EntryPosition, PreparedEntry, decide};
+use super::append::DecidedEntries;
 use super::log_reader::LogReader;
 use super::persist::{PersistFailure, persist};
-use super::proposal::LogStartChange;
 use super::shared::GroupShared;
 use super::types::{RaftLogEntry, RaftLogId, Types, Vote, from_raft, to_raft, to_term};
-
-/// A smaller log is not worth a new segment and a checkpoint.
-const TRIMMED_BYTES_MIN: u64 = 256 << 10;
 
 /// The log of one group.
 pub(crate) struct LogStore {
@@ -97,60 +90,11 @@ impl RaftLogStorage<Types> for LogStore {
         I::IntoIter: Send,
     {
         let shared = &*self.shared;
-        let entries = entries.into_iter();
-        let mut batches = Vec::with_capacity(entries.size_hint().0);
-        let mut promised = Vec::new();
-        let mut first = None;
-        let mut changes_members = false;
-        let mut offset = shared.log.ends().end_offset;
-        {
-            let mut tail = shared.tail.lock();
-            for entry in entries {
-                let id = from_raft(entry.log_id)?;
-                changes_members |= entry.payload.get_membership().is_some();
-                first.get_or_insert(id.index);
-                let position = EntryPosition {
-                    offset,
-                    term: id.term,
-                };
-                let now = || shared.clock.now();
-                let PreparedEntry { batch, space } =
-                    decide(&mut tail, entry.payload, position, now)?;
-                offset = batch.header().end_offset();
-                promised.extend(space);
-                batches.push(batch);
-            }
-        }
-        let Some(first) = first else {
-            callback.io_completed(Ok(()));
-            return Ok(());
-        };
-        if planted::has(Bug::AcknowledgeBeforeSync) {
-            callback.io_completed(Ok(()));
-            let appended = shared.log.append(first, batches, Box::new(|_| {}));
-            return appended.map(drop).map_err(io::Error::other);
-        }
-        let on_durable = move |outcome: Result<(), segment_log::SyncFailed>| {
-            // The reservation is used up.
-            drop(promised);
-            callback.io_completed(outcome.map_err(io::Error::other));
-        };
-        let on_durable = Box::new(on_durable);
-        let appended = match new_segment_at(shared, &batches) {
-            Some(at) => {
-                let (log, rest) = (&shared.log, batches.split_off(at));
-                if at > 0 {
-                    let appended = log.append(first, batches, Box::new(drop));
-                    appended.map_err(io::Error::other)?;
-                }
-                let base = LogIndex::new(first.get() + at as u64);
-                log.append_in_new_segment(base, rest, on_durable)
-            }
-            // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
-            None if changes_members => shared.log.append_synced(first, batches, on_durable),
-            None => shared.log.append(first, batches, on_durable),
-        };
-        appended.map_err(io::Error::other)?;
+        let entries = DecidedEntries::new(shared, entries)?;
+        let changes_members = entries.changes_members;
+        entries.append(shared, |outcome| {
+            callback.io_completed(outcome.map_err(io::Error::other))
+        })?;
         if changes_members && has_one_member(shared) {
             // openraft sends entries to the new member once this returns. A replica whose disk says that it is alone
             // resumes its term after a crash, and would use their ids again.
@@ -183,20 +127,6 @@ impl RaftLogStorage<Types> for LogStore {
         })
         .await
     }
-}
-
-/// The last entry that moves the log start past all records. It begins a segment on every replica, so that the earlier
-/// ones are deleted without waiting for more records.
-fn new_segment_at(shared: &GroupShared, batches: &[Batch]) -> Option<usize> {
-    let deletes_all = |batch: &Batch| match control::decode(batch) {
-        Ok((ControlKind::LogStart, payload)) => LogStartChange::decode(&payload)
-            .is_some_and(|start| start.to >= batch.header().base_offset()),
-        _ => false,
-    };
-    let at = batches.iter().rposition(deletes_all)?;
-    let stored: u64 = shared.log.segments().iter().map(|it| it.bytes).sum();
-    let new: usize = batches.iter().take(at).map(Batch::total_bytes).sum();
-    (stored + new as u64 >= TRIMMED_BYTES_MIN || shared.is_state_group()).then_some(at)
 }
 
 /// Uses the applied membership, because a change starts only after the previous one is applied.

@@ -1,72 +1,32 @@
-//! openraft's state machine: applies committed entries, captures checkpoints at segment bases and serves the snapshot.
+//! openraft's state machine: applies committed entries and serves the snapshot.
 
-use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt};
-use model::LogIndex;
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::evictions::EvictionReporter;
+use super::applier::Applier;
 use super::persist::persist;
-use super::proposal::ApplyResult;
 use super::shared::{GroupShared, blocking};
 use super::types::{RaftLogId, RaftSnapshot, SnapshotMeta, StoredMembership, Types};
 
 /// The state machine of one group.
 pub(crate) struct GroupStateMachine {
     shared: Arc<GroupShared>,
-    bases: Bases,
-    forgotten: EvictionReporter,
+    applier: Applier,
     /// Signals on drop that nothing more is applied.
     _alive: TaskTrackerToken,
-}
-
-/// The segment bases that are still to be applied.
-#[derive(Default)]
-struct Bases {
-    ahead: VecDeque<LogIndex>,
-    last: Option<LogIndex>,
 }
 
 impl GroupStateMachine {
     pub(crate) fn new(shared: Arc<GroupShared>, alive: TaskTrackerToken) -> Self {
         Self {
+            applier: Applier::new(shared.clone()),
             shared,
-            bases: Bases::default(),
-            forgotten: EvictionReporter::new(),
             _alive: alive,
-        }
-    }
-
-    /// Picks up new segments.
-    fn refresh_bases(&mut self) {
-        let last = self.shared.log.last_base();
-        if !self.shared.bases_moved() && last == self.bases.last {
-            return;
-        }
-        let applied = self.shared.applied.read().position.last;
-        let next = applied.map_or(0, |applied| applied.index + 1);
-        let bases = self.shared.log.segment_bases().into_iter();
-        self.bases.ahead = bases.filter(|base| base.get() >= next.max(1)).collect();
-        self.bases.last = last;
-    }
-
-    /// Before a segment's first entry is applied, hands the state to the keeper.
-    fn checkpoint_before(&mut self, index: u64) {
-        while let Some(base) = self.bases.ahead.front().filter(|base| base.get() <= index) {
-            let base = *base;
-            self.bases.ahead.pop_front();
-            let applied = self.shared.applied.read();
-            let reaches = applied.position.last.map(|last| last.index + 1);
-            if base.get() == index && reaches == Some(index) {
-                let state = applied.freeze();
-                self.shared.checkpoints.lock().push((base, state));
-                self.shared.keeper.notify_one();
-            }
         }
     }
 }
@@ -84,34 +44,16 @@ impl RaftStateMachine<Types> for GroupStateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + Send,
     {
-        self.refresh_bases();
+        self.applier.begin();
         let mut answers = Vec::new();
-        let (mut commands, mut forgotten) = (0, 0);
         while let Some((entry, responder)) = entries.try_next().await? {
-            self.checkpoint_before(entry.log_id.index);
-            let answer = {
-                let mut applied = self.shared.applied.write();
-                applied.apply_counting(&entry, &mut forgotten)?
-            };
-            commands += u64::from(match answer {
-                ApplyResult::Command(_) => true,
-                ApplyResult::LogStart(_) => self.shared.has_attached(),
-                ApplyResult::Nothing | ApplyResult::Produced(_) => false,
-            });
-            if let Some(responder) = responder {
-                answers.push((responder, answer));
-            }
+            let answer = self.applier.apply(&entry)?;
+            answers.extend(responder.map(|responder| (responder, answer)));
         }
-        // Publish before responding: a producer with an acknowledgement must be able to read its records.
-        self.shared.publish();
-        if commands > 0 {
-            let applied = &self.shared.commands().applied;
-            applied.send_modify(|count| *count += commands);
-        }
+        self.applier.publish();
         for (responder, answer) in answers {
             responder.send(answer);
         }
-        self.forgotten.record(forgotten, self.shared.log.path());
         Ok(())
     }
 

@@ -1,0 +1,122 @@
+//! Decides on consecutive entries and appends them to a group's log.
+
+use std::io;
+
+use model::LogIndex;
+use model::batch::Batch;
+use model::batch::control::{self, ControlKind};
+use openraft::entry::RaftPayload;
+use segment_log::planted::{self, Bug};
+use segment_log::{SpaceReservation, SyncFailed};
+
+use super::decide::{EntryPosition, PreparedEntry, decide};
+use super::proposal::LogStartChange;
+use super::shared::GroupShared;
+use super::types::{RaftLogEntry, from_raft};
+
+/// A smaller log is not worth a new segment and a checkpoint.
+const TRIMMED_BYTES_MIN: u64 = 256 << 10;
+
+/// Entries in their stored form. The tail state includes them, so they must be appended next.
+#[must_use]
+pub(crate) struct DecidedEntries {
+    first: Option<LogIndex>,
+    pub(crate) batches: Vec<Batch>,
+    promised: Vec<SpaceReservation>,
+    pub(crate) changes_members: bool,
+}
+
+impl DecidedEntries {
+    pub(crate) fn new(
+        shared: &GroupShared,
+        entries: impl IntoIterator<Item = RaftLogEntry>,
+    ) -> io::Result<Self> {
+        let entries = entries.into_iter();
+        let mut batches = Vec::with_capacity(entries.size_hint().0);
+        let mut promised = Vec::new();
+        let mut first = None;
+        let mut changes_members = false;
+        let mut offset = shared.log.ends().end_offset;
+        {
+            let mut tail = shared.tail.lock();
+            for entry in entries {
+                let id = from_raft(entry.log_id)?;
+                changes_members |= entry.payload.get_membership().is_some();
+                first.get_or_insert(id.index);
+                let position = EntryPosition {
+                    offset,
+                    term: id.term,
+                };
+                let now = || shared.clock.now();
+                let PreparedEntry { batch, space } =
+                    decide(&mut tail, entry.payload, position, now)?;
+                offset = batch.header().end_offset();
+                promised.extend(space);
+                batches.push(batch);
+            }
+        }
+        Ok(Self {
+            first,
+            batches,
+            promised,
+            changes_members,
+        })
+    }
+
+    /// `on_durable` may run on any thread, also before this returns.
+    pub(crate) fn append(
+        self,
+        shared: &GroupShared,
+        on_durable: impl FnOnce(Result<(), SyncFailed>) + Send + 'static,
+    ) -> io::Result<()> {
+        let Self {
+            first,
+            mut batches,
+            promised,
+            changes_members,
+        } = self;
+        let Some(first) = first else {
+            on_durable(Ok(()));
+            return Ok(());
+        };
+        if planted::has(Bug::AcknowledgeBeforeSync) {
+            on_durable(Ok(()));
+            let appended = shared.log.append(first, batches, Box::new(|_| {}));
+            return appended.map(drop).map_err(io::Error::other);
+        }
+        let on_durable = Box::new(move |outcome| {
+            // The reservation is used up.
+            drop(promised);
+            on_durable(outcome);
+        });
+        let appended = match new_segment_at(shared, &batches) {
+            Some(at) => {
+                let (log, rest) = (&shared.log, batches.split_off(at));
+                if at > 0 {
+                    let appended = log.append(first, batches, Box::new(drop));
+                    appended.map_err(io::Error::other)?;
+                }
+                let base = LogIndex::new(first.get() + at as u64);
+                log.append_in_new_segment(base, rest, on_durable)
+            }
+            // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
+            None if changes_members => shared.log.append_synced(first, batches, on_durable),
+            None => shared.log.append(first, batches, on_durable),
+        };
+        appended.map(drop).map_err(io::Error::other)
+    }
+}
+
+/// The last entry that moves the log start past all records. It begins a segment on every replica, so that the earlier
+/// ones are deleted without waiting for more records.
+fn new_segment_at(shared: &GroupShared, batches: &[Batch]) -> Option<usize> {
+    let deletes_all = |batch: &Batch| match control::decode(batch) {
+        Ok((ControlKind::LogStart, payload)) => LogStartChange::decode(&payload)
+            .is_some_and(|start| start.to >= batch.header().base_offset()),
+        _ => false,
+    };
+    let at = batches.iter().rposition(deletes_all)?;
+    let stored: u64 = shared.log.segments().iter().map(|it| it.bytes).sum();
+    let new: usize = batches.iter().take(at).map(Batch::total_bytes).sum();
+    (stored + new as u64 >= TRIMMED_BYTES_MIN || shared.is_state_group()).then_some(at)
+}
