@@ -144,6 +144,16 @@ fn no_directed_schedule_breaks_a_promise() {
 }
 
 #[test]
+fn no_seed_of_a_sole_replica_breaks_a_promise() {
+    let first = run::SOLE_SEEDS + number("STRAND_SIM_FIRST").unwrap_or(1);
+    let mut tally = Tally::begin();
+    tally.run(first..first + SEEDS.count(), &children::Wanted::default());
+    tally.print();
+    let bad = &tally.bad;
+    assert!(bad.is_empty(), "broken promises, to be seen with {bad:#?}");
+}
+
+#[test]
 fn no_seed_of_whole_brokers_breaks_a_promise() {
     let wanted = children::Wanted {
         brokers: true,

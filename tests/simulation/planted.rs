@@ -20,7 +20,7 @@ use crate::brokers::HANDOVER_SEEDS;
 use crate::children::{self, Wanted};
 use crate::coverage::Fault;
 use crate::directed::Schedule;
-use crate::run::BY_CHECKER;
+use crate::run::{BY_CHECKER, SOLE_SEEDS};
 
 /// Most seeds that a bug may stay hidden from.
 const SEEDS_MAX: u64 = 300;
@@ -178,6 +178,23 @@ found_in_queues! {
     a_queue_that_obeys_stale_leases_is_found: SettleStaleLease in 3 by 4,
     a_queue_that_applies_a_round_twice_is_found: ApplyRoundTwice in 3 by 5,
     a_queue_without_its_delivery_limit_is_found: IgnoreDeliveryLimit in 3 by 7,
+}
+
+#[test]
+fn bugs_show_in_a_sole_replica_too() {
+    for bug in [
+        Bug::AcknowledgeBeforeSync,
+        Bug::AppendDuplicates,
+        Bug::PurgeBeforeSnapshot,
+    ] {
+        let wanted = Wanted {
+            bug: Some(format!("{bug:?}")),
+            faults: Some("PowerCut".to_owned()),
+            ..Wanted::default()
+        };
+        let found = find(SOLE_SEEDS..SOLE_SEEDS + SEEDS_MAX, By::Checker, &wanted);
+        println!("{bug:?}: {:?}", found.expect("a seed finds it"));
+    }
 }
 
 #[test]

@@ -53,6 +53,9 @@ pub(crate) const NOT_WITHOUT_SYNCS: [Fault; 4] = [
     Fault::MisdirectedWrite,
 ];
 
+/// From this seed on, the partition begins with one replica, and has only one after most moves.
+pub(crate) const SOLE_SEEDS: u64 = 1 << 40;
+
 /// Prefix of the checker's violations; the rule number follows.
 pub(crate) const BY_CHECKER: &str = "rule ";
 
@@ -171,6 +174,21 @@ impl Scale {
             aims,
         }
     }
+
+    /// Leaves out the faults that only a second replica survives.
+    fn of_sole_replica(mut self) -> Self {
+        (self.founders, self.spares) = (1, 2);
+        let is_synced = self.durability == Durability::Fsync;
+        self.faults.extend([Fault::Kill, Fault::CrashWhileWriting]);
+        self.faults.retain(|fault| match fault {
+            Fault::Damage | Fault::MisdirectedWrite | Fault::ReplacedDisk | Fault::FailingReads => {
+                false
+            }
+            Fault::PowerCut | Fault::CrashWhileWriting => is_synced,
+            _ => true,
+        });
+        self
+    }
 }
 
 /// How long partitions are idle before they hibernate.
@@ -190,7 +208,10 @@ fn wanted_faults() -> Option<Vec<Fault>> {
 
 async fn simulate(seed: u64, prints: bool) -> Outcome {
     let mut chance = Chance::new(seed);
-    let scale = Scale::draw(&mut chance);
+    let mut scale = Scale::draw(&mut chance);
+    if seed >= SOLE_SEEDS {
+        scale = scale.of_sole_replica();
+    }
     let trace = Trace::new(prints);
     let network = Network::new(chance.next_u64(), trace.clone());
     let world = World {

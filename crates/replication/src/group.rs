@@ -48,6 +48,7 @@ use crate::raft::shared::GroupShared;
 use crate::raft::types::CommittedTerm;
 use crate::raft::votes::Votes;
 use crate::settings::ReplicationSettings;
+use crate::sole::SoleCores;
 use crate::status::GroupStatus;
 
 pub(crate) use dormant::{Dormant, DormantPeer};
@@ -70,6 +71,7 @@ pub(crate) struct GroupContext {
     pub(crate) configs: Configs,
     pub(crate) pace: Arc<CatchUpLimiter>,
     pub(crate) pulses: Arc<Pulses>,
+    pub(crate) sole_cores: Arc<SoleCores>,
     /// Limits concurrent elections after a broker is lost.
     pub(crate) campaigns: Arc<Semaphore>,
     pub(crate) peers: Arc<dyn Peers>,
@@ -222,15 +224,24 @@ impl RaftGroup {
         }
     }
 
-    /// Submits a proposal to Raft. The proposer always gets an outcome.
+    /// Submits a proposal to the sole writer or to Raft. The proposer always gets an outcome.
     pub(crate) async fn write(&self, term: u64, proposal: Proposal, proposer: Proposer) {
-        let raft = match self.instances.awake().await {
-            Ok(raft) => raft,
-            Err(error) => {
-                tracing::debug!(log = %self.shared.log.path().display(), %error, "proposal not submitted");
-                return proposer.answer(WriteOutcome::NotLeader(None));
+        let mut offered = (proposal, proposer);
+        let raft = loop {
+            let Some([returned]) = self.instances.sole.offer(term, [offered]) else {
+                return;
+            };
+            offered = returned;
+            match self.instances.awake_unless_sole().await {
+                Ok(Some(raft)) => break raft,
+                Ok(None) => {}
+                Err(error) => {
+                    tracing::debug!(log = %self.shared.log.path().display(), %error, "proposal not submitted");
+                    return offered.1.answer(WriteOutcome::NotLeader(None));
+                }
             }
         };
+        let (proposal, proposer) = offered;
         let position = self.shared.waiting.add(proposer, term);
         let write = raft
             .write(proposal)

@@ -146,6 +146,7 @@ impl Keeper {
                 InstanceState::Hibernates(dormant) => tokio::select! {
                     biased;
                     () = changed => continue,
+                    reason = self.instances.sole.keep(self.hibernate_after) => return self.failure().unwrap_or(reason),
                     never = tickets::keep(&self.instances, &dormant) => match never {},
                 },
             };
@@ -202,6 +203,12 @@ impl Keeper {
         tick(!leads);
         if !leads {
             return std::future::pending().await;
+        }
+        if is_alone && matches!(self.instances.group(), GroupId::Log { .. }) {
+            loop {
+                self.instances.hand_over_to_sole().await;
+                tokio::time::sleep(self.hibernate_after.min(self.instances.ticks.heartbeat)).await;
+            }
         }
         // An instance that has stopped is reported elsewhere.
         let beat = || async move { raft.trigger().heartbeat().await };
@@ -297,10 +304,14 @@ impl Keeper {
         is_confirmed.then_some(leadership.term)
     }
 
+    fn failure(&self) -> Option<Arc<str>> {
+        Some(self.shared.log.failed()?.to_string().into())
+    }
+
     /// Why the group has stopped, with its last instance.
     fn reason(&self, raft: Option<&Instance>) -> Arc<str> {
-        if let Some(failed) = self.shared.log.failed() {
-            return failed.to_string().into();
+        if let Some(failure) = self.failure() {
+            return failure;
         }
         let error =
             raft.and_then(|raft| raft.metrics().borrow_watched().running_state.clone().err());
@@ -390,6 +401,9 @@ impl Keeper {
             }
         };
         let triggered = async {
+            if self.instances.purge_as_sole(last).await {
+                return Some(());
+            }
             let raft = self.instances.awake().await.ok()?;
             raft.trigger().snapshot().await.ok()?;
             let mut snapshot = raft.watch_snapshot_progress();

@@ -33,6 +33,7 @@ mod recovery;
 mod replication;
 mod service;
 mod settings;
+mod sole;
 mod state_group;
 mod status;
 mod stored_groups;

@@ -166,9 +166,14 @@ impl LogGroup {
         self.group.leader()
     }
 
-    /// Whether the group's Raft instance is shut down while idle. The group still serves.
+    /// Whether the group is idle and has freed most of its memory. It still serves.
     pub fn hibernates(&self) -> bool {
-        self.group.instances.current().is_none()
+        !self.runs_raft() && !self.group.instances.sole.is_awake()
+    }
+
+    /// Whether a Raft instance runs. A partition's only replica needs one just for elections and changes of members.
+    pub fn runs_raft(&self) -> bool {
+        self.group.instances.current().is_some()
     }
 
     /// Why the group has stopped, if it has.

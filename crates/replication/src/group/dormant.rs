@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use crate::pulse::{Contact, Ticket};
 use crate::raft::types::{RaftLogId, Vote};
 
-/// A hibernating replica. All members vote, and every entry is applied here.
+/// A replica without a Raft instance. All members vote, and every entry up to `last` is applied here.
 pub(crate) struct Dormant {
-    /// The last entry; of the leader's term.
+    /// The last entry; of the leader's term. A [sole writer](crate::sole) appends after it.
     pub(crate) last: RaftLogId,
     pub(crate) leader: ReplicaId,
     pub(crate) role: DormantRole,

@@ -11,10 +11,11 @@ use std::sync::Arc;
 
 use model::{GroupId, ReplicaId};
 use openraft::async_runtime::watch::WatchReceiver;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::dormant::{Dormant, DormantPeer, DormantRole};
 use super::instance::{Instance, InstanceState, Instances};
+use crate::raft::log_store::has_one_member;
 use crate::raft::types::{RaftLogId, Vote, to_raft};
 use crate::raft::wire::Hibernate;
 
@@ -29,6 +30,29 @@ impl Instances {
             }
         });
         if let Err(error) = hibernated.await {
+            tracing::error!(log = %self.shared.log.path().display(), %error, "hibernation has crashed");
+        }
+    }
+
+    /// Replaces the instance of a partition's only member by its [writer](crate::sole), also under load: new proposals
+    /// wait until the instance has answered the earlier ones.
+    pub(crate) async fn hand_over_to_sole(self: &Arc<Self>) {
+        let this = self.clone();
+        let handed_over = self.change(async move {
+            let _alone = this.replacing.lock().await;
+            let Some(raft) = this.close_uses() else {
+                return;
+            };
+            let (shared, mut metrics) = (&this.shared, raft.data_metrics());
+            let is_done = metrics
+                .wait_until(|now| now.last_applied == now.last_log && shared.waiting.is_empty());
+            let _ = timeout(this.election_timeout, is_done).await;
+            match this.dormant_leader(&raft).filter(|_| this.is_sole()) {
+                Some(dormant) => this.replace_by(&raft, dormant).await,
+                None => this.uses.open(),
+            }
+        });
+        if let Err(error) = handed_over.await {
             tracing::error!(log = %self.shared.log.path().display(), %error, "hibernation has crashed");
         }
     }
@@ -102,11 +126,25 @@ impl Instances {
     /// Replaces the instance by `dormant`, if that is its whole state and no caller uses it. The caller holds
     /// `replacing`.
     async fn hibernate(&self, dormant: Dormant) {
-        let Some(raft) = self.current() else { return };
-        if self.is_closed() || !self.uses.close() {
-            return;
+        if let Some(raft) = self.close_uses() {
+            self.replace_by(&raft, dormant).await;
         }
-        let is_idle = || self.is_idle(&raft, dormant.vote(), dormant.last);
+    }
+
+    /// The running instance, closed to new users; `None` if it is in use.
+    fn close_uses(&self) -> Option<Arc<Instance>> {
+        self.current()
+            .filter(|_| !self.is_closed() && self.uses.close())
+    }
+
+    /// Whether this is a partition whose applied membership has one replica.
+    fn is_sole(&self) -> bool {
+        matches!(self.group(), GroupId::Log { .. }) && has_one_member(&self.shared)
+    }
+
+    /// Opens the instance to users again, unless `dormant` is its whole state.
+    async fn replace_by(&self, raft: &Instance, dormant: Dormant) {
+        let is_idle = || self.is_idle(raft, dormant.vote(), dormant.last);
         if raft.metrics().borrow_watched().running_state.is_err() || !is_idle() {
             return self.uses.open();
         }
@@ -115,6 +153,9 @@ impl Instances {
         if is_idle() {
             self.shared.hibernate();
             *self.replayed.lock() = None;
+            if self.is_sole() && dormant.followed().is_none() {
+                self.sole.open(*dormant.last.leader_id, true);
+            }
             self.set_current(InstanceState::Hibernates(Arc::new(dormant)));
             return tracing::debug!(%log, "the group hibernates");
         }

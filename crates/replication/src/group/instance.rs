@@ -8,6 +8,7 @@ use std::time::Duration;
 use boxed::boxed;
 use model::{GroupId, ReplicaId};
 use openraft::raft::Raft;
+use openraft::storage::RaftLogStorage;
 use parking_lot::{Mutex, RwLock};
 use peers::Peers;
 use tokio::runtime::Handle;
@@ -33,7 +34,8 @@ use crate::raft::recover::stopped_by;
 use crate::raft::shared::GroupShared;
 use crate::raft::state_machine::GroupStateMachine;
 use crate::raft::ticks::Ticks;
-use crate::raft::types::Types;
+use crate::raft::types::{RaftLogId, Types};
+use crate::sole::SoleWriter;
 
 /// openraft's handle of a group.
 pub(crate) type Instance = Raft<Types, GroupStateMachine>;
@@ -56,6 +58,8 @@ pub(crate) struct Instances {
     /// See [`GroupContext::campaigns`].
     pub(crate) campaigns: Arc<Semaphore>,
     current: RwLock<InstanceState>,
+    /// Open only while no instance runs. It opens and drains under `replacing`.
+    pub(crate) sole: Arc<SoleWriter>,
     pub(super) replayed: Mutex<Option<Replayed>>,
     /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
@@ -109,6 +113,7 @@ impl Instances {
         let election_timeout = around.settings.election_timeout;
         let ticks = Ticks::new(&around.settings);
         let (pulses, campaigns) = (around.pulses.clone(), around.campaigns.clone());
+        let core = around.sole_cores.of(home);
         let open = move || open_shared(&around, opening, machine);
         let (shared, hibernates) = process::blocking_on(home, open).await.map_err(crashed)??;
         let last = shared.applied.read().position.last;
@@ -124,8 +129,13 @@ impl Instances {
                 InstanceState::Runs(Arc::new(raft))
             }
         };
+        let sole = SoleWriter::new(core, &shared);
+        if let InstanceState::Hibernates(dormant) = &current {
+            sole.open(*dormant.last.leader_id, false);
+        }
         Ok(Self {
             shared,
+            sole,
             stands_first,
             election_timeout,
             ticks,
@@ -191,10 +201,29 @@ impl Instances {
         let this = self.clone();
         let replaced = self.change(async move {
             let _alone = this.replacing.lock().await;
+            this.drain_sole().await?;
             this.shut_down().await;
             this.restart().await
         });
         replaced.await?
+    }
+
+    /// Makes way for an instance. The caller holds `replacing`.
+    pub(super) async fn drain_sole(&self) -> Result<(), OpenGroupError> {
+        self.sole
+            .drain()
+            .await
+            .map_err(|reason| OpenGroupError::Stopped { reason })
+    }
+
+    /// Purges the log up to the stored snapshot, if the sole writer is open. Otherwise returns false: that is up to Raft.
+    pub(crate) async fn purge_as_sole(&self, upto: RaftLogId) -> bool {
+        let _alone = self.replacing.lock().await;
+        let is_sole = self.sole.is_open() && !self.is_closed();
+        if is_sole && let Err(error) = LogStore::new(self.shared.clone()).purge(upto).await {
+            self.sole.stop(&error.to_string());
+        }
+        is_sole
     }
 
     /// Starts a follower instance after the previous one was shut down while busy.
@@ -237,6 +266,8 @@ impl Instances {
     /// Stops the instance permanently.
     pub(crate) async fn stop(&self) {
         self.is_closed.store(true, Ordering::Release);
+        // Before the lock, which a drain holds.
+        self.sole.stop("it was stopped");
         let _last = self.replacing.lock().await;
         self.shut_down().await;
         // While the group hibernates, the keeper waits for nothing else.

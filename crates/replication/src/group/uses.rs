@@ -18,18 +18,21 @@ impl Uses {
         Self(AtomicU64::new(if runs { 0 } else { CLOSED }))
     }
 
-    /// A use of the instance that `current` returns; `None` if it is closed to new users.
-    pub(super) fn of(&self, current: impl FnOnce() -> Option<Arc<Instance>>) -> Option<InUse<'_>> {
-        let is_open = self.0.fetch_add(ONE, Ordering::AcqRel) & CLOSED == 0;
-        let raft = is_open.then(current).flatten();
-        if raft.is_none() {
-            self.end();
-        }
-        raft.map(|raft| InUse { raft, uses: self })
+    /// Keeps the running instance, or else the next one, from hibernating.
+    pub(super) fn claim(&self) -> UseClaim<'_> {
+        self.0.fetch_add(ONE, Ordering::AcqRel);
+        UseClaim(self)
     }
 
-    fn end(&self) {
-        self.0.fetch_sub(ONE, Ordering::AcqRel);
+    /// A use of the instance that `current` returns; `None` if it is closed to new users.
+    pub(super) fn of(&self, current: impl FnOnce() -> Option<Arc<Instance>>) -> Option<InUse<'_>> {
+        let claim = self.claim();
+        let is_open = self.0.load(Ordering::Acquire) & CLOSED == 0;
+        let raft = is_open.then(current).flatten()?;
+        Some(InUse {
+            raft,
+            _claim: claim,
+        })
     }
 
     /// Closes the instance to new users; returns false if it is in use.
@@ -46,7 +49,7 @@ impl Uses {
 /// A guard that keeps the running instance from hibernating. The instance may still be replaced or stopped.
 pub(crate) struct InUse<'a> {
     raft: Arc<Instance>,
-    uses: &'a Uses,
+    _claim: UseClaim<'a>,
 }
 
 impl Deref for InUse<'_> {
@@ -57,8 +60,10 @@ impl Deref for InUse<'_> {
     }
 }
 
-impl Drop for InUse<'_> {
+pub(super) struct UseClaim<'a>(&'a Uses);
+
+impl Drop for UseClaim<'_> {
     fn drop(&mut self) {
-        self.uses.end();
+        self.0.0.fetch_sub(ONE, Ordering::AcqRel);
     }
 }

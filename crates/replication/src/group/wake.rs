@@ -19,30 +19,49 @@ impl Instances {
     /// The running instance; wakes a hibernating group first. Fails if the group has stopped or the instance does not
     /// start.
     pub(crate) async fn awake(self: &Arc<Self>) -> Result<InUse<'_>, OpenGroupError> {
+        // A sole replica would otherwise shut the new instance down before this call has it.
+        let _claim = self.uses.claim();
         loop {
             if let Some(in_use) = self.uses.of(|| self.current()) {
                 return Ok(in_use);
             }
-            self.clone().woken().await?;
+            self.clone().woken(true).await?;
         }
     }
 
+    /// Like [`Instances::awake`], but leaves an open sole writer in place. After `None`, the caller offers its proposal
+    /// to that writer again.
+    pub(super) async fn awake_unless_sole(
+        self: &Arc<Self>,
+    ) -> Result<Option<InUse<'_>>, OpenGroupError> {
+        let in_use = self.uses.of(|| self.current());
+        if in_use.is_none() {
+            self.clone().woken(false).await?;
+        }
+        Ok(in_use)
+    }
+
     /// Boxed and not `async`: it is rarely needed, and would be part of every future that proposes something.
-    fn woken(self: Arc<Self>) -> BoxFuture<'static, Result<(), OpenGroupError>> {
+    fn woken(self: Arc<Self>, needs_raft: bool) -> BoxFuture<'static, Result<(), OpenGroupError>> {
         let woken = async move {
             self.check_open()?;
             let this = self.clone();
-            self.change(async move { this.wake().await }).await?
+            self.change(async move { this.wake(needs_raft).await })
+                .await?
         };
         woken.boxed()
     }
 
-    async fn wake(&self) -> Result<(), OpenGroupError> {
+    async fn wake(&self, needs_raft: bool) -> Result<(), OpenGroupError> {
         let _alone = self.replacing.lock().await;
         let Some(dormant) = self.dormant() else {
             return Ok(());
         };
         self.check_open()?;
+        if !needs_raft && self.sole.is_open() {
+            return Ok(());
+        }
+        self.drain_sole().await?;
         let started = match dormant.followed() {
             Some(leader) => self.start_follower(&dormant, leader).await,
             None => self.start_leader(&dormant).await,

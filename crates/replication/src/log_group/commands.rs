@@ -70,10 +70,22 @@ impl LogGroup {
         let (answer, answered) = oneshot::channel();
         let last = Proposal::Command { command, space };
         let proposer = Proposer::Caller { answer, bytes };
-        // On the home core and without yielding, Raft finds all entries queued and appends them with one sync.
-        let submit = unconstrained(submit(group.clone(), term, before, last, proposer));
-        // A failed task drops the proposer, which reports an unknown outcome.
-        let _ = process::spawn_on(&group.home, submit).await;
+        let unheard = || Proposer::Caller {
+            answer: oneshot::channel().0,
+            bytes: None,
+        };
+        let before = before.into_iter().map(|proposal| (proposal, unheard()));
+        let entries: Vec<_> = before.chain([(last, proposer)]).collect();
+        let entries = match group.shared.commands().proposing.try_lock() {
+            Ok(_turn) => group.instances.sole.offer(term, entries),
+            Err(_) => Some(entries),
+        };
+        if let Some(entries) = entries {
+            // On the home core and without yielding, Raft finds all entries queued and appends them with one sync.
+            let submit = unconstrained(submit(group.clone(), term, entries));
+            // A failed task drops the proposer, which reports an unknown outcome.
+            let _ = process::spawn_on(&group.home, submit).await;
+        }
         Ok(PendingCommand(answered))
     }
 
@@ -115,20 +127,9 @@ impl LogGroup {
     }
 }
 
-async fn submit(
-    group: Arc<RaftGroup>,
-    term: u64,
-    before: Vec<Proposal>,
-    last: Proposal,
-    proposer: Proposer,
-) {
+async fn submit(group: Arc<RaftGroup>, term: u64, entries: Vec<(Proposal, Proposer)>) {
     let _turn = group.shared.commands().proposing.lock().await;
-    for proposal in before {
-        let unheard = Proposer::Caller {
-            answer: oneshot::channel().0,
-            bytes: None,
-        };
-        group.write(term, proposal, unheard).await;
+    for (proposal, proposer) in entries {
+        group.write(term, proposal, proposer).await;
     }
-    group.write(term, last, proposer).await;
 }

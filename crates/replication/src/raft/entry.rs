@@ -26,6 +26,15 @@ pub(crate) fn from_header(at: HeaderAt) -> io::Result<RaftLogEntry> {
     entry(at.index, &at.header, payload)
 }
 
+/// Like [`from_header`], of a batch in memory.
+pub(crate) fn to_apply(index: LogIndex, batch: &Batch) -> io::Result<RaftLogEntry> {
+    let payload = match batch.header().is_internal() {
+        true => internal(batch)?,
+        false => Payload::Normal(Proposal::Stored(Stored::Header(*batch.header()))),
+    };
+    entry(index, batch.header(), payload)
+}
+
 /// Like [`from_header`], with the entry's body.
 pub(crate) fn from_batch(index: LogIndex, batch: Batch) -> io::Result<RaftLogEntry> {
     let header = *batch.header();

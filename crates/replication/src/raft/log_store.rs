@@ -130,7 +130,7 @@ impl RaftLogStorage<Types> for LogStore {
 }
 
 /// Uses the applied membership, because a change starts only after the previous one is applied.
-fn has_one_member(shared: &GroupShared) -> bool {
+pub(crate) fn has_one_member(shared: &GroupShared) -> bool {
     let applied = shared.applied.read();
     applied.position.membership.membership().nodes().count() == 1
 }

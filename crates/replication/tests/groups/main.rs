@@ -28,5 +28,6 @@ mod replicated;
 mod service;
 mod shaken;
 mod slow_syncs;
+mod sole;
 mod states;
 mod trio;

@@ -1,0 +1,265 @@
+//! Writes a partition that has no other member, without a Raft instance: an entry is committed once its own log has
+//! acknowledged it. The entries, checkpoints and votes are those that openraft would store.
+//!
+//! ```text
+//! proposer ─▶ SoleInbox ─▶ home core: decide, append ─▶ the log's callback ─▶ home core: apply, publish, answer
+//! ```
+//!
+//! The writer and a Raft instance never run together. It opens when an elected instance has applied its whole log and
+//! shut down, and is drained before the next one starts. To Raft, the leader has kept its term.
+
+mod cores;
+mod rounds;
+
+use std::mem;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use model::LogIndex;
+use parking_lot::Mutex;
+use segment_log::SyncFailed;
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use crate::raft::proposal::Proposal;
+use crate::raft::responder::{Proposer, WriteOutcome};
+use crate::raft::shared::GroupShared;
+
+use cores::SoleCore;
+pub(crate) use cores::SoleCores;
+use rounds::SoleRounds;
+
+/// A drain holds up the purge, so it must end even if its entries wait for disk space.
+const DRAIN_WAIT_MAX: Duration = Duration::from_secs(10);
+
+pub(crate) struct SoleWriter {
+    core: SoleCore,
+    /// Weak, so that a stopped writer does not keep the log open.
+    shared: Weak<GroupShared>,
+    /// Held for a whole round, and taken before `inbox`. `None` while the writer is closed or hibernates.
+    rounds: Mutex<Option<Box<SoleRounds>>>,
+    inbox: Mutex<SoleInbox>,
+    /// Notified when the writer wakes, is drained or stops.
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct SoleInbox {
+    is_open: bool,
+    term: u64,
+    proposals: Vec<(Proposal, Proposer)>,
+    /// Accepted proposals without an outcome, here or in the log.
+    unanswered: usize,
+    /// The end of the entries that the log has acknowledged.
+    committed: LogIndex,
+    /// Whether the home core will look at the inbox.
+    is_scheduled: bool,
+    is_awake: bool,
+    /// Why nothing more is written.
+    stopped: Option<Arc<str>>,
+}
+
+impl SoleWriter {
+    /// A closed writer.
+    pub(crate) fn new(core: SoleCore, shared: &Arc<GroupShared>) -> Arc<Self> {
+        Arc::new(Self {
+            core,
+            shared: Arc::downgrade(shared),
+            rounds: Mutex::default(),
+            inbox: Mutex::default(),
+            changed: Notify::new(),
+        })
+    }
+
+    /// Takes proposals in `term` from now on. The whole log must be applied.
+    pub(crate) fn open(&self, term: u64, is_awake: bool) {
+        let mut inbox = self.inbox.lock();
+        (inbox.is_open, inbox.term, inbox.is_awake) = (true, term, is_awake);
+        // Raft may have truncated the log since the last time.
+        inbox.committed = LogIndex::ZERO;
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.inbox.lock().is_open
+    }
+
+    /// Whether it was written to recently.
+    pub(crate) fn is_awake(&self) -> bool {
+        self.inbox.lock().is_awake
+    }
+
+    /// Accepts proposals as adjacent entries; each proposer then gets an outcome. Returns them if the writer is closed.
+    #[must_use]
+    pub(crate) fn offer<P: IntoIterator<Item = (Proposal, Proposer)>>(
+        self: &Arc<Self>,
+        term: u64,
+        proposals: P,
+    ) -> Option<P> {
+        let mut inbox = self.inbox.lock();
+        if !inbox.is_open {
+            return Some(proposals);
+        }
+        if inbox.term != term || inbox.stopped.is_some() {
+            drop(inbox);
+            answer_all(proposals, &WriteOutcome::NotLeader(None));
+            return None;
+        }
+        let before = inbox.proposals.len();
+        inbox.proposals.extend(proposals);
+        inbox.unanswered += inbox.proposals.len() - before;
+        if !mem::replace(&mut inbox.is_awake, true) {
+            self.changed.notify_waiters();
+        }
+        self.schedule(inbox);
+        None
+    }
+
+    /// Closes the writer once all its entries are applied, so that a Raft instance can start. On an error it stays open.
+    /// Must not be cancelled.
+    pub(crate) async fn drain(&self) -> Result<(), Arc<str>> {
+        if !mem::take(&mut self.inbox.lock().is_open) {
+            return Ok(());
+        }
+        let drained = self.until(|inbox| match &inbox.stopped {
+            Some(reason) => Some(Err(reason.clone())),
+            None => (inbox.unanswered == 0).then_some(Ok(())),
+        });
+        let late =
+            |_| Err(format!("its disk has not taken its entries within {DRAIN_WAIT_MAX:?}").into());
+        let drained = timeout(DRAIN_WAIT_MAX, drained).await.unwrap_or_else(late);
+        match drained {
+            Ok(()) => self.hibernate(),
+            Err(_) => self.inbox.lock().is_open = true,
+        }
+        drained
+    }
+
+    /// Stops for good. Nothing is appended or applied after this returns; pending proposals have an unknown outcome.
+    pub(crate) fn stop(&self, reason: &str) {
+        let mut rounds = self.rounds.lock();
+        let proposals = {
+            let mut inbox = self.inbox.lock();
+            inbox.stopped.get_or_insert_with(|| reason.into());
+            mem::take(&mut inbox.proposals)
+        };
+        *rounds = None;
+        answer_all(proposals, &WriteOutcome::Unknown);
+        self.changed.notify_waiters();
+    }
+
+    /// Lets the writer hibernate whenever nothing was committed for `idle`. Returns why it has stopped.
+    pub(crate) async fn keep(&self, idle: Duration) -> Arc<str> {
+        let hibernate_when_idle = async {
+            loop {
+                let before = self
+                    .until(|inbox| inbox.is_awake.then_some(inbox.committed))
+                    .await;
+                Box::pin(sleep(idle)).await;
+                if self.inbox.lock().committed == before {
+                    self.hibernate();
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            reason = self.until(|inbox| inbox.stopped.clone()) => reason,
+            never = hibernate_when_idle => never,
+        }
+    }
+
+    /// Frees what only a busy writer needs, unless it has proposals.
+    fn hibernate(&self) {
+        let mut rounds = self.rounds.lock();
+        let mut inbox = self.inbox.lock();
+        if inbox.unanswered > 0 || !mem::take(&mut inbox.is_awake) {
+            return;
+        }
+        inbox.proposals = Vec::new();
+        drop(inbox);
+        *rounds = None;
+        if let Some(shared) = self.shared.upgrade() {
+            shared.hibernate();
+        }
+    }
+
+    async fn until<T>(&self, found: impl Fn(&SoleInbox) -> Option<T>) -> T {
+        loop {
+            let changed = self.changed.notified();
+            if let Some(found) = found(&self.inbox.lock()) {
+                return found;
+            }
+            changed.await;
+        }
+    }
+
+    /// Releases the lock first: the core that this wakes takes it at once.
+    fn schedule(self: &Arc<Self>, mut inbox: parking_lot::MutexGuard<'_, SoleInbox>) {
+        if !mem::replace(&mut inbox.is_scheduled, true) {
+            drop(inbox);
+            self.core.schedule(self);
+        }
+    }
+
+    /// The log's callback, which may run inside a round or under the log's locks.
+    fn on_durable(self: &Arc<Self>, end: LogIndex, outcome: Result<(), SyncFailed>) {
+        let mut inbox = self.inbox.lock();
+        match outcome {
+            Ok(()) => inbox.committed = inbox.committed.max(end),
+            Err(failed) => drop(
+                inbox
+                    .stopped
+                    .get_or_insert_with(|| failed.to_string().into()),
+            ),
+        }
+        self.schedule(inbox);
+    }
+
+    /// Appends the new proposals and answers the committed ones. After an error the caller must stop the writer.
+    fn run_round(self: &Arc<Self>) -> Result<(), Arc<str>> {
+        let text = |error: std::io::Error| Arc::from(error.to_string());
+        let mut rounds = self.rounds.lock();
+        let mut inbox = self.inbox.lock();
+        inbox.check_runs()?;
+        // Without proposals, a Raft instance may have taken over.
+        let Some(shared) = self.shared.upgrade().filter(|_| inbox.unanswered > 0) else {
+            inbox.is_scheduled = false;
+            return Ok(());
+        };
+        let (term, proposals) = (inbox.term, mem::take(&mut inbox.proposals));
+        drop(inbox);
+        let rounds = rounds.get_or_insert_with(|| Box::new(SoleRounds::new(shared)));
+        if !proposals.is_empty() {
+            let this = Arc::downgrade(self);
+            let appended = rounds.append(term, proposals, move |end, outcome| {
+                if let Some(this) = this.upgrade() {
+                    this.on_durable(end, outcome);
+                }
+            });
+            appended.map_err(text)?;
+        }
+        let committed = self.inbox.lock().committed;
+        let answered = rounds.commit(committed).map_err(text)?;
+        let mut inbox = self.inbox.lock();
+        inbox.check_runs()?;
+        inbox.unanswered -= answered;
+        inbox.is_scheduled = false;
+        if !inbox.proposals.is_empty() || inbox.committed > committed {
+            self.schedule(inbox);
+        } else if !inbox.is_open {
+            self.changed.notify_waiters();
+        }
+        Ok(())
+    }
+}
+
+impl SoleInbox {
+    fn check_runs(&self) -> Result<(), Arc<str>> {
+        self.stopped.clone().map_or(Ok(()), Err)
+    }
+}
+
+fn answer_all(proposals: impl IntoIterator<Item = (Proposal, Proposer)>, outcome: &WriteOutcome) {
+    for (_, proposer) in proposals {
+        proposer.answer(outcome.clone());
+    }
+}

@@ -1,0 +1,97 @@
+//! A sole replica's entries, from their append to their answer.
+
+use std::collections::VecDeque;
+use std::io;
+use std::sync::Arc;
+
+use model::{LogId, LogIndex};
+use segment_log::SyncFailed;
+
+use crate::raft::append::DecidedEntries;
+use crate::raft::applier::Applier;
+use crate::raft::entry;
+use crate::raft::proposal::Proposal;
+use crate::raft::responder::{Proposer, WriteOutcome};
+use crate::raft::shared::GroupShared;
+use crate::raft::types::{Payload, RaftLogEntry, to_raft, to_term};
+
+/// Dropping it gives the remaining proposers an unknown outcome. It must be dropped after any error.
+pub(super) struct SoleRounds {
+    shared: Arc<GroupShared>,
+    applier: Applier,
+    /// Appended and not yet applied.
+    entries: VecDeque<RaftLogEntry>,
+    /// One for each entry.
+    proposers: VecDeque<Proposer>,
+}
+
+impl SoleRounds {
+    pub(super) fn new(shared: Arc<GroupShared>) -> Self {
+        Self {
+            applier: Applier::new(shared.clone()),
+            shared,
+            entries: VecDeque::new(),
+            proposers: VecDeque::new(),
+        }
+    }
+
+    /// `on_durable` gets the end of these entries.
+    pub(super) fn append(
+        &mut self,
+        term: u64,
+        proposals: Vec<(Proposal, Proposer)>,
+        on_durable: impl FnOnce(LogIndex, Result<(), SyncFailed>) + Send + 'static,
+    ) -> io::Result<()> {
+        // All proposers are queued before anything can fail.
+        let proposals = proposals.into_iter().map(|(proposal, proposer)| {
+            self.proposers.push_back(proposer);
+            proposal
+        });
+        let proposals: Vec<_> = proposals.collect();
+        let (term, first) = (to_term(term)?, self.shared.log.ends().end_index);
+        let end = first.plus(proposals.len() as u64);
+        let indexes = || (first.get()..).map(LogIndex::new);
+        let entries = proposals
+            .into_iter()
+            .zip(indexes())
+            .map(|(proposal, index)| RaftLogEntry {
+                log_id: to_raft(LogId { term, index }),
+                payload: Payload::Normal(proposal),
+            });
+        let decided = DecidedEntries::new(&self.shared, entries)?;
+        for (batch, index) in decided.batches.iter().zip(indexes()) {
+            self.entries.push_back(entry::to_apply(index, batch)?);
+        }
+        decided.append(&self.shared, move |outcome| on_durable(end, outcome))
+    }
+
+    /// Applies and answers the entries below `end`. Returns their number.
+    pub(super) fn commit(&mut self, end: LogIndex) -> io::Result<usize> {
+        let count = self
+            .entries
+            .partition_point(|it| it.log_id.index < end.get());
+        let Some(last) = self.entries.range(..count).next_back() else {
+            return Ok(0);
+        };
+        *self.shared.committed.lock() = Some(last.log_id);
+        self.applier.begin();
+        let results = self
+            .entries
+            .drain(..count)
+            .map(|entry| self.applier.apply(&entry));
+        let results = results.collect::<io::Result<Vec<_>>>()?;
+        self.applier.publish();
+        for (proposer, result) in self.proposers.drain(..count).zip(results) {
+            proposer.answer(WriteOutcome::Applied(result));
+        }
+        Ok(count)
+    }
+}
+
+impl Drop for SoleRounds {
+    fn drop(&mut self) {
+        for proposer in self.proposers.drain(..) {
+            proposer.answer(WriteOutcome::Unknown);
+        }
+    }
+}

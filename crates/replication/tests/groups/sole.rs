@@ -1,0 +1,133 @@
+//! A partition's only replica writes without a Raft instance, and starts one when it needs one.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use model::{Durability, LogIndex, Offset, Timestamp};
+use replication::{AnswerSink, LogGroup, LogSettings, ProduceOutcome};
+use segment_log::disk::SimulatedDisk;
+
+use crate::harness::{
+    Answers, Process, append, batch, produce, read_all, small_segments, stamped, until,
+};
+use crate::members::{reconfigure, voters};
+use crate::trio::{Cluster, calm};
+
+#[tokio::test]
+async fn writing_reading_and_trimming_start_no_raft_instance() {
+    let process = Process::start(SimulatedDisk::new(1).mount());
+    let group = process.serve(&small_segments()).await;
+    until(|| !group.runs_raft()).await;
+    for n in 0..40 {
+        assert_eq!(append(&group, batch("value", 1)).await.get(), n);
+        assert_eq!(group.latest().await, Ok(Offset::new(n + 1)));
+        assert!(!group.runs_raft() && !group.hibernates());
+    }
+    let (to, never) = (Offset::new(31), Timestamp::from_millis(0));
+    assert_eq!(group.set_log_start(to, never).await, Ok(to));
+    until(|| {
+        assert!(!group.runs_raft());
+        group.log().ends().first_offset > Offset::ZERO
+    })
+    .await;
+    drop(group);
+    process.stop().await;
+}
+
+#[tokio::test]
+async fn its_entries_and_outcomes_are_those_of_a_leader_with_followers() {
+    let mut runs = Vec::new();
+    for founders in [&[0][..], &[0, 1, 2]] {
+        let cluster = Cluster::found_with(founders, LogSettings::default(), calm).await;
+        let group = cluster.group(cluster.leader().await);
+        until(|| group.runs_raft() == (founders.len() > 1)).await;
+        let first = group.log().ends().end_index;
+        let mut outcomes = Vec::new();
+        // With a duplicate and a gap.
+        for sequence in [0, 2, 2, 9, 4] {
+            let outcome = produce(group, stamped(1, 0, sequence, 2)).await.unwrap();
+            outcomes.push(std::mem::discriminant(&outcome));
+        }
+        group
+            .set_log_start(Offset::new(1), Timestamp::from_millis(0))
+            .await
+            .unwrap();
+        let mut stored = Vec::new();
+        for index in (first.get()..first.get() + 6).map(LogIndex::new) {
+            let (_, mut entry) = group
+                .log()
+                .read_entries(index..index.next(), 1)
+                .unwrap()
+                .remove(0);
+            assert_eq!(entry.header().term(), Some(group.status().term));
+            // Three replicas may need more than one election.
+            entry.stamp(entry.header().base_offset(), model::Term::ZERO);
+            stored.push(entry.to_bytes());
+        }
+        runs.push((outcomes, stored));
+        cluster.stop_all().await;
+    }
+    assert_eq!(runs[0], runs[1]);
+}
+
+/// Keeps eight batches in flight, so that the group is never idle. Returns how many it has written.
+async fn write_until(group: LogGroup, is_over: Arc<AtomicBool>) -> u64 {
+    let answers = Arc::new(Answers::default());
+    let sink: Arc<dyn AnswerSink> = answers.clone();
+    let (mut sent, mut written) = (0, 0);
+    loop {
+        while sent < written + 8 && !is_over.load(Ordering::Relaxed) {
+            group
+                .propose(stamped(1, 0, sent as i32, 1), &sink, sent)
+                .await
+                .unwrap();
+            sent += 1;
+        }
+        if written == sent {
+            return written;
+        }
+        match answers.wait_for(written).await {
+            ProduceOutcome::Appended { base_offset, .. } if base_offset.get() == written => {
+                written += 1
+            }
+            other => panic!("batch {written}: {other:?}"),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_learner_comes_and_goes_under_load_and_no_batch_is_refused_or_reordered() {
+    for durability in [Durability::Fsync, Durability::PageCache] {
+        let settings = LogSettings {
+            durability,
+            ..LogSettings::default()
+        };
+        let mut cluster = Cluster::found_with(&[0], settings, calm).await;
+        cluster.members[&0]
+            .disk
+            .delay_syncs(Duration::from_millis(1));
+        let group = cluster.group(cluster.leader().await).clone();
+        let term = group.status().term;
+        cluster.start(1).await;
+        let is_over = Arc::new(AtomicBool::new(false));
+        let writer = tokio::spawn(write_until(group.clone(), is_over.clone()));
+        let mut with_learner = voters(&[0]);
+        with_learner.learners = voters(&[1]).voters;
+        for _ in 0..4 {
+            for (members, runs_raft) in [(&voters(&[0]), false), (&with_learner, true)] {
+                reconfigure(&cluster, members).await;
+                until(|| group.runs_raft() == runs_raft).await;
+                let before = group.status().high_watermark.get();
+                until(|| group.status().high_watermark.get() > before + 20).await;
+            }
+        }
+        is_over.store(true, Ordering::Relaxed);
+        let written = writer.await.unwrap();
+        cluster.caught_up(written).await;
+        assert_eq!(group.status().term, term);
+        assert!(read_all(cluster.group(1), Offset::ZERO) == read_all(&group, Offset::ZERO));
+        drop(group);
+        cluster.stop_all().await;
+    }
+}
