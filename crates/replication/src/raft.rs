@@ -30,6 +30,7 @@ pub(crate) mod snapshot;
 pub(crate) mod state_machine;
 pub(crate) mod ticks;
 pub(crate) mod types;
+pub(crate) mod unsent;
 pub(crate) mod votes;
 pub(crate) mod waiting;
 pub(crate) mod wire;

@@ -231,6 +231,13 @@ impl Log {
         callback();
     }
 
+    /// Drops the written entries below `end` from the tail cache. Reading them by index then blocks.
+    pub fn release_cached(&self, end: LogIndex) {
+        let mut state = self.inner.state.lock();
+        let end = end.min(state.written.index);
+        state.tail.release(end);
+    }
+
     /// Frees the tail cache of an idle log, if all entries are written.
     pub fn drop_tail_cache(&self) {
         let mut state = self.inner.state.lock();

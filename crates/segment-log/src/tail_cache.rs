@@ -1,13 +1,13 @@
-//! Caches the newest entries: many headers and a few whole batches. Staged entries are never evicted.
+//! Caches the newest entries until they are released: many headers and a few whole batches. Staged entries are never evicted.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use model::LogIndex;
 use model::batch::{Batch, BatchHeader};
+use model::{LogIndex, Offset};
 
-/// Per-log limits on cached written entries. They shrink as the number of logs grows, because idle logs keep their
-/// cache too.
+/// Per-log limits on cached written entries. They shrink as the number of logs grows, because a slow follower keeps
+/// all of them from being released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TailLimits {
     batch_bytes_max: u64,
@@ -51,6 +51,10 @@ pub(crate) struct TailCache {
     /// The number of leading entries whose batch was evicted.
     stripped: usize,
     batch_bytes: u64,
+    /// The base offsets of the last two runs of entries, which are probably in the page cache, released or not.
+    recent: Option<[Offset; 2]>,
+    /// The length of the newer run.
+    run_entries: usize,
 }
 
 impl TailCache {
@@ -66,7 +70,17 @@ impl TailCache {
         self.first
     }
 
+    /// The first offset of the recently appended entries.
+    pub(crate) fn recent_from(&self) -> Option<Offset> {
+        self.recent.map(|[older, newer]| older.min(newer))
+    }
+
     pub(crate) fn push(&mut self, batch: Batch) {
+        if self.run_entries == 0 {
+            let base = batch.header().base_offset();
+            self.recent = Some([self.recent.map_or(base, |[_, newer]| newer), base]);
+        }
+        self.run_entries += 1;
         self.batch_bytes += batch.total_bytes() as u64;
         self.entries.push_back(CachedEntry {
             header: *batch.header(),
@@ -95,6 +109,17 @@ impl TailCache {
         }
     }
 
+    /// Evicts the entries below `end`, which must be written.
+    pub(crate) fn release(&mut self, end: LogIndex) {
+        while self.first < end
+            && let Some(gone) = self.entries.pop_front()
+        {
+            self.batch_bytes -= bytes_of(&gone);
+            self.stripped = self.stripped.saturating_sub(1);
+            self.first = self.first.next();
+        }
+    }
+
     /// Evicts the oldest entries until the limits hold, but none at `written_end` or later.
     pub(crate) fn shrink(&mut self, limits: TailLimits, written_end: LogIndex) {
         let written = written_end.since(self.first) as usize;
@@ -105,12 +130,10 @@ impl TailCache {
             self.batch_bytes -= entry.batch.take().map_or(0, |b| b.total_bytes() as u64);
             self.stripped += 1;
         }
-        while self.entries.len() > limits.headers_max && self.first < written_end {
-            if let Some(gone) = self.entries.pop_front() {
-                self.batch_bytes -= bytes_of(&gone);
-            }
-            self.stripped = self.stripped.saturating_sub(1);
-            self.first = self.first.next();
+        let excess = self.entries.len().saturating_sub(limits.headers_max);
+        self.release(self.first.plus(excess as u64).min(written_end));
+        if self.run_entries >= limits.headers_max {
+            self.run_entries = 0;
         }
         // A burst, or a time with fewer logs, has left a large buffer.
         if self.entries.capacity() > 4 * limits.headers_max {

@@ -310,14 +310,7 @@ impl Instances {
 
 impl InstanceFactory {
     fn network(&self, shared: &GroupShared) -> Network {
-        let below = shared.not_sent_below.clone();
-        Network::new(
-            self.group,
-            self.peers.clone(),
-            below,
-            shared.settled.clone(),
-            shared.replay.clone(),
-        )
+        Network::new(self.group, self.peers.clone(), shared)
     }
 
     /// Must run on the home core, because openraft spawns its tasks on the caller's runtime.

@@ -60,6 +60,10 @@ impl Applier {
     /// Ends a round.
     pub(crate) fn publish(&mut self) {
         self.shared.publish();
+        let applied = self.shared.applied.read().position.next();
+        self.shared
+            .log
+            .release_cached(self.shared.unsent.first_below(applied));
         if self.commands > 0 {
             let applied = &self.shared.commands().applied;
             applied.send_modify(|count| *count += mem::take(&mut self.commands));

@@ -20,7 +20,9 @@ use peers::{PeerCallError, PeerReply, PeerRequest, Peers, RequestKind};
 
 use super::pipeline::Pipeline;
 use super::replay::Replay;
+use super::shared::GroupShared;
 use super::types::{RaftLogId, RaftSnapshot, Types, Vote};
+use super::unsent::UnsentEntries;
 use super::wire::{self, SnapshotPart};
 use crate::group::SettledReplicas;
 
@@ -43,24 +45,18 @@ pub(crate) struct Network {
     not_sent_below: Arc<AtomicU64>,
     settled: Arc<SettledReplicas>,
     replay: Arc<Replay>,
+    unsent: Arc<UnsentEntries>,
 }
 
 impl Network {
-    /// Entries below `not_sent_below` are about to be purged and are not sent. The replicas' newcomer status goes to
-    /// `settled`.
-    pub(crate) fn new(
-        group: GroupId,
-        peers: Arc<dyn Peers>,
-        not_sent_below: Arc<AtomicU64>,
-        settled: Arc<SettledReplicas>,
-        replay: Arc<Replay>,
-    ) -> Self {
+    pub(crate) fn new(group: GroupId, peers: Arc<dyn Peers>, shared: &GroupShared) -> Self {
         Self {
             group,
             peers,
-            not_sent_below,
-            settled,
-            replay,
+            not_sent_below: shared.not_sent_below.clone(),
+            settled: shared.settled.clone(),
+            replay: shared.replay.clone(),
+            unsent: shared.unsent.clone(),
         }
     }
 
@@ -73,6 +69,7 @@ impl Network {
                 not_sent_below: self.not_sent_below.clone(),
                 settled: self.settled.clone(),
                 replay: self.replay.clone(),
+                unsent: self.unsent.clone(),
                 missed: Arc::default(),
             },
             appends,
@@ -102,6 +99,7 @@ pub(super) struct ReplicaLink {
     not_sent_below: Arc<AtomicU64>,
     pub(super) settled: Arc<SettledReplicas>,
     pub(super) replay: Arc<Replay>,
+    pub(super) unsent: Arc<UnsentEntries>,
     /// One past the index of the acknowledged entry that the replica was last found to lack.
     missed: Arc<AtomicU64>,
 }

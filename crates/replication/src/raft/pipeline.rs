@@ -18,6 +18,7 @@ use peers::{Called, PeerCallError, PeerReply, Replied, RequestKind};
 
 use super::network::{ReplicaLink, unreachable};
 use super::types::{Payload, RaftLogId, Types};
+use super::unsent::SendPosition;
 use super::wire::{self, Append, Appended};
 
 /// In-flight limits per replica and group; a single larger request is allowed.
@@ -37,6 +38,8 @@ pub(super) struct Pipeline<'s, S> {
     held: Option<AppendEntriesRequest<Types>>,
     /// The last entry sent, or acknowledged earlier.
     sent: Option<RaftLogId>,
+    /// `None` for heartbeats.
+    position: Option<SendPosition>,
     /// The request that waits for capacity in the peer's queue.
     leaving: Option<(SentAppend, Called)>,
     unanswered: VecDeque<(SentAppend, Replied)>,
@@ -67,6 +70,7 @@ where
         acknowledged: &'s mut Option<RaftLogId>,
     ) -> Self {
         Self {
+            position: (kind == RequestKind::Append).then(|| link.unsent.position(*acknowledged)),
             link,
             kind,
             timeout,
@@ -165,6 +169,9 @@ where
         let called = self.link.send(self.kind, message, self.timeout);
         self.bytes += sent.bytes;
         self.sent = last;
+        if let Some(position) = &self.position {
+            position.advance(last);
+        }
         self.leaving = Some((sent, called));
     }
 

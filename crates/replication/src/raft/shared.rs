@@ -19,6 +19,7 @@ use super::pace::CatchUpLimiter;
 use super::persist::PersistFailure;
 use super::replay::Replay;
 use super::types::{RaftLogId, to_raft};
+use super::unsent::UnsentEntries;
 use super::votes::Votes;
 use super::waiting::PendingProposals;
 use crate::group::{Newcomer, SettledReplicas};
@@ -91,6 +92,7 @@ pub(crate) struct GroupShared {
     /// As a leader: which of the others are no newcomers.
     pub(crate) settled: Arc<SettledReplicas>,
     pub(crate) replay: Arc<Replay>,
+    pub(crate) unsent: Arc<UnsentEntries>,
     /// Entries below this index are no longer sent; followers that lack them get the snapshot.
     pub(crate) not_sent_below: Arc<AtomicU64>,
     pub(crate) pace: Arc<CatchUpLimiter>,
@@ -162,6 +164,7 @@ impl GroupShared {
             newcomer: Arc::new(newcomer),
             settled: Arc::default(),
             replay: Arc::default(),
+            unsent: Arc::default(),
             not_sent_below: Arc::default(),
             pace,
             moves_in_term: Arc::new(AtomicU64::new(u64::MAX)),

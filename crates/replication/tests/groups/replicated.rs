@@ -210,3 +210,29 @@ async fn every_election_that_was_decided_is_counted() {
     until(|| cluster.group(other).status().elections > before).await;
     cluster.stop_all().await;
 }
+
+#[tokio::test]
+async fn no_replica_caches_entries_that_are_applied_and_sent() {
+    for founders in [&[0][..], &[0, 1, 2]] {
+        let cluster = Cluster::found_with(
+            founders,
+            segment_log::LogSettings::default(),
+            crate::trio::calm,
+        )
+        .await;
+        for written in 1..=5 {
+            cluster.produce(stamped(1, 0, written - 1, 1)).await;
+            cluster.caught_up(written as u64).await;
+        }
+        for replica in founders {
+            let log = cluster.group(*replica).log();
+            let end = log.ends().end_index;
+            let older = model::LogIndex::new(end.get() - 3);
+            assert!(
+                log.recent_headers(older..end, 1).is_empty(),
+                "{replica} of {founders:?}"
+            );
+        }
+        cluster.stop_all().await;
+    }
+}

@@ -81,9 +81,7 @@ impl Log {
     /// Whether `from` is within the recently appended entries, so that a read needs no blocking thread.
     pub fn is_hot(&self, from: Offset) -> bool {
         let state = self.inner.state.lock();
-        let first = state.tail.first();
-        let oldest = state.tail.get(first);
-        let oldest = oldest.map_or(state.end.offset, |entry| entry.header.base_offset());
+        let oldest = state.tail.recent_from().unwrap_or(state.end.offset);
         from >= oldest && state.closed.is_none()
     }
 }

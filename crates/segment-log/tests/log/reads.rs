@@ -118,6 +118,20 @@ fn a_scrub_takes_entries_that_are_not_written_yet_for_no_damage() {
 }
 
 #[test]
+fn released_entries_are_read_from_the_file_and_stay_hot() {
+    let log = open(&SimulatedDisk::new(1), &LogSettings::default()).unwrap();
+    fill(&log, 10);
+    log.sync().unwrap();
+    let from = |index| LogIndex::new(index)..LogIndex::new(10);
+    let cached = log.recent_entries(from(0), usize::MAX);
+    log.release_cached(LogIndex::new(6));
+    assert!(log.recent_headers(from(5), 10).is_empty());
+    assert_eq!(log.recent_entries(from(6), usize::MAX), cached[6..]);
+    assert_eq!(log.read_entries(from(0), 1 << 20).unwrap(), cached);
+    assert!(log.is_hot(Offset::ZERO));
+}
+
+#[test]
 fn after_a_restart_only_reads_at_the_end_are_hot() {
     let disk = SimulatedDisk::new(1);
     let log = open(&disk, &LogSettings::default()).unwrap();
