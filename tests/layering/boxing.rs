@@ -18,6 +18,7 @@ const UNBOXED: &[(&str, &[&str])] = &[
             "own_slot",
             "next_ready",
             "next_up_to",
+            "await_next",
         ],
     ),
     (

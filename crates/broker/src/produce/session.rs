@@ -267,6 +267,12 @@ impl<L> ProduceResults<L> {
         self.slots.take(results, most).await
     }
 
+    /// Waits until the next `count` batches, all submitted already, have their results. Wakes less often than taking them
+    /// as they come.
+    pub async fn await_next(&mut self, count: usize) {
+        self.slots.await_first(count).await;
+    }
+
     /// Takes up to `count` results without waiting; unfinished batches have no outcome.
     pub fn give_up(&mut self, count: usize, results: &mut Vec<ProduceResult<L>>) {
         self.slots.give_up(results, count);

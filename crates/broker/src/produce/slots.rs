@@ -76,6 +76,8 @@ struct SlotQueue<L> {
     /// Proposed batches whose slots were given up: they hold their memory until Raft answers.
     given_up: HashMap<u64, Proposed>,
     refused: RecentRefusals,
+    /// The only slot whose outcome wakes the taker; `None` for the first.
+    awaited: Option<SlotPosition>,
     /// Nothing more will be submitted.
     has_ended: bool,
     /// Results are taken no longer.
@@ -100,6 +102,7 @@ impl<L> ResultSlots<L> {
             slots: VecDeque::new(),
             given_up: HashMap::new(),
             refused: RecentRefusals::default(),
+            awaited: None,
             has_ended: false,
             is_abandoned: false,
         };
@@ -203,11 +206,33 @@ impl<L> ResultSlots<L> {
     }
 
     fn done(&self, queue: &mut SlotQueue<L>, at: SlotPosition) {
-        if at.0 == queue.first {
+        let is_first = at.0 == queue.first;
+        if is_first {
             self.drop_unwanted(queue);
-            if queue.is_ready() || queue.is_over() {
-                self.ready.notify_one();
+        }
+        let wakes = match queue.awaited {
+            Some(awaited) => at == awaited,
+            None => is_first && (queue.is_ready() || queue.is_over()),
+        };
+        if wakes {
+            self.ready.notify_one();
+        }
+    }
+
+    /// Waits until the first `count` slots are done. Outcomes come mostly in order, so this waits for the last open one.
+    pub(super) async fn await_first(&self, count: usize) {
+        loop {
+            {
+                let queue = &mut *self.queue.lock();
+                let is_open =
+                    |slot: &ResultSlot<L>| !matches!(slot.state, ResultSlotState::Done(_));
+                let last = queue.slots.iter().take(count).rposition(is_open);
+                queue.awaited = last.map(|index| SlotPosition(queue.first + index as u64));
+                if last.is_none() {
+                    return;
+                }
             }
+            self.ready.notified().await;
         }
     }
 
@@ -217,6 +242,7 @@ impl<L> ResultSlots<L> {
         loop {
             {
                 let queue = &mut *self.queue.lock();
+                queue.awaited = None;
                 let before = results.len();
                 while queue.is_ready() && results.len() - before < most {
                     self.take_first(queue, results);

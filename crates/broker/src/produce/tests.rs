@@ -1,4 +1,6 @@
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Wake, Waker};
 
 use model::{Acks, Durability, Offset, PartitionIndex, TopicName};
 use rand::rngs::StdRng;
@@ -157,4 +159,37 @@ async fn giving_up_returns_the_results_known_after_a_stuck_batch() {
     // Later results are not delayed.
     assert!(order.take(&mut results, usize::MAX).await);
     assert_eq!(results.last().unwrap().tag, 4);
+}
+
+#[derive(Default)]
+struct WakeUps(AtomicUsize);
+
+impl Wake for WakeUps {
+    fn wake(self: Arc<Self>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+#[tokio::test]
+async fn the_results_of_fifty_partitions_on_two_cores_wake_their_request_twice_at_most() {
+    for first_core in [0, 1] {
+        let (order, mut slots) = (order(100), Vec::new());
+        // The last one belongs to the next request.
+        for tag in 0..51 {
+            slots.push(order.begin(tag, Acks::Quorum, None).await);
+        }
+        let wake_ups = Arc::new(WakeUps::default());
+        let waker = Waker::from(wake_ups.clone());
+        let mut context = Context::from_waker(&waker);
+        let mut all = std::pin::pin!(order.await_first(50));
+        for at in (first_core..50)
+            .step_by(2)
+            .chain((1 - first_core..50).step_by(2))
+        {
+            assert!(all.as_mut().poll(&mut context).is_pending());
+            order.finish(slots[at], outcome(1));
+        }
+        assert_eq!(wake_ups.0.load(Ordering::Relaxed), 1 + first_core);
+        assert!(all.poll(&mut context).is_ready());
+    }
 }

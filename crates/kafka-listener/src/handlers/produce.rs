@@ -231,18 +231,9 @@ impl PendingProduceResponse {
         version: i16,
     ) -> Result<Option<WireWriter>, KafkaCloseReason> {
         let mut taken = Vec::with_capacity(self.waiting);
-        while taken.len() < self.waiting {
-            let left = self.waiting - taken.len();
-            let more = timeout_at(self.deadline, results.next_up_to(left, &mut taken)).await;
-            match more {
-                Ok(true) => {}
-                Ok(false) => break,
-                Err(_) => {
-                    results.give_up(left, &mut taken);
-                    break;
-                }
-            }
-        }
+        // A batch without a result keeps `RequestTimedOut`.
+        let _ = timeout_at(self.deadline, results.await_next(self.waiting)).await;
+        results.give_up(self.waiting, &mut taken);
         taken
             .into_iter()
             .for_each(|result| self.record_result(result));
