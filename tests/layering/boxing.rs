@@ -8,7 +8,10 @@ const UNBOXED: &[(&str, &[&str])] = &[
     ("broker/src/arrival.rs", &["grow"]),
     ("broker/src/broker.rs", &["wait_for_shutdown"]),
     ("broker/src/fetch/covering.rs", &["reserve_fetched"]),
-    ("broker/src/fetch/wait.rs", &["fetch", "fetch_to_send"]),
+    (
+        "broker/src/fetch/wait.rs",
+        &["fetch", "fetch_to_send", "fetch_followed"],
+    ),
     ("broker/src/partitions/lookup.rs", &["locate"]),
     (
         "broker/src/produce/session.rs",

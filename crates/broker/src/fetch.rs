@@ -3,11 +3,13 @@
 mod budget;
 mod confirm;
 mod covering;
+mod followed;
 mod handles;
 mod read;
 mod wait;
 
 pub(crate) use budget::FetchBudget;
+pub use followed::FollowedPartitions;
 pub(crate) use read::{read_error, stored_error};
 pub use wait::PartitionReader;
 
@@ -17,7 +19,7 @@ use bytes::Bytes;
 use model::{Offset, PartitionIndex, TopicId, TopicName};
 use tokio::sync::OwnedSemaphorePermit;
 
-use replication::FilePart;
+use replication::{FilePart, GroupEnds};
 
 use crate::{At, FetchError};
 
@@ -87,4 +89,13 @@ pub struct FetchedPartition {
     pub high_watermark: Offset,
     /// The first offset there is.
     pub log_start: Offset,
+}
+
+impl FetchedPartition {
+    fn ends(&self) -> GroupEnds {
+        GroupEnds {
+            log_start: self.log_start,
+            high_watermark: self.high_watermark,
+        }
+    }
 }

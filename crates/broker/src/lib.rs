@@ -72,7 +72,8 @@ pub use error::{
     ProduceBatchError, RegistrationError, StartError, TransferLeadershipError,
 };
 pub use fetch::{
-    FetchOutput, FetchParams, FetchPermit, FetchedPartition, PartitionFetch, PartitionReader,
+    FetchOutput, FetchParams, FetchPermit, FetchedPartition, FollowedPartitions, PartitionFetch,
+    PartitionReader,
 };
 pub use groups::{
     COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommitPosition, CommittedOffset,

@@ -94,6 +94,7 @@ impl KafkaConnection {
                 handlers: KafkaHandlerState {
                     session,
                     reader,
+                    fetch_session: None,
                     login,
                     share_sessions,
                 },

@@ -89,6 +89,7 @@ pub(crate) trait KafkaHandler: ApiRequest {
 pub(crate) struct KafkaHandlerState {
     pub(crate) session: ProduceSession<produce::ProduceResponseIndex>,
     pub(crate) reader: PartitionReader,
+    pub(crate) fetch_session: Option<Box<fetch::FetchSession>>,
     pub(crate) login: KafkaLogin,
     /// Those of all connections.
     pub(crate) share_sessions: Arc<ShareSessions>,
@@ -243,7 +244,7 @@ macro_rules! handled {
             match api {
                 Api::Produce => produce::submit(body, call, &mut state.session).await,
                 Api::JoinGroup | Api::SyncGroup if call.oversized.is_some() => refuse_oversized(api, call),
-                Api::Fetch => fetch::answer(read(body, call.version)?, call, &mut state.reader).await,
+                Api::Fetch => fetch::answer(read(body, call.version)?, call, &mut state.reader, &mut state.fetch_session).await,
                 Api::ShareFetch => Box::pin(share_fetch::answer(read(body, call.version)?, call, &state.share_sessions)).await,
                 Api::ShareAcknowledge => {
                     let response = Box::pin(share_acknowledge::answer(read(body, call.version)?, call, &state.share_sessions)).await;

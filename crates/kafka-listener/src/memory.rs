@@ -3,7 +3,7 @@
 //! ```text
 //! arriving   1/2   bytes of incoming requests; held while a request waits for its next budget
 //! answering  1/4   decoded requests that are handled at once
-//! waiting    1/8   decoded requests that wait for records or group members; never blocks
+//! waiting    1/8   decoded requests that wait for records or group members, and fetch sessions; never blocks
 //! unsent     1/8   large responses not yet written to the socket; never blocks
 //! ```
 
@@ -53,6 +53,15 @@ impl KafkaMemory {
             ..UNCOUNTED_BYTES => Some(None),
             SMALL_WAITING_BYTES.. if is_in_last_quarter => None,
             _ => self.waiting.try_take(counted),
+        }
+    }
+
+    /// Reserves memory for a fetch session; `None` if that would leave waiting requests less than half of theirs.
+    pub(crate) fn try_session(&self, bytes: usize) -> Option<ByteShare> {
+        let fits = self.waiting.held() + bytes as u64 <= self.waiting.bytes_max() / 2;
+        match bytes < UNCOUNTED_BYTES {
+            true => Some(None),
+            false => fits.then(|| self.waiting.try_take(bytes as u64))?,
         }
     }
 

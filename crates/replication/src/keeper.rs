@@ -131,6 +131,7 @@ impl Keeper {
     fn publish_stopped(&self, reason: &Arc<str>) {
         let reason = Some(reason.clone());
         self.leadership.send_modify(|now| now.stopped = reason);
+        self.shared.watches.fire();
     }
 
     /// Publishes leadership until Raft stops, then returns the reason.
@@ -181,7 +182,9 @@ impl Keeper {
             };
             let is_alone = now.members == Members::of_voters([self.replica]);
             let leader = now.leader;
-            self.leadership.send_if_modified(|known| known.update(now));
+            if self.leadership.send_if_modified(|known| known.update(now)) {
+                self.shared.watches.fire();
+            }
             let changed = tokio::select! {
                 changed = metrics.changed() => changed,
                 never = self.tick(raft, leader, is_alone) => match never {},

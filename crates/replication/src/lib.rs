@@ -13,6 +13,7 @@
 mod answer;
 mod attached;
 mod byte_budget;
+mod changes;
 mod cores;
 mod error;
 #[doc(hidden)]
@@ -41,6 +42,7 @@ mod stored_groups;
 pub use answer::{AnswerSink, ProduceOutcome, ProduceRefusal};
 pub use attached::AttachedMachine;
 pub use byte_budget::{ByteBudget, ByteShare};
+pub use changes::{ChangeWatch, ChangedPartitions};
 pub use cores::Cores;
 pub use error::{
     OpenGroupError, OpenReplicationError, ProposeError, ReadIndexError, ReconfigureError,

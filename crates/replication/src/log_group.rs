@@ -297,7 +297,8 @@ impl LogGroup {
         &self.group.home
     }
 
-    fn ends(&self) -> GroupEnds {
+    /// The log start and the high watermark.
+    pub fn ends(&self) -> GroupEnds {
         *self.group.shared.ends.borrow()
     }
 }

@@ -82,7 +82,7 @@ async fn read_one(
 ) -> Result<FetchedPartition, FetchError> {
     partition.check_serves()?;
     // Taken before the read: a fetch that waits for more continues as soon as the ends differ from these.
-    let ends = *partition.group.watch().borrow();
+    let ends = partition.group.ends();
     if limits.left == 0 && !limits.is_first {
         return Ok(served(ends, wanted.offset, None));
     }

@@ -1,31 +1,29 @@
 //! The long poll: reads again whenever a partition changes, until there is enough or the wait expires.
 
-use std::pin::Pin;
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::select_all;
 use model::{BrokerId, PartitionIndex, Term, TopicName};
-use replication::GroupEnds;
-use tokio::sync::watch;
+use replication::ChangedPartitions;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::confirm::confirm;
 use super::handles::{FoundPartition, TopicHandles};
 use super::read::{FetchDelivery, ReadPass, read_all};
-use super::{FetchOutput, FetchParams, PartitionFetch};
+use super::{FetchOutput, FetchParams, FollowedPartitions, PartitionFetch};
 use crate::Broker;
+use crate::partitions::LocalPartition;
 
 /// How often a waiting fetch checks that its leaders still have a quorum.
-const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Resolves when a partition's offsets change or it stops serving.
-type PartitionWakeup = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub(super) const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reads for one client, and keeps handles of the partitions that it reads.
 pub struct PartitionReader {
     broker: Arc<Broker>,
     handles: TopicHandles,
+    /// What [`PartitionReader::fetch_followed`] reads.
+    pub followed: FollowedPartitions,
     is_browsing: bool,
 }
 
@@ -34,6 +32,7 @@ impl Broker {
     pub fn partition_reader(self: &Arc<Self>) -> PartitionReader {
         PartitionReader {
             handles: TopicHandles::new(self),
+            followed: FollowedPartitions::new(self),
             broker: self.clone(),
             is_browsing: false,
         }
@@ -58,13 +57,31 @@ impl PartitionReader {
     /// Reads records by offset; waits up to `wait_max` until there are `bytes_min` of them. An error of any
     /// partition is answered at once. Between the high watermark and the log end there is nothing yet: no error.
     pub async fn fetch(&mut self, request: &FetchParams) -> FetchOutput {
-        self.fetch_for(request, FetchDelivery::InMemory).await
+        self.fetch_for(request, None, FetchDelivery::InMemory).await
     }
 
     /// Like [`PartitionReader::fetch`], for zero-copy sends. Runs with a file range may not be paged in: use only the
     /// lengths of their slices.
     pub async fn fetch_to_send(&mut self, request: &FetchParams) -> FetchOutput {
-        self.fetch_for(request, FetchDelivery::FromFiles).await
+        self.fetch_for(request, None, FetchDelivery::FromFiles)
+            .await
+    }
+
+    /// Like [`PartitionReader::fetch`], or with `sends_files` like [`PartitionReader::fetch_to_send`], for the followed
+    /// partitions that may have changed. Returns their keys in the order of the output. `limits` names no partitions.
+    pub async fn fetch_followed(
+        &mut self,
+        limits: &FetchParams,
+        sends_files: bool,
+    ) -> (Vec<u64>, FetchOutput) {
+        debug_assert!(limits.partitions.is_empty());
+        let delivery = match sends_files {
+            true => FetchDelivery::FromFiles,
+            false => FetchDelivery::InMemory,
+        };
+        let mut keys = Vec::new();
+        let output = self.fetch_for(limits, Some(&mut keys), delivery).await;
+        (keys, output)
     }
 
     /// As [`Broker::leadership`], without a look-up where a partition that was read before is led here.
@@ -78,10 +95,16 @@ impl PartitionReader {
         own.or_else(|| self.broker.leadership(topic, partition))
     }
 
-    async fn fetch_for(&mut self, request: &FetchParams, delivery: FetchDelivery) -> FetchOutput {
+    /// With `keys`, reads the followed partitions instead of the request's.
+    async fn fetch_for(
+        &mut self,
+        request: &FetchParams,
+        mut keys: Option<&mut Vec<u64>>,
+        delivery: FetchDelivery,
+    ) -> FetchOutput {
         let broker = &self.broker;
-        let wanted = &request.partitions[..];
-        if wanted.is_empty() {
+        let mut wanted = Cow::from(&request.partitions);
+        if wanted.is_empty() && (keys.is_none() || self.followed.count() == 0) {
             broker.count(&[], &[], &ReadPass::default(), false);
             return broker.answer(ReadPass::default(), delivery).await;
         }
@@ -92,17 +115,20 @@ impl PartitionReader {
         // Never wait for more than a response can hold.
         let bytes_min = request.bytes_min.clamp(1, bytes_max.max(1));
         let (found, mut read, began) = loop {
-            let found = self.handles.find(broker, wanted).await;
+            if let Some(keys) = &mut keys {
+                (**keys, *wanted.to_mut()) = self.followed.due(broker);
+            }
+            let found = self.handles.find(broker, &wanted).await;
             let began = Instant::now();
-            let read = read_all(wanted, &found, bytes_max, delivery).await;
+            let read = read_all(&wanted, &found, bytes_max, delivery).await;
             let is_enough = read.bytes >= bytes_min || read.has_errors() || broker.is_stopping();
             if is_enough || wait_max.is_zero() {
                 break (found, read, began);
             }
-            let changes = changes(&found, &read);
             let more = async {
                 tokio::select! {
-                    _ = select_all(changes) => {}
+                    () = any_changes(&found, &read) => {}
+                    () = self.followed.changed(), if keys.is_some() => {}
                     () = self.handles.outdated() => {}
                     () = broker.wait_for_shutdown() => {}
                     () = cut_off(&found) => {}
@@ -112,14 +138,17 @@ impl PartitionReader {
                 break (found, read, began);
             }
         };
-        confirm(wanted, &found, &mut read).await;
+        confirm(&wanted, &found, &mut read).await;
         for partition in &mut read.partitions {
             if let Err(error) = partition {
                 error.error =
                     broker.repair_on_damage(&error.topic, error.partition, error.error.clone());
             }
         }
-        broker.count(wanted, &found, &read, self.is_browsing);
+        broker.count(&wanted, &found, &read, self.is_browsing);
+        if let Some(keys) = keys {
+            self.followed.park(keys, &found, &read);
+        }
         let answer = broker.answer(read, delivery).await;
         broker.meters.fetch_seconds.record(began.elapsed());
         answer
@@ -171,38 +200,19 @@ async fn cut_off(found: &[FoundPartition]) {
 }
 
 fn are_cut_off(found: &[FoundPartition]) -> bool {
-    let mut partitions = found.iter().flatten();
-    partitions
-        .any(|partition| !partition.group.is_confirmed() && partition.group.stopped().is_none())
+    found.iter().flatten().any(|it| is_cut_off(it))
 }
 
-/// One future for each partition, ready as soon as there may be more than `read`: at once, where that came between the
-/// read and this call.
-fn changes(found: &[FoundPartition], read: &ReadPass) -> Vec<PartitionWakeup> {
+pub(super) fn is_cut_off(partition: &LocalPartition) -> bool {
+    !partition.group.is_confirmed() && partition.group.stopped().is_none()
+}
+
+/// Resolves as soon as there may be more than `read`: at once, where that came between the read and this call.
+async fn any_changes(found: &[FoundPartition], read: &ReadPass) {
+    let changed = Arc::<ChangedPartitions>::default();
     let partitions = found.iter().flatten().zip(read.partitions.iter().flatten());
-    partitions
-        .map(|(partition, read)| {
-            let known = GroupEnds {
-                log_start: read.log_start,
-                high_watermark: read.high_watermark,
-            };
-            let ends = partition.group.watch();
-            let stops_serving = partition.group.stops_serving();
-            let change: PartitionWakeup = Box::pin(async move {
-                tokio::select! {
-                    () = moved_from(known, ends) => {}
-                    () = stops_serving => {}
-                }
-            });
-            change
-        })
-        .collect()
-}
-
-/// Waits until the ends differ from `known`. Closed ends never change: the group has stopped, or its topic was deleted,
-/// which shows in the table.
-async fn moved_from(known: GroupEnds, mut ends: watch::Receiver<GroupEnds>) {
-    if ends.wait_for(|ends| *ends != known).await.is_err() {
-        std::future::pending::<()>().await;
-    }
+    let watches =
+        partitions.map(|(partition, read)| changed.watch(&partition.group, read.ends(), 0));
+    let _watches: Vec<_> = watches.collect();
+    changed.added().await;
 }

@@ -305,3 +305,48 @@ async fn a_reader_that_means_one_incarnation_of_a_topic_reads_no_other() {
     assert!(reader.fetch(&wanted).await.partitions[0].is_err());
     node.stop().await;
 }
+
+#[tokio::test]
+async fn of_fifty_followed_partitions_only_the_one_with_a_new_record_is_read() {
+    let node = node().await;
+    node.create("t", 50, &[]).await;
+    let mut reader = node.broker.partition_reader();
+    let mut limits = request("t", 0, Duration::ZERO);
+    let first = limits.partitions.remove(0);
+    for number in 0..50 {
+        let partition = PartitionIndex::new(number);
+        reader.followed.insert(
+            number.into(),
+            PartitionFetch {
+                partition,
+                ..first.clone()
+            },
+        );
+    }
+    assert_eq!(reader.fetch_followed(&limits, false).await.0.len(), 50);
+    // A partition that has just opened may still report a change.
+    let began = Instant::now();
+    while !reader.fetch_followed(&limits, false).await.0.is_empty() {
+        assert!(began.elapsed() < PATIENCE);
+    }
+    node.produce("t", batch(&["first"])).await.unwrap();
+    for _ in 0..2 {
+        let (keys, read) = reader.fetch_followed(&limits, false).await;
+        assert_eq!(keys, [0]);
+        assert_eq!(read.partitions[0].as_ref().unwrap().next_offset.get(), 1);
+    }
+    reader.followed.seek(0, Offset::new(1));
+    reader.fetch_followed(&limits, false).await;
+    limits.wait_max = PATIENCE;
+    let ((keys, read), _) = tokio::join!(
+        reader.fetch_followed(&limits, false),
+        node.produce("t", batch(&["second"]))
+    );
+    assert_eq!(keys, [0]);
+    assert_eq!(read.partitions[0].as_ref().unwrap().next_offset.get(), 2);
+    drop(read);
+    node.broker.delete_topic(&name("t")).await.unwrap();
+    let (_, read) = reader.fetch_followed(&limits, false).await;
+    assert_eq!(read.partitions.iter().filter(|it| it.is_err()).count(), 50);
+    node.stop().await;
+}

@@ -24,6 +24,12 @@ pub struct RefusedParts<T> {
 }
 
 impl GrpcCaller {
+    /// Whether [`GrpcCaller::take_refused`] would leave a part that reads this topic.
+    pub(crate) fn may_read(&self, topic: &TopicName) -> bool {
+        self.identity
+            .may(Operation::Read, Resource::topic(topic.as_str()))
+    }
+
     /// Removes the parts on whose topic the caller lacks `operation`. Fails if the caller may do nothing any more, a
     /// name is too long for a topic, or too many parts are refused.
     pub async fn take_refused<T: Send>(

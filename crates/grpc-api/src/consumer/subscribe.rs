@@ -11,7 +11,9 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{Broker, FetchParams, FetchPermit, PartitionFetch, PartitionReader};
+use broker::{
+    Broker, FetchParams, FetchPermit, FollowedPartitions, PartitionFetch, PartitionReader,
+};
 use futures_util::{Stream, StreamExt, stream};
 use model::Offset;
 use model::access::{Operation, QuotaKey};
@@ -76,12 +78,13 @@ impl From<InvalidField> for SubscriptionEnd {
 }
 
 pub(super) struct SubscriptionCursor {
+    /// Those of the first request, until the reader follows them.
     pub(super) partitions: Vec<PartitionFetch>,
     format: v1::RecordFormat,
     pub(super) credit: i64,
     /// Whether the client may still grant more.
     grants: bool,
-    /// Unsubscribed partitions not yet removed from `partitions`.
+    /// Unsubscribed partitions that the reader still follows.
     left: HashSet<(String, i32)>,
 }
 
@@ -143,9 +146,10 @@ impl SubscriptionTask {
             return relay.run(requests, sender).await;
         }
         let mut reader = self.broker.partition_reader().browsing(is_browsing);
+        follow(&mut reader.followed, mem::take(&mut reading.partitions));
         loop {
-            reading.drop_left();
-            if reading.partitions.is_empty() || (reading.credit <= 0 && !reading.grants) {
+            reading.drop_left(&mut reader.followed);
+            if reader.followed.count() == 0 || (reading.credit <= 0 && !reading.grants) {
                 return Err(SubscriptionEnd::Done);
             }
             let pause = pause(&caller, reading.credit > 0, self.heartbeat_interval);
@@ -153,8 +157,14 @@ impl SubscriptionTask {
                 let read = pin!(self.read(&mut reader, &mut reading, &mut requests, sender));
                 caller.metered(read).await?
             } else {
-                self.wait(pause, &mut reading, &mut requests, sender)
-                    .await?
+                self.wait(
+                    pause,
+                    &mut reader.followed,
+                    &mut reading,
+                    &mut requests,
+                    sender,
+                )
+                .await?
             };
             if let Some(message) = message {
                 caller.charge(QuotaKey::FetchBytes, || message.0.encoded_len());
@@ -166,17 +176,27 @@ impl SubscriptionTask {
         }
     }
 
-    /// Drops the partitions that the caller may not read. Returns the message with their errors, if there are any.
+    /// Drops the partitions that the caller may not read. If any was in doubt, returns the message with their errors;
+    /// the others then have new keys.
     async fn drop_refused(
         &self,
-        reading: &mut SubscriptionCursor,
+        followed: &mut FollowedPartitions,
     ) -> Result<Option<v1::SubscribeResponse>, SubscriptionEnd> {
-        let (caller, partitions) = (&self.caller, &mut reading.partitions);
-        let refused = caller.take_refused(Operation::Read, partitions, |part| part.topic.as_str());
+        let caller = &self.caller;
+        if followed.topics().all(|topic| caller.may_read(topic)) {
+            return Ok(None);
+        }
+        let mut partitions = followed.take_all();
+        let refused =
+            caller.take_refused(Operation::Read, &mut partitions, |part| part.topic.as_str());
         let results = refused
             .await?
             .merge(Vec::new(), |part, error| failed(&position(&part), error));
-        Ok(error_message(results))
+        follow(followed, partitions);
+        Ok(Some(v1::SubscribeResponse {
+            results,
+            used_bytes: 0,
+        }))
     }
 
     async fn begin(
@@ -217,15 +237,15 @@ impl SubscriptionTask {
     ) -> Result<Option<(v1::SubscribeResponse, Option<FetchPermit>)>, SubscriptionEnd> {
         let within_quota = self.caller.fetch_bytes_max();
         let wanted = reading.read_bytes().min(within_quota);
-        let bytes_max = bytes_max(wanted, reading.partitions.len(), self.message_bytes_max)?;
+        let bytes_max = bytes_max(wanted, reader.followed.count(), self.message_bytes_max)?;
         let request = FetchParams {
-            partitions: mem::take(&mut reading.partitions),
+            partitions: Vec::new(),
             wait_max: self.heartbeat_interval,
             bytes_min: 1,
             bytes_max: Some(bytes_max),
         };
-        let answer = {
-            let mut fetch = pin!(reader.fetch(&request));
+        let (keys, answer) = {
+            let mut fetch = pin!(reader.fetch_followed(&request, false));
             loop {
                 tokio::select! {
                     biased;
@@ -236,19 +256,20 @@ impl SubscriptionTask {
                 }
             }
         };
-        reading.partitions = request.partitions;
-        if let Some(refusals) = self.drop_refused(reading).await? {
+        let followed = &mut reader.followed;
+        if let Some(refusals) = self.drop_refused(followed).await? {
             // No offset has advanced, so the next read repeats this one for the other partitions.
             return Ok(Some((refusals, None)));
         }
-        let asked = reading.asked();
+        let asked = keys.iter().filter_map(|key| followed.get(*key));
+        let asked: Vec<_> = asked.map(position).collect();
         let plain_bytes = BYTES_MAX_DEFAULT.min(self.message_bytes_max as u64);
         let plain_bytes = plain_bytes.min(within_quota);
         let read = self
             .responder
             .respond(answer, &asked, reading.format, plain_bytes)
             .await?;
-        let (mut message, permit) = reading.advance(read);
+        let (mut message, permit) = reading.advance(followed, keys, read);
         for result in &mut message.results {
             let error = result.error.take();
             result.error = error.map(|error| self.hints.complete(error));
@@ -260,6 +281,7 @@ impl SubscriptionTask {
     async fn wait(
         &mut self,
         pause: Duration,
+        followed: &mut FollowedPartitions,
         reading: &mut SubscriptionCursor,
         requests: &mut SubscribeRequests,
         sender: &mpsc::Sender<SubscriptionMessage>,
@@ -271,7 +293,7 @@ impl SubscriptionTask {
                 Ok(None)
             }
             () = tokio::time::sleep(pause) => {
-                let refusals = self.drop_refused(reading).await?;
+                let refusals = self.drop_refused(followed).await?;
                 Ok(Some((refusals.unwrap_or_default(), None)))
             }
             () = sender.closed() => Err(SubscriptionEnd::Done),
@@ -285,17 +307,15 @@ impl SubscriptionCursor {
         u64::try_from(self.credit).unwrap_or(1).clamp(1, READ_BYTES)
     }
 
-    fn drop_left(&mut self) {
+    fn drop_left(&mut self, followed: &mut FollowedPartitions) {
         let left = mem::take(&mut self.left);
         if !left.is_empty() {
-            self.partitions.retain(|one| {
+            let mut partitions = followed.take_all();
+            partitions.retain(|one| {
                 !left.contains(&(one.topic.to_string(), rpc::wire_partition(one.partition)))
             });
+            follow(followed, partitions);
         }
-    }
-
-    fn asked(&self) -> Vec<RequestedPosition> {
-        self.partitions.iter().map(position).collect()
     }
 
     /// Applies a credit grant or the end of the request stream.
@@ -328,33 +348,39 @@ impl SubscriptionCursor {
 
     /// Advances the offsets. Partitions that returned records move to the back, so none starves; failed ones are
     /// dropped.
-    fn advance(&mut self, read: FetchResults) -> (v1::SubscribeResponse, Option<FetchPermit>) {
+    fn advance(
+        &mut self,
+        followed: &mut FollowedPartitions,
+        keys: Vec<u64>,
+        read: FetchResults,
+    ) -> (v1::SubscribeResponse, Option<FetchPermit>) {
         let used_bytes = i64::try_from(read.used_bytes).unwrap_or(i64::MAX);
         self.credit = self.credit.saturating_sub(used_bytes);
         let mut to_send = Vec::new();
-        let (mut waiting, mut served) = (Vec::new(), Vec::new());
-        for (mut wanted, result) in self.partitions.drain(..).zip(read.results) {
+        for (key, result) in keys.into_iter().zip(read.results) {
             let has_records = !result.records.is_empty() || !result.batches.is_empty();
-            if result.error.is_none() {
-                wanted.offset = Offset::new(u64::try_from(result.next_offset).unwrap_or_default());
-                if has_records {
-                    &mut served
-                } else {
-                    &mut waiting
-                }
-                .push(wanted);
+            match result.error {
+                None => followed.seek(
+                    key,
+                    Offset::new(u64::try_from(result.next_offset).unwrap_or_default()),
+                ),
+                Some(_) => drop(followed.remove(key)),
             }
             if has_records || result.error.is_some() {
                 to_send.push(result);
             }
         }
-        waiting.append(&mut served);
-        self.partitions = waiting;
         let message = v1::SubscribeResponse {
             results: to_send,
             used_bytes,
         };
         (message, Some(read.permit))
+    }
+}
+
+fn follow(followed: &mut FollowedPartitions, partitions: Vec<PartitionFetch>) {
+    for (key, wanted) in (0..).zip(partitions) {
+        followed.insert(key, wanted);
     }
 }
 

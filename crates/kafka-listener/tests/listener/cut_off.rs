@@ -13,6 +13,7 @@ use tls::BrokerTls;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
+use crate::fetch_sessions::{listed, request};
 use crate::stage::Client;
 
 /// A connection to one of the cluster's brokers.
@@ -135,4 +136,18 @@ async fn a_partition_whose_only_broker_is_down_costs_no_connection() {
             Vec::from_iter(include_fenced_brokers.then_some(down.cast_signed()))
         );
     }
+}
+
+#[tokio::test]
+async fn a_fetch_session_learns_that_the_leader_of_a_quiet_partition_is_cut_off() {
+    let stage = Stage::calm(3).await;
+    stage.create(0, "t", 1, 3).await;
+    let old = stage.leader("t").await;
+    let mut client = connect(&stage, old).await;
+    let full = client.ask(&request((0, 0), &[(0, 0)]), 12).await;
+    assert_eq!(listed(&full), [(0, 0, false)]);
+    stage.cut_off(old);
+    let mut waiting = request((full.session_id, 1), &[]);
+    waiting.max_wait_ms = 60_000;
+    assert_ne!(listed(&client.ask(&waiting, 12).await)[0].1, 0);
 }

@@ -7,6 +7,7 @@ mod bad_input;
 mod client_quotas;
 mod cut_off;
 mod encrypted;
+mod fetch_sessions;
 mod fetching;
 mod groups;
 mod large_requests;

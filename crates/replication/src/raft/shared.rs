@@ -22,6 +22,7 @@ use super::types::{RaftLogId, to_raft};
 use super::unsent::UnsentEntries;
 use super::votes::Votes;
 use super::waiting::PendingProposals;
+use crate::changes::ChangeWatches;
 use crate::group::{Newcomer, SettledReplicas};
 use crate::process;
 use crate::producers::Producers;
@@ -100,6 +101,8 @@ pub(crate) struct GroupShared {
     pub(crate) moves_in_term: Arc<AtomicU64>,
     pub(crate) waiting: Arc<PendingProposals>,
     pub(crate) ends: watch::Sender<GroupEnds>,
+    /// Fired after `ends` or the leadership has changed.
+    pub(crate) watches: ChangeWatches,
     /// The term of the last applied entry.
     term: AtomicU64,
     /// Notified when `term` changes.
@@ -173,6 +176,7 @@ impl GroupShared {
                 log_start,
                 high_watermark,
             }),
+            watches: ChangeWatches::default(),
             term: AtomicU64::new(term),
             term_moved: Notify::new(),
             commands: OnceLock::new(),
@@ -236,10 +240,13 @@ impl GroupShared {
             high_watermark,
         };
         let mut trimmed = false;
-        self.ends.send_if_modified(|ends| {
+        let has_moved = self.ends.send_if_modified(|ends| {
             trimmed = ends.log_start != now.log_start;
             std::mem::replace(ends, now) != now
         });
+        if has_moved {
+            self.watches.fire();
+        }
         if trimmed {
             self.keeper.notify_one();
         }

@@ -13,6 +13,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
 use super::{allow, change, create};
+use crate::fetch_sessions;
 use crate::fetching::fetch_request;
 use crate::stage::{Client, PATIENCE, Stage, batch};
 use crate::users::{add_user, log_in_scram};
@@ -51,6 +52,25 @@ async fn a_waiting_fetch_gets_no_records_once_the_cluster_is_closed() {
         response.responses[0].partitions[0].error_code,
         i16::from(ErrorCode::TopicAuthorizationFailed)
     );
+}
+
+#[tokio::test]
+async fn a_fetch_session_refuses_a_quiet_partition_while_the_right_is_lost() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    write(&stage).await;
+    let opening = fetch_sessions::request((0, 0), &[(0, 1)]);
+    let id = client.ask(&opening, 12).await.session_id;
+    for (epoch, is_closed, code) in [
+        (1, true, ErrorCode::TopicAuthorizationFailed),
+        (2, false, ErrorCode::None),
+    ] {
+        change(&stage, AccessChange::SetClosed(is_closed)).await;
+        let response = client
+            .ask(&fetch_sessions::request((id, epoch), &[]), 12)
+            .await;
+        assert_eq!(fetch_sessions::listed(&response), [(0, code.into(), false)]);
+    }
 }
 
 #[tokio::test]
