@@ -1,11 +1,12 @@
 //! Publishes dead letters to their exchange or topic, and removes them once that is confirmed: at least once.
 
+mod copy;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, ready};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use model::batch::RecordHeader;
@@ -14,9 +15,7 @@ use queues::{
     DeathReason, DropReason, MessageId, MessageRun, OperationReply, QueueEngine, QueueNumber,
     QueueOperation,
 };
-use replication::process::spawn;
 use tokio::sync::Semaphore;
-use tokio::task::unconstrained;
 use tokio::time::{Instant, sleep, timeout_at};
 use topology::{DeadLetterTarget, Publication, QueueDefinition};
 
@@ -24,7 +23,8 @@ use super::leader::LedLog;
 use super::link::refusal;
 use super::maintain::STEP_INTERVAL;
 use super::{DeadLetter, QueueLogId, changed};
-use crate::{QueueError, QueueService};
+use crate::QueueError;
+use copy::{PendingCopy, queuing, send};
 
 /// The limits of one step for one queue.
 const STEP_LETTERS_MAX: u32 = 1024;
@@ -147,9 +147,6 @@ struct DeadLetterForwarder<'a> {
 
 /// What has become of a letter: it is forwarded, it is dropped for a reason, or it stays.
 type LetterOutcome = Result<Option<DropReason>, QueueError>;
-
-/// Resolves once a target has stored or refused its copy of a letter.
-type PendingCopy = BoxFuture<'static, Result<(), QueueError>>;
 
 impl DeadLetterForwarder<'_> {
     fn definition(&self) -> Option<Arc<QueueDefinition>> {
@@ -302,23 +299,31 @@ impl DeadLetterForwarder<'_> {
                     if self.confirmed.contains(&sent) {
                         continue;
                     }
-                    let allowed = match self.refusing.contains(&target.number) {
-                        true => Err(QueueError::unavailable(format!(
-                            "{} has not taken an earlier letter",
-                            target.path()
-                        ))),
-                        false => service.check_dead_letter(queue, &target),
-                    };
+                    publication.queues = vec![target.clone()];
+                    let mut allowed = self.check_target(queue, &target);
+                    if allowed.is_ok() && sent_to.contains(&target.number) {
+                        if let Some(copy) =
+                            queuing(service.clone(), publication.clone()).now_or_never()
+                        {
+                            copies.push((index, sent, copy));
+                            continue;
+                        }
+                        // It would overtake an earlier copy that fails while it waits for memory.
+                        let earlier: Vec<_> =
+                            copies.extract_if(.., |(_, to, _)| to.1 == sent.1).collect();
+                        for (index, sent, copy) in earlier {
+                            self.note(sent, copy, until, &mut outcomes[index]).await;
+                        }
+                        allowed = self.check_target(queue, &target);
+                    }
                     if let Err(refused) = allowed {
                         self.refusing.insert(target.number);
                         outcomes[index] = outcomes[index].clone().and(Err(refused));
                         continue;
                     }
-                    publication.queues = vec![target];
-                    // It would overtake an earlier copy that fails while it waits.
-                    let parked = sent_to.insert(sent.1).then_some(self.parked);
-                    let (copy, is_queued) =
-                        send(service.clone(), publication.clone(), until, parked).await;
+                    sent_to.insert(target.number);
+                    let queuing = queuing(service.clone(), publication.clone());
+                    let (copy, is_queued) = send(queuing, until, self.parked).await;
                     match doubted.remove(&sent.1) || !is_queued {
                         true => self.note(sent, copy, until, &mut outcomes[index]).await,
                         false => copies.push((index, sent, copy)),
@@ -331,6 +336,18 @@ impl DeadLetterForwarder<'_> {
             self.note(sent, copy, until, &mut outcomes[index]).await;
         }
         outcomes
+    }
+
+    fn check_target(
+        &self,
+        source: &QueueDefinition,
+        target: &QueueDefinition,
+    ) -> Result<(), QueueError> {
+        if self.refusing.contains(&target.number) {
+            let reason = format!("{} has not taken an earlier letter", target.path());
+            return Err(QueueError::unavailable(reason));
+        }
+        self.led.served.service.check_dead_letter(source, target)
     }
 
     async fn note(
@@ -409,30 +426,6 @@ impl DeadLetterForwarder<'_> {
             _ => Ok(outcomes),
         }
     }
-}
-
-/// Also returns whether the copy was queued for writing in time. If not, it goes on waiting for memory in a slot of
-/// `parked`, or fails.
-async fn send(
-    service: Arc<QueueService>,
-    copy: Publication,
-    until: Instant,
-    parked: Option<&Arc<Semaphore>>,
-) -> (PendingCopy, bool) {
-    let queuing = async move { service.publish_as(SpacePriority::Forwarding, &[copy]).await };
-    // Otherwise yielding to other tasks would pass for waiting.
-    let mut queuing = unconstrained(queuing).boxed();
-    if let Ok(ticket) = timeout_at(until, &mut queuing).await {
-        return (async move { ticket.wait().await }.boxed(), true);
-    }
-    let Some(slot) = parked.and_then(|it| it.clone().try_acquire_owned().ok()) else {
-        let refused = QueueError::unavailable("a target has no memory left");
-        return (ready(Err(refused)).boxed(), false);
-    };
-    // A task, because memory that is granted to a future is unused until that is polled.
-    let queued = spawn(queuing.inspect(|_| drop(slot)));
-    let late = async move { queued.await.map_err(QueueError::unavailable)?.wait().await };
-    (late.boxed(), false)
 }
 
 fn no_route() -> QueueError {

@@ -151,6 +151,14 @@ async fn a_letter_gets_its_turn_among_publishers_that_wait_long_for_memory() {
 
 #[tokio::test]
 async fn a_letter_that_waits_for_memory_does_not_overtake_one_that_is_refused_meanwhile() {
+    // The first letter holds the memory for less than a step waits, and for longer.
+    tokio::join!(
+        refuse_first_letter_after(300),
+        refuse_first_letter_after(1300)
+    );
+}
+
+async fn refuse_first_letter_after(sync_millis: u64) {
     let (disk, mut settings) = (SimulatedDisk::new(1), settings());
     settings.produce_bytes_in_flight_max = 32 << 10;
     let node = start_with(disk.mount(), settings).await.unwrap();
@@ -168,8 +176,7 @@ async fn a_letter_that_waits_for_memory_does_not_overtake_one_that_is_refused_me
     full.publish(&sent[..1]).await;
     source.publish(&sent[1..]).await;
     let held = source.take(2, LeaseTerm::Session).await;
-    // The first letter holds the memory for longer than a step waits.
-    disk.delay_syncs(Duration::from_millis(1300));
+    disk.delay_syncs(Duration::from_millis(sync_millis));
     source.settle(&held, Settlement::Reject).await;
     // The second of these gets memory only after the letters.
     source.publish(&sent[1..]).await;

@@ -1,0 +1,89 @@
+//! Sends one copy of a dead letter, which may have to wait for memory.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, ready};
+use model::SpacePriority;
+use replication::process::spawn;
+use tokio::sync::{Semaphore, oneshot};
+use tokio::task::unconstrained;
+use tokio::time::{Instant, timeout_at};
+use topology::Publication;
+
+use crate::{QueueError, QueueService};
+
+/// Resolves once a target has stored or refused its copy of a letter.
+pub(super) type PendingCopy = BoxFuture<'static, Result<(), QueueError>>;
+
+/// Resolves once the copy has memory and is queued for writing.
+pub(super) fn queuing(
+    service: Arc<QueueService>,
+    copy: Publication,
+) -> BoxFuture<'static, PendingCopy> {
+    let queuing = async move { service.publish_as(SpacePriority::Forwarding, &[copy]).await };
+    // Otherwise yielding to other tasks would pass for waiting.
+    unconstrained(queuing)
+        .map(|ticket| async move { ticket.wait().await }.boxed())
+        .boxed()
+}
+
+/// Also returns whether the copy was queued in time. If not, it fails, or goes on waiting in a slot of `parked` until it
+/// is dropped.
+pub(super) async fn send(
+    mut queuing: BoxFuture<'static, PendingCopy>,
+    until: Instant,
+    parked: &Arc<Semaphore>,
+) -> (PendingCopy, bool) {
+    if let Ok(copy) = timeout_at(until, &mut queuing).await {
+        return (copy, true);
+    }
+    let Ok(slot) = parked.clone().try_acquire_owned() else {
+        let refused = QueueError::unavailable("a target has no memory left");
+        return (ready(Err(refused)).boxed(), false);
+    };
+    let (mut sender, queued) = oneshot::channel::<PendingCopy>();
+    // A task, because memory that is granted to a future is unused until that is polled.
+    spawn(async move {
+        tokio::select! {
+            biased;
+            () = sender.closed() => {}
+            copy = queuing => drop(sender.send(copy)),
+        }
+        drop(slot);
+    });
+    let late = async move { queued.await.map_err(QueueError::unavailable)?.await };
+    (late.boxed(), false)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use tokio::time::timeout;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_parked_copy_holds_its_slot_until_it_gets_memory_or_is_dropped() {
+        let slots = Arc::new(Semaphore::new(1));
+        let park = async || {
+            let (grant, memory) = oneshot::channel::<()>();
+            let queuing = memory.map(|_| ready(Ok(())).boxed()).boxed();
+            (grant, send(queuing, Instant::now(), &slots).await.0)
+        };
+        let is_freed = async || {
+            timeout(Duration::from_secs(1), slots.acquire())
+                .await
+                .is_ok()
+        };
+        let (grant, copy) = park().await;
+        assert!(park().await.1.await.is_err());
+        grant.send(()).unwrap();
+        assert!(is_freed().await);
+        copy.await.unwrap();
+        let (grant, copy) = park().await;
+        drop(copy);
+        assert!(is_freed().await && grant.is_closed());
+    }
+}
