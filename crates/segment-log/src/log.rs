@@ -73,7 +73,7 @@ pub struct LogSettings {
     pub durability: Durability,
     /// Maximum bytes zero-filled ahead in one step. The appends of that flush wait until the zeros are synced.
     pub reserve_step_max: u64,
-    /// How many bytes of whole batches are kept in memory once they are written.
+    /// The most bytes of written batches that stay in memory until they are released.
     pub tail_cache_bytes: u64,
 }
 

@@ -132,7 +132,7 @@ impl TailCache {
         }
         let excess = self.entries.len().saturating_sub(limits.headers_max);
         self.release(self.first.plus(excess as u64).min(written_end));
-        if self.run_entries >= limits.headers_max {
+        if self.run_entries >= limits.headers_max / 2 {
             self.run_entries = 0;
         }
         // A burst, or a time with fewer logs, has left a large buffer.

@@ -22,7 +22,7 @@ use super::pipeline::Pipeline;
 use super::replay::Replay;
 use super::shared::GroupShared;
 use super::types::{RaftLogId, RaftSnapshot, Types, Vote};
-use super::unsent::UnsentEntries;
+use super::unsent::{SendPosition, UnsentEntries};
 use super::wire::{self, SnapshotPart};
 use crate::group::SettledReplicas;
 
@@ -74,6 +74,7 @@ impl Network {
             },
             appends,
             acknowledged: None,
+            position: None,
         }
     }
 }
@@ -168,6 +169,8 @@ pub(crate) struct ReplicaClient {
     appends: RequestKind,
     /// The newest entry that the replica has acknowledged to this client.
     acknowledged: Option<RaftLogId>,
+    /// Held from a successful append to the next failure.
+    position: Option<SendPosition>,
 }
 
 impl RaftNetworkV2<Types> for ReplicaClient {
@@ -207,7 +210,14 @@ impl RaftNetworkV2<Types> for ReplicaClient {
             _ => APPEND_TIMEOUT,
         };
         let link = self.link.clone();
-        let pipeline = Pipeline::new(link, self.appends, timeout, input, &mut self.acknowledged);
+        let pipeline = Pipeline::new(
+            link,
+            self.appends,
+            timeout,
+            input,
+            &mut self.acknowledged,
+            &mut self.position,
+        );
         let answers: BoxStream<'s, _> = Box::pin(pipeline);
         async { Ok(answers) }.boxed()
     }

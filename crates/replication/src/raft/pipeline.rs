@@ -38,8 +38,7 @@ pub(super) struct Pipeline<'s, S> {
     held: Option<AppendEntriesRequest<Types>>,
     /// The last entry sent, or acknowledged earlier.
     sent: Option<RaftLogId>,
-    /// `None` for heartbeats.
-    position: Option<SendPosition>,
+    position: &'s mut Option<SendPosition>,
     /// The request that waits for capacity in the peer's queue.
     leaving: Option<(SentAppend, Called)>,
     unanswered: VecDeque<(SentAppend, Replied)>,
@@ -68,9 +67,10 @@ where
         timeout: Duration,
         input: S,
         acknowledged: &'s mut Option<RaftLogId>,
+        position: &'s mut Option<SendPosition>,
     ) -> Self {
         Self {
-            position: (kind == RequestKind::Append).then(|| link.unsent.position(*acknowledged)),
+            position,
             link,
             kind,
             timeout,
@@ -189,6 +189,7 @@ where
     fn fail(&mut self, reason: &'static str) {
         self.failed = Some(Unreachable::new(&AnyError::error(reason)));
         self.input = None;
+        *self.position = None;
     }
 
     /// Converts a reply for openraft, which trusts it, so impossible replies become errors here.
@@ -268,6 +269,11 @@ where
         this.bytes -= sent.bytes;
         let answer = this.answer(sent, reply);
         this.ended = !matches!(answer, Ok(Ok(_)));
+        if this.ended {
+            *this.position = None;
+        } else if this.position.is_none() && this.kind == RequestKind::Append {
+            *this.position = Some(this.link.unsent.position(this.sent));
+        }
         // The next poll, which follows at once, uses the freed capacity.
         Poll::Ready(Some(answer))
     }

@@ -8,11 +8,11 @@ use parking_lot::Mutex;
 
 use super::types::RaftLogId;
 
-/// The positions of a group's open pipelines. An unreachable follower has none, and later gets its entries from the files.
+/// The positions of a group's followers. An unreachable one has none, and later gets its entries from the files.
 #[derive(Default)]
 pub(crate) struct UnsentEntries(Mutex<Vec<Weak<AtomicU64>>>);
 
-/// The index of the next entry that one pipeline sends.
+/// The index of the next entry to send to one follower.
 pub(super) struct SendPosition(Arc<AtomicU64>);
 
 impl UnsentEntries {
@@ -25,7 +25,7 @@ impl UnsentEntries {
         position
     }
 
-    /// The first entry below `end` that a pipeline has not sent, or else `end`.
+    /// The first entry below `end` that a follower was not sent, or else `end`.
     pub(super) fn first_below(&self, end: LogIndex) -> LogIndex {
         let all = self.0.lock();
         let open = all.iter().filter_map(Weak::upgrade);
@@ -38,5 +38,31 @@ impl SendPosition {
     pub(super) fn advance(&self, sent: Option<RaftLogId>) {
         self.0
             .store(sent.map_or(0, |sent| sent.index + 1), Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{LogId, Term};
+
+    use super::*;
+    use crate::raft::types::to_raft;
+
+    #[test]
+    fn the_slowest_follower_keeps_its_entries_while_it_has_a_position() {
+        let id = |index| {
+            Some(to_raft(LogId {
+                term: Term::ZERO,
+                index: LogIndex::new(index),
+            }))
+        };
+        let unsent = UnsentEntries::default();
+        let kept_from = || unsent.first_below(LogIndex::new(9)).get();
+        let (slow, _fast) = (unsent.position(id(2)), unsent.position(id(20)));
+        assert_eq!(kept_from(), 3);
+        slow.advance(id(5));
+        assert_eq!(kept_from(), 6);
+        drop(slow);
+        assert_eq!(kept_from(), 9);
     }
 }

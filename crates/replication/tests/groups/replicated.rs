@@ -212,26 +212,26 @@ async fn every_election_that_was_decided_is_counted() {
 }
 
 #[tokio::test]
-async fn no_replica_caches_entries_that_are_applied_and_sent() {
-    for founders in [&[0][..], &[0, 1, 2]] {
-        let cluster = Cluster::found_with(
-            founders,
-            segment_log::LogSettings::default(),
-            crate::trio::calm,
-        )
-        .await;
-        for written in 1..=5 {
-            cluster.produce(stamped(1, 0, written - 1, 1)).await;
-            cluster.caught_up(written as u64).await;
+async fn no_replica_caches_entries_that_are_applied_and_sent_to_the_reachable_followers() {
+    for (founders, loses_one) in [(&[0][..], false), (&[0, 1, 2], false), (&[0, 1, 2], true)] {
+        let mut cluster = Cluster::found(founders, segment_log::LogSettings::default()).await;
+        cluster.produce(stamped(1, 0, 0, 1)).await;
+        cluster.caught_up(1).await;
+        let leader = cluster.leader().await;
+        if loses_one {
+            cluster.stop((leader + 1) % 3).await;
         }
-        for replica in founders {
-            let log = cluster.group(*replica).log();
-            let end = log.ends().end_index;
-            let older = model::LogIndex::new(end.get() - 3);
-            assert!(
-                log.recent_headers(older..end, 1).is_empty(),
-                "{replica} of {founders:?}"
-            );
+        let entry = cluster.group(leader).log().ends().end_index.plus(5);
+        let has_released = |replica| {
+            let log = cluster.group(replica).log();
+            log.ends().end_index > entry && log.recent_headers(entry..entry.next(), 1).is_empty()
+        };
+        let mut written = 1;
+        while !cluster.running().into_iter().all(has_released) {
+            assert!(written < 100, "{founders:?}, {loses_one}");
+            cluster.produce(stamped(1, 0, written, 1)).await;
+            written += 1;
+            cluster.caught_up(written as u64).await;
         }
         cluster.stop_all().await;
     }
