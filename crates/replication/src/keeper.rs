@@ -208,9 +208,12 @@ impl Keeper {
             return std::future::pending().await;
         }
         if is_alone && matches!(self.instances.group(), GroupId::Log { .. }) {
+            let mut pause = self.instances.ticks.heartbeat;
             loop {
                 self.instances.hand_over_to_sole().await;
-                tokio::time::sleep(self.hibernate_after.min(self.instances.ticks.heartbeat)).await;
+                tokio::time::sleep(pause.min(self.hibernate_after)).await;
+                // On a slow disk each attempt holds up proposals.
+                pause = pause.saturating_mul(2);
             }
         }
         // An instance that has stopped is reported elsewhere.

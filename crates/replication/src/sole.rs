@@ -75,8 +75,6 @@ impl SoleWriter {
     pub(crate) fn open(&self, term: u64, is_awake: bool) {
         let mut inbox = self.inbox.lock();
         (inbox.is_open, inbox.term, inbox.is_awake) = (true, term, is_awake);
-        // Raft may have truncated the log since the last time.
-        inbox.committed = LogIndex::ZERO;
     }
 
     pub(crate) fn is_open(&self) -> bool {

@@ -59,7 +59,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             () = broker.wait_for_shutdown() => return,
         }
         let open = broker.partitions.open().into_iter();
-        let awake = open.filter(|(_, local)| !local.group.hibernates()).count();
+        let awake = open.filter(|(_, local)| local.group.runs_raft()).count();
         peak = awake.max(peak);
         let have_hibernated = awake <= peak / 4 && peak - awake >= FREED_MIN;
         if have_hibernated {

@@ -87,7 +87,7 @@ struct SlotQueue<L> {
 /// The slots of one session.
 pub(super) struct ResultSlots<L> {
     queue: Mutex<SlotQueue<L>>,
-    /// The first slot is done, or there will be no more.
+    /// The first or the awaited slot is done, or there will be no more.
     ready: Notify,
     /// Results are taken no longer.
     abandoned: Notify,

@@ -36,6 +36,9 @@ pub(super) async fn vote(
     if group.shared.newcomer.is_new() {
         return reply.refuse("this replica is still catching up with the group and does not vote");
     }
+    if group.instances.sole.is_open() {
+        return reply.refuse("this replica is the group's only member");
+    }
     let dormant = group.instances.dormant();
     if !ask.leadership_transfer && dormant.is_some_and(|now| group.instances.holds_lease(&now)) {
         return reply.refuse("the group hibernates, and its leader's lease has not expired");

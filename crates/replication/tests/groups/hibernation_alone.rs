@@ -85,6 +85,10 @@ async fn produce_in_bursts(group: LogGroup, producer: u64, seed: u64) -> usize {
             let proposed = group.propose(batch, &sink, tag).await;
             proposed.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         }
+        if round % 5 == 0 {
+            // Starts a Raft instance, unless another producer is doing so.
+            let _ = group.reconfigure(&voters(&[0])).await;
+        }
         let mut last = None;
         for tag in 0..burst {
             match answers.wait_for(tag).await {
@@ -152,7 +156,15 @@ async fn a_group_that_is_closed_or_deleted_while_it_wakes_answers_and_ends() {
         append(&group, batch("value", 1)).await;
         until(|| group.hibernates()).await;
         let proposer = group.clone();
-        let proposed = tokio::spawn(async move { produce(&proposer, batch("late", 1)).await });
+        let proposed = tokio::spawn(async move {
+            // Asking for the same members starts a Raft instance.
+            let same = voters(&[0]);
+            tokio::join!(
+                produce(&proposer, batch("late", 1)),
+                proposer.reconfigure(&same)
+            )
+            .0
+        });
         if round % 3 > 0 {
             tokio::time::sleep(Duration::from_micros(round * 10)).await;
         }

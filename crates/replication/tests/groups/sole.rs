@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use model::{Durability, LogIndex, Offset, Timestamp};
+use peers::RequestKind;
 use replication::{AnswerSink, LogGroup, LogSettings, ProduceOutcome};
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{
-    Answers, Process, append, batch, produce, read_all, small_segments, stamped, until,
+    Answers, Process, append, batch, produce, read_all, small_segments, stamped, until, until_some,
 };
 use crate::members::{reconfigure, voters};
 use crate::trio::{Cluster, calm};
@@ -130,4 +131,83 @@ async fn a_learner_comes_and_goes_under_load_and_no_batch_is_refused_or_reordere
         drop(group);
         cluster.stop_all().await;
     }
+}
+
+#[tokio::test]
+async fn an_entry_that_waits_for_space_fails_a_change_of_members_and_holds_up_no_stop() {
+    let disk = SimulatedDisk::new(1);
+    let process = Process::start(disk.mount());
+    let group = process.serve(&LogSettings::default()).await;
+    until(|| !group.runs_raft()).await;
+    let answers = Arc::new(Answers::default());
+    let sink: Arc<dyn AnswerSink> = answers.clone();
+    let propose_without_space = async |tag| {
+        // The disk fills between the reservation and the write.
+        let (resume, paused) = std::sync::mpsc::channel::<()>();
+        let (pauses, has_paused) = tokio::sync::oneshot::channel();
+        group
+            .runtime()
+            .spawn(async move { (pauses.send(()), paused.recv()) });
+        has_paused.await.unwrap();
+        group
+            .propose(batch(&"x".repeat(1 << 20), 1), &sink, tag)
+            .await
+            .unwrap();
+        disk.set_capacity(0);
+        drop(resume);
+    };
+    propose_without_space(0).await;
+    let same = voters(&[0]);
+    let error = group.reconfigure(&same).await.unwrap_err();
+    assert!(
+        error.to_string().contains("has not taken its entries"),
+        "{error}"
+    );
+    disk.set_capacity(1 << 40);
+    assert!(matches!(
+        answers.wait_for(0).await,
+        ProduceOutcome::Appended { .. }
+    ));
+    process.replication.measure_headroom();
+    assert_eq!(append(&group, batch("next", 1)).await.get(), 1);
+    propose_without_space(1).await;
+    let (changed, ()) = tokio::join!(group.reconfigure(&same), async {
+        // Runs on the core after the change has begun.
+        group
+            .runtime()
+            .spawn(tokio::task::yield_now())
+            .await
+            .unwrap();
+        process.replication.shutdown().await;
+    });
+    assert!(!changed.unwrap_err().to_string().contains("has not taken"));
+    assert_eq!(answers.get(1), Some(ProduceOutcome::Unknown));
+    drop(group);
+    process.vanish().await;
+}
+
+#[tokio::test]
+async fn the_vote_request_of_a_removed_replica_is_refused_without_raft() {
+    let cluster = Cluster::of_three().await;
+    let leader = cluster.leader().await;
+    let removed = (leader + 1) % 3;
+    let caught = Arc::new(parking_lot::Mutex::new(None));
+    let keep = caught.clone();
+    cluster.network.alter(move |from, _, request| {
+        if request.kind == RequestKind::PreVote && from.get() == removed {
+            *keep.lock() = Some(request.clone());
+        }
+    });
+    cluster.network.cut_one_way(leader, removed);
+    let vote = until_some(|| caught.lock().clone()).await;
+    cluster.network.heal();
+    reconfigure(&cluster, &voters(&[leader])).await;
+    until(|| !cluster.group(leader).runs_raft()).await;
+    let refused = cluster
+        .network
+        .send(removed, leader, vote)
+        .await
+        .unwrap_err();
+    assert!(refused.to_string().contains("only member"), "{refused}");
+    cluster.stop_all().await;
 }

@@ -129,7 +129,10 @@ fn released_entries_are_read_from_the_file_and_stay_hot() {
     assert_eq!(log.recent_entries(from(6), usize::MAX), cached[6..]);
     assert_eq!(log.read_entries(from(0), 1 << 20).unwrap(), cached);
     assert!(log.is_hot(Offset::ZERO));
-    fill(&log, 1_600);
+    for count in (100..=1_700).step_by(100) {
+        fill(&log, count);
+        log.sync().unwrap();
+    }
     assert!(!log.is_hot(Offset::ZERO));
 }
 
