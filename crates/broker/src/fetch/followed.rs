@@ -153,7 +153,8 @@ impl FollowedPartitions {
         }
     }
 
-    /// Parks the partitions that a response has found at their end. Those with records have had their turn.
+    /// Parks the partitions that a response has found at their end. The others keep their turn until they are moved:
+    /// the caller may not deliver all that was read.
     pub(super) fn park(&mut self, keys: &[u64], found: &[FoundPartition], read: &ReadPass) {
         for ((key, found), read) in keys.iter().zip(found).zip(&read.partitions) {
             if let (Some(one), Ok(partition), Ok(read)) = (self.all.get_mut(key), found, read)
@@ -162,8 +163,6 @@ impl FollowedPartitions {
                 let watch = self.changed.watch(&partition.group, read.ends(), *key);
                 one.parked = Some((Arc::downgrade(partition), watch));
                 self.due.remove(&one.turn);
-            } else if read.as_ref().is_ok_and(|read| read.bytes > 0) {
-                self.enqueue(*key);
             }
         }
     }

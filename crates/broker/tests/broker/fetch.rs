@@ -4,6 +4,7 @@ use broker::{At, BrokerSettings, FetchError, FetchParams, PartitionError, Partit
 use broker_fixture::{
     Node, PATIENCE, batch, name, numbered, request, settings, start, start_with, values_in,
 };
+use futures_util::FutureExt;
 use model::{Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
 
@@ -338,15 +339,32 @@ async fn of_fifty_followed_partitions_only_the_one_with_a_new_record_is_read() {
     reader.followed.seek(0, Offset::new(1));
     reader.fetch_followed(&limits, false).await;
     limits.wait_max = PATIENCE;
-    let ((keys, read), _) = tokio::join!(
-        reader.fetch_followed(&limits, false),
-        node.produce("t", batch(&["second"]))
-    );
+    let mut waiting = Box::pin(reader.fetch_followed(&limits, false));
+    assert!(waiting.as_mut().now_or_never().is_none());
+    node.produce("t", batch(&["second"])).await.unwrap();
+    let (keys, read) = waiting.now_or_never().expect("the record has woken it");
     assert_eq!(keys, [0]);
     assert_eq!(read.partitions[0].as_ref().unwrap().next_offset.get(), 2);
     drop(read);
     node.broker.delete_topic(&name("t")).await.unwrap();
     let (_, read) = reader.fetch_followed(&limits, false).await;
     assert_eq!(read.partitions.iter().filter(|it| it.is_err()).count(), 50);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_followed_partition_keeps_its_turn_until_its_records_are_delivered() {
+    let node = node().await;
+    node.produce("t", batch(&["a", "b"])).await.unwrap();
+    let mut reader = node.broker.partition_reader();
+    let mut limits = request("t", 0, Duration::ZERO);
+    let wanted = limits.partitions.remove(0);
+    limits.bytes_max = Some(1);
+    (0..3).for_each(|key| reader.followed.insert(key, wanted.clone()));
+    for _ in 0..2 {
+        assert_eq!(reader.fetch_followed(&limits, false).await.0, [0, 1, 2]);
+    }
+    reader.followed.seek(0, Offset::new(1));
+    assert_eq!(reader.fetch_followed(&limits, false).await.0, [1, 2, 0]);
     node.stop().await;
 }

@@ -26,8 +26,10 @@ pub struct RefusedParts<T> {
 impl GrpcCaller {
     /// Whether [`GrpcCaller::take_refused`] would leave a part that reads this topic.
     pub(crate) fn may_read(&self, topic: &TopicName) -> bool {
+        // Not `may`: an open cluster must report a subscription that it would refuse.
         self.identity
-            .may(Operation::Read, Resource::topic(topic.as_str()))
+            .check(Operation::Read, Resource::topic(topic.as_str()))
+            .is_ok()
     }
 
     /// Removes the parts on whose topic the caller lacks `operation`. Fails if the caller may do nothing any more, a

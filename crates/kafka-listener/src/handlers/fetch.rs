@@ -52,14 +52,23 @@ pub(super) async fn answer(
         // Clients accept a response without their partitions if it has a throttle time (KIP-219). It opens no session.
         Ok(entered) if !call.throttle(QuotaKey::FetchBytes, 0).is_zero() => {
             call.caller.nothing_to_check();
-            response.session_id = entered
-                .filter(|_| request.session_epoch > 0)
-                .map_or(0, |it| it.id);
+            match entered {
+                Some(entered) if request.session_epoch > 0 => response.session_id = entered.id,
+                Some(_) => FetchSession::end(session, &mut reader.followed),
+                None => {}
+            }
             FetchPermit::default()
         }
-        Ok(Some(session)) => {
-            response.session_id = session.id;
-            Box::pin(session.respond(&request, reader, &mut parts)).await
+        Ok(Some(entered)) => {
+            let permit = Box::pin(entered.respond(&request, reader, &mut parts)).await;
+            // An incremental response keeps its id, and the next request learns of the end.
+            if entered.is_worth_keeping() || request.session_epoch > 0 {
+                response.session_id = entered.id;
+            }
+            if !entered.is_worth_keeping() {
+                FetchSession::end(session, &mut reader.followed);
+            }
+            permit
         }
         Ok(None) => respond(&request, reader, &mut parts).await,
     };
@@ -155,15 +164,14 @@ fn outcome_of(
     call: &KafkaRequestContext,
 ) -> Result<FetchedPartition, ErrorCode> {
     let read = read.map_err(|error| code(&error.error, topic.topic_id, call.version))?;
-    if read.bytes > 0 && !may_read(name, call) {
+    if read.bytes > 0
+        && !call
+            .caller
+            .may(Operation::Read, Resource::topic(name.as_str()))
+    {
         readable(topic, call)?;
     }
     Ok(read)
-}
-
-fn may_read(name: &TopicName, call: &KafkaRequestContext) -> bool {
-    call.caller
-        .may(Operation::Read, Resource::topic(name.as_str()))
 }
 
 /// The topic's name, if the caller may read it.

@@ -181,3 +181,24 @@ async fn without_memory_a_session_is_declined_or_ended_and_full_requests_go_on()
     );
     assert_ne!(second.ask(&opening, 12).await.session_id, 0);
 }
+
+#[tokio::test]
+async fn no_session_keeps_many_invented_partitions_or_serves_a_client_without_a_login() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    let named: Vec<_> = (0..200).map(|partition| (partition, 0)).collect();
+    assert_eq!(client.ask(&request((0, 0), &named), 12).await.session_id, 0);
+    let opening = request((0, 0), &named[..1]);
+    let id = client.ask(&opening, 12).await.session_id;
+    assert_eq!(
+        client.ask(&request((id, 1), &named), 12).await.session_id,
+        id
+    );
+    let next = client.ask(&request((id, 2), &[]), 12).await;
+    assert_eq!(
+        next.error_code,
+        i16::from(ErrorCode::FetchSessionIdNotFound)
+    );
+    let closed = Stage::closed().await;
+    assert_eq!(closed.client().await.ask(&opening, 12).await.session_id, 0);
+}

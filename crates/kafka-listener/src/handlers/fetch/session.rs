@@ -12,10 +12,9 @@ use broker::{ByteShare, FetchPermit, FetchedPartition, FollowedPartitions, Parti
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use model::Offset;
+use model::access::{Operation, Resource};
 
-use super::{
-    FetchResponseParts, IDS_SINCE, check_epoch, limits, may_read, outcome_of, readable, wanted,
-};
+use super::{FetchResponseParts, IDS_SINCE, check_epoch, limits, outcome_of, readable, wanted};
 use crate::call::KafkaRequestContext;
 
 /// The epoch of a full request that opens a session, and of one that wants none.
@@ -24,6 +23,9 @@ const CLOSING_EPOCH: i32 = -1;
 
 /// What a partition takes here and in the reader, without its topic's name.
 const PARTITION_BYTES: usize = 768;
+
+/// A session ends after a response with more refused partitions.
+const ERRORS_MAX: usize = 100;
 
 static OPENED: AtomicU32 = AtomicU32::new(0);
 
@@ -71,7 +73,7 @@ impl FetchSession {
                     uses_ids,
                     ..Self::default()
                 }));
-                true
+                call.caller.is_admitted()
             }
             (CLOSING_EPOCH, Some(_)) => false,
             (epoch, None) if epoch == CLOSING_EPOCH || request.session_id == 0 => return Ok(None),
@@ -88,12 +90,22 @@ impl FetchSession {
         {
             return Ok(slot.as_deref_mut());
         }
-        *slot = None;
-        followed.take_all();
+        Self::end(slot, followed);
         match request.session_epoch {
             OPENING_EPOCH | CLOSING_EPOCH => Ok(None),
             _ => Err(ErrorCode::FetchSessionIdNotFound),
         }
+    }
+
+    pub(super) fn end(slot: &mut Option<Box<Self>>, followed: &mut FollowedPartitions) {
+        *slot = None;
+        followed.take_all();
+    }
+
+    /// Whether few partitions had an error in the last response. Otherwise invented partitions would hold
+    /// memory, and each small request would get all their errors.
+    pub(super) fn is_worth_keeping(&self) -> bool {
+        self.unchecked.len() <= ERRORS_MAX
     }
 
     /// Applies a request's changes. Returns false if there is no memory for them; the session must then end.
@@ -151,15 +163,15 @@ impl FetchSession {
                 }
             }
         }
-        true
+        self.reserve(call)
     }
 
-    /// Keeps the memory of the session's largest size: clients remove and add the same partitions all the time.
+    /// Returns memory only once most is unused: clients remove and add the same partitions all the time.
     fn reserve(&mut self, call: &KafkaRequestContext) -> bool {
         if self
             .memory
             .as_ref()
-            .is_some_and(|held| held.num_permits() >= self.bytes)
+            .is_some_and(|held| (self.bytes..4 * self.bytes).contains(&held.num_permits()))
         {
             return true;
         }
@@ -225,7 +237,13 @@ impl FetchSession {
         if self.partitions.is_empty() {
             call.caller.nothing_to_check();
         }
-        if !reader.followed.topics().all(|name| may_read(name, call)) {
+        // Not `may`: an open cluster must report a consumer that it would refuse.
+        let check = |name: &str| call.caller.check(Operation::Read, Resource::topic(name));
+        if reader
+            .followed
+            .topics()
+            .any(|name| check(name.as_str()).is_err())
+        {
             self.unchecked.extend(self.partitions.keys());
         }
         let unchecked = mem::take(&mut self.unchecked).into_iter();
