@@ -65,6 +65,7 @@ impl KeyedProducer<'_> {
             while in_flight.len() < in_flight_max
                 && began.elapsed() < self.duration
                 && let Some(((frame, batches), number)) = requests.next()
+                && pause.is_none_or(|it| it.saturating_mul(number) < self.duration)
             {
                 if let Some(pause) = pause {
                     thread::sleep(pause.saturating_mul(number).saturating_sub(began.elapsed()));

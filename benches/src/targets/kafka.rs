@@ -76,7 +76,7 @@ pub(super) fn method(setup: &Setup) -> Result<String> {
     Ok(format!(
         "{} (1 GiB heap and settings as released) and Strandline ran in turns, each alone on the machine, started afresh and warmed \
          up in each of {rounds} rounds. The same client sent both the same loads over Kafka's protocol, to topics with the same \
-         configs (Kafka's default segments of 1 GiB). Medians; in brackets the smallest and the largest.",
+         configs (Kafka's default segments of 1 GiB) unless a row says otherwise. Medians; in brackets the smallest and the largest.",
         kafka.describe()
     ))
 }

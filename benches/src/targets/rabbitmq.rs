@@ -21,9 +21,10 @@ const QUORUM: &str = "quorum";
 /// The messages that a single worker finds waiting.
 const BACKLOG: u64 = 2_000;
 
-/// A server is warm once a pass is no faster than this multiple of the best before it.
+/// A server is warm once several passes in a row are no faster than this multiple of the best before.
 const STEADY_RATIO: f64 = 1.05;
-const WARM_UP_PASSES_MAX: usize = 10;
+const STEADY_PASSES: usize = 3;
+const MEASURED_PASSES: usize = 3;
 
 const RATE: Metric = metric("rate", "messages/s", Pass::batches_per_second);
 
@@ -95,19 +96,24 @@ fn turn(server: SocketAddr, process: u32, scratch: &Scratch, duration: Duration)
     }
     let mut passes = Vec::new();
     for (_, name, _, load) in LOADS {
-        let mut best = 0.0;
-        for _ in 0..WARM_UP_PASSES_MAX {
-            let rate = load(server, duration)?.batches_per_second();
-            if rate <= best * STEADY_RATIO {
-                break;
-            }
-            best = rate;
+        let (mut best, mut steady) = (0.0, 0);
+        while steady < STEADY_PASSES {
+            let rate = load(server, duration / 2)?.batches_per_second();
+            steady = if rate > best * STEADY_RATIO {
+                0
+            } else {
+                steady + 1
+            };
+            best = rate.max(best);
         }
         scratch.sync()?;
-        passes.push((
-            name,
-            measure_processes(&[process], || load(server, duration))?,
-        ));
+        let mut all = Pass::default();
+        for _ in 0..MEASURED_PASSES {
+            let pass = measure_processes(&[process], || load(server, duration))?;
+            all.batches += pass.batches;
+            all.seconds += pass.seconds;
+        }
+        passes.push((name, all));
     }
     Ok(passes)
 }
