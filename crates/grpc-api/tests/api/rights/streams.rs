@@ -1,6 +1,7 @@
 //! Streams that are open while their caller's rights change.
 
 use broker::AccessChange;
+use model::access::FindingKind;
 use model::access::Operation::{Read, Write};
 use model::access::ResourceType::Topic;
 use rpc::v1;
@@ -122,4 +123,30 @@ async fn closing_the_cluster_ends_anonymous_streams() {
         .produce(vec![plain(FOUND, 0, &["secret"])])
         .await;
     assert_eq!(reason(next(&mut messages).await), "NOT_PROVEN");
+}
+
+#[tokio::test]
+async fn an_open_cluster_reports_a_subscription_that_has_lost_its_right() {
+    let stage = open_stage(&[]).await;
+    set_rules(&stage, &[rule(Read, Topic, FOUND)]).await;
+    let mut messages = subscribe(&Client::app(&stage), &[FOUND]).await;
+    next(&mut messages).await.unwrap();
+    let is_reported = || {
+        stage
+            .broker
+            .findings()
+            .0
+            .iter()
+            .any(|it| it.kind == FindingKind::NotAllowed)
+    };
+    assert!(!is_reported());
+    set_rules(&stage, &[]).await;
+    Client::admin(&stage)
+        .produce(vec![plain(FOUND, 0, &["more"])])
+        .await;
+    assert_eq!(
+        values(&next(&mut messages).await.unwrap().records),
+        ["more"]
+    );
+    assert!(is_reported());
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use broker::AccessChange;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::fetch::FetchRequest;
+use model::access::FindingKind;
 use model::access::{
     Operation, QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate, Resource,
 };
@@ -120,4 +121,33 @@ async fn a_throttled_connection_ends_when_its_client_closes_it() {
     client.produce("t", batch(&["a"]).to_bytes()).await;
     client.stream.shutdown().await.unwrap();
     assert_eq!(client.next().await, None);
+}
+
+#[tokio::test]
+async fn an_open_cluster_reports_a_fetch_session_that_began_before_its_first_user() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    assert_eq!(
+        client
+            .produce("t", batch(&["a"]).to_bytes())
+            .await
+            .error_code,
+        0
+    );
+    let id = client
+        .ask(&fetch_sessions::request((0, 0), &[(0, 1)]), 12)
+        .await
+        .session_id;
+    add_user(&stage, "app").await;
+    let is_reported = || {
+        stage
+            .broker
+            .findings()
+            .0
+            .iter()
+            .any(|it| it.kind == FindingKind::NotAllowed)
+    };
+    assert!(!is_reported());
+    client.ask(&fetch_sessions::request((id, 1), &[]), 12).await;
+    assert!(is_reported());
 }
