@@ -16,6 +16,9 @@ pub(crate) use space::{ClusterSpace, PLENTY_BYTES};
 /// How often leaderships are published.
 const INTERVAL: Duration = Duration::from_millis(500);
 
+/// A leader that was just elected has not heard its followers yet. Reporting that would make their brokers unready.
+const FIRST_ANSWER_WAIT: Duration = Duration::from_millis(100);
+
 /// Gossip about deleted topics is dropped every this many intervals.
 const SWEEP_EVERY: u32 = 60;
 
@@ -23,12 +26,18 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let leaderships = async {
         let mut round = 0_u32;
         loop {
-            publish_leaderships(&broker);
+            let next = tokio::time::sleep(INTERVAL);
+            let (mut leads, are_in_sync) = leaderships(&broker);
+            if !are_in_sync {
+                tokio::time::sleep(FIRST_ANSWER_WAIT).await;
+                (leads, _) = leaderships(&broker);
+            }
+            broker.gossip.publish_leaderships(leads);
             if round.is_multiple_of(SWEEP_EVERY) {
                 sweep(&broker);
             }
             round = round.wrapping_add(1);
-            tokio::time::sleep(INTERVAL).await;
+            next.await;
         }
     };
     tokio::select! {
@@ -41,7 +50,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// Publishes this broker's leaderships with their in-sync sets.
 pub(crate) fn publish_leaderships(broker: &Broker) {
-    broker.gossip.publish_leaderships(leaderships(broker));
+    broker.gossip.publish_leaderships(leaderships(broker).0);
 }
 
 /// Drops gossip about deleted topics, if the local metadata is current.
@@ -52,9 +61,10 @@ fn sweep(broker: &Broker) {
     }
 }
 
-fn leaderships(broker: &Broker) -> Vec<(GroupId, LeaderView)> {
+/// Also returns whether all voters of the partitions are in sync.
+fn leaderships(broker: &Broker) -> (Vec<(GroupId, LeaderView)>, bool) {
     let here = broker.replica();
-    let mut leads = Vec::new();
+    let (mut leads, mut are_in_sync) = (Vec::new(), true);
     for topic in broker.partitions.topics().values() {
         for (index, slot) in (0..).zip(&topic.slots) {
             let Some(partition) = slot.open().filter(|one| one.group.leader().0 == Some(here))
@@ -69,6 +79,7 @@ fn leaderships(broker: &Broker) -> Vec<(GroupId, LeaderView)> {
                     topic: topic.topic.id(),
                     partition: PartitionIndex::new(index),
                 };
+                are_in_sync &= status.in_sync.len() == status.voters.len();
                 leads.push((group, view));
             }
         }
@@ -83,5 +94,5 @@ fn leaderships(broker: &Broker) -> Vec<(GroupId, LeaderView)> {
             leads.push((open.id, view));
         }
     }
-    leads
+    (leads, are_in_sync)
 }
