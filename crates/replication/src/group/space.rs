@@ -1,7 +1,7 @@
 //! The disk space of a state group's commands, and what callers may ask about space.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use model::{DiskHeadroom, Offset, SpacePriority};
@@ -17,6 +17,8 @@ use crate::replication::Replication;
 
 /// The deletions of this long share one checkpoint.
 const TRIM_DELAY: Duration = Duration::from_millis(500);
+/// The same while the leader's own disk takes records.
+const TRIM_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Replication {
     /// What each priority may still write to the disk. Asks the filesystem nothing.
@@ -37,13 +39,13 @@ impl Replication {
 
 impl GroupHandle {
     /// Names the commands of a state group that have [`SpacePriority::Freeing`]; the others have
-    /// [`SpacePriority::Committing`]. `frees` is called only when space is short. Only the first call counts.
+    /// [`SpacePriority::Committing`]. `frees` is called only when space is short or the state is large.
+    /// Only the first call counts.
     pub fn set_freeing_commands(&self, frees: fn(&[u8]) -> bool) {
-        self.group
-            .shared
-            .commands()
-            .frees_space
-            .get_or_init(|| frees);
+        let group = &self.group;
+        if group.shared.commands().frees_space.set(frees).is_ok() {
+            process::spawn_on(&group.home, trim_after_deletions(Arc::downgrade(group)));
+        }
     }
 
     /// Notes that clients write to this state group all the time. As a follower on a full disk it then lags, like a
@@ -65,9 +67,18 @@ impl RaftGroup {
         bytes: u64,
     ) -> Result<SpaceReservation, NoSpace> {
         let log = &self.shared.log;
+        let commands = self.shared.commands();
+        let frees = || {
+            commands
+                .frees_space
+                .get()
+                .is_some_and(|frees| frees(command))
+        };
+        if log.has_large_state() && frees() {
+            commands.has_deleted.store(true, Ordering::Release);
+        }
         log.reserve(bytes).or_else(|_| {
-            let frees = self.shared.commands().frees_space.get();
-            if !frees.is_some_and(|frees| frees(command)) {
+            if !frees() {
                 return log.reserve_as(SpacePriority::Committing, bytes);
             }
             if log.has_large_state() {
@@ -101,5 +112,23 @@ impl RaftGroup {
             };
             group.write(term, start, unheard).await;
         });
+    }
+}
+
+/// Trims a large state after deletions, whatever the leader's space: a follower may lack some, and publishers are paused
+/// before a disk refuses records. A new leader trims once, because its predecessor may have been about to.
+async fn trim_after_deletions(group: Weak<RaftGroup>) {
+    let mut known_term = None;
+    loop {
+        tokio::time::sleep(TRIM_INTERVAL).await;
+        let Some(group) = group.upgrade() else { return };
+        let Ok(term) = group.serving_term() else {
+            continue;
+        };
+        let is_new = known_term.replace(term) != Some(term);
+        let has_deleted = (group.shared.commands().has_deleted).swap(false, Ordering::AcqRel);
+        if (is_new || has_deleted) && group.shared.log.has_large_state() {
+            group.trim_soon();
+        }
     }
 }

@@ -123,6 +123,8 @@ pub(crate) struct GroupCommands {
     pub(crate) is_busy: AtomicBool,
     /// Whether a state group's leader is about to have its log trimmed.
     pub(crate) is_trim_due: AtomicBool,
+    /// Whether this leader has recently proposed a deletion from a large state.
+    pub(crate) has_deleted: AtomicBool,
     /// Whether the attached machine's last debt was above zero.
     has_debt: AtomicBool,
 }

@@ -302,3 +302,61 @@ async fn a_state_larger_than_any_message_reaches_a_returning_replica() {
         process.stop().await;
     }
 }
+
+/// Its state is its last command.
+#[derive(Default)]
+struct LastCommand(Bytes);
+
+impl StateMachine for LastCommand {
+    fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
+        self.restore(command).map(|()| Bytes::new())
+    }
+
+    fn snapshot(&self) -> Bytes {
+        self.0.clone()
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
+        self.0 = Bytes::copy_from_slice(snapshot);
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn a_deletion_frees_the_disk_although_its_leader_has_stopped_or_has_space() {
+    let disk = SimulatedDisk::new(1);
+    let open = async || {
+        let process = Process::start(disk.mount());
+        let opened =
+            (process.replication).open_state_group(7, "last", LastCommand::default(), alone());
+        let group = opened.await.unwrap();
+        group.set_freeing_commands(|command| command.len() == 1);
+        assert!(group.serving().await.serves);
+        (group, process)
+    };
+    let bytes = |of_logs: bool| -> u64 {
+        let listed = disk.mount().list("state/last".as_ref()).unwrap();
+        listed
+            .iter()
+            .filter(|it| it.name.ends_with(".log") == of_logs)
+            .map(|it| it.length)
+            .sum()
+    };
+    let (mut group, mut process) = open().await;
+    for stops in [true, false] {
+        for _ in 0..2 {
+            group.propose(vec![1; 600 << 10].into()).await.unwrap();
+        }
+        // A checkpoint and a snapshot.
+        until(|| bytes(false) >= 1200 << 10).await;
+        group.propose(vec![0].into()).await.unwrap();
+        if stops {
+            drop(group);
+            process.stop().await;
+            (group, process) = open().await;
+        }
+        until(|| bytes(false) + bytes(true) < 600 << 10).await;
+    }
+    drop(group);
+    process.stop().await;
+}
