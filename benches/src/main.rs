@@ -135,6 +135,7 @@ fn run(options: Options) -> Result<()> {
         partitions: options.partitions,
         gigabytes: options.gigabytes,
         before: options.before,
+        without_peer: options.without_peer,
         kafka_version: options.kafka_version,
         seconds: options.seconds,
         minutes: options.minutes.max(1),
@@ -192,6 +193,6 @@ fn measure(targets: &[Target], setup: &Setup, form: Form) -> Result<()> {
 
 fn measure_one(target: Target, setup: &Setup) -> Result<(Vec<Figure>, Option<String>)> {
     // This comes first, so that a missing prerequisite is reported before a long run.
-    let method = targets::method(target, setup)?;
+    let method = targets::method(target, setup)?.filter(|_| !setup.without_peer);
     Ok((targets::measure(target, setup)?, method))
 }

@@ -54,6 +54,10 @@ pub(crate) struct Options {
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) before: Option<PathBuf>,
 
+    /// Leave out Apache Kafka or RabbitMQ 4, whose warm-up takes most of the time.
+    #[arg(long)]
+    pub(crate) without_peer: bool,
+
     /// The version of Apache Kafka to compare with.
     #[arg(long, value_name = "VERSION", default_value = "4.4.0")]
     pub(crate) kafka_version: String,

@@ -59,6 +59,7 @@ pub(crate) struct Setup {
     pub(crate) gigabytes: f64,
     /// A second broker binary to compare with.
     pub(crate) before: Option<PathBuf>,
+    pub(crate) without_peer: bool,
     pub(crate) kafka_version: String,
     /// How long each pass of `queues` publishes.
     pub(crate) seconds: f64,

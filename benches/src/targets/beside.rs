@@ -48,7 +48,8 @@ pub(crate) fn compare(
     rows: &[Comparison],
     turn: &dyn Fn(Option<&Path>) -> Result<Turn>,
 ) -> Result<Vec<Figure>> {
-    let mut servers = vec![("strand", Some(setup.broker.as_path())), (peer, None)];
+    let mut servers = vec![("strand", Some(setup.broker.as_path()))];
+    servers.extend((!setup.without_peer).then_some((peer, None)));
     servers.extend(
         setup
             .before
@@ -71,12 +72,15 @@ pub(crate) fn compare(
             passes.map(|(_, pass)| pass.clone()).collect()
         };
         let rounds = Rounds::new(turns.iter().map(of_load).collect());
-        for (other, (name, _)) in servers.iter().enumerate().skip(1) {
+        let ours = || {
             let what = format!("{load}, {}", metric.name);
-            let ours = Figure::plain(target, what, rounds.values(0, metric.of), metric.unit);
+            Figure::plain(target, what, rounds.values(0, metric.of), metric.unit)
+        };
+        figures.extend((servers.len() == 1).then(ours));
+        for (other, (name, _)) in servers.iter().enumerate().skip(1) {
             figures.push(Figure {
                 bound: if *name == peer { bound } else { Bound::None },
-                ..ours.over(
+                ..ours().over(
                     name,
                     rounds.values(other, metric.of),
                     rounds.ratio(0, other, metric.of),
