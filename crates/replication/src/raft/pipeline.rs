@@ -189,7 +189,6 @@ where
     fn fail(&mut self, reason: &'static str) {
         self.failed = Some(Unreachable::new(&AnyError::error(reason)));
         self.input = None;
-        *self.position = None;
     }
 
     /// Converts a reply for openraft, which trusts it, so impossible replies become errors here.
@@ -259,6 +258,9 @@ where
                 return Poll::Pending;
             }
             this.ended = true;
+            if this.failed.is_some() {
+                *this.position = None;
+            }
             return Poll::Ready(this.failed.take().map(|failed| Err(failed.into())));
         };
         let sent = *sent;

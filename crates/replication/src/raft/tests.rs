@@ -5,5 +5,6 @@ mod contradicted;
 mod harness;
 mod pacing;
 mod racing;
+mod sending;
 mod slow_disk;
 mod traps;
