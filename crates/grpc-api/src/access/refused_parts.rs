@@ -24,12 +24,15 @@ pub struct RefusedParts<T> {
 }
 
 impl GrpcCaller {
-    /// Whether [`GrpcCaller::take_refused`] would leave a part that reads this topic.
-    pub(crate) fn may_read(&self, topic: &TopicName) -> bool {
+    /// Whether [`GrpcCaller::take_refused`] would leave all parts that read these topics.
+    pub(crate) fn may_read<'a>(&self, mut topics: impl Iterator<Item = &'a TopicName>) -> bool {
         // Not `may`: an open cluster must report a subscription that it would refuse.
-        self.identity
-            .check(Operation::Read, Resource::topic(topic.as_str()))
-            .is_ok()
+        let refusals = AtomicU32::new(0);
+        topics.all(|topic| {
+            let topic = Resource::topic(topic.as_str());
+            self.check_counted(Operation::Read, topic, &refusals)
+                .is_ok()
+        })
     }
 
     /// Removes the parts on whose topic the caller lacks `operation`. Fails if the caller may do nothing any more, a

@@ -183,7 +183,7 @@ impl SubscriptionTask {
         followed: &mut FollowedPartitions,
     ) -> Result<Option<v1::SubscribeResponse>, SubscriptionEnd> {
         let caller = &self.caller;
-        if followed.topics().all(|topic| caller.may_read(topic)) {
+        if caller.may_read(followed.topics()) {
             return Ok(None);
         }
         let mut partitions = followed.take_all();

@@ -16,6 +16,7 @@ use model::access::{Operation, Resource};
 
 use super::{FetchResponseParts, IDS_SINCE, check_epoch, limits, outcome_of, readable, wanted};
 use crate::call::KafkaRequestContext;
+use crate::rights;
 
 /// The epoch of a full request that opens a session, and of one that wants none.
 const OPENING_EPOCH: i32 = 0;
@@ -238,7 +239,7 @@ impl FetchSession {
             call.caller.nothing_to_check();
         }
         // Not `may`: an open cluster must report a consumer that it would refuse.
-        let check = |name: &str| call.caller.check(Operation::Read, Resource::topic(name));
+        let check = |name: &str| rights::check(call, Operation::Read, Resource::topic(name));
         if reader
             .followed
             .topics()

@@ -151,3 +151,23 @@ async fn an_open_cluster_reports_a_fetch_session_that_began_before_its_first_use
     client.ask(&fetch_sessions::request((id, 1), &[]), 12).await;
     assert!(is_reported());
 }
+
+#[tokio::test]
+async fn a_request_in_a_fetch_session_reports_no_more_than_a_hundred_topics() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    let mut opening = fetch_sessions::request((0, 0), &[(0, 0)]);
+    for number in 0..100 {
+        let mut missing = opening.topics[0].clone();
+        missing.topic = format!("t{number}");
+        opening.topics.push(missing);
+    }
+    let id = client.ask(&opening, 12).await.session_id;
+    add_user(&stage, "app").await;
+    client.ask(&fetch_sessions::request((id, 1), &[]), 12).await;
+    let findings = stage.broker.findings().0;
+    let refusals = findings
+        .iter()
+        .filter(|it| it.kind == FindingKind::NotAllowed);
+    assert_eq!(refusals.map(|it| it.count).sum::<u64>(), 100);
+}
