@@ -127,7 +127,10 @@ async fn run(broker: Arc<Broker>, number: usize) {
     };
     match opened {
         Ok(group) => {
-            group.set_freeing_commands(groups::GroupsMachine::only_deletes);
+            group.set_freeing_commands(
+                groups::GroupsMachine::only_deletes,
+                groups::GroupsMachine::deletes,
+            );
             group.mark_busy();
             coordinator.slot.set(group.clone());
             coordinator::run(broker.clone(), group, asked).await;

@@ -54,7 +54,7 @@ impl StartingBroker {
     ) -> Result<Self, StartError> {
         let formation = settings.formation;
         let metadata = metadata::open(&replication, &gossip, formation).await?;
-        metadata.set_freeing_commands(ClusterMachine::frees_space);
+        metadata.set_freeing_commands(ClusterMachine::frees_space, ClusterMachine::frees_space);
         let access = metadata.read(ClusterMachine::access);
         let security = BrokerSecurity::new(access, clock.clone(), &settings.security);
         let broker = Arc::new(Broker {

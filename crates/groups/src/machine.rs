@@ -57,9 +57,12 @@ impl GroupsMachine {
 
     /// Whether an entry does nothing but delete groups or offsets.
     pub fn only_deletes(command: &[u8]) -> bool {
-        use CoordinatorChange::{Forget, Remove};
-        let deletes = |change: &_| matches!(change, Forget { .. } | Remove { .. });
-        decode(command).is_ok_and(|entry: CoordinatorEntry| entry.changes.iter().all(deletes))
+        decode(command).is_ok_and(|entry: CoordinatorEntry| entry.changes.iter().all(is_deletion))
+    }
+
+    /// Whether any change of an entry is a deletion.
+    pub fn deletes(command: &[u8]) -> bool {
+        decode(command).is_ok_and(|entry: CoordinatorEntry| entry.changes.iter().any(is_deletion))
     }
 
     /// Encodes the whole state.
@@ -73,6 +76,11 @@ impl GroupsMachine {
         self.groups = decode(snapshot)?;
         Ok(())
     }
+}
+
+fn is_deletion(change: &CoordinatorChange) -> bool {
+    use CoordinatorChange::{Forget, Remove};
+    matches!(change, Forget { .. } | Remove { .. })
 }
 
 /// Encodes an entry or a snapshot with its format version.

@@ -200,7 +200,10 @@ impl QueueService {
                 .await
             {
                 Ok(group) => {
-                    group.set_freeing_commands(TopologyMachine::frees_space);
+                    group.set_freeing_commands(
+                        TopologyMachine::frees_space,
+                        TopologyMachine::frees_space,
+                    );
                     return self.topology.slot.set(group);
                 }
                 Err(reason) => {

@@ -13,12 +13,15 @@ use crate::group_handle::GroupHandle;
 use crate::process;
 use crate::raft::proposal::{LogStartChange, Proposal};
 use crate::raft::responder::Proposer;
+use crate::raft::shared::CommandTest;
 use crate::replication::Replication;
 
 /// The deletions of this long share one checkpoint.
 const TRIM_DELAY: Duration = Duration::from_millis(500);
 /// The same while the leader's own disk takes records.
 const TRIM_INTERVAL: Duration = Duration::from_secs(5);
+/// Such trims rewrite no more of the state than this. Each holds up commits, and outdates a snapshot in transit.
+const TRIM_BYTES_PER_SECOND: u64 = 512 << 10;
 
 impl Replication {
     /// What each priority may still write to the disk. Asks the filesystem nothing.
@@ -39,11 +42,17 @@ impl Replication {
 
 impl GroupHandle {
     /// Names the commands of a state group that have [`SpacePriority::Freeing`]; the others have
-    /// [`SpacePriority::Committing`]. `frees` is called only when space is short or the state is large.
-    /// Only the first call counts.
-    pub fn set_freeing_commands(&self, frees: fn(&[u8]) -> bool) {
+    /// [`SpacePriority::Committing`]. `deletes` also names those that delete among other changes. Both are called
+    /// only when space is short or the state is large. Only the first call counts.
+    pub fn set_freeing_commands(&self, frees: CommandTest, deletes: CommandTest) {
         let group = &self.group;
-        if group.shared.commands().frees_space.set(frees).is_ok() {
+        if group
+            .shared
+            .commands()
+            .frees_space
+            .set((frees, deletes))
+            .is_ok()
+        {
             process::spawn_on(&group.home, trim_after_deletions(Arc::downgrade(group)));
         }
     }
@@ -68,17 +77,12 @@ impl RaftGroup {
     ) -> Result<SpaceReservation, NoSpace> {
         let log = &self.shared.log;
         let commands = self.shared.commands();
-        let frees = || {
-            commands
-                .frees_space
-                .get()
-                .is_some_and(|frees| frees(command))
-        };
-        if log.has_large_state() && frees() {
+        let tests = commands.frees_space.get();
+        if log.has_large_state() && tests.is_some_and(|(_, deletes)| deletes(command)) {
             commands.has_deleted.store(true, Ordering::Release);
         }
         log.reserve(bytes).or_else(|_| {
-            if !frees() {
+            if !tests.is_some_and(|(frees, _)| frees(command)) {
                 return log.reserve_as(SpacePriority::Committing, bytes);
             }
             if log.has_large_state() {
@@ -118,7 +122,7 @@ impl RaftGroup {
 /// Trims a large state after deletions, whatever the leader's space: a follower may lack some, and publishers are paused
 /// before a disk refuses records. A new leader trims once, because its predecessor may have been about to.
 async fn trim_after_deletions(group: Weak<RaftGroup>) {
-    let mut known_term = None;
+    let (mut known_term, mut pace) = (None, TrimPace::default());
     loop {
         tokio::time::sleep(TRIM_INTERVAL).await;
         let Some(group) = group.upgrade() else { return };
@@ -127,8 +131,51 @@ async fn trim_after_deletions(group: Weak<RaftGroup>) {
         };
         let is_new = known_term.replace(term) != Some(term);
         let has_deleted = (group.shared.commands().has_deleted).swap(false, Ordering::AcqRel);
-        if (is_new || has_deleted) && group.shared.log.has_large_state() {
+        let bytes = group
+            .shared
+            .snapshot
+            .lock()
+            .as_ref()
+            .map_or(0, |it| it.bytes.len());
+        if pace.is_due(is_new || has_deleted, bytes as u64) && group.shared.log.has_large_state() {
             group.trim_soon();
         }
+    }
+}
+
+#[derive(Default)]
+struct TrimPace {
+    is_wanted: bool,
+    /// What may be rewritten by now.
+    allowed_bytes: u64,
+}
+
+impl TrimPace {
+    /// Called once in each [`TRIM_INTERVAL`].
+    fn is_due(&mut self, has_deleted: bool, state_bytes: u64) -> bool {
+        self.is_wanted |= has_deleted;
+        self.allowed_bytes += TRIM_BYTES_PER_SECOND * TRIM_INTERVAL.as_secs();
+        let is_due = self.is_wanted && self.allowed_bytes >= state_bytes;
+        if is_due {
+            *self = Self::default();
+        }
+        is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_larger_state_is_trimmed_less_often_and_no_deletion_is_forgotten() {
+        let trims = |deletions, state_bytes| {
+            let mut pace = TrimPace::default();
+            (0..100)
+                .filter(|at| pace.is_due(*at < deletions, state_bytes))
+                .count()
+        };
+        assert_eq!(trims(100, 1 << 20), 100);
+        assert_eq!([0, 1, 100].map(|count| trims(count, 50 << 20)), [0, 1, 5]);
     }
 }

@@ -110,6 +110,8 @@ pub(crate) struct GroupShared {
     commands: OnceLock<Box<GroupCommands>>,
 }
 
+pub(crate) type CommandTest = fn(&[u8]) -> bool;
+
 /// What only groups with commands need.
 #[derive(Default)]
 pub(crate) struct GroupCommands {
@@ -117,8 +119,8 @@ pub(crate) struct GroupCommands {
     pub(crate) applied: watch::Sender<u64>,
     /// Held while a batch and its command are submitted, to keep them adjacent.
     pub(crate) proposing: tokio::sync::Mutex<()>,
-    /// Whether a state group's command frees space.
-    pub(crate) frees_space: OnceLock<fn(&[u8]) -> bool>,
+    /// Whether a state group's command only frees space, and whether it deletes anything.
+    pub(crate) frees_space: OnceLock<(CommandTest, CommandTest)>,
     /// See [`GroupHandle::mark_busy`](crate::GroupHandle::mark_busy).
     pub(crate) is_busy: AtomicBool,
     /// Whether a state group's leader is about to have its log trimmed.

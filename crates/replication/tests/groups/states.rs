@@ -330,7 +330,7 @@ async fn a_deletion_frees_the_disk_although_its_leader_has_stopped_or_has_space(
         let opened =
             (process.replication).open_state_group(7, "last", LastCommand::default(), alone());
         let group = opened.await.unwrap();
-        group.set_freeing_commands(|command| command.len() == 1);
+        group.set_freeing_commands(|_| false, |command| command.len() == 1);
         assert!(group.serving().await.serves);
         (group, process)
     };
