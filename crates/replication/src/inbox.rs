@@ -13,12 +13,13 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use model::ReplicaId;
+use openraft::rt::MpscReceiver;
 use parking_lot::Mutex;
 use peers::{GroupInbox, PeerReply, PeerRequest, ReplySlot, RequestKind};
-use tokio::sync::mpsc;
 
 use crate::group::{Instances, RaftGroup};
 use crate::process;
+use crate::raft::light_mpsc::{self, LightReceiver, LightSender};
 use crate::recovery::repair::serve;
 use appends::Appends;
 use parts::SnapshotAssembler;
@@ -38,7 +39,7 @@ struct InboxRequest {
 type HeartbeatGuard = Arc<()>;
 
 /// The sending end of a worker's queue; `None` while there is no worker.
-type WorkerQueue = Mutex<Option<mpsc::UnboundedSender<InboxRequest>>>;
+type WorkerQueue = Mutex<Option<LightSender<InboxRequest>>>;
 
 /// Queues a group's requests for its worker, a task that exists only while the group is awake and has received a
 /// request. Dropping the inbox ends the worker.
@@ -59,8 +60,8 @@ impl Inbox {
     }
 
     /// Starts a worker on the group's home core.
-    fn start_worker(&self) -> mpsc::UnboundedSender<InboxRequest> {
-        let (queue, delivered) = mpsc::unbounded_channel();
+    fn start_worker(&self) -> LightSender<InboxRequest> {
+        let (queue, delivered) = light_mpsc::unbounded();
         if let Some(group) = self.group.upgrade() {
             let worker = Worker {
                 group: self.group.clone(),
@@ -86,7 +87,7 @@ impl GroupInbox for Inbox {
         let mut queue = self.queue.lock();
         let queue = queue.get_or_insert_with(|| self.start_worker());
         // A closing group drops the slot, which notifies the sender.
-        let _ = queue.send(InboxRequest {
+        let _ = queue.push(InboxRequest {
             from,
             request,
             reply,
@@ -104,11 +105,7 @@ struct Worker {
 }
 
 impl Worker {
-    async fn run(
-        mut self,
-        instances: Arc<Instances>,
-        mut delivered: mpsc::UnboundedReceiver<InboxRequest>,
-    ) {
+    async fn run(mut self, instances: Arc<Instances>, mut delivered: LightReceiver<InboxRequest>) {
         let mut changed = pin!(instances.changed.notified());
         loop {
             tokio::select! {
@@ -126,7 +123,7 @@ impl Worker {
     }
 
     /// Leaves later requests to a new worker, unless one is queued.
-    fn retires(&self, delivered: &mpsc::UnboundedReceiver<InboxRequest>) -> bool {
+    fn retires(&self, delivered: &LightReceiver<InboxRequest>) -> bool {
         let is_taken =
             |queue: Arc<WorkerQueue>| queue.lock().take_if(|_| delivered.is_empty()).is_some();
         self.queue.upgrade().is_some_and(is_taken)
@@ -207,7 +204,7 @@ mod tests {
 
     #[test]
     fn only_heartbeats_are_refused_at_the_queue_limit() {
-        let (queue, mut delivered) = mpsc::unbounded_channel();
+        let (queue, mut delivered) = light_mpsc::unbounded();
         let inbox = Inbox::new(Weak::new());
         *inbox.queue.lock() = Some(queue);
         let refused = Arc::new(AtomicUsize::new(0));

@@ -10,6 +10,7 @@ pub(crate) mod decide;
 pub(crate) mod entry;
 mod evictions;
 pub(crate) mod handover;
+pub(crate) mod light_mpsc;
 pub(crate) mod light_watch;
 pub(crate) mod log_reader;
 pub(crate) mod log_store;

@@ -10,7 +10,6 @@ use openraft::errors::Fatal;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 use segment_log::{Log, SpaceReservation};
-use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::space::FollowerSpace;
@@ -18,6 +17,7 @@ use super::{HeartbeatGuard, heartbeats};
 use crate::group::{Instance, Instances};
 use crate::process;
 use crate::raft::check::{self, Junction, LocalLog};
+use crate::raft::light_mpsc::{self, LightSender};
 use crate::raft::shared::{GroupShared, blocking};
 use crate::raft::types::{RaftLogEntry, RaftLogId, Types, Vote};
 use crate::raft::wire::{self, Append, Appended};
@@ -40,7 +40,7 @@ pub(super) struct Appends {
 /// A stream of appends into an instance. It ends with the first one that the instance refuses.
 struct Feed {
     instance: Weak<Instance>,
-    requests: mpsc::UnboundedSender<AppendEntriesRequest<Types>>,
+    requests: LightSender<AppendEntriesRequest<Types>>,
     answers: BoxStream<'static, FollowerAppendResult>,
 }
 
@@ -158,7 +158,7 @@ impl Appends {
         };
         let feed = self.feed.insert(feed);
         // If the stream has ended, `answers` reports that.
-        let _ = feed.requests.send(request);
+        let _ = feed.requests.push(request);
         let _space = space;
         self.unanswered.push_back(InFlightAppend {
             came,
@@ -307,10 +307,8 @@ impl Appends {
 
 impl Feed {
     fn into(raft: &Arc<Instance>) -> Self {
-        let (requests, received) = mpsc::unbounded_channel();
-        let input = futures_util::stream::unfold(received, async |mut received| {
-            Some((received.recv().await?, received))
-        });
+        let (requests, mut received) = light_mpsc::unbounded();
+        let input = futures_util::stream::poll_fn(move |context| received.poll_recv(context));
         Self {
             instance: Arc::downgrade(raft),
             requests,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 use rand_core::TryRng;
 
+use super::light_mpsc::LightMpsc;
 use super::light_watch::LightWatch;
 use crate::process;
 
@@ -49,7 +50,7 @@ impl AsyncRuntime for Runtime {
     type TimeoutError = tokio::time::error::Elapsed;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = tokio::time::Timeout<T>;
     type ThreadLocalRng = ProcessRng;
-    type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
+    type Mpsc = LightMpsc;
     type Watch = LightWatch;
     type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
     type Mutex<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
