@@ -55,7 +55,9 @@ pub use metadata::{
     UserRecord,
 };
 
-pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd};
+pub use replication::{
+    ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd, waking_cores_once,
+};
 
 pub use arrival::{MessageReservation, RequestMemory, RequestMemoryPool};
 pub use broker::Broker;

@@ -28,12 +28,12 @@ use peers::{Peers, Registration};
 use segment_log::planted::{self, Bug};
 use segment_log::{LogDirectory, LogSettings};
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, watch};
-use tokio::task::JoinHandle;
+use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::timeout;
 
 use crate::byte_budget::{ByteBudget, ByteShare};
 use crate::error::{OpenGroupError, ProposeError};
+use crate::home_cores::HomeCores;
 use crate::inbox::Inbox;
 use crate::keeper::{Keeper, Leadership};
 use crate::members::{GroupStart, Members};
@@ -48,7 +48,6 @@ use crate::raft::shared::GroupShared;
 use crate::raft::types::CommittedTerm;
 use crate::raft::votes::Votes;
 use crate::settings::ReplicationSettings;
-use crate::sole::SoleCores;
 use crate::status::GroupStatus;
 
 pub(crate) use dormant::{Dormant, DormantPeer};
@@ -71,7 +70,7 @@ pub(crate) struct GroupContext {
     pub(crate) configs: Configs,
     pub(crate) pace: Arc<CatchUpLimiter>,
     pub(crate) pulses: Arc<Pulses>,
-    pub(crate) sole_cores: Arc<SoleCores>,
+    pub(crate) home_cores: Arc<HomeCores>,
     /// Limits concurrent elections after a broker is lost.
     pub(crate) campaigns: Arc<Semaphore>,
     pub(crate) peers: Arc<dyn Peers>,
@@ -98,7 +97,7 @@ pub(crate) struct RaftGroup {
     changing: tokio::sync::Mutex<()>,
     leadership: watch::Receiver<Leadership>,
     uncommitted: ByteBudget,
-    keeper: Mutex<Option<JoinHandle<()>>>,
+    keeper: Mutex<Option<oneshot::Receiver<()>>>,
     pub(crate) id: GroupId,
     pub(crate) peers: Arc<dyn Peers>,
     registration: Mutex<Option<Registration>>,
@@ -149,7 +148,7 @@ impl RaftGroup {
         let keeper = Keeper::new(instances.clone(), &settings);
         let leadership = keeper.leadership();
         let keeper = process::counting_calls(instances.calls(), keeper.run());
-        let keeper = process::spawn_on(&home, keeper);
+        let keeper = instances.tasks().spawn(keeper);
         let uncommitted = ByteBudget::new(settings.uncommitted_bytes_max);
         let group = Arc::new(Self {
             shared: instances.shared.clone(),
@@ -380,7 +379,7 @@ fn term_of(leadership: &Leadership) -> Term {
 }
 
 /// A dropped response channel means an unknown outcome.
-pub(crate) fn unanswered(_: tokio::sync::oneshot::error::RecvError) -> ProposeError {
+pub(crate) fn unanswered(_: oneshot::error::RecvError) -> ProposeError {
     ProposeError::Unknown
 }
 

@@ -69,7 +69,10 @@ impl Inbox {
                 appends: Appends::new(group.instances.clone()),
                 parts: SnapshotAssembler::default(),
             };
-            process::spawn_on(&group.home, worker.run(group.instances.clone(), delivered));
+            group
+                .instances
+                .tasks()
+                .spawn(worker.run(group.instances.clone(), delivered));
         }
         queue
     }

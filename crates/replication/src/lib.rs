@@ -14,6 +14,7 @@ mod answer;
 mod attached;
 mod byte_budget;
 mod changes;
+mod core_tasks;
 mod cores;
 mod error;
 #[doc(hidden)]
@@ -21,6 +22,7 @@ mod error;
 pub mod fuzzing;
 mod group;
 mod group_handle;
+mod home_cores;
 mod inbox;
 mod keeper;
 mod log_group;
@@ -43,6 +45,7 @@ pub use answer::{AnswerSink, ProduceOutcome, ProduceRefusal};
 pub use attached::AttachedMachine;
 pub use byte_budget::{ByteBudget, ByteShare};
 pub use changes::{ChangeWatch, ChangedPartitions};
+pub use core_tasks::waking_cores_once;
 pub use cores::Cores;
 pub use error::{
     OpenGroupError, OpenReplicationError, ProposeError, ReadIndexError, ReconfigureError,

@@ -77,7 +77,7 @@ impl Replication {
         let around = GroupContext {
             pace: Arc::new(CatchUpLimiter::new(settings.catch_up_bytes_per_second)),
             pulses: Pulses::open(peers.clone(), &settings),
-            sole_cores: Arc::default(),
+            home_cores: Arc::default(),
             campaigns: Arc::new(Semaphore::new(CAMPAIGNS_MAX)),
             directory,
             clock,

@@ -25,8 +25,7 @@ use crate::raft::proposal::Proposal;
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::raft::shared::GroupShared;
 
-use cores::SoleCore;
-pub(crate) use cores::SoleCores;
+pub(crate) use cores::SoleCore;
 use rounds::SoleRounds;
 
 /// A drain holds up the purge, so it must end even if its entries wait for disk space.

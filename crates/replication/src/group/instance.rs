@@ -20,6 +20,7 @@ use super::lease::Replayed;
 use super::open::open_shared;
 use super::uses::Uses;
 use super::{GroupContext, OpenGroupSpec};
+use crate::core_tasks::CoreTasks;
 use crate::error::OpenGroupError;
 use crate::members::GroupStart;
 use crate::process;
@@ -83,6 +84,7 @@ pub(super) enum StartRole {
 /// What an instance is started with.
 #[derive(Clone)]
 pub(super) struct InstanceFactory {
+    tasks: Arc<CoreTasks>,
     group: GroupId,
     configs: Configs,
     replica: ReplicaId,
@@ -99,7 +101,9 @@ impl Instances {
         opening: OpenGroupSpec,
         machine: Machine,
     ) -> Result<Self, OpenGroupError> {
+        let (tasks, core) = around.home_cores.of(home);
         let starter = InstanceFactory {
+            tasks,
             group: opening.id,
             configs: around.configs.clone(),
             replica: around.settings.replica,
@@ -113,7 +117,6 @@ impl Instances {
         let election_timeout = around.settings.election_timeout;
         let ticks = Ticks::new(&around.settings);
         let (pulses, campaigns) = (around.pulses.clone(), around.campaigns.clone());
-        let core = around.sole_cores.of(home);
         let open = move || open_shared(&around, opening, machine);
         let (shared, hibernates) = process::blocking_on(home, open).await.map_err(crashed)??;
         let last = shared.applied.read().position.last;
@@ -125,7 +128,7 @@ impl Instances {
             })),
             None => {
                 let started = starter.clone().start(shared.clone(), StartRole::Follows);
-                let raft = process::spawn_on(home, started).await.map_err(crashed)??;
+                let raft = starter.tasks.spawn(started).await.map_err(crashed)??;
                 InstanceState::Runs(Arc::new(raft))
             }
         };
@@ -183,6 +186,10 @@ impl Instances {
 
     pub(crate) fn group(&self) -> GroupId {
         self.starter.group
+    }
+
+    pub(crate) fn tasks(&self) -> &CoreTasks {
+        &self.starter.tasks
     }
 
     pub(crate) fn peers(&self) -> &dyn Peers {
@@ -288,10 +295,14 @@ impl Instances {
         }
     }
 
-    /// Must run on the group's home core.
+    /// Must not be cancelled.
     pub(super) async fn start(&self, begins: StartRole) -> Result<Arc<Instance>, OpenGroupError> {
         let started = self.starter.clone().start(self.shared.clone(), begins);
-        started.await.map(Arc::new)
+        self.tasks()
+            .spawn(started)
+            .await
+            .map_err(crashed)?
+            .map(Arc::new)
     }
 
     pub(super) async fn shut_down(&self) {
@@ -313,7 +324,7 @@ impl InstanceFactory {
         Network::new(self.group, self.peers.clone(), shared)
     }
 
-    /// Must run on the home core, because openraft spawns its tasks on the caller's runtime.
+    /// Must run among `tasks`, because openraft spawns its own beside the caller.
     async fn start(
         self,
         shared: Arc<GroupShared>,
@@ -357,7 +368,7 @@ impl InstanceFactory {
     }
 }
 
-fn crashed(error: tokio::task::JoinError) -> OpenGroupError {
+fn crashed(error: impl std::fmt::Display) -> OpenGroupError {
     OpenGroupError::Raft {
         reason: error.to_string(),
     }

@@ -80,7 +80,7 @@ pub(crate) fn surroundings(disk: Arc<dyn Disk>) -> GroupContext {
         configs: Configs::new(&settings).unwrap(),
         pace: Arc::new(CatchUpLimiter::new(1 << 30)),
         pulses: Pulses::open(Arc::new(NoPeers), &settings),
-        sole_cores: Arc::default(),
+        home_cores: Arc::default(),
         campaigns: Arc::new(tokio::sync::Semaphore::new(1)),
         settings,
         peers: Arc::new(NoPeers),

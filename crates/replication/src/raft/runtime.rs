@@ -1,4 +1,4 @@
-//! openraft's runtime: tokio, with tasks, blocking calls and randomness routed through [`process`].
+//! openraft's runtime: tokio, with tasks routed through [`core_tasks`], and blocking calls and randomness through [`process`].
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -10,7 +10,7 @@ use rand_core::TryRng;
 
 use super::light_mpsc::LightMpsc;
 use super::light_watch::LightWatch;
-use crate::process;
+use crate::{core_tasks, process};
 
 #[derive(Debug)]
 pub(crate) struct Runtime(TokioRuntime);
@@ -43,8 +43,8 @@ impl TryRng for ProcessRng {
 }
 
 impl AsyncRuntime for Runtime {
-    type JoinError = tokio::task::JoinError;
-    type JoinHandle<T: OptionalSend + 'static> = tokio::task::JoinHandle<T>;
+    type JoinError = tokio::sync::oneshot::error::RecvError;
+    type JoinHandle<T: OptionalSend + 'static> = tokio::sync::oneshot::Receiver<T>;
     type Sleep = tokio::time::Sleep;
     type Instant = <TokioRuntime as AsyncRuntime>::Instant;
     type TimeoutError = tokio::time::error::Elapsed;
@@ -60,7 +60,7 @@ impl AsyncRuntime for Runtime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        process::spawn(future)
+        core_tasks::spawn(future)
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {
@@ -85,8 +85,9 @@ impl AsyncRuntime for Runtime {
         TokioRuntime::timeout_at(deadline, future)
     }
 
-    fn is_panic(join_error: &Self::JoinError) -> bool {
-        join_error.is_panic()
+    /// Tasks are never cancelled, and cores stop after their groups.
+    fn is_panic(_: &Self::JoinError) -> bool {
+        true
     }
 
     fn thread_rng() -> Self::ThreadLocalRng {

@@ -1,37 +1,26 @@
-//! One task on each core runs the rounds of all its sole replicas, so a request for many partitions wakes a core once.
+//! One task on each core runs the rounds of all its sole replicas.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use parking_lot::Mutex;
-use tokio::runtime::{self, Handle};
 use tokio::sync::mpsc;
 
 use super::SoleWriter;
-use crate::process;
+use crate::core_tasks::CoreTasks;
 
 const ROUNDS_AT_ONCE: usize = 32;
-
-/// The tasks of one data directory. Each ends after its last writer.
-#[derive(Default)]
-pub(crate) struct SoleCores(Mutex<HashMap<runtime::Id, SoleCore>>);
 
 /// The queue of one core. A writer is in it at most once.
 #[derive(Clone)]
 pub(crate) struct SoleCore(mpsc::UnboundedSender<Weak<SoleWriter>>);
 
-impl SoleCores {
-    pub(crate) fn of(&self, home: &Handle) -> SoleCore {
-        let start = || {
-            let (sender, scheduled) = mpsc::unbounded_channel();
-            process::spawn_on(home, run(scheduled));
-            SoleCore(sender)
-        };
-        self.0.lock().entry(home.id()).or_insert_with(start).clone()
-    }
-}
-
 impl SoleCore {
+    /// The task ends after its last writer.
+    pub(crate) fn start(tasks: &CoreTasks) -> Self {
+        let (sender, scheduled) = mpsc::unbounded_channel();
+        tasks.spawn(run(scheduled));
+        Self(sender)
+    }
+
     pub(super) fn schedule(&self, writer: &Arc<SoleWriter>) {
         // Cores stop after their groups, which have then answered every proposal.
         let _ = self.0.send(Arc::downgrade(writer));

@@ -1,0 +1,261 @@
+//! Runs the tasks on the path of a batch, of all groups of one core, inside one tokio task.
+//!
+//! tokio makes a system call for each task that another thread wakes; here only the first one wakes the core. And the
+//! tasks that a task wakes run next, so a batch passes through its group while that is in the processor's cache.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::future::poll_fn;
+use std::mem;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+use tokio::task::{coop, yield_now};
+
+use crate::process;
+
+/// The core's sockets and timers get their turn after this many polls.
+const POLLS_AT_ONCE: usize = 128;
+
+/// The queue whose tasks a thread polls, and the tasks that those have woken.
+type RunningQueue = (Arc<RunQueue>, VecDeque<Arc<CoreTask>>);
+
+thread_local! {
+    static RUNNING: RefCell<Option<RunningQueue>> = const { RefCell::new(None) };
+    /// The queues to wake at the end of [`waking_cores_once`].
+    static DEFERRED: RefCell<Option<Vec<Arc<RunQueue>>>> = const { RefCell::new(None) };
+}
+
+/// Spawns tasks on one core. After it is dropped, the tokio task ends with the last of them.
+pub(crate) struct CoreTasks(Arc<RunQueue>);
+
+#[derive(Default)]
+struct RunQueue(Mutex<RunQueueState>);
+
+#[derive(Default)]
+struct RunQueueState {
+    /// By number, so that a simulation drops them in the same order each time.
+    unfinished: BTreeMap<u64, Arc<CoreTask>>,
+    last_number: u64,
+    woken: VecDeque<Arc<CoreTask>>,
+    sleeping: Option<Waker>,
+    is_abandoned: bool,
+    has_stopped: bool,
+}
+
+struct CoreTask {
+    number: u64,
+    queue: Arc<RunQueue>,
+    is_woken: AtomicBool,
+    future: Mutex<Option<BoxFuture<'static, ()>>>,
+}
+
+/// Drops the remaining tasks when the runtime drops it.
+struct TaskRunner(Arc<RunQueue>);
+
+/// Wakes each core once for all that `act` proposes, after it has returned. `act` must not block.
+pub fn waking_cores_once<T>(act: impl FnOnce() -> T) -> T {
+    let _scope = DeferredWakes(DEFERRED.replace(Some(Vec::new())));
+    act()
+}
+
+/// Holds the list of the enclosing scope.
+struct DeferredWakes(Option<Vec<Arc<RunQueue>>>);
+
+impl Drop for DeferredWakes {
+    fn drop(&mut self) {
+        let queues = DEFERRED.replace(self.0.take());
+        queues.iter().flatten().for_each(|queue| queue.wake());
+    }
+}
+
+/// Spawns a task beside the calling one, which may be a tokio task. See [`CoreTasks::spawn`].
+pub(crate) fn spawn<F: Future<Output: Send> + Send + 'static>(
+    future: F,
+) -> oneshot::Receiver<F::Output> {
+    let (future, output) = erase(future);
+    match RUNNING.with_borrow(|running| Some(running.as_ref()?.0.clone())) {
+        Some(queue) => queue.add(future),
+        None => drop(process::spawn(future)),
+    }
+    output
+}
+
+impl CoreTasks {
+    pub(crate) fn start(home: &Handle) -> Self {
+        let queue = Arc::<RunQueue>::default();
+        let runner = TaskRunner(queue.clone());
+        process::spawn_on(home, async move {
+            while poll_fn(|context| runner.poll_some(context)).await {
+                yield_now().await;
+            }
+        });
+        Self(queue)
+    }
+
+    /// The task runs on if the receiver is dropped. That fails if the task panics or the core stops.
+    pub(crate) fn spawn<F: Future<Output: Send> + Send + 'static>(
+        &self,
+        future: F,
+    ) -> oneshot::Receiver<F::Output> {
+        let (future, output) = erase(future);
+        self.0.add(future);
+        output
+    }
+}
+
+impl Drop for CoreTasks {
+    fn drop(&mut self) {
+        self.0.0.lock().is_abandoned = true;
+        self.0.wake();
+    }
+}
+
+fn erase<F: Future<Output: Send> + Send + 'static>(
+    future: F,
+) -> (BoxFuture<'static, ()>, oneshot::Receiver<F::Output>) {
+    let (sender, output) = oneshot::channel();
+    let caught = AssertUnwindSafe(future).catch_unwind();
+    (
+        caught
+            .map(|ended| drop(ended.map(|it| sender.send(it))))
+            .boxed(),
+        output,
+    )
+}
+
+impl RunQueue {
+    fn add(self: &Arc<Self>, future: BoxFuture<'static, ()>) {
+        let mut state = self.0.lock();
+        if state.has_stopped {
+            return;
+        }
+        state.last_number += 1;
+        let task = Arc::new(CoreTask {
+            number: state.last_number,
+            queue: self.clone(),
+            is_woken: AtomicBool::new(false),
+            future: Mutex::new(Some(future)),
+        });
+        state.unfinished.insert(task.number, task.clone());
+        drop(state);
+        task.wake();
+    }
+
+    fn wake(&self) {
+        let sleeping = self.0.lock().sleeping.take();
+        sleeping.into_iter().for_each(Waker::wake);
+    }
+
+    /// False outside of [`waking_cores_once`].
+    fn defers_wake(self: &Arc<Self>) -> bool {
+        let defer = |deferred: &RefCell<Option<Vec<_>>>| {
+            let Some(queues) = &mut *deferred.borrow_mut() else {
+                return false;
+            };
+            if !queues.iter().any(|it| Arc::ptr_eq(it, self)) {
+                queues.push(self.clone());
+            }
+            true
+        };
+        DEFERRED.try_with(defer) == Ok(true)
+    }
+}
+
+impl Wake for CoreTask {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        if self.is_woken.swap(true, Ordering::AcqRel) {
+            return;
+        }
+        let runs_next = RUNNING.try_with(|running| match &mut *running.borrow_mut() {
+            Some((queue, next)) if Arc::ptr_eq(queue, &self.queue) => {
+                next.push_back(self.clone());
+                true
+            }
+            _ => false,
+        });
+        if runs_next == Ok(true) {
+            return;
+        }
+        let mut state = self.queue.0.lock();
+        if !state.has_stopped {
+            state.woken.push_back(self.clone());
+        }
+        let sleeps = state.sleeping.is_some();
+        drop(state);
+        if sleeps && !self.queue.defers_wake() {
+            self.queue.wake();
+        }
+    }
+}
+
+impl TaskRunner {
+    /// Ready with true if it must yield, and with false at its end.
+    fn poll_some(&self, context: &Context<'_>) -> Poll<bool> {
+        let queue = &self.0;
+        RUNNING.set(Some((queue.clone(), VecDeque::new())));
+        for _ in (0..POLLS_AT_ONCE).take_while(|_| coop::has_budget_remaining()) {
+            let next = RUNNING.with_borrow_mut(|running| running.as_mut()?.1.pop_front());
+            let Some(task) = next.or_else(|| queue.0.lock().woken.pop_front()) else {
+                break;
+            };
+            task.poll();
+        }
+        let mut state = queue.0.lock();
+        // Behind the others, or a busy group would starve them.
+        state
+            .woken
+            .extend(RUNNING.take().into_iter().flat_map(|(_, next)| next));
+        if state.is_abandoned && state.unfinished.is_empty() {
+            return Poll::Ready(false);
+        }
+        if state.woken.is_empty() {
+            state.sleeping = Some(context.waker().clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(true)
+    }
+}
+
+impl CoreTask {
+    fn poll(self: Arc<Self>) {
+        // A swap, to see what a waker wrote that found the flag set.
+        self.is_woken.swap(false, Ordering::AcqRel);
+        let waker = Waker::from(self.clone());
+        let mut context = Context::from_waker(&waker);
+        let ended = self
+            .future
+            .lock()
+            .take_if(|it| it.poll_unpin(&mut context).is_ready());
+        if ended.is_some() {
+            self.queue.0.lock().unfinished.remove(&self.number);
+        }
+    }
+}
+
+impl Drop for TaskRunner {
+    fn drop(&mut self) {
+        let stopped = RunQueueState {
+            has_stopped: true,
+            ..RunQueueState::default()
+        };
+        let state = mem::replace(&mut *self.0.0.lock(), stopped);
+        for task in state.unfinished.into_values() {
+            drop(task.future.lock().take());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

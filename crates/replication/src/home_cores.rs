@@ -1,0 +1,24 @@
+//! What the groups of one data directory share on each core.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::runtime::{self, Handle};
+
+use crate::core_tasks::CoreTasks;
+use crate::sole::SoleCore;
+
+#[derive(Default)]
+pub(crate) struct HomeCores(Mutex<HashMap<runtime::Id, (Arc<CoreTasks>, SoleCore)>>);
+
+impl HomeCores {
+    pub(crate) fn of(&self, home: &Handle) -> (Arc<CoreTasks>, SoleCore) {
+        let start = || {
+            let tasks = CoreTasks::start(home);
+            let sole = SoleCore::start(&tasks);
+            (Arc::new(tasks), sole)
+        };
+        self.0.lock().entry(home.id()).or_insert_with(start).clone()
+    }
+}
