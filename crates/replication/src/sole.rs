@@ -222,7 +222,9 @@ impl SoleWriter {
             inbox.is_scheduled = false;
             return Ok(());
         };
-        let (term, proposals) = (inbox.term, mem::take(&mut inbox.proposals));
+        // Not `take`: freeing what another thread has allocated contends for the allocator's lock.
+        let (term, mut proposals) = (inbox.term, Vec::new());
+        proposals.append(&mut inbox.proposals);
         drop(inbox);
         let rounds = rounds.get_or_insert_with(|| Box::new(SoleRounds::new(shared)));
         if !proposals.is_empty() {

@@ -217,6 +217,8 @@ pub(super) fn put_record(
     for header in headers {
         body_bytes += nullable_bytes(Some(&header.key)) + nullable_bytes(header.value.as_deref());
     }
+    // Otherwise the byte after a large value would double the block.
+    block.reserve(varint_bytes(body_bytes as i64) + body_bytes);
     put_varint(block, body_bytes as i64);
     block.put_u8(0);
     put_varint(block, timestamp_delta);

@@ -39,15 +39,15 @@ impl SoleRounds {
     pub(super) fn append(
         &mut self,
         term: u64,
-        proposals: Vec<(Proposal, Proposer)>,
+        offered: Vec<(Proposal, Proposer)>,
         on_durable: impl FnOnce(LogIndex, Result<(), SyncFailed>) + Send + 'static,
     ) -> io::Result<()> {
         // All proposers are queued before anything can fail.
-        let proposals = proposals.into_iter().map(|(proposal, proposer)| {
+        let mut proposals = Vec::with_capacity(offered.len());
+        for (proposal, proposer) in offered {
             self.proposers.push_back(proposer);
-            proposal
-        });
-        let proposals: Vec<_> = proposals.collect();
+            proposals.push(proposal);
+        }
         let (term, first) = (to_term(term)?, self.shared.log.ends().end_index);
         let end = first.plus(proposals.len() as u64);
         let indexes = || (first.get()..).map(LogIndex::new);
