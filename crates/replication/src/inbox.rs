@@ -80,6 +80,12 @@ impl Inbox {
 
 impl GroupInbox for Inbox {
     fn deliver(&self, from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
+        if request.kind == RequestKind::Heartbeat
+            && let Some((group, from)) = self.group.upgrade().zip(from)
+            && let Some(answer) = heartbeats::answer_repeat(&group.instances, from, &request)
+        {
+            return reply.answer(answer);
+        }
         let is_heartbeat = matches!(
             request.kind,
             RequestKind::Heartbeat | RequestKind::Hibernate

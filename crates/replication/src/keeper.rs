@@ -219,7 +219,7 @@ impl Keeper {
         // An instance that has stopped is reported elsewhere.
         let beat = || async move { raft.trigger().heartbeat().await };
         tokio::select! {
-            never = self.instances.ticks.lead(beat), if !is_alone => never,
+            never = self.instances.ticks.lead(self.instances.pulses.grid, beat), if !is_alone => never,
             never = self.hibernate_when_idle() => never,
         }
     }

@@ -12,6 +12,7 @@
 //! then issue new ones. This module knows neither groups nor Raft.
 
 mod contact;
+mod grid;
 mod session;
 pub(crate) mod wire;
 
@@ -29,6 +30,7 @@ use crate::process;
 use crate::settings::ReplicationSettings;
 
 pub(crate) use contact::Contact;
+pub(crate) use grid::BeatGrid;
 pub(crate) use session::{Ticket, TicketId};
 
 /// The contacts of one data directory with other brokers.
@@ -36,6 +38,7 @@ pub(crate) struct Pulses {
     peers: Arc<dyn Peers>,
     /// Not stretched by the number of groups.
     pub(crate) settings: ReplicationSettings,
+    pub(crate) grid: BeatGrid,
     contacts: Mutex<BTreeMap<ReplicaId, Arc<Contact>>>,
     closed: CancellationToken,
     registration: Mutex<Option<Registration>>,
@@ -47,6 +50,7 @@ impl Pulses {
         let pulses = Arc::new(Self {
             peers,
             settings: settings.clone(),
+            grid: BeatGrid::new(settings.heartbeat_interval),
             contacts: Mutex::default(),
             closed: CancellationToken::new(),
             registration: Mutex::default(),
@@ -78,7 +82,7 @@ impl Pulses {
     }
 
     fn entry(&self, replica: ReplicaId) -> Arc<Contact> {
-        let new = || Arc::new(Contact::new(replica, &self.settings));
+        let new = || Arc::new(Contact::new(replica, &self.settings, self.grid));
         let mut contacts = self.contacts.lock();
         contacts.entry(replica).or_insert_with(new).clone()
     }

@@ -73,6 +73,14 @@ impl Instances {
         heard.is_some_and(|at| at.elapsed() < self.lease())
     }
 
+    /// Whether a running follower must refuse its vote for a heartbeat that openraft has not seen.
+    pub(crate) fn holds_repeated_lease(&self, leader: ReplicaId) -> bool {
+        self.ticks
+            .repeated_at()
+            .is_some_and(|at| at.elapsed() < self.lease())
+            && !(self.is_stretched() && self.is_lost(&self.pulses.contact(leader)))
+    }
+
     /// Whether the group's timeouts are longer than the configured ones.
     pub(crate) fn is_stretched(&self) -> bool {
         self.election_timeout > self.pulses.settings.election_timeout

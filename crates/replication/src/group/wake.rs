@@ -80,7 +80,7 @@ impl Instances {
         // The ticket confirms the leader, so it must end before the instance can vote.
         dormant.end_tickets();
         if let Some(at) = leader.heard() {
-            self.ticks.heard(at);
+            self.ticks.heard(at, None);
         }
         let raft = self.start(StartRole::Follows).await?;
         if self.holds_lease(dormant) {

@@ -19,6 +19,7 @@ use crate::process;
 use crate::raft::check::{self, Junction, LocalLog};
 use crate::raft::light_mpsc::{self, LightSender};
 use crate::raft::shared::{GroupShared, blocking};
+use crate::raft::ticks::FollowerPosition;
 use crate::raft::types::{RaftLogEntry, RaftLogId, Types, Vote};
 use crate::raft::wire::{self, Append, Appended};
 
@@ -188,7 +189,7 @@ impl Appends {
             match answered {
                 Ok(result) => {
                     if result.is_ok() {
-                        instances.ticks.heard(came);
+                        instances.ticks.heard(came, None);
                     }
                     reply.answer(appended(&instances.shared, result));
                 }
@@ -279,7 +280,12 @@ impl Appends {
             Some(Ok(result)) => {
                 if let Some(next) = next {
                     if let Ok(matched) = &result {
-                        self.instances.ticks.heard(next.came);
+                        let position = FollowerPosition {
+                            vote: next.vote,
+                            matched: *matched,
+                            committed: next.committed,
+                        };
+                        self.instances.ticks.heard(next.came, Some(position));
                         self.synced_vote = Some(next.vote);
                         self.catch_up(*matched, &next);
                     }
@@ -318,7 +324,7 @@ impl Feed {
 }
 
 /// The reply to an append.
-fn appended(shared: &GroupShared, result: StreamAppendResult<Types>) -> PeerReply {
+pub(super) fn appended(shared: &GroupShared, result: StreamAppendResult<Types>) -> PeerReply {
     let appended = Appended {
         is_settled: shared.newcomer.is_settled(),
         result,

@@ -1,4 +1,4 @@
-//! Heartbeats that arrive while the disk is still syncing entries.
+//! Heartbeats that say nothing new, or arrive while the disk is still syncing entries.
 //!
 //! openraft responds to an append only when all earlier entries are synced, and a heartbeat is an empty append. If the
 //! followers' disks stall for longer than the lease, the leader would refuse writes although they are reachable. But a
@@ -8,14 +8,42 @@
 use std::pin::pin;
 
 use futures_util::FutureExt;
+use model::ReplicaId;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult,
 };
 use openraft::{AsyncRuntime, Instant};
+use peers::{PeerReply, PeerRequest};
 
-use crate::group::Instance;
+use super::appends::appended;
+use crate::group::{Instance, Instances};
 use crate::raft::runtime::Runtime;
+use crate::raft::ticks::FollowerPosition;
 use crate::raft::types::Types;
+use crate::raft::wire::Append;
+
+/// The reply to a heartbeat that [repeats](crate::raft::ticks) the last accepted request; `None` if Raft must see it.
+pub(super) fn answer_repeat(
+    instances: &Instances,
+    from: ReplicaId,
+    request: &PeerRequest,
+) -> Option<PeerReply> {
+    let Append {
+        vote,
+        prev: matched,
+        committed,
+        ..
+    } = Append::decode(request.head.clone(), Vec::new())?;
+    let shared = &instances.shared;
+    let is_taken = request.entries.is_empty()
+        && vote.leader_id.voted_for == from.get()
+        // The reply may confirm a read. Raft acts on no newer vote before it has begun to save it.
+        && shared.saved_vote.lock().is_none_or(|saved| saved == vote)
+        && shared.newcomer.is_settled()
+        && shared.log.failed().is_none()
+        && instances.ticks.takes_repeat(FollowerPosition { vote, matched, committed });
+    is_taken.then(|| appended(shared, Ok(matched)))
+}
 
 /// Passes a heartbeat to openraft and responds as soon as the lease is renewed. Fails if the instance has stopped.
 pub(super) async fn answer(

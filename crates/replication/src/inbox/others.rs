@@ -43,6 +43,11 @@ pub(super) async fn vote(
     if !ask.leadership_transfer && dormant.is_some_and(|now| group.instances.holds_lease(&now)) {
         return reply.refuse("the group hibernates, and its leader's lease has not expired");
     }
+    let (leader, _) = group.leader();
+    if !ask.leadership_transfer && leader.is_some_and(|it| group.instances.holds_repeated_lease(it))
+    {
+        return reply.refuse("its leader's lease has not expired");
+    }
     let raft = match group.instances.awake().await {
         Ok(raft) => raft,
         Err(error) => return reply.refuse(error.to_string()),

@@ -9,8 +9,9 @@ use model::{GroupId, ReplicaId};
 use parking_lot::Mutex;
 use peers::{PeerCallError, PeerRequest, Peers, RequestKind};
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
+use super::BeatGrid;
 use super::session::{PulseSession, Ticket, TicketId};
 use super::wire::Pulse;
 use crate::process;
@@ -19,9 +20,13 @@ use crate::settings::ReplicationSettings;
 /// After this long without a connection, a contact that no group uses is removed.
 const REMOVE_AFTER: Duration = Duration::from_secs(60);
 
+/// A pulse leaves this long after the heartbeats of the groups that are awake are due, and takes them along.
+const AFTER_HEARTBEATS: Duration = Duration::from_millis(2);
+
 pub(crate) struct Contact {
     pub(crate) replica: ReplicaId,
     interval: Duration,
+    grid: BeatGrid,
     election_timeout: Duration,
     sends: AtomicBool,
     state: Mutex<ContactState>,
@@ -52,10 +57,11 @@ enum Outgoing {
 }
 
 impl Contact {
-    pub(super) fn new(replica: ReplicaId, settings: &ReplicationSettings) -> Self {
+    pub(super) fn new(replica: ReplicaId, settings: &ReplicationSettings, grid: BeatGrid) -> Self {
         Self {
             replica,
             interval: settings.heartbeat_interval,
+            grid,
             election_timeout: settings.election_timeout,
             sends: AtomicBool::new(false),
             state: Mutex::new(ContactState {
@@ -156,7 +162,7 @@ impl Contact {
     pub(super) async fn run(&self, peers: &dyn Peers, is_removed: impl Fn() -> bool) {
         let watch = async {
             while !(self.lost_for() > Some(REMOVE_AFTER) && is_removed()) {
-                sleep(self.interval).await;
+                sleep_until(self.grid.within(self.interval)).await;
                 self.raise_alarm();
             }
         };
@@ -199,6 +205,7 @@ impl Contact {
         let mut is_first = true;
         loop {
             let sent = Instant::now();
+            let next = self.grid.within(self.interval) + AFTER_HEARTBEATS;
             let pulse = Pulse {
                 session: session.id,
                 is_first,
@@ -207,7 +214,7 @@ impl Contact {
             session.renew(&self.send(peers, &pulse).await?, sent);
             self.set_outgoing(Outgoing::Answered(session.clone()));
             is_first = false;
-            let _ = timeout_at(sent + self.interval, session.hurry.notified()).await;
+            let _ = timeout_at(next, session.hurry.notified()).await;
         }
     }
 

@@ -42,6 +42,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let vote = *vote;
+        *self.shared.saved_vote.lock() = Some(vote);
         to_term(vote.leader_id.term)?;
         persist(&self.shared, move |shared| {
             // openraft assumes that a saved vote makes all earlier appends durable.

@@ -18,7 +18,7 @@ use super::entry;
 use super::pace::CatchUpLimiter;
 use super::persist::PersistFailure;
 use super::replay::Replay;
-use super::types::{RaftLogId, to_raft};
+use super::types::{RaftLogId, Vote, to_raft};
 use super::unsent::UnsentEntries;
 use super::votes::Votes;
 use super::waiting::PendingProposals;
@@ -69,6 +69,8 @@ impl StoredSnapshot {
 pub(crate) struct GroupShared {
     pub(crate) log: Log,
     pub(crate) votes: GroupVotes,
+    /// The last vote that Raft has begun to save since the group was opened.
+    pub(crate) saved_vote: Mutex<Option<Vote>>,
     pub(crate) clock: Arc<dyn Clock>,
     /// The first entry after the state that the group was opened or hibernated with.
     pub(crate) opened_at: Mutex<LogIndex>,
@@ -157,6 +159,7 @@ impl GroupShared {
             committed: Arc::new(Mutex::new(committed)),
             log,
             votes,
+            saved_vote: Mutex::default(),
             clock,
             opened_at: Mutex::new(applied.position.next()),
             applied: RwLock::new(applied),

@@ -5,72 +5,137 @@
 //! contact with its leader. A follower's ticks resume well before the lease ends; openraft then sees the same last
 //! request time, and stands for election no later. (If the target of a leadership transfer fails, it could have stood
 //! up to a sixth of a timeout earlier.)
+//!
+//! A quiet group's heartbeats repeat the last one. A follower answers those without openraft, whose lease then seems to
+//! end. So this module keeps the lease, and resumes the ticks only when an election is due.
 
 use std::convert::Infallible;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
+use super::types::{RaftLogId, Vote};
 use crate::process;
+use crate::pulse::BeatGrid;
 use crate::settings::ReplicationSettings;
 
 /// The clock of one group's instances.
 pub(crate) struct Ticks {
     pub(crate) heartbeat: Duration,
-    /// Silence after which a follower's ticks resume.
-    quiet: Duration,
-    /// Arrival time of the last accepted request from the leader.
-    heard: Mutex<Option<Instant>>,
+    election_timeout: Duration,
+    contact: Mutex<LeaderContact>,
+}
+
+/// What a follower knows once it has accepted a request. A heartbeat that says the same only renews the lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FollowerPosition {
+    pub(crate) vote: Vote,
+    pub(crate) matched: Option<RaftLogId>,
+    pub(crate) committed: Option<RaftLogId>,
+}
+
+#[derive(Default)]
+struct LeaderContact {
+    /// Arrival time of the last request that openraft has accepted.
+    heard: Option<Instant>,
+    /// Arrival time of the last heartbeat that was answered without openraft.
+    repeated: Option<Instant>,
+    /// `None` unless [`Ticks::follow`] runs.
+    accepted: Option<FollowerPosition>,
+    follows: bool,
 }
 
 impl Ticks {
-    /// openraft considers a leader lost no sooner than two thirds of an election timeout after the last contact.
     pub(crate) fn new(settings: &ReplicationSettings) -> Self {
         Self {
             heartbeat: settings.heartbeat_interval,
-            quiet: settings.election_timeout / 2,
-            heard: Mutex::default(),
+            election_timeout: settings.election_timeout,
+            contact: Mutex::default(),
         }
     }
 
-    /// Records an accepted leader request that arrived at `at`.
-    pub(crate) fn heard(&self, at: Instant) {
-        let mut heard = self.heard.lock();
-        *heard = (*heard).max(Some(at));
+    /// Records an accepted leader request that arrived at `at`. Heartbeats may repeat `position` from now on.
+    pub(crate) fn heard(&self, at: Instant, position: Option<FollowerPosition>) {
+        let mut contact = self.contact.lock();
+        contact.heard = contact.heard.max(Some(at));
+        contact.accepted = position.filter(|_| contact.follows);
+    }
+
+    /// Renews the lease if the heartbeat says nothing new, and no election can be under way.
+    pub(crate) fn takes_repeat(&self, heartbeat: FollowerPosition) -> bool {
+        let mut contact = self.contact.lock();
+        let takes =
+            contact.accepted == Some(heartbeat) && contact.silence() < self.election_timeout / 2;
+        if takes {
+            contact.repeated = Some(Instant::now());
+        }
+        takes
+    }
+
+    /// The leader's last heartbeat, if openraft has not seen it.
+    pub(crate) fn repeated_at(&self) -> Option<Instant> {
+        let contact = self.contact.lock();
+        contact.repeated.filter(|at| Some(*at) > contact.heard)
     }
 
     /// Time since the last contact with the leader; `Duration::MAX` if there was none.
     pub(crate) fn silence(&self) -> Duration {
-        self.heard.lock().map_or(Duration::MAX, |at| at.elapsed())
+        self.contact.lock().silence()
     }
 
     /// Triggers a leader's heartbeats.
-    pub(crate) async fn lead<F: Future>(&self, beat: impl Fn() -> F) -> Infallible {
-        // Jitter, to spread out groups that were elected at the same time.
-        let early = self.heartbeat / 2 * (process::random_u64() % 100) as u32 / 100;
-        beat().await;
-        sleep(self.heartbeat - early).await;
+    pub(crate) async fn lead<F: Future>(&self, grid: BeatGrid, beat: impl Fn() -> F) -> Infallible {
+        // Spreads groups with stretched intervals over the grid.
+        let mut pause = part_of(self.heartbeat);
         loop {
             beat().await;
-            sleep(self.heartbeat).await;
+            sleep_until(grid.within(pause)).await;
+            pause = self.heartbeat;
         }
     }
 
     /// Lets the clock of a follower tick, by `tick`, only while its leader is silent.
     pub(crate) async fn follow(&self, tick: impl Fn(bool)) -> Infallible {
+        let timeout = self.election_timeout;
+        let jitter = part_of(timeout / 4);
+        self.contact.lock().follows = true;
+        let _follows = FollowGuard(self);
         loop {
             let silence = self.silence();
-            let ticks = silence >= self.quiet;
-            tick(ticks);
-            let next = if ticks {
-                self.quiet
-            } else {
-                self.quiet - silence
+            let quiet = match self.repeated_at() {
+                // openraft considers a leader lost no sooner than two thirds of a timeout after the last contact.
+                None => timeout / 2,
+                // Without jitter at first, so that the followers of a healthy broker wake together.
+                Some(_) if silence < timeout => timeout,
+                Some(_) => timeout + jitter,
             };
-            sleep(next).await;
+            let ticks = silence >= quiet;
+            tick(ticks);
+            sleep(if ticks { timeout / 2 } else { quiet - silence }).await;
         }
     }
+}
+
+impl LeaderContact {
+    fn silence(&self) -> Duration {
+        self.heard
+            .max(self.repeated)
+            .map_or(Duration::MAX, |at| at.elapsed())
+    }
+}
+
+struct FollowGuard<'a>(&'a Ticks);
+
+impl Drop for FollowGuard<'_> {
+    fn drop(&mut self) {
+        let mut contact = self.0.contact.lock();
+        (contact.follows, contact.accepted) = (false, None);
+    }
+}
+
+fn part_of(time: Duration) -> Duration {
+    time * (process::random_u64() % 1000) as u32 / 1000
 }
 
 #[cfg(test)]
@@ -86,7 +151,10 @@ mod tests {
         let settings = ReplicationSettings::new(ReplicaId::new(0));
         let (ticks, beats) = (Ticks::new(&settings), AtomicU32::new(0));
         let beat = async || beats.fetch_add(1, Ordering::Relaxed);
-        let lead = tokio::time::timeout(settings.heartbeat_interval * 10, ticks.lead(beat));
+        let lead = tokio::time::timeout(
+            settings.heartbeat_interval * 10,
+            ticks.lead(BeatGrid::new(settings.heartbeat_interval), beat),
+        );
         assert!(lead.await.is_err());
         let beats = beats.load(Ordering::Relaxed);
         assert!((10..=11).contains(&beats), "{beats}");
@@ -104,7 +172,7 @@ mod tests {
             wait(1).await;
             assert!(is_ticking.load(Ordering::Relaxed), "no leader contact yet");
             for _ in 0..20 {
-                ticks.heard(Instant::now());
+                ticks.heard(Instant::now(), None);
                 wait(100).await;
             }
             assert!(!is_ticking.load(Ordering::Relaxed));
@@ -115,5 +183,40 @@ mod tests {
             never = follow => match never {},
             () = lead => {}
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_repeated_heartbeats_the_clock_ticks_neither_sooner_nor_later_than_an_election_is_due()
+     {
+        let settings = ReplicationSettings::new(ReplicaId::new(0));
+        let timeout = settings.election_timeout;
+        let (ticks, is_ticking) = (Ticks::new(&settings), AtomicBool::new(false));
+        let of_term = |term| FollowerPosition {
+            vote: Vote::new_committed(term, 1),
+            matched: None,
+            committed: None,
+        };
+        let lead = async {
+            ticks.heard(Instant::now(), Some(of_term(1)));
+            for _ in 0..20 {
+                sleep(settings.heartbeat_interval).await;
+                assert!(ticks.takes_repeat(of_term(1)) && !ticks.takes_repeat(of_term(2)));
+            }
+            sleep(timeout * 99 / 100).await;
+            assert!(!is_ticking.load(Ordering::Relaxed));
+            assert!(
+                !ticks.takes_repeat(of_term(1)),
+                "it may have granted a pre-vote"
+            );
+            sleep(timeout / 3).await;
+            assert!(is_ticking.load(Ordering::Relaxed));
+            ticks.heard(Instant::now(), Some(of_term(1)));
+        };
+        tokio::select! {
+            biased;
+            never = ticks.follow(|on| is_ticking.store(on, Ordering::Relaxed)) => match never {},
+            () = lead => {}
+        }
+        assert!(!ticks.takes_repeat(of_term(1)), "its instance has stopped");
     }
 }

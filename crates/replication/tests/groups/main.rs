@@ -22,6 +22,7 @@ mod members;
 mod network;
 mod obstacles;
 mod producers;
+mod quiet;
 mod refusals;
 mod repairs;
 mod replicated;
