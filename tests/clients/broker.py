@@ -48,7 +48,7 @@ class Broker:
 class Cluster:
     """Three brokers that are ready; each keeps its ports and its data when it is killed and started again."""
 
-    def __init__(self, *flags, links=None):
+    def __init__(self, *flags, links=None, racks=()):
         """With `links`, the brokers reach each other through those `PeerLinks`."""
         self.home = tempfile.TemporaryDirectory(prefix="strandline-clients-")
         peers, grpc, kafka = (free_addresses(3) for _ in range(3))
@@ -59,11 +59,12 @@ class Cluster:
             ["--id", str(id), "--peer", listened[id], "--advertise-peer", advertised[id], "--grpc", grpc[id], "--kafka", kafka[id], *shared]
             for id in range(3)
         ]
+        for own, rack in zip(self.flags, racks, strict=False):
+            own.append(f"--rack={rack}")
         self.processes = [self.start(id) for id in range(3)]
         try:
             # No broker is ready until all have started.
-            for process in self.processes:
-                wait_until_ready(process)
+            self.http = [wait_until_ready(process)[2] for process in self.processes]
         except RuntimeError:
             self.close()
             raise
@@ -78,7 +79,7 @@ class Cluster:
 
     def restart(self, id):
         self.processes[id] = self.start(id)
-        wait_until_ready(self.processes[id])
+        self.http[id] = wait_until_ready(self.processes[id])[2]
 
     def close(self):
         for process in self.processes:

@@ -17,6 +17,7 @@ mod lines;
 mod metrics;
 mod monitoring;
 mod names;
+mod nearest;
 mod operations;
 mod out_of_reach;
 mod paused;

@@ -37,6 +37,7 @@ async fn read(load: &CatchUp<'_>, server: Route) -> Result<Pass> {
         format: RecordFormat::Encoded.into(),
         isolation: IsolationLevel::ReadUncommitted.into(),
         is_browsing: false,
+        client_rack: String::new(),
     })))?)?;
     let (mut received, mut owed) = (0, 0);
     while received < bytes {

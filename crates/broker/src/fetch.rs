@@ -5,6 +5,7 @@ mod confirm;
 mod covering;
 mod followed;
 mod handles;
+mod nearest;
 mod read;
 mod wait;
 
@@ -16,7 +17,7 @@ pub use wait::PartitionReader;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{Offset, PartitionIndex, TopicId, TopicName};
+use model::{BrokerId, Offset, PartitionIndex, TopicId, TopicName};
 use tokio::sync::OwnedSemaphorePermit;
 
 use replication::{FilePart, GroupEnds};
@@ -89,6 +90,8 @@ pub struct FetchedPartition {
     pub high_watermark: Offset,
     /// The first offset there is.
     pub log_start: Offset,
+    /// The follower that the client should read from instead; there are no records then.
+    pub nearer: Option<BrokerId>,
 }
 
 impl FetchedPartition {

@@ -76,11 +76,11 @@ impl ConsumerService {
         request: v1::FetchRequest,
         deadline: Deadline,
     ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
-        let is_browsing = request.is_browsing;
+        let mut reader = self.broker.partition_reader().browsing(request.is_browsing);
+        reader.set_rack(&request.client_rack);
         let mut wanted = request::fetch(request, self.settings.message_bytes_max)?;
         wanted.fetch.wait_max = deadline.cap(wanted.fetch.wait_max);
         let (asked, format) = (wanted.asked, wanted.format);
-        let mut reader = self.broker.partition_reader().browsing(is_browsing);
         let mut stop = self.stop.clone();
         let answer = tokio::select! {
             biased;

@@ -8,7 +8,7 @@ use crate::{MembershipStatus, PeerSettings};
 pub(crate) const PROTOCOL: u32 = 1;
 
 /// The newest [`Hello::peer_format`].
-pub const PEER_FORMAT: u32 = 3;
+pub const PEER_FORMAT: u32 = 4;
 
 /// A broker's self-description: the first frame of every stream, in both directions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct Hello {
     pub protocol: u32,
     /// The newest request kinds that the broker supports: 0 those of the first release, 1 adds hibernation, 2 adds
     /// [`RequestKind::AppliedIndex`](crate::RequestKind::AppliedIndex), 3 adds
-    /// [`RequestKind::Service`](crate::RequestKind::Service). Peers send it no newer ones.
+    /// [`RequestKind::Service`](crate::RequestKind::Service), 4 adds reads from followers. Peers send it no newer ones.
     pub peer_format: u32,
     /// The newest metadata format that the broker reads; 0 in the first release.
     pub metadata_format: u32,

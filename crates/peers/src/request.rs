@@ -55,11 +55,13 @@ pub enum RequestKind {
     Service,
     /// A small service request that must not wait behind the others, and may overtake them.
     UrgentService,
+    /// A follower that consumers read from asks for each commit at once, for the rest of the leader's term.
+    WatchCommits,
 }
 
 impl RequestKind {
     /// Every kind, indexed by its number on the wire.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::Append,
         Self::Heartbeat,
         Self::Vote,
@@ -73,6 +75,7 @@ impl RequestKind {
         Self::AppliedIndex,
         Self::Service,
         Self::UrgentService,
+        Self::WatchCommits,
     ];
 
     /// The number on the wire.
@@ -91,6 +94,7 @@ impl RequestKind {
             Self::Hibernate | Self::Pulse => 1,
             Self::AppliedIndex => 2,
             Self::Service | Self::UrgentService => 3,
+            Self::WatchCommits => 4,
             _ => 0,
         }
     }
@@ -105,7 +109,8 @@ impl RequestKind {
             | Self::Hibernate
             | Self::Pulse
             | Self::AppliedIndex
-            | Self::UrgentService => true,
+            | Self::UrgentService
+            | Self::WatchCommits => true,
             Self::Append | Self::Snapshot | Self::Propose | Self::ReadEntries | Self::Service => {
                 false
             }

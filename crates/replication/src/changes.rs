@@ -28,20 +28,21 @@ pub struct ChangeWatch {
 pub(crate) struct ChangeWatches(Mutex<Vec<Weak<ChangeWatch>>>);
 
 impl ChangedPartitions {
-    /// Reports `key` as soon as the group's ends differ from `known`, its leadership changes, or it does not serve. New
-    /// records are reported before their producer is answered.
+    /// Reports `key` as soon as the group's ends differ from `known`, its leadership changes, or it does not serve, which
+    /// for a reader that `is_near` a current follower does. New records are reported before their producer is answered.
     pub fn watch(
         self: &Arc<Self>,
         group: &LogGroup,
         known: GroupEnds,
         key: u64,
+        is_near: bool,
     ) -> Arc<ChangeWatch> {
         let watch = Arc::new(ChangeWatch {
             changed: self.clone(),
             key,
         });
         group.group.shared.watches.add(&watch);
-        if group.ends() != known || !group.serves() {
+        if group.ends() != known || !(group.serves() || (is_near && group.is_current_follower())) {
             watch.fire();
         }
         watch

@@ -176,6 +176,13 @@ impl Worker {
                 head.push(u8::from(is_current));
                 reply.answer(PeerReply::of_head(head));
             }
+            RequestKind::WatchCommits => {
+                group
+                    .shared
+                    .follower_reads
+                    .add_watcher(from, group.leader().1.get());
+                reply.answer(PeerReply::default());
+            }
             RequestKind::Pulse => reply.refuse("a pulse is not for a group"),
             RequestKind::Service | RequestKind::UrgentService => {
                 reply.refuse("a service request is not for a group")

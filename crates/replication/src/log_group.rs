@@ -1,6 +1,7 @@
 //! A partition's group: its segment files are its Raft log.
 
 mod commands;
+mod follower_reads;
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::status::GroupEnds;
 
 pub use commands::PendingCommand;
+pub(crate) use follower_reads::FollowerReads;
 
 /// Bytes per read in a search by timestamp.
 const SEARCH_BYTES: usize = 1 << 20;

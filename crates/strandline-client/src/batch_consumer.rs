@@ -8,6 +8,7 @@ mod chunk;
 mod cursor;
 mod error;
 mod leaders;
+mod nearest;
 mod stream;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -31,6 +32,7 @@ use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
 use cursor::PartitionCursor;
 use leaders::LeaderAddressLookup;
+use nearest::RackReview;
 use stream::SubscribeStream;
 
 /// Settings of a [`BatchConsumer`].
@@ -78,6 +80,7 @@ pub struct BatchConsumer {
     trouble: watch::Sender<Option<Trouble>>,
     /// The leader lookup in progress. It survives cancellation of `next`.
     finding: Option<LeaderAddressLookup>,
+    review: RackReview,
 }
 
 impl BatchConsumer {
@@ -99,6 +102,7 @@ impl BatchConsumer {
             ready: VecDeque::new(),
             trouble: watch::Sender::default(),
             finding: None,
+            review: RackReview::Paused(Instant::now()),
         }
     }
 
@@ -154,6 +158,7 @@ impl BatchConsumer {
                     return Ok(Some(chunk));
                 }
             } else {
+                self.review_sources().await;
                 self.open_due_streams().await;
                 self.receive().await?;
             }
@@ -219,7 +224,14 @@ impl BatchConsumer {
             }
         }
         if !positions.is_empty() {
-            let stream = SubscribeStream::open(address, api, token, positions, share);
+            let stream = SubscribeStream::open(
+                address,
+                api,
+                token,
+                positions,
+                share,
+                self.client.rack.as_deref(),
+            );
             self.streams.insert(source, stream);
         }
     }
@@ -332,6 +344,7 @@ impl BatchConsumer {
         let Some(cursor) = self.cursors.get_mut(&partition) else {
             return Ok(None);
         };
+        cursor.is_relayed = result.leader.is_some();
         let chunk = Chunk::read(partition, cursor.position, result)
             .map_err(|problem| self.client.malformed(problem))?;
         let is_new = chunk.next_offset > cursor.position;

@@ -40,6 +40,7 @@ pub struct Client {
     brokers: Arc<BrokerPool>,
     settings: Arc<ClientSettings>,
     retried: watch::Sender<Option<CallError>>,
+    pub(crate) rack: Option<Arc<str>>,
 }
 
 impl Client {
@@ -105,7 +106,17 @@ impl Client {
             brokers: Arc::new(BrokerPool::new(addresses, settings.clone(), connector)?),
             settings,
             retried: watch::Sender::new(None),
+            rack: None,
         })
+    }
+
+    /// A handle whose consumers read from a replica on a broker with this `--rack`, where one is in sync.
+    #[must_use]
+    pub fn in_rack(&self, rack: &str) -> Self {
+        Self {
+            rack: (!rack.is_empty()).then(|| rack.into()),
+            ..self.clone()
+        }
     }
 
     /// The address of the broker for the next call.

@@ -185,6 +185,18 @@ impl Cluster {
         self.member_mut(id).binary = binary.map(Path::to_path_buf);
     }
 
+    /// Starts one broker for each rack, with these flags, and waits until all are ready.
+    #[track_caller]
+    pub fn start_in_racks(racks: &[&str], flags: &[&str]) -> Self {
+        let mut cluster = Self::plan(racks.len() as u32, flags);
+        for (id, rack) in (0..).zip(racks) {
+            cluster.member_mut(id).flags.push(format!("--rack={rack}"));
+            cluster.launch(id);
+        }
+        cluster.await_all_ready();
+        cluster
+    }
+
     /// Starts a broker's process; it may have to wait for others before it is ready.
     #[track_caller]
     pub fn launch(&mut self, id: u32) {

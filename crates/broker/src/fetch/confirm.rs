@@ -53,7 +53,7 @@ fn is_confirmed(
 ) -> bool {
     let group = &partition.group;
     let is_fit = match answer {
-        Ok(_) => group.is_confirmed(),
+        Ok(_) => group.is_confirmed() || group.is_current_follower(),
         Err(failed) => !matches!(failed.error, FetchError::AboveLogEnd { .. }),
     };
     is_fit || group.stopped().is_some()

@@ -88,7 +88,7 @@ impl Broker {
             bytes_max: None,
         }];
         let found = [Ok(partition.clone())];
-        let mut read = read_all(&wanted, &found, bytes_max, FetchDelivery::InMemory).await;
+        let mut read = read_all(&wanted, &found, bytes_max, FetchDelivery::InMemory, false).await;
         match read.partitions.pop().transpose() {
             Ok(read) => Ok(read.unwrap_or_default().batches),
             Err(at) => Err(self.repair_on_damage(&at.topic, at.partition, at.error)),

@@ -155,12 +155,20 @@ impl FollowedPartitions {
 
     /// Parks the partitions that a response has found at their end. The others keep their turn until they are moved:
     /// the caller may not deliver all that was read.
-    pub(super) fn park(&mut self, keys: &[u64], found: &[FoundPartition], read: &ReadPass) {
+    pub(super) fn park(
+        &mut self,
+        keys: &[u64],
+        found: &[FoundPartition],
+        read: &ReadPass,
+        is_near: bool,
+    ) {
         for ((key, found), read) in keys.iter().zip(found).zip(&read.partitions) {
             if let (Some(one), Ok(partition), Ok(read)) = (self.all.get_mut(key), found, read)
                 && one.wanted.offset == read.high_watermark
             {
-                let watch = self.changed.watch(&partition.group, read.ends(), *key);
+                let watch = self
+                    .changed
+                    .watch(&partition.group, read.ends(), *key, is_near);
                 one.parked = Some((Arc::downgrade(partition), watch));
                 self.due.remove(&one.turn);
             }

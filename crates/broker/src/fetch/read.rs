@@ -42,12 +42,13 @@ pub(super) enum FetchDelivery {
 }
 
 /// Reads in the order given, at most `bytes_max` but for the first batch. What may have to come from the disk is read
-/// on a blocking thread.
+/// on a blocking thread. Followers serve only a client that `is_near`.
 pub(super) async fn read_all(
     wanted: &[PartitionFetch],
     found: &[FoundPartition],
     bytes_max: u64,
     delivery: FetchDelivery,
+    is_near: bool,
 ) -> ReadPass {
     let mut all = ReadPass::default();
     for (wanted, found) in wanted.iter().zip(found) {
@@ -56,7 +57,7 @@ pub(super) async fn read_all(
             is_first: all.bytes == 0,
         };
         let read = match found {
-            Ok(partition) => read_one(partition, wanted, limits, delivery).await,
+            Ok(partition) => read_one(partition, wanted, limits, delivery, is_near).await,
             Err(error) => Err(error.clone()),
         };
         all.bytes += read.as_ref().map_or(0, |read| read.bytes);
@@ -79,8 +80,13 @@ async fn read_one(
     wanted: &PartitionFetch,
     limits: PartitionReadLimits,
     delivery: FetchDelivery,
+    is_near: bool,
 ) -> Result<FetchedPartition, FetchError> {
-    partition.check_serves()?;
+    let follows = is_near && partition.group.is_current_follower();
+    match follows {
+        true => partition.group.watch_commits(),
+        false => partition.check_serves()?,
+    }
     // Taken before the read: a fetch that waits for more continues as soon as the ends differ from these.
     let ends = partition.group.ends();
     if limits.left == 0 && !limits.is_first {
@@ -104,7 +110,11 @@ async fn read_one(
             read.map_err(|_| PartitionError::ShuttingDown)?
         }
     };
-    let read = read.map_err(read_error)?;
+    let read = read.map_err(|error| match read_error(error) {
+        error @ FetchError::Damaged { .. } => error,
+        _ if follows => partition.not_leader(partition.group.leader().0).into(),
+        error => error,
+    })?;
     let is_fit = limits.is_first || read.bytes as u64 <= limits.left;
     Ok(served(ends, from, Some(read).filter(|_| is_fit)))
 }
@@ -126,6 +136,7 @@ fn served(ends: GroupEnds, from: Offset, read: Option<FetchedBatches>) -> Fetche
         next_offset: read.next_offset,
         high_watermark,
         log_start: ends.log_start,
+        nearer: None,
     }
 }
 

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::confirm::confirm;
 use super::handles::{FoundPartition, TopicHandles};
+use super::nearest::RackReferrals;
 use super::read::{FetchDelivery, ReadPass, read_all};
 use super::{FetchOutput, FetchParams, FollowedPartitions, PartitionFetch};
 use crate::Broker;
@@ -25,6 +26,9 @@ pub struct PartitionReader {
     /// What [`PartitionReader::fetch_followed`] reads.
     pub followed: FollowedPartitions,
     is_browsing: bool,
+    /// Whether the client is in this broker's rack.
+    is_near: bool,
+    referrals: Option<Box<RackReferrals>>,
 }
 
 impl Broker {
@@ -35,6 +39,8 @@ impl Broker {
             followed: FollowedPartitions::new(self),
             broker: self.clone(),
             is_browsing: false,
+            is_near: false,
+            referrals: None,
         }
     }
 
@@ -51,6 +57,20 @@ impl PartitionReader {
         Self {
             is_browsing,
             ..self
+        }
+    }
+
+    /// Names the client's rack, or none if empty. The followers of a broker in that rack serve it too.
+    pub fn set_rack(&mut self, rack: &str) {
+        self.is_near = self.broker.is_in_rack(rack);
+    }
+
+    /// Like [`PartitionReader::set_rack`]; a leader elsewhere also refers the client to a follower in that rack.
+    pub fn refer_to_rack(&mut self, rack: &str) {
+        self.set_rack(rack);
+        match self.is_near || rack.is_empty() {
+            true => self.referrals = None,
+            false => rack.clone_into(&mut self.referrals.get_or_insert_default().rack),
         }
     }
 
@@ -120,14 +140,18 @@ impl PartitionReader {
             }
             let found = self.handles.find(broker, &wanted).await;
             let began = Instant::now();
-            let read = read_all(&wanted, &found, bytes_max, delivery).await;
+            let mut read = read_all(&wanted, &found, bytes_max, delivery, self.is_near).await;
+            let has_referred = self
+                .referrals
+                .as_mut()
+                .is_some_and(|it| it.refer(broker, &wanted, &found, &mut read));
             let is_enough = read.bytes >= bytes_min || read.has_errors() || broker.is_stopping();
-            if is_enough || wait_max.is_zero() {
+            if is_enough || has_referred || wait_max.is_zero() {
                 break (found, read, began);
             }
             let more = async {
                 tokio::select! {
-                    () = any_changes(&found, &read) => {}
+                    () = any_changes(&found, &read, self.is_near) => {}
                     () = self.followed.changed(), if keys.is_some() => {}
                     () = self.handles.outdated() => {}
                     () = broker.wait_for_shutdown() => {}
@@ -147,7 +171,7 @@ impl PartitionReader {
         }
         broker.count(&wanted, &found, &read, self.is_browsing);
         if let Some(keys) = keys {
-            self.followed.park(keys, &found, &read);
+            self.followed.park(keys, &found, &read, self.is_near);
         }
         let answer = broker.answer(read, delivery).await;
         broker.meters.fetch_seconds.record(began.elapsed());
@@ -204,15 +228,16 @@ fn are_cut_off(found: &[FoundPartition]) -> bool {
 }
 
 pub(super) fn is_cut_off(partition: &LocalPartition) -> bool {
-    !partition.group.is_confirmed() && partition.group.stopped().is_none()
+    let group = &partition.group;
+    !group.is_confirmed() && !group.is_current_follower() && group.stopped().is_none()
 }
 
 /// Resolves as soon as there may be more than `read`: at once, where that came between the read and this call.
-async fn any_changes(found: &[FoundPartition], read: &ReadPass) {
+async fn any_changes(found: &[FoundPartition], read: &ReadPass, is_near: bool) {
     let changed = Arc::<ChangedPartitions>::default();
     let partitions = found.iter().flatten().zip(read.partitions.iter().flatten());
-    let watches =
-        partitions.map(|(partition, read)| changed.watch(&partition.group, read.ends(), 0));
+    let watches = partitions
+        .map(|(partition, read)| changed.watch(&partition.group, read.ends(), 0, is_near));
     let _watches: Vec<_> = watches.collect();
     changed.added().await;
 }

@@ -43,6 +43,7 @@ impl Broker {
             });
         }
         if to <= status.log_start {
+            self.await_followers_with_rack(&located.partition).await;
             return Ok(status.log_start);
         }
         // Seal the active segment if all its records are deleted, so that its file can be removed.
@@ -53,7 +54,9 @@ impl Broker {
         if is_roll_worthwhile {
             self.roll(&located.partition).await;
         }
-        self.move_log_start(&located.partition, to).await
+        let log_start = self.move_log_start(&located.partition, to).await?;
+        self.await_followers_with_rack(&located.partition).await;
+        Ok(log_start)
     }
 
     /// Seals the active segment. A failure stops the log, which its group reports.

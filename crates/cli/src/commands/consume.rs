@@ -67,6 +67,9 @@ pub(crate) struct ConsumeArgs {
     /// How long to retry while a partition has no leader or brokers are unreachable
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     timeout: Duration,
+    /// Read from replicas in this rack, where one is in sync [default: from the leaders]
+    #[arg(long, value_name = "NAME")]
+    rack: Option<String>,
     /// Record format [default: value, or json with --json]
     #[arg(long, value_enum, ignore_case = true)]
     format: Option<RecordFormat>,
@@ -93,6 +96,13 @@ impl ConsumeArgs {
 }
 
 pub(crate) async fn run(args: ConsumeArgs, session: &CliSession) -> Result<(), CliError> {
+    let session = &CliSession {
+        client: session
+            .client
+            .in_rack(args.rack.as_deref().unwrap_or_default()),
+        profile: session.profile.clone(),
+        format: session.format,
+    };
     let format = args.format.unwrap_or(match session.format {
         OutputFormat::Table => RecordFormat::Value,
         OutputFormat::Json => RecordFormat::Json,

@@ -53,7 +53,11 @@ impl ConsumerService {
         let partitions = std::mem::take(&mut request.partitions);
         let asked = partitions.into_iter().zip(wanted.asked).collect();
         let mut groups = groups(asked, |(_, asked): &(_, RequestedPosition)| {
-            forward.remote_leader(&asked.topic, asked.partition)
+            let (topic, partition) = (&asked.topic, asked.partition);
+            let is_near =
+                self.broker
+                    .follows_near(&request.client_rack, topic, partition, asked.offset);
+            forward.remote_leader(topic, partition).filter(|_| !is_near)
         });
         if let [group] = &mut groups[..] {
             let part = self

@@ -73,7 +73,11 @@ impl SubscriptionTask {
         let forward = self.forward.as_ref()?;
         let parts = start.partitions.iter().cloned().zip(&reading.partitions);
         let groups = groups(parts.collect(), |(_, wanted)| {
-            forward.remote_leader(&wanted.topic, wanted.partition)
+            let (topic, partition) = (&wanted.topic, wanted.partition);
+            let is_near =
+                self.broker
+                    .follows_near(&start.client_rack, topic, partition, wanted.offset);
+            forward.remote_leader(topic, partition).filter(|_| !is_near)
         });
         if groups.iter().all(|group| group.target.is_none()) {
             return None;
@@ -91,6 +95,7 @@ impl SubscriptionTask {
             let start = v1::SubscribeStart {
                 partitions: partitions_of(&group),
                 credit_bytes: credit,
+                client_rack: start.client_rack.clone(),
                 ..start
             };
             self.lane(group.target, start, forward)

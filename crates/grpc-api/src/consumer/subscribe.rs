@@ -141,11 +141,12 @@ impl SubscriptionTask {
             }
             reading.partitions = partitions(&start.partitions)?.0;
         }
-        let is_browsing = start.is_browsing;
+        let (is_browsing, rack) = (start.is_browsing, start.client_rack.clone());
         if let Some(relay) = self.relay(start, &reading) {
             return relay.run(requests, sender).await;
         }
         let mut reader = self.broker.partition_reader().browsing(is_browsing);
+        reader.set_rack(&rack);
         follow(&mut reader.followed, mem::take(&mut reading.partitions));
         loop {
             reading.drop_left(&mut reader.followed);

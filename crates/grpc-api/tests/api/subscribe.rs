@@ -61,6 +61,7 @@ fn start(partitions: Vec<v1::FetchPartition>, credit_bytes: i64, format: v1::Rec
         format: format.into(),
         isolation: 0,
         is_browsing: false,
+        client_rack: String::new(),
     })
 }
 

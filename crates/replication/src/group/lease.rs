@@ -38,7 +38,7 @@ fn lease_of(election_timeout: Duration) -> Duration {
 }
 
 impl Instances {
-    pub(super) fn lease(&self) -> Duration {
+    pub(crate) fn lease(&self) -> Duration {
         lease_of(self.election_timeout)
     }
 

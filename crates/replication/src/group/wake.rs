@@ -12,6 +12,7 @@ use super::dormant::{Dormant, DormantPeer};
 use super::instance::{Instance, InstanceState, Instances, StartRole};
 use super::uses::InUse;
 use crate::error::OpenGroupError;
+use crate::raft::ticks::FollowerPosition;
 
 type Started = Result<Arc<Instance>, OpenGroupError>;
 
@@ -81,6 +82,15 @@ impl Instances {
         dormant.end_tickets();
         if let Some(at) = leader.heard() {
             self.ticks.heard(at, None);
+            let (vote, last) = (dormant.vote(), Some(dormant.last));
+            self.shared.record_leader_commit(
+                FollowerPosition {
+                    vote,
+                    matched: last,
+                    committed: last,
+                },
+                at,
+            );
         }
         let raft = self.start(StartRole::Follows).await?;
         if self.holds_lease(dormant) {

@@ -182,6 +182,11 @@ impl Appends {
         let instances = self.instances.clone();
         process::spawn(async move {
             let _counted = counted;
+            let told = FollowerPosition {
+                vote: heartbeat.vote,
+                matched: heartbeat.prev_log_id,
+                committed: heartbeat.leader_commit,
+            };
             let answered = match instances.awake().await {
                 Ok(raft) => heartbeats::answer(&raft, heartbeat).await,
                 Err(error) => Err(error.to_string()),
@@ -190,6 +195,7 @@ impl Appends {
                 Ok(result) => {
                     if result.is_ok() {
                         instances.ticks.heard(came, None);
+                        instances.shared.record_leader_commit(told, came);
                     }
                     reply.answer(appended(&instances.shared, result));
                 }
@@ -286,6 +292,7 @@ impl Appends {
                             committed: next.committed,
                         };
                         self.instances.ticks.heard(next.came, Some(position));
+                        self.shared.record_leader_commit(position, next.came);
                         self.synced_vote = Some(next.vote);
                         self.catch_up(*matched, &next);
                     }

@@ -35,14 +35,22 @@ pub(super) fn answer_repeat(
         ..
     } = Append::decode(request.head.clone(), Vec::new())?;
     let shared = &instances.shared;
+    let position = FollowerPosition {
+        vote,
+        matched,
+        committed,
+    };
     let is_taken = request.entries.is_empty()
         && vote.leader_id.voted_for == from.get()
         // The reply may confirm a read. Raft acts on no newer vote before it has begun to save it.
         && shared.saved_vote.lock().is_none_or(|saved| saved == vote)
         && shared.newcomer.is_settled()
         && shared.log.failed().is_none()
-        && instances.ticks.takes_repeat(FollowerPosition { vote, matched, committed });
-    is_taken.then(|| appended(shared, Ok(matched)))
+        && instances.ticks.takes_repeat(position);
+    is_taken.then(|| {
+        shared.record_leader_commit(position, tokio::time::Instant::now());
+        appended(shared, Ok(matched))
+    })
 }
 
 /// Passes a heartbeat to openraft and responds as soon as the lease is renewed. Fails if the instance has stopped.

@@ -25,6 +25,7 @@ use super::types::{RaftLogId, RaftSnapshot, Types, Vote};
 use super::unsent::{SendPosition, UnsentEntries};
 use super::wire::{self, SnapshotPart};
 use crate::group::SettledReplicas;
+use crate::log_group::FollowerReads;
 
 /// How long a follower may take to answer an append: its disk may be slow, and a retry makes it no faster.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
@@ -46,6 +47,7 @@ pub(crate) struct Network {
     settled: Arc<SettledReplicas>,
     replay: Arc<Replay>,
     unsent: Arc<UnsentEntries>,
+    follower_reads: Arc<FollowerReads>,
 }
 
 impl Network {
@@ -57,6 +59,7 @@ impl Network {
             settled: shared.settled.clone(),
             replay: shared.replay.clone(),
             unsent: shared.unsent.clone(),
+            follower_reads: shared.follower_reads.clone(),
         }
     }
 
@@ -70,6 +73,7 @@ impl Network {
                 settled: self.settled.clone(),
                 replay: self.replay.clone(),
                 unsent: self.unsent.clone(),
+                follower_reads: self.follower_reads.clone(),
                 missed: Arc::default(),
             },
             appends,
@@ -101,6 +105,7 @@ pub(super) struct ReplicaLink {
     pub(super) settled: Arc<SettledReplicas>,
     pub(super) replay: Arc<Replay>,
     pub(super) unsent: Arc<UnsentEntries>,
+    pub(super) follower_reads: Arc<FollowerReads>,
     /// One past the index of the acknowledged entry that the replica was last found to lack.
     missed: Arc<AtomicU64>,
 }

@@ -1,7 +1,7 @@
 //! Pipelined AppendEntries to one replica, bounded in requests and bytes. Responses are returned in request order.
 //!
-//! A request that only advances a partition's commit index is held back: at low load one would follow every batch, and
-//! no client reads from a follower. The next batch or heartbeat carries the index. The next response covers the held
+//! A request that only advances a partition's commit index is held back unless consumers read from that follower: at low
+//! load one would follow every batch. The next batch or heartbeat carries the index. The next response covers the held
 //! request too, because openraft treats it as acknowledging all entries up to the one it names.
 
 use std::collections::VecDeque;
@@ -128,6 +128,10 @@ where
             && request.entries.is_empty()
             && request.prev_log_id.is_some()
             && request.prev_log_id == self.sent
+            && !self
+                .link
+                .follower_reads
+                .is_watcher(self.link.to, request.vote.leader_id.term)
     }
 
     fn send(&mut self, request: AppendEntriesRequest<Types>) {

@@ -24,6 +24,7 @@ use super::votes::Votes;
 use super::waiting::PendingProposals;
 use crate::changes::ChangeWatches;
 use crate::group::{Newcomer, SettledReplicas};
+use crate::log_group::FollowerReads;
 use crate::process;
 use crate::producers::Producers;
 use crate::status::GroupEnds;
@@ -95,6 +96,7 @@ pub(crate) struct GroupShared {
     /// As a leader: which of the others are no newcomers.
     pub(crate) settled: Arc<SettledReplicas>,
     pub(crate) replay: Arc<Replay>,
+    pub(crate) follower_reads: Arc<FollowerReads>,
     pub(crate) unsent: Arc<UnsentEntries>,
     /// Entries below this index are no longer sent; followers that lack them get the snapshot.
     pub(crate) not_sent_below: Arc<AtomicU64>,
@@ -174,6 +176,7 @@ impl GroupShared {
             newcomer: Arc::new(newcomer),
             settled: Arc::default(),
             replay: Arc::default(),
+            follower_reads: Arc::default(),
             unsent: Arc::default(),
             not_sent_below: Arc::default(),
             pace,

@@ -265,3 +265,16 @@ async fn among_many_groups_a_disconnected_leader_is_succeeded_before_the_stretch
         cluster.stop_all().await;
     }
 }
+
+#[tokio::test]
+async fn a_hibernating_follower_is_current_while_it_gets_pulses() {
+    let (cluster, leader) = hibernating(3).await;
+    let (follower, seen) = ((leader + 1) % 3, record_requests(&cluster));
+    // Longer than the lease.
+    until(|| seen.lock().len() > 150).await;
+    assert!(cluster.group(follower).is_current_follower());
+    assert!(!cluster.group(leader).is_current_follower());
+    cluster.cut_off(follower);
+    until(|| !cluster.group(follower).is_current_follower()).await;
+    cluster.stop_all().await;
+}

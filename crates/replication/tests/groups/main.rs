@@ -10,6 +10,7 @@ mod damaged_states;
 mod doubts;
 mod failing_disks;
 mod faults;
+mod follower_reads;
 mod handovers;
 mod hard_repairs;
 mod harness;

@@ -12,10 +12,12 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 pub(super) struct PartitionCursor {
     /// The offset to read next.
     pub(super) position: Offset,
-    /// The last reported leader address.
+    /// The last reported address of the leader, or of a nearer replica.
     pub(super) leader: Option<String>,
     /// Whether a stream carries the partition.
     pub(super) is_read: bool,
+    /// Whether its broker has forwarded the last read.
+    pub(super) is_relayed: bool,
     /// Earliest time of the next request.
     pub(super) not_before: Instant,
     backoff: Duration,
@@ -29,6 +31,7 @@ impl PartitionCursor {
             position,
             leader: None,
             is_read: false,
+            is_relayed: false,
             not_before: Instant::now(),
             backoff: BACKOFF_MIN,
             since: None,

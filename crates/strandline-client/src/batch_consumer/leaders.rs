@@ -1,4 +1,4 @@
-//! Looks up the addresses of partition leaders.
+//! Looks up the addresses of partition leaders, or of replicas in the client's rack.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -33,6 +33,10 @@ impl LeaderAddressLookup {
         Self { topics, task }
     }
 
+    pub(super) fn is_done(&self) -> bool {
+        self.task.is_finished()
+    }
+
     /// Returns the addresses of the known leaders. Cancel safe.
     pub(super) async fn leaders(&mut self) -> BTreeMap<TopicPartition, String> {
         (&mut self.task).await.unwrap_or_default()
@@ -50,9 +54,14 @@ async fn leaders_of(
             continue;
         };
         for partition in found.partitions {
-            let leader = partition.leader;
-            let leader = leader.and_then(|id| brokers.iter().find(|broker| broker.id == id));
-            if let Some(leader) = leader {
+            let broker = |id: &_| brokers.iter().find(|broker| broker.id == *id);
+            let mut in_sync = partition
+                .leader
+                .iter()
+                .chain(&partition.in_sync)
+                .filter_map(broker);
+            let near = in_sync.find(|it| Some(it.rack.as_str()) == client.rack.as_deref());
+            if let Some(leader) = near.or_else(|| broker(&partition.leader?)) {
                 let of = TopicPartition {
                     topic: topic.clone(),
                     partition: partition.partition,

@@ -44,6 +44,7 @@ impl SubscribeStream {
         token: TokenInUse,
         positions: Vec<(TopicPartition, Offset)>,
         share: i64,
+        rack: Option<&str>,
     ) -> Self {
         let share = share.max(1);
         let partitions = positions.iter().map(|(of, offset)| v1::FetchPartition {
@@ -58,6 +59,7 @@ impl SubscribeStream {
             format: v1::RecordFormat::Encoded.into(),
             isolation: v1::IsolationLevel::ReadUncommitted.into(),
             is_browsing: false,
+            client_rack: rack.unwrap_or_default().to_owned(),
         };
         let (requests, queue) = mpsc::unbounded_channel();
         let call = async move {

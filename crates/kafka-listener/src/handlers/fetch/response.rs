@@ -20,15 +20,18 @@ const ENDPOINTS_SINCE: i16 = 16;
 
 pub(super) struct FetchResponseParts<'a> {
     pub(super) call: &'a KafkaRequestContext,
+    /// Whether the client is in this broker's rack.
+    is_near: bool,
     topics: Vec<FetchableTopicResponse>,
     leaders: Vec<BrokerId>,
     files: SendfileSources,
 }
 
 impl<'a> FetchResponseParts<'a> {
-    pub(super) fn new(call: &'a KafkaRequestContext) -> Self {
+    pub(super) fn new(call: &'a KafkaRequestContext, rack: &str) -> Self {
         Self {
             call,
+            is_near: call.broker.is_in_rack(rack),
             topics: Vec::new(),
             leaders: Vec::new(),
             files: SendfileSources::default(),
@@ -58,7 +61,15 @@ impl<'a> FetchResponseParts<'a> {
                 self.files.add(&read);
                 data(partition, read)
             }
-            Err(code) => refused(topic, partition, code, self.call, &mut self.leaders),
+            Err(code) => {
+                let refers = self.is_near && code == ErrorCode::NotLeaderOrFollower;
+                let referral = refers
+                    .then(|| referral_to_leader(topic, partition, self.call))
+                    .flatten();
+                referral.unwrap_or_else(|| {
+                    refused(topic, partition, code, self.call, &mut self.leaders)
+                })
+            }
         });
     }
 
@@ -81,9 +92,29 @@ fn data(partition_index: i32, read: FetchedPartition) -> PartitionData {
         // There are no transactions yet.
         last_stable_offset: high_watermark,
         log_start_offset: numbers::wire_offset(read.log_start),
+        preferred_read_replica: numbers::wire_broker(read.nearer),
         records: Some(ChunkedBytes(read.batches)),
         ..PartitionData::default()
     }
+}
+
+/// After an error, franz-go stays with a follower for as long as the leader is the same.
+fn referral_to_leader(
+    topic: &FetchTopic,
+    partition_index: i32,
+    call: &KafkaRequestContext,
+) -> Option<PartitionData> {
+    let name = call.topic(&topic.topic, topic.topic_id, IDS_SINCE).ok()?;
+    let (leader, _) = call
+        .broker
+        .leadership(&name, numbers::partition(partition_index)?)?;
+    (leader != call.broker.settings().identity.broker).then(|| PartitionData {
+        partition_index,
+        high_watermark: -1,
+        preferred_read_replica: numbers::wire_broker(Some(leader)),
+        records: Some(ChunkedBytes::default()),
+        ..PartitionData::default()
+    })
 }
 
 fn refused(

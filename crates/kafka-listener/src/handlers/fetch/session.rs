@@ -217,7 +217,7 @@ impl FetchSession {
                 .map(|it| (it.log_start, it.high_watermark));
             let are_known = mem::replace(&mut one.sent, ends) == ends;
             match &outcome {
-                Ok(read) if read.bytes == 0 && are_known => continue,
+                Ok(read) if read.bytes == 0 && are_known && read.nearer.is_none() => continue,
                 Ok(_) => {}
                 Err(_) => drop(self.unchecked.insert(key)),
             }

@@ -1,0 +1,184 @@
+//! Reading from a replica in the client's rack (KIP-392).
+//!
+//! A current follower serves the clients of its own rack. It refers them to the leader for any offset that it cannot
+//! serve, so only a leader makes a consumer reset its position.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use model::{BrokerId, Offset, PartitionIndex, TopicName};
+use tokio::time::Instant;
+
+use super::handles::FoundPartition;
+use super::read::ReadPass;
+use super::{FetchedPartition, PartitionFetch};
+use crate::Broker;
+use crate::partitions::LocalPartition;
+
+/// The first peer format of brokers whose followers serve reads.
+const FOLLOWER_READS_SINCE: u32 = 4;
+
+/// The least time between two referrals of one client and partition. It doubles while they do not last.
+const PAUSE_MIN: Duration = Duration::from_secs(10);
+const PAUSE_MAX: Duration = Duration::from_secs(80);
+
+/// Bounds a connection's memory.
+const REFERRALS_MAX: usize = 10_000;
+
+/// Refers a client in another rack to the followers there. A client that returns is served until it has made
+/// progress, so a follower that it cannot use does not stall it.
+#[derive(Default)]
+pub(super) struct RackReferrals {
+    pub(super) rack: String,
+    /// When, and at which offset, a follower was last looked for, and the pause after that.
+    considered: HashMap<(TopicName, PartitionIndex), (Instant, Offset, Duration)>,
+    full_since: Option<Instant>,
+}
+
+impl RackReferrals {
+    /// Replaces records by referrals. Returns whether there are any.
+    pub(super) fn refer(
+        &mut self,
+        broker: &Broker,
+        wanted: &[PartitionFetch],
+        found: &[FoundPartition],
+        read: &mut ReadPass,
+    ) -> bool {
+        let mut has_referred = false;
+        for ((wanted, found), read) in wanted.iter().zip(found).zip(&mut read.partitions) {
+            if let (Ok(partition), Ok(read)) = (found, read)
+                && self.is_due(wanted)
+                && let nearer @ Some(_) = broker.follower_in(&self.rack, partition)
+            {
+                *read = FetchedPartition {
+                    next_offset: wanted.offset,
+                    high_watermark: read.high_watermark,
+                    log_start: read.log_start,
+                    nearer,
+                    ..FetchedPartition::default()
+                };
+                has_referred = true;
+            }
+        }
+        has_referred
+    }
+
+    fn is_due(&mut self, wanted: &PartitionFetch) -> bool {
+        let key = (wanted.topic.clone(), wanted.partition);
+        let pause = match self.considered.get(&key) {
+            Some(&(at, offset, pause)) if offset == wanted.offset || at.elapsed() < pause => {
+                return false;
+            }
+            Some(&(at, _, pause)) if at.elapsed() < 2 * pause => PAUSE_MAX.min(2 * pause),
+            None if self.considered.len() >= REFERRALS_MAX => {
+                // Those that were referred have returned by then, if at all.
+                if self.full_since.get_or_insert_with(Instant::now).elapsed() >= PAUSE_MAX {
+                    (self.considered, self.full_since) = (HashMap::new(), None);
+                }
+                return false;
+            }
+            _ => PAUSE_MIN,
+        };
+        self.considered
+            .insert(key, (Instant::now(), wanted.offset, pause));
+        true
+    }
+}
+
+impl Broker {
+    /// Whether a follower on this broker would serve this offset to a client in `rack`.
+    pub fn follows_near(
+        &self,
+        rack: &str,
+        topic: &TopicName,
+        partition: PartitionIndex,
+        offset: Offset,
+    ) -> bool {
+        self.is_in_rack(rack)
+            && self.partitions.find(topic, partition).is_ok_and(|found| {
+                let group = &found.partition.group;
+                let held = group.ends().log_start..=group.log().ends().end_offset;
+                group.is_current_follower() && held.contains(&offset)
+            })
+    }
+
+    /// Whether a client that names `rack` is beside this broker.
+    pub fn is_in_rack(&self, rack: &str) -> bool {
+        !rack.is_empty() && self.settings.identity.rack.as_deref() == Some(rack)
+    }
+
+    /// Waits until no follower serves records that this leader has deleted.
+    pub(crate) async fn await_followers_with_rack(&self, partition: &LocalPartition) {
+        let mut followers: Vec<_> = partition
+            .group
+            .followers()
+            .iter()
+            .map(|it| it.replica)
+            .collect();
+        self.state(|state| {
+            followers.retain(|it| {
+                state
+                    .broker_of_replica(*it)
+                    .is_some_and(|it| it.rack.is_some())
+            });
+        });
+        partition.group.await_followers(&followers).await;
+    }
+
+    /// An in-sync follower that Kafka's clients can read from.
+    fn follower_in(&self, rack: &str, partition: &LocalPartition) -> Option<BrokerId> {
+        let followers = partition.group.followers();
+        let mut near: Vec<_> = self.state(|state| {
+            let in_sync = followers.iter().filter(|it| it.is_voter && it.is_in_sync);
+            in_sync
+                .filter_map(|it| state.broker_of_replica(it.replica))
+                .filter(|it| {
+                    it.rack.as_deref() == Some(rack)
+                        && it.kafka_address.is_some()
+                        && it.state.may_lead()
+                })
+                .map(|it| it.id)
+                .collect()
+        });
+        near.retain(|it| self.gossip.peer_format(*it) >= Some(FOLLOWER_READS_SINCE));
+        let turn = (partition.partition.get() as usize).checked_rem(near.len())?;
+        near.get(turn).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(partition: u32, offset: u64) -> PartitionFetch {
+        PartitionFetch {
+            topic: TopicName::new("t").unwrap(),
+            id: None,
+            partition: PartitionIndex::new(partition),
+            offset: Offset::new(offset),
+            bytes_max: None,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_keeps_returning_is_referred_ever_less_often() {
+        let (mut referrals, mut seconds) = (RackReferrals::default(), Vec::new());
+        for second in 0..240 {
+            seconds.extend(referrals.is_due(&at(0, second)).then_some(second));
+            assert_eq!(referrals.is_due(&at(1, 0)), second == 0);
+            tokio::time::advance(Duration::from_secs(1)).await;
+        }
+        assert_eq!(seconds, [0, 10, 30, 70, 150, 230]);
+    }
+
+    #[test]
+    fn a_full_table_forgets_no_recent_referral() {
+        let mut referrals = RackReferrals::default();
+        let mut due = || {
+            (0..30_000)
+                .filter(|it| referrals.is_due(&at(*it, 0)))
+                .count()
+        };
+        assert_eq!([due(), due()], [REFERRALS_MAX, 0]);
+    }
+}

@@ -1,0 +1,181 @@
+//! Lets consumers read from a follower.
+//!
+//! A follower is *current* if it has applied all that its leader had committed less than a lease ago. So its reads are
+//! about as fresh as those of a leader that has just been replaced.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use boxed::boxed;
+use bytes::{Buf, Bytes};
+use futures_util::future::join_all;
+use model::ReplicaId;
+use parking_lot::Mutex;
+use peers::{PeerCallError, PeerReply, PeerRequest, RequestKind};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::LogGroup;
+use crate::process;
+use crate::raft::shared::GroupShared;
+use crate::raft::ticks::FollowerPosition;
+use crate::raft::types::RaftLogId;
+
+const APPLIED_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// One group's state, for either role.
+#[derive(Default)]
+pub(crate) struct FollowerReads {
+    commits: Mutex<LeaderCommits>,
+    /// The term in which this follower has asked for each commit.
+    asked_in: Mutex<Option<u64>>,
+    /// The term in which each follower has asked this leader.
+    watchers: Mutex<BTreeMap<ReplicaId, u64>>,
+}
+
+#[derive(Default)]
+struct LeaderCommits {
+    /// Heartbeats overtake appends, so the last request need not have the highest.
+    highest: Option<RaftLogId>,
+    /// A commit index that may not be applied yet, and when it was last the highest.
+    awaited: Option<(Option<RaftLogId>, Instant)>,
+    /// That time for the one before, which is applied.
+    reached: Option<Instant>,
+}
+
+impl LeaderCommits {
+    fn record(&mut self, committed: Option<RaftLogId>, at: Instant, applied: Option<RaftLogId>) {
+        self.highest = self.highest.max(committed);
+        self.reached = self.current_at(applied);
+        if self
+            .awaited
+            .is_none_or(|(it, _)| it <= applied || it == self.highest)
+        {
+            self.awaited = Some((self.highest, at));
+        }
+    }
+
+    fn current_at(&self, applied: Option<RaftLogId>) -> Option<Instant> {
+        let reached = self.awaited.filter(|(it, _)| *it <= applied);
+        self.reached.max(reached.map(|(_, at)| at))
+    }
+}
+
+impl FollowerReads {
+    pub(crate) fn add_watcher(&self, follower: ReplicaId, term: u64) {
+        self.watchers.lock().insert(follower, term);
+    }
+
+    pub(crate) fn is_watcher(&self, follower: ReplicaId, term: u64) -> bool {
+        self.watchers.lock().get(&follower) == Some(&term)
+    }
+}
+
+impl GroupShared {
+    /// Notes the commit index of an accepted request that arrived at `at`.
+    pub(crate) fn record_leader_commit(&self, told: FollowerPosition, at: Instant) {
+        // Until then a new leader may not know all that is committed.
+        if told
+            .committed
+            .is_some_and(|it| *it.leader_id == told.vote.leader_id.term)
+        {
+            let applied = self.applied.read().position.last;
+            self.follower_reads
+                .commits
+                .lock()
+                .record(told.committed, at, applied);
+        }
+    }
+}
+
+impl LogGroup {
+    /// Whether this is a follower that consumers may read from.
+    pub fn is_current_follower(&self) -> bool {
+        let (group, shared) = (&self.group, &self.group.shared);
+        let current_at = match group.instances.dormant() {
+            Some(dormant) => dormant.followed().and_then(|leader| leader.heard()),
+            None => {
+                let applied = shared.applied.read().position.last;
+                shared.follower_reads.commits.lock().current_at(applied)
+            }
+        };
+        current_at.is_some_and(|at| at.elapsed() < group.instances.lease())
+            && group.leader().0 != Some(group.replica)
+            && group.stopped().is_none()
+    }
+
+    /// Has the leader send this follower each commit at once, and not with the next batch or heartbeat.
+    pub fn watch_commits(&self) {
+        let (Some(leader), term) = self.leader() else {
+            return;
+        };
+        let reads = &self.group.shared.follower_reads;
+        if reads.asked_in.lock().replace(term.get()) == Some(term.get()) {
+            return;
+        }
+        let (reads, asked) = (reads.clone(), self.ask(leader, RequestKind::WatchCommits));
+        process::spawn_on(self.runtime(), async move {
+            // An older leader refuses for good.
+            if !matches!(asked.await, Ok(_) | Err(PeerCallError::Refused { .. })) {
+                *reads.asked_in.lock() = None;
+            }
+        });
+    }
+
+    /// Waits until each of these followers has applied what this leader has, or is no longer current.
+    #[boxed]
+    pub async fn await_followers(&self, followers: &[ReplicaId]) {
+        let end = self.group.shared.applied.read().position.next().get();
+        let has_applied = |mut reply: PeerReply| reply.head.try_get_u64().is_ok_and(|it| it >= end);
+        let applied = followers.iter().copied().map(|follower| async move {
+            while !self
+                .ask(follower, RequestKind::AppliedIndex)
+                .await
+                .is_ok_and(has_applied)
+            {
+                sleep(APPLIED_POLL_INTERVAL).await;
+            }
+        });
+        let _ = timeout(self.group.instances.election_timeout, join_all(applied)).await;
+    }
+
+    fn ask(
+        &self,
+        to: ReplicaId,
+        kind: RequestKind,
+    ) -> impl Future<Output = Result<PeerReply, PeerCallError>> + use<> {
+        let group = &self.group;
+        let request = PeerRequest {
+            group: group.id,
+            kind,
+            head: Bytes::new(),
+            entries: Vec::new(),
+        };
+        let called = group
+            .peers
+            .call(to, request, group.instances.election_timeout);
+        async { called.await?.await }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raft::types::CommittedTerm;
+
+    #[test]
+    fn a_follower_is_as_current_as_the_last_commit_index_that_it_has_applied() {
+        let id = |index| Some(RaftLogId::new(CommittedTerm::new(1), index));
+        let (mut commits, start) = (LeaderCommits::default(), Instant::now());
+        let at = |second| start + Duration::from_secs(second);
+        // Always one entry behind.
+        for second in 1..=5 {
+            commits.record(id(second), at(second), id(second - 1));
+        }
+        assert_eq!(commits.current_at(id(4)), Some(at(4)));
+        // A heartbeat, and then the appends that it has overtaken.
+        commits.record(id(90), at(6), id(5));
+        commits.record(id(6), at(7), id(6));
+        assert_eq!(commits.current_at(id(89)), Some(at(5)));
+        assert_eq!(commits.current_at(id(90)), Some(at(7)));
+    }
+}

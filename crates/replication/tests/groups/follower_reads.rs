@@ -1,0 +1,62 @@
+//! Followers that consumers read from.
+
+use std::sync::Arc;
+
+use model::{Offset, ReplicaId, Timestamp};
+use parking_lot::Mutex;
+use peers::RequestKind;
+
+use crate::harness::{small_segments, stamped, until};
+use crate::trio::Cluster;
+
+/// Three replicas with one record, their leader, and a current follower.
+async fn start() -> (Cluster, u64, u64) {
+    let cluster = Cluster::of_three_calm(small_segments()).await;
+    cluster.produce(stamped(5, 0, 0, 1)).await;
+    cluster.caught_up(1).await;
+    let leader = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    until(|| cluster.group(follower).is_current_follower()).await;
+    (cluster, leader, follower)
+}
+
+#[tokio::test]
+async fn only_a_follower_with_readers_is_sent_each_commit() {
+    let (cluster, _, follower) = start().await;
+    let told = Arc::new(Mutex::new([0; 3]));
+    let counted = told.clone();
+    cluster.network.alter(move |_, to, request| {
+        let is_commit = request.kind == RequestKind::Append && request.entries.is_empty();
+        counted.lock()[to.get() as usize] += u32::from(is_commit);
+    });
+    cluster.group(follower).watch_commits();
+    for number in 1..=10 {
+        let offset = cluster.produce(stamped(5, 0, number, 1)).await;
+        cluster.caught_up(offset + 1).await;
+    }
+    let told = *told.lock();
+    assert!(
+        told[follower as usize] >= 9 && told[(follower as usize + 1) % 3] <= 1,
+        "{told:?}"
+    );
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_follower_that_gets_heartbeats_but_not_a_deletion_is_no_longer_current_after_it() {
+    let (cluster, leader, follower) = start().await;
+    cluster.network.alter(move |_, to, request| {
+        if to.get() == follower && request.kind == RequestKind::Append {
+            request.head.clear();
+        }
+    });
+    let (led, lagging) = (cluster.group(leader), cluster.group(follower));
+    led.set_log_start(Offset::new(1), Timestamp::from_millis(0))
+        .await
+        .unwrap();
+    led.await_followers(&[ReplicaId::new(follower)]).await;
+    assert!(lagging.hears_leader() && !lagging.is_current_follower());
+    cluster.network.alter(|_, _, _| {});
+    until(|| lagging.is_current_follower() && lagging.ends().log_start == Offset::new(1)).await;
+    cluster.stop_all().await;
+}
