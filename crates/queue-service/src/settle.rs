@@ -35,6 +35,7 @@ pub struct SettleTicket {
     deferred: Option<(Arc<QueueService>, DeferredOperations)>,
     faults: Vec<(PartitionIndex, MessageRun, LeaseFault)>,
     error: Option<QueueError>,
+    lingers: bool,
 }
 
 impl SettleTicket {
@@ -75,6 +76,7 @@ impl SettleTicket {
             deferred: None,
             faults: Vec::new(),
             error: None,
+            lingers: false,
         }
     }
 
@@ -103,8 +105,11 @@ impl SettleTicket {
                     self.pending
                         .push((partition, link.submit(&self.queue, part)));
                 }
-                self.pending
-                    .push((partition, link.submit(&self.queue, what)));
+                let last = match self.lingers {
+                    true => link.submit_lingering(&self.queue, what),
+                    false => link.submit(&self.queue, what),
+                };
+                self.pending.push((partition, last));
             }
             Err(error) => self.error = Some(error),
         }
@@ -130,6 +135,27 @@ impl QueueService {
         let mut ticket = SettleTicket::new(queue);
         for (partition, runs) in runs_by_partition(leases) {
             ticket.submit(self, partition, QueueOperation::Settle(runs, how));
+        }
+        ticket
+    }
+
+    /// Accepts a message whose end no delivery waits for. It shares the round of the log's next operation, if that comes
+    /// within a millisecond.
+    pub fn accept_lingering(
+        self: &Arc<Self>,
+        queue: &Arc<QueueDefinition>,
+        lease: MessageLease,
+    ) -> SettleTicket {
+        let mut ticket = SettleTicket {
+            lingers: true,
+            ..SettleTicket::new(queue)
+        };
+        for (partition, runs) in runs_by_partition(&[lease]) {
+            ticket.submit(
+                self,
+                partition,
+                QueueOperation::Settle(runs, Settlement::Accept),
+            );
         }
         ticket
     }

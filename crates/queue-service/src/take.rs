@@ -77,7 +77,17 @@ impl QueueService {
         let first = (turn as usize).checked_rem(logs.len());
         logs.rotate_left(first.unwrap_or(0));
         let wait_in = |log: QueueLogId| async move {
-            self.queue_link(&log).flushed().await;
+            let link = self.queue_link(&log);
+            // The take then shares the round of the last acknowledgement.
+            if link.lingers()
+                && self
+                    .wait_takeable(&log, queue.number, None, Duration::ZERO)
+                    .await?
+                    > 0
+            {
+                return Ok(Some(log));
+            }
+            link.flushed().await;
             let wait = deadline.saturating_duration_since(Instant::now());
             let ready = self.wait_takeable(&log, queue.number, None, wait).await?;
             Ok((ready > 0).then_some(log))

@@ -68,6 +68,8 @@ pub(super) struct HeldDeliveries {
     /// When to look for a delivery that has timed out. `None` if no lease is held.
     next_search: Option<Instant>,
     unsubmitted: Vec<LeaseSettlement>,
+    /// Whether a consumer may get its next message only once those are applied.
+    frees_prefetch: bool,
     submitted: FuturesUnordered<BoxFuture<'static, Result<(), AmqpFault>>>,
 }
 
@@ -90,6 +92,7 @@ impl HeldDeliveries {
             uncommitted: Vec::new(),
             next_search: None,
             unsubmitted: Vec::new(),
+            frees_prefetch: false,
             submitted: FuturesUnordered::new(),
         }
     }
@@ -134,7 +137,10 @@ impl HeldDeliveries {
         let unknown = || AmqpFault::precondition(format!("unknown delivery tag {tag}"));
         let mut settle = |tag, delivery: HeldDelivery| match is_deferred {
             true => self.uncommitted.push((tag, delivery, how)),
-            false => add_settlement(&mut self.unsubmitted, &delivery, how),
+            false => {
+                self.frees_prefetch |= delivery.source.consumer.is_some();
+                add_settlement(&mut self.unsubmitted, &delivery, how);
+            }
         };
         if !is_multiple {
             settle(tag, self.unacked.remove(&tag).ok_or_else(unknown)?);
@@ -154,9 +160,15 @@ impl HeldDeliveries {
 
     /// Passes the gathered settlements to the broker.
     pub(super) fn submit(&mut self) {
+        let frees_prefetch = mem::take(&mut self.frees_prefetch);
         for (queue, leases, how) in mem::take(&mut self.unsubmitted) {
             let (queues, how) = (self.client.queues().clone(), self.counted(&queue, how));
-            let ticket = queues.settle(&queue, &leases, how);
+            let ticket = match (&leases[..], how) {
+                ([one], Settlement::Accept) if !frees_prefetch => {
+                    queues.accept_lingering(&queue, *one)
+                }
+                _ => queues.settle(&queue, &leases, how),
+            };
             let applied = apply(queues, ticket, (queue, leases, how));
             self.submitted.push(Box::pin(applied));
         }

@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use model::SpacePriority;
 use queues::{QueueAction, QueueSessionId};
 use replication::process::spawn;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::call::{RetryPause, answer_wait_max, ask, send};
 use super::ledger::IDLE_MAX;
@@ -90,8 +91,10 @@ async fn send_rounds(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
                 answers.push(answer.map(move |answer| (tag, answer)));
                 continue;
             }
+            let lingered = link.update(|ledger| ledger.lingers_until).map(sleep_until);
             tokio::select! {
                 biased;
+                Some(()) = OptionFuture::from(lingered) => link.update(|ledger| ledger.lingers_until = None),
                 Some(answer) = answers.next() => answered = Some(answer),
                 () = link.news.notified() => {}
             }

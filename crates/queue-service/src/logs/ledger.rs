@@ -31,6 +31,9 @@ const FENCE_MARGIN: Duration = Duration::from_secs(2);
 /// Beyond this many bytes of unsent operations the link gives up its session.
 const BACKLOG_BYTES_MAX: usize = 64 << 20;
 
+/// How long an operation that nothing waits for may wait for another to share its round.
+const LINGER: Duration = Duration::from_millis(1);
+
 const ENDED: &str = "this broker's session with the queue's log has ended; try again";
 
 #[derive(Debug)]
@@ -43,6 +46,8 @@ pub(super) struct LinkLedger {
     /// Whether a session that may have held messages was lost, and the clients are not notified yet.
     pub(super) has_lost_leases: bool,
     waiting: VecDeque<LinkRound>,
+    /// Set while the only unsent operation is one of [`LinkLedger::submit_lingering`].
+    pub(super) lingers_until: Option<Instant>,
     session: Option<LinkSession>,
     pub(super) consumers: BTreeMap<ConsumerNumber, ConsumerInbox>,
     pub(super) last_consumer: u64,
@@ -65,6 +70,7 @@ impl LinkLedger {
             has_news: false,
             has_lost_leases: false,
             waiting: VecDeque::new(),
+            lingers_until: None,
             session: None,
             consumers: BTreeMap::new(),
             last_consumer: 0,
@@ -102,6 +108,7 @@ impl LinkLedger {
 
     /// The round for `bytes` of records and operations.
     pub(super) fn round_for(&mut self, bytes: usize) -> &mut LinkRound {
+        self.has_news |= self.lingers_until.take().is_some();
         if !(self.waiting.back()).is_some_and(|round| round.accepts(bytes)) {
             self.waiting.push_back(LinkRound::new(Instant::now()));
             self.has_news = true;
@@ -124,6 +131,18 @@ impl LinkLedger {
             Ok(()) => self.round_for(bytes).push(queue, operation, false),
             Err(error) => RoundTicket::finished(Err(error)),
         }
+    }
+
+    /// Like [`LinkLedger::submit`], but the operation waits a moment for the next one, which then needs no second sync.
+    pub(super) fn submit_lingering(
+        &mut self,
+        queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
+        operation: QueueOperation,
+    ) -> RoundTicket {
+        let is_first = self.waiting.is_empty();
+        let ticket = self.submit(queue, operation);
+        self.lingers_until = is_first.then(|| Instant::now() + LINGER);
+        ticket
     }
 
     /// Returns messages that no client has seen.
@@ -165,6 +184,7 @@ impl LinkLedger {
 
     /// The outcomes that operations are waiting for.
     pub(super) fn pending(&mut self) -> Vec<Arc<TicketOutcome>> {
+        self.has_news |= self.lingers_until.take().is_some();
         let rounds = self.rounds().filter(|round| !round.operations.is_empty());
         rounds.map(|round| round.outcome.clone()).collect()
     }
@@ -183,7 +203,7 @@ impl LinkLedger {
             self.session = Some(LinkSession::new(new_session()));
         }
         let session = self.session.as_mut()?;
-        if session.takes_round() {
+        if session.takes_round() && self.lingers_until.is_none() {
             if let Some(round) = self.waiting.pop_front() {
                 for one in &round.operations {
                     if let QueueOperation::Attach(consumer, _) = &one.operation

@@ -60,6 +60,15 @@ impl QueueLink {
         self.update(|ledger| ledger.submit((queue.number, Some(queue)), operation))
     }
 
+    /// See [`LinkLedger::submit_lingering`].
+    pub(crate) fn submit_lingering(
+        &self,
+        queue: &Arc<QueueDefinition>,
+        operation: QueueOperation,
+    ) -> RoundTicket {
+        self.update(|ledger| ledger.submit_lingering((queue.number, Some(queue)), operation))
+    }
+
     /// Adds an operation without a `Configure`.
     pub(super) fn submit_as_is(
         &self,
@@ -187,6 +196,10 @@ impl QueueLink {
             }
             reply => Err(refusal(queue, &reply)),
         }
+    }
+
+    pub(crate) fn lingers(&self) -> bool {
+        self.ledger.lock().lingers_until.is_some()
     }
 
     /// Waits until all earlier operations are answered or have failed.

@@ -466,3 +466,33 @@ fn an_answer_reads_back_and_no_cut_of_it_does() {
         assert_eq!(decode_answer(&message), Err(LeaderFault::malformed()));
     }
 }
+
+#[test]
+fn a_lingering_acknowledgement_shares_the_next_round_and_delays_no_earlier_operation() {
+    let mut bench = LinkBench::holding(2);
+    let accept = |bench: &mut LinkBench, id| {
+        let messages = MessageRun {
+            first: MessageId(id),
+            count: 1,
+        };
+        let runs = vec![LeaseRun {
+            messages,
+            claim: LeaseClaim::Serial(1),
+        }];
+        let operation = QueueOperation::Settle(runs, Settlement::Accept);
+        bench
+            .ledger
+            .submit_lingering((bench.queue.number, None), operation);
+    };
+    let sends_both = |bench: &mut LinkBench| matches!(bench.next().unwrap().action, QueueAction::Round(it) if it.operations.len() == 2);
+    accept(&mut bench, 0);
+    assert!(bench.next().is_none());
+    bench.take(1);
+    assert!(sends_both(&mut bench));
+    bench.take(1);
+    accept(&mut bench, 1);
+    assert!(sends_both(&mut bench));
+    accept(&mut bench, 1);
+    bench.ledger.pending();
+    assert!(bench.next().is_some(), "a flush ends the wait");
+}

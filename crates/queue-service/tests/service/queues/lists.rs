@@ -171,3 +171,31 @@ async fn an_unused_queue_expires() {
     .await;
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_lingering_acknowledgement_shares_the_entry_of_the_next_take_or_goes_alone() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queue = TestQueue::declare(&node.queues, "q", &[]).await;
+    queue.publish(&numbered("m", 100)).await;
+    let entries = || -> u64 {
+        let logs = node.broker.open_partitions().into_iter();
+        logs.map(|it| it.partition.group.log().ends().end_index.get())
+            .sum()
+    };
+    let (before, mut last) = (entries(), None);
+    for _ in 0..100 {
+        let lease = queue.take(1, LeaseTerm::Session).await[0].lease;
+        last = Some(node.queues.accept_lingering(&queue.queue, lease));
+    }
+    assert_eq!(
+        timeout(PATIENCE, last.unwrap().wait())
+            .await
+            .unwrap()
+            .unwrap(),
+        []
+    );
+    // On a busy machine some takes come too late.
+    assert!(entries() - before < 180);
+    queue.reaches((0, 0, 0)).await;
+    node.stop().await;
+}
