@@ -1,5 +1,7 @@
 //! What metrics say of three brokers while one is down, and once it is back.
 
+use std::time::Duration;
+
 use strandline_tests::harness::{Cluster, eventually};
 
 use crate::lines::produce;
@@ -72,4 +74,28 @@ fn all_brokers_report_a_partition_leaderless_when_its_only_replica_is_down() {
         });
     }
     assert_eq!(cluster.describe()["leaderless"], 1);
+}
+
+#[test]
+fn quiet_brokers_exchange_messages_by_interval_and_not_by_partition() {
+    const INTERVALS: u32 = 4;
+    let interval = Duration::from_millis(500);
+    let cluster = Cluster::start_with(
+        3,
+        &[
+            "--heartbeat-interval=500ms",
+            "--election-timeout=3s",
+            "--hibernate-after=1h",
+        ],
+    );
+    cluster.create_topic(TOPIC, 60, 3, &[]).ok();
+    let sent = || cluster.metric(0, "strandline_peer_sent_frames_total{peer=\"1\"}");
+    // A pulse, the heartbeats, an answer to each, and gossip. Twenty leaders at their own times would send over thirty.
+    eventually("at most ten messages in an interval", || {
+        let before = sent();
+        std::thread::sleep(interval * INTERVALS);
+        (1..=10)
+            .contains(&((sent() - before) / u64::from(INTERVALS)))
+            .then_some(())
+    });
 }

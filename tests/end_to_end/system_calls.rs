@@ -1,7 +1,8 @@
 //! No acknowledgement of an fsync topic leaves before the sync that covers its records has ended: shown by a trace of
-//! the broker's system calls.
+//! the broker's system calls. Another trace counts what a request costs.
 
 mod answers;
+mod keyed;
 mod trace;
 
 use std::collections::HashMap;
@@ -64,8 +65,25 @@ fn the_trace_would_show_an_acknowledgement_that_leaves_too_early() {
     );
 }
 
-/// Produces to a broker that is traced; its system calls. `None` where there is no strace.
+/// The writes and syncs of a broker that is produced to.
 fn traced(durability: &str) -> Option<Vec<Call>> {
+    let names = "pwritev,pwritev2,pwrite64,fdatasync,fsync,writev,sendto,sendmsg";
+    trace_of(names, PARTITIONS, durability, |broker| {
+        Runtime::new().unwrap().block_on(async {
+            let mut api = Api::connect(broker.grpc()).await.unwrap();
+            let mut other = api.clone();
+            tokio::join!(produce(&mut api, 0), produce(&mut other, 1));
+        });
+    })
+}
+
+/// These system calls of a broker with two cores and one topic. `None` where there is no strace.
+fn trace_of(
+    names: &str,
+    partitions: i32,
+    durability: &str,
+    load: fn(&Broker),
+) -> Option<Vec<Call>> {
     if !command_exists("strace") {
         skip(
             "the system-call trace",
@@ -75,8 +93,9 @@ fn traced(durability: &str) -> Option<Vec<Call>> {
     }
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("trace");
-    let strace = "strace -D -f -yy -xx -s 4194304 -e signal=none \
-                  -e trace=pwritev,pwritev2,pwrite64,fdatasync,fsync,writev,sendto,sendmsg -o";
+    let strace = format!(
+        "strace -D -f -yy -xx -s 4194304 -E STRAND_CORES=2 -e signal=none -e trace={names} -o"
+    );
     let under = strace
         .split(' ')
         .map(str::to_owned)
@@ -86,7 +105,7 @@ fn traced(durability: &str) -> Option<Vec<Call>> {
         under,
         ..Plan::default()
     });
-    let partitions = PARTITIONS.to_string();
+    let partitions = partitions.to_string();
     let durability = format!("durability={durability}");
     broker
         .strand(&[
@@ -99,12 +118,7 @@ fn traced(durability: &str) -> Option<Vec<Call>> {
             &durability,
         ])
         .ok();
-    let runtime = Runtime::new().unwrap();
-    runtime.block_on(async {
-        let mut api = Api::connect(broker.grpc()).await.unwrap();
-        let mut other = api.clone();
-        tokio::join!(produce(&mut api, 0), produce(&mut other, 1));
-    });
+    load(&broker);
     broker.terminate();
     Some(calls(&whole(&file, broker.pid())))
 }

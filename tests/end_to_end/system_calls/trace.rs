@@ -13,7 +13,7 @@ use std::collections::HashMap;
 /// A system call.
 #[derive(Debug)]
 pub(super) struct Call {
-    name: String,
+    pub(super) name: String,
     /// The file or socket it is about, as strace shows it.
     pub(super) file: String,
     /// Every byte of every buffer.
