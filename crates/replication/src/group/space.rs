@@ -146,18 +146,20 @@ async fn trim_after_deletions(group: Weak<RaftGroup>) {
 #[derive(Default)]
 struct TrimPace {
     is_wanted: bool,
-    /// What may be rewritten by now.
-    allowed_bytes: u64,
+    /// What may be rewritten by now; `None` before the first trim, which is not delayed.
+    allowed_bytes: Option<u64>,
 }
 
 impl TrimPace {
     /// Called once in each [`TRIM_INTERVAL`].
     fn is_due(&mut self, has_deleted: bool, state_bytes: u64) -> bool {
         self.is_wanted |= has_deleted;
-        self.allowed_bytes += TRIM_BYTES_PER_SECOND * TRIM_INTERVAL.as_secs();
-        let is_due = self.is_wanted && self.allowed_bytes >= state_bytes;
+        self.allowed_bytes = self
+            .allowed_bytes
+            .map(|it| it + TRIM_BYTES_PER_SECOND * TRIM_INTERVAL.as_secs());
+        let is_due = self.is_wanted && self.allowed_bytes.is_none_or(|it| it >= state_bytes);
         if is_due {
-            *self = Self::default();
+            (self.is_wanted, self.allowed_bytes) = (false, Some(0));
         }
         is_due
     }
@@ -176,6 +178,6 @@ mod tests {
                 .count()
         };
         assert_eq!(trims(100, 1 << 20), 100);
-        assert_eq!([0, 1, 100].map(|count| trims(count, 50 << 20)), [0, 1, 5]);
+        assert_eq!([0, 2, 100].map(|count| trims(count, 50 << 20)), [0, 2, 5]);
     }
 }
