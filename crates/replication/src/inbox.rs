@@ -12,6 +12,7 @@ use std::pin::pin;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use model::ReplicaId;
 use openraft::rt::MpscReceiver;
 use parking_lot::Mutex;
@@ -32,11 +33,11 @@ struct InboxRequest {
     from: Option<ReplicaId>,
     request: PeerRequest,
     reply: ReplySlot,
-    counted: Option<HeartbeatGuard>,
+    counted: RequestGuard,
 }
 
-/// Counts a heartbeat while it lives.
-type HeartbeatGuard = Arc<()>;
+/// Counts a request while it lives.
+type RequestGuard = Arc<()>;
 
 /// The sending end of a worker's queue; `None` while there is no worker.
 type WorkerQueue = Mutex<Option<LightSender<InboxRequest>>>;
@@ -46,7 +47,9 @@ type WorkerQueue = Mutex<Option<LightSender<InboxRequest>>>;
 pub(crate) struct Inbox {
     group: Weak<RaftGroup>,
     queue: Arc<WorkerQueue>,
-    heartbeats: HeartbeatGuard,
+    heartbeats: RequestGuard,
+    /// Appends and votes. No heartbeat bypasses Raft meanwhile: Raft may be stuck, or about to grant the vote.
+    others: RequestGuard,
 }
 
 impl Inbox {
@@ -55,7 +58,8 @@ impl Inbox {
         Self {
             group,
             queue: Arc::default(),
-            heartbeats: HeartbeatGuard::default(),
+            heartbeats: RequestGuard::default(),
+            others: RequestGuard::default(),
         }
     }
 
@@ -81,6 +85,7 @@ impl Inbox {
 impl GroupInbox for Inbox {
     fn deliver(&self, from: Option<ReplicaId>, request: PeerRequest, reply: ReplySlot) {
         if request.kind == RequestKind::Heartbeat
+            && RequestGuard::strong_count(&self.others) == 1
             && let Some((group, from)) = self.group.upgrade().zip(from)
             && let Some(answer) = heartbeats::answer_repeat(&group.instances, from, &request)
         {
@@ -90,7 +95,7 @@ impl GroupInbox for Inbox {
             request.kind,
             RequestKind::Heartbeat | RequestKind::Hibernate
         );
-        if is_heartbeat && HeartbeatGuard::strong_count(&self.heartbeats) > HEARTBEATS_MAX {
+        if is_heartbeat && RequestGuard::strong_count(&self.heartbeats) > HEARTBEATS_MAX {
             return reply.refuse("too many unanswered heartbeats: the replica is stalled");
         }
         let mut queue = self.queue.lock();
@@ -100,7 +105,11 @@ impl GroupInbox for Inbox {
             from,
             request,
             reply,
-            counted: is_heartbeat.then(|| self.heartbeats.clone()),
+            counted: if is_heartbeat {
+                self.heartbeats.clone()
+            } else {
+                self.others.clone()
+            },
         });
     }
 }
@@ -160,7 +169,7 @@ impl Worker {
         };
         match kind {
             RequestKind::Append | RequestKind::Heartbeat => {
-                self.appends.take(from, request, reply, counted).await;
+                self.appends.take(from, request, reply, Some(counted)).await;
             }
             RequestKind::Hibernate => {
                 let answer =
@@ -188,7 +197,7 @@ impl Worker {
                 reply.refuse("a service request is not for a group")
             }
             RequestKind::Vote | RequestKind::PreVote => {
-                process::spawn(others::vote(group, from, request, reply));
+                process::spawn(others::vote(group, from, request, reply).map(|()| drop(counted)));
             }
             RequestKind::Snapshot => match self.parts.take(from, &request) {
                 Ok(Some(snapshot)) => {

@@ -13,7 +13,7 @@ use segment_log::{Log, SpaceReservation};
 use tokio::time::Instant;
 
 use super::space::FollowerSpace;
-use super::{HeartbeatGuard, heartbeats};
+use super::{RequestGuard, heartbeats};
 use crate::group::{Instance, Instances};
 use crate::process;
 use crate::raft::check::{self, Junction, LocalLog};
@@ -52,7 +52,7 @@ struct InFlightAppend {
     committed: Option<RaftLogId>,
     /// Held until the entries are in the log.
     _space: Option<SpaceReservation>,
-    _counted: Option<HeartbeatGuard>,
+    _counted: Option<RequestGuard>,
 }
 
 /// The last entry of a contiguous run passed to Raft, with its end offset and vote.
@@ -108,7 +108,7 @@ impl Appends {
         from: ReplicaId,
         request: PeerRequest,
         reply: ReplySlot,
-        counted: Option<HeartbeatGuard>,
+        counted: Option<RequestGuard>,
     ) {
         let came = Instant::now();
         let is_heartbeat = request.kind == RequestKind::Heartbeat && request.entries.is_empty();
@@ -177,7 +177,7 @@ impl Appends {
         heartbeat: AppendEntriesRequest<Types>,
         came: Instant,
         reply: ReplySlot,
-        counted: Option<HeartbeatGuard>,
+        counted: Option<RequestGuard>,
     ) {
         let instances = self.instances.clone();
         process::spawn(async move {

@@ -7,7 +7,8 @@
 //! up to a sixth of a timeout earlier.)
 //!
 //! A quiet group's heartbeats repeat the last one. A follower answers those without openraft, whose lease then seems to
-//! end. So this module keeps the lease, and resumes the ticks only when an election is due.
+//! end. So this module keeps the lease, and resumes the ticks only when an election is due. A leadership transfer
+//! does not shorten that wait, so a quiet group whose heir fails elects after a whole timeout.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -41,7 +41,7 @@ fn of_kind(seen: &SeenRequests, kind: RequestKind) -> Vec<PeerRequest> {
 }
 
 #[tokio::test]
-async fn a_repeated_heartbeat_is_answered_without_the_groups_core_until_another_leads() {
+async fn a_repeated_heartbeat_is_answered_without_the_groups_core_unless_an_append_waits() {
     let (cluster, leader, seen) = quiet().await;
     let follower = (leader + 1) % 3;
     let heartbeat = of_kind(&seen, RequestKind::Heartbeat).pop().unwrap();
@@ -54,7 +54,11 @@ async fn a_repeated_heartbeat_is_answered_without_the_groups_core_until_another_
         .spawn(async move { (block.send(()), released.recv()) });
     blocked.await.unwrap();
     let accepted = repeat().now_or_never().expect("it needs no task").unwrap();
+    let _unanswered = cluster.propose(leader, stamped(5, 0, 1, 1)).await;
+    until(|| !of_kind(&seen, RequestKind::Append).is_empty() && repeat().now_or_never().is_none())
+        .await;
     drop(release);
+    cluster.caught_up(2).await;
     cluster.hand_over(follower).await;
     assert_ne!(repeat().await.ok(), Some(accepted));
     cluster.stop_all().await;

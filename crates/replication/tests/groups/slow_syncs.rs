@@ -8,8 +8,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use model::{FilePosition, ReplicaId};
 use parking_lot::{Condvar, Mutex};
+use peers::RequestKind;
 use replication::{GroupStart, LogGroup};
 use segment_log::disk::{CacheId, DirectoryEntry, Disk, DiskFile, SimulatedDisk};
 
@@ -17,11 +19,12 @@ use crate::harness::{Answers, Process, append, batch, small_segments, until};
 use crate::network::Network;
 use crate::trio::calm;
 
-/// Holds up the syncs of a disk's log files.
+/// Holds up the syncs of a disk's log files and votes.
 #[derive(Default)]
 struct Stall {
     is_on: Mutex<bool>,
     ended: Condvar,
+    has_held: Mutex<bool>,
 }
 
 impl Stall {
@@ -32,6 +35,7 @@ impl Stall {
 
     fn pass(&self) {
         let mut is_on = self.is_on.lock();
+        *self.has_held.lock() |= *is_on;
         self.ended.wait_while(&mut is_on, |is_on| *is_on);
     }
 }
@@ -49,7 +53,9 @@ struct StallingFile {
 
 impl Stalling {
     fn file(&self, path: &Path, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
-        if path.extension().is_none_or(|extension| extension != "log") {
+        if path.extension().is_none_or(|extension| extension != "log")
+            && !path.to_string_lossy().contains("votes")
+        {
             return file;
         }
         let stall = self.stall.clone();
@@ -138,14 +144,13 @@ impl DiskFile for StallingFile {
     }
 }
 
-#[tokio::test]
-async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
-    /// 1.5 times the lease of a [`calm`] leader.
-    const STALL: Duration = Duration::from_secs(3);
-
+async fn start() -> (
+    Arc<Network>,
+    BTreeMap<ReplicaId, (Process, Arc<Stall>, LogGroup)>,
+) {
     let network = Arc::new(Network::default());
     let founders = [0, 1, 2].map(ReplicaId::new);
-    let mut members: BTreeMap<ReplicaId, (Process, Arc<Stall>, LogGroup)> = BTreeMap::new();
+    let mut members = BTreeMap::new();
     for replica in founders {
         let stall = Arc::new(Stall::default());
         let disk = Stalling {
@@ -157,6 +162,15 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
         let group = process.open_as(&small_segments(), start).await.unwrap();
         members.insert(replica, (process, stall, group));
     }
+    (network, members)
+}
+
+#[tokio::test]
+async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
+    /// 1.5 times the lease of a [`calm`] leader.
+    const STALL: Duration = Duration::from_secs(3);
+
+    let (_, members) = start().await;
     let serving = || {
         members
             .iter()
@@ -179,6 +193,11 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
     group.propose(batch("late", 1), &sink, 1).await.unwrap();
     // Without a lease a proposal would be refused at once.
     until(|| since.elapsed() > STALL + Duration::from_millis(100)).await;
+    assert!(
+        members
+            .values()
+            .all(|(_, _, it)| it.serves() || it.is_current_follower())
+    );
     assert_eq!((answers.get(0), answers.get(1)), (None, None));
     stalls.iter().for_each(|stall| stall.set(false));
 
@@ -188,6 +207,45 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
         assert!(is_appended, "{outcome:?}");
     }
     assert_eq!(group.status().term, term);
+    for (_, (process, _, group)) in members {
+        drop(group);
+        process.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_follower_that_is_saving_a_vote_repeats_no_answer_to_its_leader() {
+    let (network, members) = start().await;
+    let serving = || members.iter().find(|(_, (_, _, group))| group.serves());
+    until(|| serving().is_some()).await;
+    let (leader, (_, _, group)) = serving().unwrap();
+    let heir = ReplicaId::new((leader.get() + 1) % 3);
+    append(group, batch("before", 1)).await;
+    let seen = Arc::new(Mutex::new(Vec::new()));
+    let noted = seen.clone();
+    network.alter(move |_, to, request| {
+        noted.lock().extend(
+            (to == heir && request.kind == RequestKind::Heartbeat).then(|| request.clone()),
+        );
+    });
+    until(|| seen.lock().len() > 3).await;
+    let is_repeated = || {
+        let heartbeat = seen.lock().last().unwrap().clone();
+        network
+            .send(leader.get(), heir.get(), heartbeat)
+            .now_or_never()
+            .is_some()
+    };
+    until(is_repeated).await;
+    let stall = &members[&heir].1;
+    stall.set(true);
+    let probe = async {
+        until(|| *stall.has_held.lock()).await;
+        let was_repeated = is_repeated();
+        stall.set(false);
+        was_repeated
+    };
+    assert!(!tokio::join!(group.transfer_leadership(heir), probe).1);
     for (_, (process, _, group)) in members {
         drop(group);
         process.stop().await;
