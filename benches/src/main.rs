@@ -193,6 +193,6 @@ fn measure(targets: &[Target], setup: &Setup, form: Form) -> Result<()> {
 
 fn measure_one(target: Target, setup: &Setup) -> Result<(Vec<Figure>, Option<String>)> {
     // This comes first, so that a missing prerequisite is reported before a long run.
-    let method = targets::method(target, setup)?.filter(|_| !setup.without_peer);
+    let method = targets::method(target, setup)?;
     Ok((targets::measure(target, setup)?, method))
 }

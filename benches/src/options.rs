@@ -54,7 +54,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) before: Option<PathBuf>,
 
-    /// Leave out Apache Kafka or RabbitMQ 4, whose warm-up takes most of the time.
+    /// Do not run the peer in `keyed`, `keyed-cluster`, `tailing` and `rabbitmq`. It must still be installed.
     #[arg(long)]
     pub(crate) without_peer: bool,
 

@@ -79,6 +79,14 @@ pub(crate) struct Setup {
 /// Describes the method, for targets whose figures need that explanation.
 pub(crate) fn method(target: Target, setup: &Setup) -> Result<Option<String>> {
     match target {
+        Target::Rabbitmq | Target::Keyed | Target::KeyedCluster | Target::Tailing
+            if setup.without_peer =>
+        {
+            Ok(None)
+        }
+        Target::OnePartition | Target::Queues if setup.without_peer => {
+            anyhow::bail!("it always runs its peers: leave out --without-peer")
+        }
         Target::Rabbitmq => Ok(Some(rabbitmq::method())),
         Target::OnePartition | Target::Keyed | Target::KeyedCluster | Target::Tailing => {
             kafka::method(setup).map(Some)
