@@ -12,7 +12,7 @@ the client cannot do has code `NOT_IN_CLIENT`. A driver has at most one producer
     open_producer  acks codec idempotent          acks: "0", "1", "all"
     send           topic records                  offsets, once all are acknowledged; null where the client reports none
     close_producer
-    open_consumer  topic group reset protocol     without a group it reads all partitions from offset 0
+    open_consumer  topic group reset protocol     without a group it reads all partitions from offset 0; those in Go also take a rack
     poll           max_wait_ms                    records, errors: as soon as there are any
     commit                                        what was polled; the answer comes once it is done
     assignment                                    partitions; only drivers of clients with both group protocols

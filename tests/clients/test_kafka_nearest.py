@@ -10,6 +10,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from apache.jvm import Jvm, require_installed
 from apache.tools import Tools
 from broker import Cluster
+from kafka_clients import CHOSEN, start_client
 from peer_links import PeerLinks
 from scenario import AGAINST
 
@@ -51,6 +52,24 @@ class Nearest(unittest.TestCase):
         consumer = self.at_the_follower()
         consumer.seek(TopicPartition("t", 0, 99))
         self.assertEqual(consumer.poll(WAIT_S).value(), b"first")
+
+    @unittest.skipUnless("franz-go" in CHOSEN, "franz-go is not chosen")
+    def test_franz_go_leaves_a_follower_that_has_lost_its_leader(self):
+        self.drive_on("franz-go")
+
+    @unittest.skipUnless("sarama" in CHOSEN, "sarama is not chosen")
+    def test_sarama_leaves_a_follower_that_has_lost_its_leader(self):
+        self.drive_on("sarama")
+
+    def drive_on(self, name):
+        client = self.enterContext(start_client(name, self.settings["bootstrap.servers"]))
+        client.do("open_consumer", topic="t", reset="earliest", rack="b")
+        for value, fetched in (("first", [0, 1, 0]), ("second", [1, 1, 0])):
+            answer = client.do("poll", max_wait_ms=WAIT_S * 1000)
+            self.assertEqual([record["value"] for record in answer["records"]], [value], answer)
+            self.assertEqual(self.fetched(), fetched)
+            self.links.cut([(0, 1), (1, 0)])
+            self.produce(b"second")
 
     def go_on_after(self, fault):
         consumer = self.at_the_follower()

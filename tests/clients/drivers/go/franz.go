@@ -120,7 +120,7 @@ func (f franz) openConsumer(c command) (consumer, error) {
 		"latest":   kgo.NewOffset().AtEnd(),
 		"none":     kgo.NoResetOffset().AtStart(),
 	}
-	options := []kgo.Opt{kgo.ConsumeTopics(c.Topic), kgo.ConsumeResetOffset(resets[c.Reset])}
+	options := []kgo.Opt{kgo.ConsumeTopics(c.Topic), kgo.ConsumeResetOffset(resets[c.Reset]), kgo.Rack(c.Rack)}
 	if c.Group != "" {
 		options = append(options, kgo.ConsumerGroup(c.Group), kgo.DisableAutoCommit())
 		if c.Protocol == "consumer" {

@@ -42,6 +42,7 @@ type command struct {
 	Idempotent bool
 	Records    []record
 	Reset      string
+	Rack       string
 	Protocol   string
 	MaxWaitMs  int64 `json:"max_wait_ms"`
 	Partition  int32

@@ -37,6 +37,7 @@ func (s saramaClient) openConsumer(c command) (consumer, error) {
 	config.Consumer.Offsets.AutoCommit.Enable = false
 	config.Consumer.Group.Session.Timeout = sessionTimeout
 	config.Consumer.Group.Heartbeat.Interval = heartbeatInterval
+	config.RackID = c.Rack
 	if c.Reset == "earliest" {
 		config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	}
