@@ -132,18 +132,18 @@ const _: () = assert!(FOUND_BY_THE_CHECKER.len() >= 10);
 
 found_by_the_checker! {
     by chance {
-        an_acknowledgement_before_the_sync_is_found: AcknowledgeBeforeSync in 32 by PowerCut PowerCutOfAll,
+        an_acknowledgement_before_the_sync_is_found: AcknowledgeBeforeSync in 152 by PowerCut PowerCutOfAll,
         forgotten_producers_are_found: ForgetProducersOfTheTail in 3 by Kill Isolation SlowDisk,
         appended_duplicates_are_found: AppendDuplicates in 1 by Kill Isolation,
-        a_restored_leader_is_found: RestoreLeader in 11
+        a_restored_leader_is_found: RestoreLeader in 2
             by PowerCutOfAll Kill PowerCut SlowDisk CrashWhileWriting,
         a_purge_before_the_snapshot_is_found: PurgeBeforeSnapshot in 1 by Kill PowerCut,
-        a_follower_that_does_not_check_is_found: SkipFollowerChecks in 79 by Corruption Kill,
+        a_follower_that_does_not_check_is_found: SkipFollowerChecks in 91 by Corruption Kill,
         reads_of_what_is_not_committed_are_found: ReadUncommitted in 1 by SlowDisk Isolation,
-        a_stale_end_is_found: StaleLatest in 7 by Isolation Pause OneWayPartition,
+        a_stale_end_is_found: StaleLatest in 16 by Isolation Pause OneWayPartition,
     }
     on schedule {
-        a_vote_saved_without_the_appends_before_it_is_found: SaveVoteWithoutAppends in 1 by VoteBeforeSync,
+        a_vote_saved_without_the_appends_before_it_is_found: SaveVoteWithoutAppends in 2 by VoteBeforeSync,
         an_ignored_failure_of_a_sync_is_found: IgnoreFailedSync in 1 by FailedSyncs,
         a_log_cut_at_damage_is_found: TruncateOnDamage in 1 by DamageWithoutCopies,
     }
@@ -201,8 +201,8 @@ fn bugs_show_in_a_sole_replica_too() {
 fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
-        (Bug::RestoreLeader, 4),
-        (Bug::StaleLatest, 1),
+        (Bug::RestoreLeader, 1),
+        (Bug::StaleLatest, 12),
     ] {
         let wanted = Wanted {
             brokers: true,
