@@ -24,6 +24,14 @@ public class Tailing {
         var settings = Map.<String, Object>of("bootstrap.servers", server, "group.id", topic, "auto.offset.reset", "earliest");
         var consumer = new KafkaConsumer<>(settings, new LongDeserializer(), new LongDeserializer());
         consumer.subscribe(List.of(topic));
+        // Kafka names a leader before that accepts batches. A second batch could then overtake the first for good.
+        int partitions = producer.partitionsFor(topic).size();
+        for (int partition = 0; partition < partitions; partition++) {
+            producer.send(new ProducerRecord<>(topic, partition, 0L, 0L));
+        }
+        for (int arrived = 0; arrived < partitions; ) {
+            arrived += consumer.poll(Duration.ofSeconds(1)).count();
+        }
         System.out.println("ready");
         for (var input = new Scanner(System.in); input.hasNextLong(); ) {
             long records = input.nextLong(), rate = input.nextLong(), began = System.nanoTime();
