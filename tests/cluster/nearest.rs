@@ -141,6 +141,11 @@ fn a_follower_serves_its_rack_and_nothing_that_its_leader_would_refuse() {
     eventually("the end of its lease", || {
         (!has_records(&fetch(&cluster, follower, follower, 5))).then_some(())
     });
+    eventually("a leader that it no longer names", || {
+        let found = ask(&cluster.kafka(follower), &metadata(["t"]), 9);
+        (found.topics[0].partitions.first()?.leader_id < 0).then_some(())
+    });
+    assert!(is_sent_to_leader(&fetch(&cluster, follower, follower, 5)));
 }
 
 #[test]

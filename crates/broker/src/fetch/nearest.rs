@@ -65,12 +65,16 @@ impl RackReferrals {
 
     fn is_due(&mut self, wanted: &PartitionFetch) -> bool {
         let key = (wanted.topic.clone(), wanted.partition);
-        let pause = match self.considered.get(&key) {
-            Some(&(at, offset, pause)) if offset == wanted.offset || at.elapsed() < pause => {
+        let is_full = self.considered.len() >= REFERRALS_MAX;
+        let pause = match self.considered.get_mut(&key) {
+            // The pause begins when the client returns, which may be after a long timeout.
+            Some((at, offset, _)) if *offset == wanted.offset => {
+                *at = Instant::now();
                 return false;
             }
-            Some(&(at, _, pause)) if at.elapsed() < 2 * pause => PAUSE_MAX.min(2 * pause),
-            None if self.considered.len() >= REFERRALS_MAX => {
+            Some((at, _, pause)) if at.elapsed() < *pause => return false,
+            Some((at, _, pause)) if at.elapsed() < 2 * *pause => PAUSE_MAX.min(2 * *pause),
+            None if is_full => {
                 // Those that were referred have returned by then, if at all.
                 if self.full_since.get_or_insert_with(Instant::now).elapsed() >= PAUSE_MAX {
                     (self.considered, self.full_since) = (HashMap::new(), None);
@@ -169,6 +173,7 @@ mod tests {
             tokio::time::advance(Duration::from_secs(1)).await;
         }
         assert_eq!(seconds, [0, 10, 30, 70, 150, 230]);
+        assert!(!referrals.is_due(&at(1, 1)), "it has only just returned");
     }
 
     #[test]

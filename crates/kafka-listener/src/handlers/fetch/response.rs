@@ -62,7 +62,11 @@ impl<'a> FetchResponseParts<'a> {
                 data(partition, read)
             }
             Err(code) => {
-                let refers = self.is_near && code == ErrorCode::NotLeaderOrFollower;
+                let refers = self.is_near
+                    && matches!(
+                        code,
+                        ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError
+                    );
                 let referral = refers
                     .then(|| referral_to_leader(topic, partition, self.call))
                     .flatten();
@@ -105,9 +109,10 @@ fn referral_to_leader(
     call: &KafkaRequestContext,
 ) -> Option<PartitionData> {
     let name = call.topic(&topic.topic, topic.topic_id, IDS_SINCE).ok()?;
-    let (leader, _) = call
+    // Also a leader that this broker does not hear: the client may reach it.
+    let leader = call
         .broker
-        .leadership(&name, numbers::partition(partition_index)?)?;
+        .leader_of(&name, numbers::partition(partition_index)?)?;
     (leader != call.broker.settings().identity.broker).then(|| PartitionData {
         partition_index,
         high_watermark: -1,
