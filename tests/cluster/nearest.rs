@@ -22,6 +22,8 @@ fn start() -> (Cluster, [u32; 3]) {
     produce(&cluster, "t", 0, 10);
     let leader = cluster.await_leader("t", 0);
     let replicas = await_in_sync(&cluster, leader);
+    // A client picks its replica by what any broker has heard.
+    (0..4).for_each(|id| drop(await_in_sync(&cluster, id)));
     let other = |holds| {
         (0..4)
             .find(|id| *id != leader && replicas.contains(&(*id as i32)) == holds)
