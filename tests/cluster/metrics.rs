@@ -98,4 +98,13 @@ fn quiet_brokers_exchange_messages_by_interval_and_not_by_partition() {
             .contains(&((sent() - before) / u64::from(INTERVALS)))
             .then_some(())
     });
+    let sent = || cluster.metric(0, "strandline_peer_sent_bytes_total{peer=\"1\"}");
+    // The heartbeats of twenty leaders, and the answers of twenty followers, would take 2 KB.
+    eventually("no heartbeat of a partition", || {
+        let before = sent();
+        std::thread::sleep(interval * INTERVALS);
+        (1..=1_000)
+            .contains(&((sent() - before) / u64::from(INTERVALS)))
+            .then_some(())
+    });
 }

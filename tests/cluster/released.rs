@@ -74,7 +74,7 @@ impl Release {
     pub(crate) fn await_shown(self, cluster: &Cluster, old: &[u32], metadata_format: u32) {
         let unknown = json!({"metadata": null, "peer": null});
         let of_release = json!({"metadata": self.metadata_format, "peer": self.peer_format});
-        let of_tested = json!({"metadata": 11, "peer": 4});
+        let of_tested = json!({"metadata": 11, "peer": 5});
         let least = if old.is_empty() {
             &of_tested
         } else {
@@ -116,7 +116,7 @@ fn a_broker_that_is_down_has_no_version_and_leaves_the_peer_format_unknown() {
     let mut cluster = Cluster::start(3);
     LAST_RELEASE.await_shown(&cluster, &[], 6);
     cluster.kill(2);
-    let up = json!([env!("CARGO_PKG_VERSION"), {"metadata": 11, "peer": 4}]);
+    let up = json!([env!("CARGO_PKG_VERSION"), {"metadata": 11, "peer": 5}]);
     let down = json!([null, {"metadata": null, "peer": null}]);
     let expected = (
         json!({"metadata": 6, "peer": null}),
@@ -131,7 +131,7 @@ fn a_broker_that_is_down_has_no_version_and_leaves_the_peer_format_unknown() {
         .lines()
         .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
         .collect();
-    let up = concat!(env!("CARGO_PKG_VERSION"), " metadata 11, peer 4");
+    let up = concat!(env!("CARGO_PKG_VERSION"), " metadata 11, peer 5");
     for (start, end) in [
         ("formats ", " metadata 6, peer ?"),
         ("1 ", up),

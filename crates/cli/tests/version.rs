@@ -16,7 +16,7 @@ fn strand_prints_its_version_and_then_its_formats() {
     let expected = [
         concat!("strand ", env!("CARGO_PKG_VERSION")),
         "reads metadata formats up to 11",
-        "reads peer formats up to 4",
+        "reads peer formats up to 5",
         "reads data directory formats up to 3",
     ];
     let lines: Vec<_> = version.lines().collect();

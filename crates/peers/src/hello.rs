@@ -8,7 +8,7 @@ use crate::{MembershipStatus, PeerSettings};
 pub(crate) const PROTOCOL: u32 = 1;
 
 /// The newest [`Hello::peer_format`].
-pub const PEER_FORMAT: u32 = 4;
+pub const PEER_FORMAT: u32 = 5;
 
 /// A broker's self-description: the first frame of every stream, in both directions.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -317,7 +317,7 @@ mod tests {
     #[tokio::test]
     async fn a_peer_is_sent_no_request_that_its_version_does_not_read() {
         let outbox = Arc::new(Outbox::new(&PeerLimits::default()));
-        for (peer_format, known) in [(0, 8), (1, 10), (2, 11), (3, 13), (4, 14)] {
+        for (peer_format, known) in [(0, 8), (1, 10), (2, 11), (3, 13), (4, 14), (5, 15)] {
             outbox.up(1, peer_format);
             for kind in RequestKind::ALL {
                 let request = PeerRequest {

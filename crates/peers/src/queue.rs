@@ -13,7 +13,7 @@ use model::{GroupId, ReplicaId};
 use tokio::sync::oneshot;
 
 use crate::wire::WireOutcome;
-use crate::{PeerCallError, PeerReply, PeerRequest, RequestKind};
+use crate::{PeerCallError, PeerReply, PeerRequest};
 
 pub(crate) type ReplySender = oneshot::Sender<Result<PeerReply, PeerCallError>>;
 
@@ -99,7 +99,7 @@ impl PeerQueue {
             reply,
         };
         self.items.insert(number, item);
-        if kind == RequestKind::Heartbeat {
+        if kind.is_gathered() {
             self.heartbeats.push(number);
         } else if is_urgent {
             self.urgent.push_back(number);

@@ -46,7 +46,7 @@ pub enum RequestKind {
     ReadEntries,
     /// A hibernating leader asks a follower to hibernate too.
     Hibernate,
-    /// A broker-level heartbeat for all hibernating groups that the sender leads.
+    /// A broker-level heartbeat for all resting and hibernating groups that the sender leads.
     Pulse,
     /// Reads the leader's applied index. The reply's head is that index plus one, as a big-endian u64. Newer
     /// brokers add a byte: 1 if the replica serves the group under its lease, else 0.
@@ -57,11 +57,13 @@ pub enum RequestKind {
     UrgentService,
     /// A follower that consumers read from asks for each commit at once, for the rest of the leader's term.
     WatchCommits,
+    /// The last heartbeat of a quiet group that stays awake: pulses replace the next ones.
+    Rest,
 }
 
 impl RequestKind {
     /// Every kind, indexed by its number on the wire.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Append,
         Self::Heartbeat,
         Self::Vote,
@@ -76,6 +78,7 @@ impl RequestKind {
         Self::Service,
         Self::UrgentService,
         Self::WatchCommits,
+        Self::Rest,
     ];
 
     /// The number on the wire.
@@ -95,8 +98,14 @@ impl RequestKind {
             Self::AppliedIndex => 2,
             Self::Service | Self::UrgentService => 3,
             Self::WatchCommits => 4,
+            Self::Rest => 5,
             _ => 0,
         }
+    }
+
+    /// Whether this kind waits a moment for those of other groups, to share their frame.
+    pub(crate) const fn is_gathered(self) -> bool {
+        matches!(self, Self::Heartbeat | Self::Rest)
     }
 
     /// Whether this kind is sent before all others: it is small, and elections or sessions depend on it.
@@ -110,7 +119,8 @@ impl RequestKind {
             | Self::Pulse
             | Self::AppliedIndex
             | Self::UrgentService
-            | Self::WatchCommits => true,
+            | Self::WatchCommits
+            | Self::Rest => true,
             Self::Append | Self::Snapshot | Self::Propose | Self::ReadEntries | Self::Service => {
                 false
             }

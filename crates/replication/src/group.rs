@@ -10,6 +10,7 @@ mod newcomer;
 mod open;
 mod propose;
 mod reconfigure;
+mod rest;
 mod resume;
 mod space;
 mod transfer;
@@ -45,7 +46,6 @@ use crate::raft::pace::CatchUpLimiter;
 use crate::raft::proposal::Proposal;
 use crate::raft::responder::{AckResponder, Proposer, WriteOutcome};
 use crate::raft::shared::GroupShared;
-use crate::raft::types::CommittedTerm;
 use crate::raft::votes::Votes;
 use crate::settings::ReplicationSettings;
 use crate::status::GroupStatus;
@@ -242,13 +242,14 @@ impl RaftGroup {
         };
         let (proposal, proposer) = offered;
         let position = self.shared.waiting.add(proposer, term);
-        let write = raft
-            .write(proposal)
-            .with_leader(CommittedTerm::new(term))
-            .responder(AckResponder::new(self.shared.waiting.clone(), position));
-        if let Err(error) = write.await {
-            // Dropping the responder has reported an unknown outcome.
-            tracing::debug!(log = %self.shared.log.path().display(), %error, "proposal not submitted");
+        let responder = AckResponder::new(self.shared.waiting.clone(), position);
+        let write = rest::RaftWrite {
+            term,
+            proposal,
+            responder,
+        };
+        if let Some(write) = self.instances.rest_gate.pass(write) {
+            write.submit(&raft).await;
         }
     }
 

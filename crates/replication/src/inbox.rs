@@ -93,7 +93,7 @@ impl GroupInbox for Inbox {
         }
         let is_heartbeat = matches!(
             request.kind,
-            RequestKind::Heartbeat | RequestKind::Hibernate
+            RequestKind::Heartbeat | RequestKind::Hibernate | RequestKind::Rest
         );
         if is_heartbeat && RequestGuard::strong_count(&self.heartbeats) > HEARTBEATS_MAX {
             return reply.refuse("too many unanswered heartbeats: the replica is stalled");
@@ -171,9 +171,8 @@ impl Worker {
             RequestKind::Append | RequestKind::Heartbeat => {
                 self.appends.take(from, request, reply, Some(counted)).await;
             }
-            RequestKind::Hibernate => {
-                let answer =
-                    hibernate::answer(&group.instances, &mut self.appends, from, &request.head);
+            RequestKind::Hibernate | RequestKind::Rest => {
+                let answer = hibernate::answer(&group.instances, &mut self.appends, from, &request);
                 let answer = Box::pin(answer).await;
                 reply.settle(answer.map(|answer| PeerReply::of_head(answer.encode())));
             }

@@ -1,6 +1,7 @@
 //! The keeper, a group's maintenance task: stores checkpoints, advances the snapshot, purges the log and publishes
 //! leadership.
 
+mod heartbeats;
 mod succession;
 mod tickets;
 
@@ -216,10 +217,9 @@ impl Keeper {
                 pause = pause.saturating_mul(2);
             }
         }
-        // An instance that has stopped is reported elsewhere.
-        let beat = || async move { raft.trigger().heartbeat().await };
+        let is_only_voter = (self.leadership.borrow().members.voters.iter()).eq([&self.replica]);
         tokio::select! {
-            never = self.instances.ticks.lead(self.instances.pulses.grid, beat), if !is_alone => never,
+            never = heartbeats::send(&self.instances, raft, is_only_voter), if !is_alone => never,
             never = self.hibernate_when_idle() => never,
         }
     }

@@ -1,4 +1,4 @@
-//! Pulses: broker-level heartbeats, one per broker pair and interval, that replace those of all hibernating groups.
+//! Pulses: broker-level heartbeats, one per broker pair and interval, that replace those of all resting and hibernating groups.
 //!
 //! ```text
 //! leader's broker                                         follower's broker

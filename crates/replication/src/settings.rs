@@ -50,7 +50,7 @@ impl ReplicationSettings {
     pub const ELECTION_TIMEOUT_DEFAULT: Duration = Duration::from_millis(600);
     /// Default of `catch_up_bytes_per_second`.
     pub const CATCH_UP_RATE_DEFAULT: u64 = 128 << 20;
-    /// Default of `hibernate_after`. Waking costs about as much CPU time as some seconds of heartbeats.
+    /// Default of `hibernate_after`. Waking takes milliseconds, so a partition in regular use should only rest.
     pub const HIBERNATE_AFTER_DEFAULT: Duration = Duration::from_secs(5);
 
     /// The defaults, for a replica.

@@ -87,14 +87,14 @@ fn what_the_last_release_stored_before_it_was_killed_is_all_there_also_after_goi
 
     let mut broker = Broker::start_as(plan.clone());
     assert_stored(&broker);
-    assert_eq!(in_force(&broker), json!({"metadata": 9, "peer": 4}));
+    assert_eq!(in_force(&broker), json!({"metadata": 9, "peer": 5}));
     let session = app.call(broker.grpc(), async |mut api| {
         api.security.create_session(CreateSessionRequest {}).await
     });
     let signed_in = Login::default()
         .trusting(&key)
         .bearer(&session.unwrap().unwrap().into_inner().secret);
-    assert_eq!(in_force(&broker), json!({"metadata": 10, "peer": 4}));
+    assert_eq!(in_force(&broker), json!({"metadata": 10, "peer": 5}));
     assert_eq!(broker.terminate().code, Some(0));
 
     let mut broker = Broker::start_as(Plan {

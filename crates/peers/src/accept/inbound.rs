@@ -239,7 +239,7 @@ fn deliver(
 ) {
     let (kind, bytes) = (request.kind, request.payload_bytes());
     let slot = || match kind {
-        RequestKind::Heartbeat => replies.heartbeat_slot(number, bytes),
+        _ if kind.is_gathered() => replies.heartbeat_slot(number, bytes),
         RequestKind::Service | RequestKind::UrgentService => replies.bulk_slot(number, bytes),
         _ => replies.slot(number, bytes),
     };

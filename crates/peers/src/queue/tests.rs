@@ -1,6 +1,7 @@
 use bytes::Bytes;
 
 use super::*;
+use crate::RequestKind;
 
 const TO: ReplicaId = ReplicaId::new(1);
 const LIMIT: usize = 1 << 20;

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::pulse::{Contact, Ticket};
 use crate::raft::types::{RaftLogId, Vote};
 
-/// A replica without a Raft instance. All members vote, and every entry up to `last` is applied here.
+/// A replica without a Raft instance, or a resting leader. All members vote, and every entry up to `last` is applied here.
 pub(crate) struct Dormant {
     /// The last entry; of the leader's term. A [sole writer](crate::sole) appends after it.
     pub(crate) last: RaftLogId,
@@ -59,6 +59,15 @@ impl Dormant {
             DormantRole::Leads(_) => None,
             DormantRole::Follows(leader) => Some(leader),
         }
+    }
+
+    /// The followers that hold the whole log and were heard within `time`.
+    pub(super) fn level_within(&self, time: Duration) -> Vec<ReplicaId> {
+        let is_level =
+            |one: &&DormantPeer| one.matched() == Some(self.last) && one.was_heard_within(time);
+        (self.followers().iter().filter(is_level))
+            .map(|one| one.contact.replica)
+            .collect()
     }
 
     /// How many followers make a quorum with the leader.

@@ -90,7 +90,7 @@ impl Instances {
     }
 
     /// The leader's state, if no follower on a reachable broker needs anything.
-    fn dormant_leader(&self, raft: &Instance) -> Option<Dormant> {
+    pub(super) fn dormant_leader(&self, raft: &Instance) -> Option<Dormant> {
         let metrics = raft.data_metrics().borrow_watched().clone();
         let last = metrics.last_log?;
         let mut others = metrics.replication.clone()?;
@@ -168,7 +168,7 @@ impl Instances {
 
     /// Whether the instance has this vote and log, all of it applied and answered, and no change of members is under
     /// way.
-    fn is_idle(&self, raft: &Instance, vote: Vote, last: RaftLogId) -> bool {
+    pub(super) fn is_idle(&self, raft: &Instance, vote: Vote, last: RaftLogId) -> bool {
         let metrics = raft.metrics().borrow_watched().clone();
         let members = metrics.membership_config.membership();
         let shared = &self.shared;

@@ -18,6 +18,7 @@ use tokio_util::task::TaskTracker;
 use super::dormant::{Dormant, DormantRole};
 use super::lease::Replayed;
 use super::open::open_shared;
+use super::rest::RestGate;
 use super::uses::Uses;
 use super::{GroupContext, OpenGroupSpec};
 use crate::core_tasks::CoreTasks;
@@ -65,6 +66,7 @@ pub(crate) struct Instances {
     /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
     pub(super) uses: Uses,
+    pub(super) rest_gate: RestGate,
     /// Held while an instance starts or shuts down.
     pub(super) replacing: tokio::sync::Mutex<()>,
     /// Set once no new instance may start.
@@ -147,6 +149,7 @@ impl Instances {
             pulses,
             campaigns,
             replayed: Mutex::default(),
+            rest_gate: RestGate::default(),
             uses: Uses::new(matches!(current, InstanceState::Runs(_))),
             current: RwLock::new(current),
             changed: Notify::new(),

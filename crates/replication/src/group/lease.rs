@@ -29,7 +29,7 @@ const SILENT_TIMEOUTS_MAX: u32 = 3;
 
 /// A leader's state when it woke. Needed because openraft treats [replayed](crate::raft::replay) responses as fresh.
 pub(super) struct Replayed {
-    ended: RaftInstant,
+    ended: Option<RaftInstant>,
     before: Arc<Dormant>,
 }
 
@@ -105,16 +105,27 @@ impl Instances {
         broker.lost_for() >= Some(lease_of(self.pulses.settings.election_timeout))
     }
 
-    /// Records that the replay of `before` has just ended.
-    pub(super) fn record_replay(&self, before: Arc<Dormant>) {
-        let ended = RaftInstant::now();
+    /// Relies on `before`, and on no response, until [`Instances::end_replayed`].
+    pub(super) fn begin_replayed(&self, before: &Arc<Dormant>) {
+        let (ended, before) = (None, before.clone());
         *self.replayed.lock() = Some(Replayed { ended, before });
+    }
+
+    /// Records that the responses to later requests are real.
+    pub(super) fn end_replayed(&self, before: &Arc<Dormant>) {
+        if let Some(replayed) = &mut *self.replayed.lock()
+            && Arc::ptr_eq(&replayed.before, before)
+        {
+            replayed.ended.get_or_insert_with(RaftInstant::now);
+        }
     }
 
     /// The state to use instead of the response to a request sent at `sent`, if that response may have been replayed.
     fn replayed_at(&self, sent: RaftInstant) -> Option<Arc<Dormant>> {
         let replayed = self.replayed.lock();
-        let replayed = replayed.as_ref().filter(|replay| sent <= replay.ended)?;
+        let replayed = replayed
+            .as_ref()
+            .filter(|replay| replay.ended.is_none_or(|ended| sent <= ended))?;
         Some(replayed.before.clone())
     }
 
@@ -144,7 +155,7 @@ impl Instances {
     }
 
     /// Age of the newest request that a quorum has acknowledged.
-    fn quorum_silence(&self) -> Option<Duration> {
+    pub(crate) fn quorum_silence(&self) -> Option<Duration> {
         let raft = match self.state() {
             InstanceState::Hibernates(dormant) => return Some(dormant.confirmed_at()?.elapsed()),
             InstanceState::Runs(raft) => raft,

@@ -41,6 +41,11 @@ impl Uses {
         self.0.compare_exchange(0, CLOSED, free, closed).is_ok()
     }
 
+    /// Whether the instance is open and has no user.
+    pub(super) fn is_free(&self) -> bool {
+        self.0.load(Ordering::Acquire) == 0
+    }
+
     pub(super) fn open(&self) {
         self.0.fetch_and(!CLOSED, Ordering::AcqRel);
     }

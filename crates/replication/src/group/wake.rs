@@ -17,11 +17,13 @@ use crate::raft::ticks::FollowerPosition;
 type Started = Result<Arc<Instance>, OpenGroupError>;
 
 impl Instances {
-    /// The running instance; wakes a hibernating group first. Fails if the group has stopped or the instance does not
+    /// The running instance; wakes a resting or hibernating group first. Fails if the group has stopped or the instance does not
     /// start.
     pub(crate) async fn awake(self: &Arc<Self>) -> Result<InUse<'_>, OpenGroupError> {
         // A sole replica would otherwise shut the new instance down before this call has it.
         let _claim = self.uses.claim();
+        self.ticks.end_ticket();
+        self.rest_gate.open().await;
         loop {
             if let Some(in_use) = self.uses.of(|| self.current()) {
                 return Ok(in_use);
@@ -109,10 +111,9 @@ impl Instances {
 
     async fn start_leader(&self, dormant: &Arc<Dormant>) -> Started {
         let last = Some(dormant.last);
-        let known = dormant.followers().iter();
-        let known = known.filter(|one| one.matched() == last && one.was_heard_within(self.lease()));
-        let known: Vec<_> = known.map(|one| one.contact.replica).collect();
-        self.shared.replay.begin(dormant.last, known.clone());
+        let known = dormant.level_within(self.lease());
+        self.begin_replayed(dormant);
+        let replay = self.shared.replay.begin(dormant.last, known.clone());
         let started = self.start(StartRole::ResumesLeading).await;
         if let Ok(raft) = &started {
             let mut metrics = raft.data_metrics();
@@ -123,8 +124,8 @@ impl Instances {
             // After the timeout, the remaining probes go to the followers.
             let _ = timeout(self.lease() / 4, replayed).await;
         }
-        self.shared.replay.end();
-        self.record_replay(dormant.clone());
+        drop(replay);
+        self.end_replayed(dormant);
         started
     }
 }

@@ -1,4 +1,4 @@
-//! A hibernating leader asks its follower to hibernate too. The request is also a heartbeat.
+//! A leader asks its follower to hibernate or to rest. The request is also a heartbeat.
 
 use std::sync::Arc;
 
@@ -9,7 +9,8 @@ use tokio::time::timeout;
 
 use super::appends::Appends;
 use crate::group::Instances;
-use crate::raft::types::{Vote, to_raft};
+use crate::raft::ticks::FollowerPosition;
+use crate::raft::types::to_raft;
 use crate::raft::wire::{self, Append, Hibernate, Hibernated};
 
 /// Handles the request while the group's other requests wait. An error means that it does not count as a heartbeat.
@@ -17,24 +18,49 @@ pub(super) async fn answer(
     instances: &Arc<Instances>,
     appends: &mut Appends,
     from: ReplicaId,
-    head: &[u8],
+    request: &PeerRequest,
 ) -> Result<Hibernated, String> {
-    let asked = Hibernate::decode(head).filter(|asked| asked.leader == from);
+    let asked = Hibernate::decode(&request.head).filter(|asked| asked.leader == from);
     let asked = asked.ok_or("malformed request to hibernate, or not the sender's")?;
     instances.check_open().map_err(|error| error.to_string())?;
     appends.answer_all().await;
     if instances.shared.log.ends().last.map(to_raft) != Some(asked.last) {
         return Ok(Hibernated::Differs);
     }
-    let is_for_raft = instances.dormant_as(&asked).is_none();
+    let rests = request.kind == RequestKind::Rest;
+    let is_for_raft = rests || instances.dormant_as(&asked).is_none();
     if is_for_raft && !takes_heartbeat(instances, appends, &asked).await? {
         return Ok(Hibernated::Differs);
+    }
+    if rests {
+        return Ok(rest(instances, &asked));
     }
     match instances.hibernate_as_follower(asked).await {
         Some(true) => Ok(Hibernated::HoldsTicket),
         Some(false) => Ok(Hibernated::NotYet),
         None if is_for_raft => Ok(Hibernated::NotYet),
         None => Err("the group has just woken".to_owned()),
+    }
+}
+
+fn rest(instances: &Instances, asked: &Hibernate) -> Hibernated {
+    let (shared, last) = (&instances.shared, Some(asked.last));
+    let position = FollowerPosition {
+        vote: asked.vote(),
+        matched: last,
+        committed: last,
+    };
+    let takes = |ticket| instances.ticks.takes_ticket(position, ticket);
+    let is_held = shared.applied.read().position.last == last
+        && shared.newcomer.is_settled()
+        && shared
+            .saved_vote
+            .lock()
+            .is_none_or(|saved| saved == position.vote)
+        && (instances.pulses.contact(asked.leader).accept(asked.ticket)).is_some_and(takes);
+    match is_held {
+        true => Hibernated::HoldsTicket,
+        false => Hibernated::NotYet,
     }
 }
 
@@ -46,7 +72,7 @@ async fn takes_heartbeat(
 ) -> Result<bool, String> {
     let last = Some(asked.last);
     let heartbeat = Append {
-        vote: Vote::new_committed(*asked.last.leader_id, asked.leader.get()),
+        vote: asked.vote(),
         prev: last,
         committed: last,
         batches: Vec::new(),

@@ -43,6 +43,8 @@ pub(super) async fn vote(
     if !ask.leadership_transfer && dormant.is_some_and(|now| group.instances.holds_lease(&now)) {
         return reply.refuse("the group hibernates, and its leader's lease has not expired");
     }
+    // First, or a pulse could renew the lease after this check.
+    group.instances.ticks.end_ticket();
     let (leader, _) = group.leader();
     if !ask.leadership_transfer && leader.is_some_and(|it| group.instances.holds_repeated_lease(it))
     {

@@ -8,7 +8,6 @@ use peers::{PeerRequest, RequestKind};
 use tokio::time::{Instant, sleep};
 
 use crate::group::{Dormant, DormantPeer, Instances};
-use crate::pulse::TicketId;
 use crate::raft::wire::{Hibernate, Hibernated};
 
 /// Issues tickets again whenever they end, and wakes the group for a follower that needs Raft.
@@ -59,41 +58,44 @@ async fn loses_quorum(instances: &Instances, dormant: &Dormant) {
 
 /// Tries until the follower holds a ticket. False if it has another log or vote, or its version cannot hibernate.
 async fn issue(instances: &Instances, dormant: &Dormant, follower: &DormantPeer) -> bool {
-    while let Some(ticket) = follower.contact.issue().await {
-        let sent = Instant::now();
-        match ask(instances, dormant, follower, ticket.id()).await {
-            Some(Hibernated::Differs) => break,
-            Some(Hibernated::HoldsTicket) => {
-                follower.record_match(dormant.last, sent, Some(ticket));
-                return true;
-            }
-            Some(Hibernated::NotYet) => follower.record_match(dormant.last, sent, None),
-            None => {}
+    loop {
+        match offer(instances, RequestKind::Hibernate, dormant, follower).await {
+            Some(Hibernated::Differs) => return false,
+            Some(Hibernated::HoldsTicket) => return true,
+            Some(Hibernated::NotYet) | None => sleep(instances.ticks.heartbeat).await,
         }
-        drop(ticket);
-        sleep(instances.ticks.heartbeat).await;
     }
-    false
 }
 
-async fn ask(
+/// Asks a follower once to take a ticket, and records its answer.
+pub(super) async fn offer(
     instances: &Instances,
+    kind: RequestKind,
     dormant: &Dormant,
     follower: &DormantPeer,
-    ticket: TicketId,
 ) -> Option<Hibernated> {
+    let Some(ticket) = follower.contact.issue().await else {
+        return Some(Hibernated::Differs);
+    };
+    let sent = Instant::now();
     let asked = Hibernate {
-        ticket,
+        ticket: ticket.id(),
         leader: dormant.leader,
         last: dormant.last,
     };
     let request = PeerRequest {
         group: instances.group(),
-        kind: RequestKind::Hibernate,
+        kind,
         head: asked.encode(),
         entries: Vec::new(),
     };
     let (to, timeout) = (follower.contact.replica, instances.election_timeout / 2);
     let replied = instances.peers().call(to, request, timeout).await.ok()?;
-    Hibernated::decode(&replied.await.ok()?.head)
+    let answer = Hibernated::decode(&replied.await.ok()?.head)?;
+    match answer {
+        Hibernated::HoldsTicket => follower.record_match(dormant.last, sent, Some(ticket)),
+        Hibernated::NotYet => follower.record_match(dormant.last, sent, None),
+        Hibernated::Differs => {}
+    }
+    Some(answer)
 }

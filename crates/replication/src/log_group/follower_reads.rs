@@ -95,7 +95,8 @@ impl LogGroup {
             Some(dormant) => dormant.followed().and_then(|leader| leader.heard()),
             None => {
                 let applied = shared.applied.read().position.last;
-                shared.follower_reads.commits.lock().current_at(applied)
+                let told = shared.follower_reads.commits.lock().current_at(applied);
+                told.max(group.instances.ticks.pulsed_at())
             }
         };
         current_at.is_some_and(|at| at.elapsed() < group.instances.lease())

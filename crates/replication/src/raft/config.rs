@@ -54,8 +54,6 @@ fn config(settings: &ReplicationSettings) -> Config {
         heartbeat_min_interval: (2 * heartbeat <= third).then_some(heartbeat / 2),
         election_timeout_min: third,
         election_timeout_max: lease,
-        // A leader that can send but not receive must stop its heartbeats, or no other is elected.
-        quorum_loss_probe_interval: Some(lease.saturating_mul(3)),
         max_payload_entries: APPEND_ENTRIES_MAX,
         // A snapshot waits for a sync, on a disk that may be slow.
         install_snapshot_timeout: 10_000,

@@ -2,7 +2,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -46,6 +46,7 @@ pub(crate) struct Network {
     not_sent_below: Arc<AtomicU64>,
     settled: Arc<SettledReplicas>,
     replay: Arc<Replay>,
+    is_silenced: Arc<AtomicBool>,
     unsent: Arc<UnsentEntries>,
     follower_reads: Arc<FollowerReads>,
 }
@@ -58,6 +59,7 @@ impl Network {
             not_sent_below: shared.not_sent_below.clone(),
             settled: shared.settled.clone(),
             replay: shared.replay.clone(),
+            is_silenced: shared.is_silenced.clone(),
             unsent: shared.unsent.clone(),
             follower_reads: shared.follower_reads.clone(),
         }
@@ -72,9 +74,10 @@ impl Network {
                 not_sent_below: self.not_sent_below.clone(),
                 settled: self.settled.clone(),
                 replay: self.replay.clone(),
+                is_silenced: self.is_silenced.clone(),
                 unsent: self.unsent.clone(),
                 follower_reads: self.follower_reads.clone(),
-                missed: Arc::default(),
+                missed: AtomicU64::default(),
             },
             appends,
             acknowledged: None,
@@ -96,7 +99,6 @@ impl RaftNetworkFactory<Types> for Network {
 }
 
 /// One group's link to one replica.
-#[derive(Clone)]
 pub(super) struct ReplicaLink {
     group: GroupId,
     peers: Arc<dyn Peers>,
@@ -104,10 +106,11 @@ pub(super) struct ReplicaLink {
     not_sent_below: Arc<AtomicU64>,
     pub(super) settled: Arc<SettledReplicas>,
     pub(super) replay: Arc<Replay>,
+    is_silenced: Arc<AtomicBool>,
     pub(super) unsent: Arc<UnsentEntries>,
     pub(super) follower_reads: Arc<FollowerReads>,
     /// One past the index of the acknowledged entry that the replica was last found to lack.
-    missed: Arc<AtomicU64>,
+    missed: AtomicU64,
 }
 
 impl ReplicaLink {
@@ -144,6 +147,10 @@ impl ReplicaLink {
     ) -> Result<PeerReply, Unreachable<Types>> {
         let called = async { self.send(kind, message, timeout).await?.await };
         called.await.map_err(unreachable)
+    }
+
+    pub(super) fn is_silenced(&self) -> bool {
+        self.is_silenced.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_of_a_log(&self) -> bool {
@@ -214,9 +221,8 @@ impl RaftNetworkV2<Types> for ReplicaClient {
             RequestKind::Heartbeat => option.hard_ttl(),
             _ => APPEND_TIMEOUT,
         };
-        let link = self.link.clone();
         let pipeline = Pipeline::new(
-            link,
+            &self.link,
             self.appends,
             timeout,
             input,

@@ -29,7 +29,7 @@ type PipelineResult = Result<StreamAppendResult<Types>, RPCError<Types>>;
 
 /// Answers to a stream of requests. It ends with the first one that is not plain success.
 pub(super) struct Pipeline<'s, S> {
-    link: ReplicaLink,
+    link: &'s ReplicaLink,
     kind: RequestKind,
     timeout: Duration,
     /// `None` once there are no more.
@@ -62,7 +62,7 @@ where
     S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
 {
     pub(super) fn new(
-        link: ReplicaLink,
+        link: &'s ReplicaLink,
         kind: RequestKind,
         timeout: Duration,
         input: S,
@@ -148,8 +148,11 @@ where
             last,
             bytes: 0,
         };
-        if self.kind == RequestKind::Append && self.link.replay.answers(self.link.to, last) {
+        if self.link.replay.answers(self.link.to, last) {
             return self.replay(sent);
+        }
+        if self.kind == RequestKind::Heartbeat && self.link.is_silenced() {
+            return self.fail("this leader has lost its quorum");
         }
         let whole = request
             .entries
@@ -179,7 +182,7 @@ where
         self.leaving = Some((sent, called));
     }
 
-    /// Answers a request as the follower did before the group hibernated.
+    /// Answers a request as the follower did before the group hibernated or rested.
     fn replay(&mut self, sent: SentAppend) {
         let reply = PeerReply::of_head(wire::encode_appended(&Appended {
             is_settled: self.link.settled.is_settled(self.link.to, sent.term),

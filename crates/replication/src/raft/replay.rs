@@ -1,4 +1,4 @@
-//! Replays to a waking leader's instance what its followers acknowledged before hibernation.
+//! Replays to a waking leader's instance what its followers acknowledged before it hibernated or rested.
 //!
 //! openraft starts with no follower progress. It refuses proposals until a quorum responds, and bisects for each
 //! follower's log end, at one disk read and round trip per step. During a replay these probes carry no data and are
@@ -13,15 +13,21 @@ use super::types::RaftLogId;
 #[derive(Default)]
 pub(crate) struct Replay(Mutex<Option<(RaftLogId, Vec<ReplicaId>)>>);
 
-impl Replay {
-    /// The followers have acknowledged the log up to `last`. Nothing may be asked of the instance before
-    /// [`Replay::end`].
-    pub(crate) fn begin(&self, last: RaftLogId, followers: Vec<ReplicaId>) {
-        *self.0.lock() = Some((last, followers));
-    }
+/// Ends a replay.
+#[must_use]
+pub(crate) struct ReplayGuard<'a>(&'a Replay);
 
-    pub(crate) fn end(&self) {
-        *self.0.lock() = None;
+impl Drop for ReplayGuard<'_> {
+    fn drop(&mut self) {
+        *self.0.0.lock() = None;
+    }
+}
+
+impl Replay {
+    /// The followers have acknowledged the log up to `last`. Nothing may be asked of the instance meanwhile.
+    pub(crate) fn begin(&self, last: RaftLogId, followers: Vec<ReplicaId>) -> ReplayGuard<'_> {
+        *self.0.lock() = Some((last, followers));
+        ReplayGuard(self)
     }
 
     pub(super) fn is_on(&self) -> bool {

@@ -69,6 +69,13 @@ pub(crate) struct AckResponder<T> {
 }
 
 impl AckResponder<ClientWriteResult<Types>> {
+    /// For a proposal that was never submitted.
+    pub(crate) fn refuse(mut self) {
+        if let Some(position) = self.position.take() {
+            self.waiting.answer(position, WriteOutcome::NotLeader(None));
+        }
+    }
+
     pub(crate) fn new(waiting: Arc<PendingProposals>, position: ProposalPosition) -> Self {
         Self {
             waiting,

@@ -96,6 +96,8 @@ pub(crate) struct GroupShared {
     /// As a leader: which of the others are no newcomers.
     pub(crate) settled: Arc<SettledReplicas>,
     pub(crate) replay: Arc<Replay>,
+    /// Whether this leader sends no heartbeat, not even for a read, so that another can be elected.
+    pub(crate) is_silenced: Arc<AtomicBool>,
     pub(crate) follower_reads: Arc<FollowerReads>,
     pub(crate) unsent: Arc<UnsentEntries>,
     /// Entries below this index are no longer sent; followers that lack them get the snapshot.
@@ -176,6 +178,7 @@ impl GroupShared {
             newcomer: Arc::new(newcomer),
             settled: Arc::default(),
             replay: Arc::default(),
+            is_silenced: Arc::default(),
             follower_reads: Arc::default(),
             unsent: Arc::default(),
             not_sent_below: Arc::default(),

@@ -1,12 +1,12 @@
 //! Election and heartbeat timers.
 //!
 //! openraft checks both on every tick, five times per heartbeat, which adds up to thousands of ticks per second for
-//! hundreds of groups. So ticks are disabled on a leader, whose heartbeats are triggered here, and on a follower in
+//! hundreds of groups. So ticks are disabled on a leader, whose keeper triggers its heartbeats, and on a follower in
 //! contact with its leader. A follower's ticks resume well before the lease ends; openraft then sees the same last
 //! request time, and stands for election no later. (If the target of a leadership transfer fails, it could have stood
 //! up to a sixth of a timeout earlier.)
 //!
-//! A quiet group's heartbeats repeat the last one. A follower answers those without openraft, whose lease then seems to
+//! A quiet group's heartbeats repeat the last one, or pulses replace them. openraft sees neither, and its lease seems to
 //! end. So this module keeps the lease, and resumes the ticks only when an election is due. A leadership transfer
 //! does not shorten that wait, so a quiet group whose heir fails elects after a whole timeout.
 
@@ -14,11 +14,11 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep};
 
 use super::types::{RaftLogId, Vote};
 use crate::process;
-use crate::pulse::BeatGrid;
+use crate::pulse::Ticket;
 use crate::settings::ReplicationSettings;
 
 /// The clock of one group's instances.
@@ -45,6 +45,10 @@ struct LeaderContact {
     /// `None` unless [`Ticks::follow`] runs.
     accepted: Option<FollowerPosition>,
     follows: bool,
+    /// Held while the group rests.
+    ticket: Option<Ticket>,
+    /// The last renewal of the tickets that have ended.
+    pulsed: Option<Instant>,
 }
 
 impl Ticks {
@@ -59,6 +63,7 @@ impl Ticks {
     /// Records an accepted leader request that arrived at `at`. Heartbeats may repeat `position` from now on.
     pub(crate) fn heard(&self, at: Instant, position: Option<FollowerPosition>) {
         let mut contact = self.contact.lock();
+        contact.end_ticket();
         contact.heard = contact.heard.max(Some(at));
         contact.accepted = position.filter(|_| contact.follows);
     }
@@ -74,10 +79,13 @@ impl Ticks {
         takes
     }
 
-    /// The leader's last heartbeat, if openraft has not seen it.
+    /// The leader's last heartbeat or pulse, if openraft has not seen it.
     pub(crate) fn repeated_at(&self) -> Option<Instant> {
         let contact = self.contact.lock();
-        contact.repeated.filter(|at| Some(*at) > contact.heard)
+        contact
+            .repeated
+            .max(contact.pulsed_at())
+            .filter(|at| Some(*at) > contact.heard)
     }
 
     /// Time since the last contact with the leader; `Duration::MAX` if there was none.
@@ -85,15 +93,22 @@ impl Ticks {
         self.contact.lock().silence()
     }
 
-    /// Triggers a leader's heartbeats.
-    pub(crate) async fn lead<F: Future>(&self, grid: BeatGrid, beat: impl Fn() -> F) -> Infallible {
-        // Spreads groups with stretched intervals over the grid.
-        let mut pause = part_of(self.heartbeat);
-        loop {
-            beat().await;
-            sleep_until(grid.within(pause)).await;
-            pause = self.heartbeat;
-        }
+    /// Lets pulses renew the lease, unless another request was accepted after `position`.
+    pub(crate) fn takes_ticket(&self, position: FollowerPosition, ticket: Ticket) -> bool {
+        let mut contact = self.contact.lock();
+        contact.end_ticket();
+        contact.ticket = Some(ticket).filter(|_| contact.accepted == Some(position));
+        contact.ticket.is_some()
+    }
+
+    /// A ticket confirms the leader, so it must end before this replica votes or stands.
+    pub(crate) fn end_ticket(&self) {
+        self.contact.lock().end_ticket();
+    }
+
+    /// The last pulse of a resting leader. This follower had then applied the whole log.
+    pub(crate) fn pulsed_at(&self) -> Option<Instant> {
+        self.contact.lock().pulsed_at()
     }
 
     /// Lets the clock of a follower tick, by `tick`, only while its leader is silent.
@@ -112,6 +127,9 @@ impl Ticks {
                 Some(_) => timeout + jitter,
             };
             let ticks = silence >= quiet;
+            if ticks {
+                self.end_ticket();
+            }
             tick(ticks);
             sleep(if ticks { timeout / 2 } else { quiet - silence }).await;
         }
@@ -119,9 +137,20 @@ impl Ticks {
 }
 
 impl LeaderContact {
+    fn pulsed_at(&self) -> Option<Instant> {
+        self.pulsed.max(self.ticket.as_ref().map(Ticket::renewed))
+    }
+
+    fn end_ticket(&mut self) {
+        self.pulsed = self
+            .pulsed
+            .max(self.ticket.take().map(|ticket| ticket.end()));
+    }
+
     fn silence(&self) -> Duration {
         self.heard
             .max(self.repeated)
+            .max(self.pulsed_at())
             .map_or(Duration::MAX, |at| at.elapsed())
     }
 }
@@ -132,34 +161,22 @@ impl Drop for FollowGuard<'_> {
     fn drop(&mut self) {
         let mut contact = self.0.contact.lock();
         (contact.follows, contact.accepted) = (false, None);
+        contact.end_ticket();
     }
 }
 
-fn part_of(time: Duration) -> Duration {
+/// A random part.
+pub(crate) fn part_of(time: Duration) -> Duration {
     time * (process::random_u64() % 1000) as u32 / 1000
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+    use std::sync::atomic::{AtomicBool, Ordering};
 
     use model::ReplicaId;
 
     use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn a_leader_beats_at_its_interval() {
-        let settings = ReplicationSettings::new(ReplicaId::new(0));
-        let (ticks, beats) = (Ticks::new(&settings), AtomicU32::new(0));
-        let beat = async || beats.fetch_add(1, Ordering::Relaxed);
-        let lead = tokio::time::timeout(
-            settings.heartbeat_interval * 10,
-            ticks.lead(BeatGrid::new(settings.heartbeat_interval), beat),
-        );
-        assert!(lead.await.is_err());
-        let beats = beats.load(Ordering::Relaxed);
-        assert!((10..=11).contains(&beats), "{beats}");
-    }
 
     #[tokio::test(start_paused = true)]
     async fn a_followers_clock_stands_still_while_its_leader_is_heard_and_ticks_before_its_lease_is_over()

@@ -275,6 +275,10 @@ pub(crate) struct Hibernate {
 }
 
 impl Hibernate {
+    pub(crate) fn vote(&self) -> Vote {
+        Vote::new_committed(*self.last.leader_id, self.leader.get())
+    }
+
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = BytesMut::new();
         bytes.put_u8(VERSION);

@@ -1,4 +1,4 @@
-//! Groups that are awake and not written to, so that their heartbeats repeat.
+//! Groups that are awake and not written to, so that they rest or their heartbeats repeat.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,24 +12,41 @@ use crate::trio::{Cluster, calm};
 
 type SeenRequests = Arc<Mutex<Vec<PeerRequest>>>;
 
-/// Three replicas, their leader, and what the next replica receives. Its heartbeats have repeated for longer than a lease.
-async fn quiet() -> (Cluster, u64, SeenRequests) {
+/// Three replicas, their leader, and what the next replica receives. Nothing was written for longer than a lease.
+/// Unless it `rests`, the followers refuse their tickets, as older versions do.
+async fn quiet(rests: bool) -> (Cluster, u64, SeenRequests) {
     let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), |settings| {
         calm(settings);
         settings.hibernate_after = Duration::from_secs(3600);
     })
     .await;
+    let (leader, seen) = (cluster.leader().await, SeenRequests::default());
+    record(&cluster, leader, &seen, rests);
     cluster.produce(stamped(5, 0, 0, 1)).await;
     cluster.caught_up(1).await;
-    let (leader, seen) = (cluster.leader().await, SeenRequests::default());
+    match rests {
+        true => only_pulses(&seen).await,
+        false => until(|| of_kind(&seen, RequestKind::Heartbeat).len() > 30).await,
+    }
+    (cluster, leader, seen)
+}
+
+fn record(cluster: &Cluster, leader: u64, seen: &SeenRequests, rests: bool) {
     let noted = seen.clone();
     cluster.network.alter(move |_, to, request| {
+        if request.kind == RequestKind::Rest && !rests {
+            request.head.clear();
+        }
         noted
             .lock()
             .extend((to.get() == (leader + 1) % 3).then(|| request.clone()));
     });
-    until(|| of_kind(&seen, RequestKind::Heartbeat).len() > 30).await;
-    (cluster, leader, seen)
+}
+
+/// Waits for so many pulses in a row, of both other replicas, that a lease has passed.
+async fn only_pulses(seen: &SeenRequests) {
+    let is_pulse = |it: &&PeerRequest| it.kind == RequestKind::Pulse;
+    until(|| seen.lock().iter().rev().take_while(is_pulse).count() > 60).await;
 }
 
 fn of_kind(seen: &SeenRequests, kind: RequestKind) -> Vec<PeerRequest> {
@@ -42,7 +59,7 @@ fn of_kind(seen: &SeenRequests, kind: RequestKind) -> Vec<PeerRequest> {
 
 #[tokio::test]
 async fn a_repeated_heartbeat_is_answered_without_the_groups_core_unless_an_append_waits() {
-    let (cluster, leader, seen) = quiet().await;
+    let (cluster, leader, seen) = quiet(false).await;
     let follower = (leader + 1) % 3;
     let heartbeat = of_kind(&seen, RequestKind::Heartbeat).pop().unwrap();
     let repeat = || cluster.network.send(leader, follower, heartbeat.clone());
@@ -65,15 +82,73 @@ async fn a_repeated_heartbeat_is_answered_without_the_groups_core_unless_an_appe
 }
 
 #[tokio::test]
-async fn repeated_heartbeats_keep_a_follower_from_voting() {
-    let (cluster, leader, seen) = quiet().await;
+async fn repeated_heartbeats_and_pulses_keep_a_follower_from_voting() {
+    let (cluster, leader, seen) = quiet(false).await;
     let term = cluster.group(leader).status().term;
     cluster.network.cut(leader, (leader + 2) % 3);
     let count = |kind| of_kind(&seen, kind).len();
     until(|| count(RequestKind::PreVote) + count(RequestKind::Vote) >= 2).await;
     assert_eq!(count(RequestKind::Vote), 0);
     assert!((0..3).all(|one| cluster.group(one).status().term == term));
+    let pre_vote = of_kind(&seen, RequestKind::PreVote).remove(0);
+    cluster.network.heal();
+    record(&cluster, leader, &seen, true);
+    only_pulses(&seen).await;
+    let asked = cluster
+        .network
+        .send((leader + 2) % 3, (leader + 1) % 3, pre_vote);
+    assert!(asked.await.unwrap_err().to_string().contains("lease"));
     cluster.cut_off(leader);
     cluster.successor_of(leader).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_resting_group_serves_and_takes_batches_in_order_without_a_heartbeat() {
+    let (cluster, leader, seen) = quiet(true).await;
+    let (group, term) = (cluster.group(leader), cluster.group(leader).status().term);
+    assert!(group.runs_raft() && group.is_confirmed());
+    assert_eq!(group.status().in_sync.len(), 3);
+    assert!(cluster.group((leader + 1) % 3).is_current_follower());
+    seen.lock().clear();
+    let mut proposed = Vec::new();
+    for sequence in 1..200 {
+        proposed.push(cluster.propose(leader, stamped(5, 0, sequence, 1)).await);
+    }
+    until(|| proposed.iter().all(|it| it.outcome().is_some())).await;
+    assert!(proposed.iter().all(|it| it.is_acknowledged()));
+    let first = (seen.lock().iter().map(|it| it.kind)).find(|it| *it != RequestKind::Pulse);
+    assert_eq!(first, Some(RequestKind::Append));
+    only_pulses(&seen).await;
+    assert_eq!(group.latest().await.unwrap().get(), 200);
+    assert_eq!(group.status().term, term);
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn the_end_of_a_rest_neither_confirms_a_read_nor_extends_the_lease() {
+    let (cluster, old, _) = quiet(true).await;
+    cluster.cut_off(old);
+    let cut = std::time::Instant::now();
+    assert!(cluster.group(old).latest().await.is_err());
+    let (since_cut, followers) = (Some(cut.elapsed()), cluster.group(old).followers());
+    assert!(followers.iter().all(|it| it.silent_for >= since_cut));
+    cluster.successor_of(old).await;
+    assert!(!cluster.group(old).is_confirmed());
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_resting_leader_hands_over_and_its_heir_outlives_a_followers_restart() {
+    let (mut cluster, old, seen) = quiet(true).await;
+    let (follower, heir) = ((old + 1) % 3, (old + 2) % 3);
+    cluster.hand_over(heir).await;
+    only_pulses(&seen).await;
+    let term = cluster.group(heir).status().term;
+    cluster.crash(follower).await;
+    cluster.start(follower).await;
+    cluster.caught_up(1).await;
+    assert_eq!(cluster.produce(stamped(5, 0, 1, 1)).await, 1);
+    assert_eq!(cluster.group(heir).status().term, term);
     cluster.stop_all().await;
 }

@@ -220,14 +220,18 @@ async fn a_follower_that_is_saving_a_vote_repeats_no_answer_to_its_leader() {
     until(|| serving().is_some()).await;
     let (leader, (_, _, group)) = serving().unwrap();
     let heir = ReplicaId::new((leader.get() + 1) % 3);
-    append(group, batch("before", 1)).await;
     let seen = Arc::new(Mutex::new(Vec::new()));
     let noted = seen.clone();
     network.alter(move |_, to, request| {
+        if request.kind == RequestKind::Rest {
+            request.head.clear();
+        }
         noted.lock().extend(
             (to == heir && request.kind == RequestKind::Heartbeat).then(|| request.clone()),
         );
     });
+    append(group, batch("before", 1)).await;
+    seen.lock().clear();
     until(|| seen.lock().len() > 3).await;
     let is_repeated = || {
         let heartbeat = seen.lock().last().unwrap().clone();

@@ -20,7 +20,7 @@ use super::harness::{id, simulated};
 async fn a_follower_that_needs_the_snapshot_pins_no_entries_despite_late_answers() {
     let store = simulated(&SimulatedDisk::new(1), Durability::Fsync);
     let shared = &store.shared;
-    shared.replay.begin(id(1, 1), vec![ReplicaId::new(1)]);
+    let _replay = shared.replay.begin(id(1, 1), vec![ReplicaId::new(1)]);
     shared.not_sent_below.store(5, Ordering::Release);
     let requests =
         [vec![], vec![RaftLogEntry::new_blank(id(1, 2))]].map(|entries| AppendEntriesRequest {

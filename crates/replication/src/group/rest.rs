@@ -1,0 +1,165 @@
+//! A quiet partition *rests*: its Raft instances stay, and [pulses](crate::pulse) replace their heartbeats.
+//!
+//! The leader's instance sees no pulse, so its lease seems to end, and it would refuse proposals. Before anything is
+//! asked of it, one heartbeat is [answered locally](crate::raft::replay). That answer never confirms a read, and never
+//! extends the [real lease](super::lease).
+
+use std::mem;
+use std::sync::Arc;
+
+use futures_util::future::{OptionFuture, select_all};
+use openraft::Instant as _;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::metrics::RaftDataMetrics;
+use openraft::raft::ClientWriteResult;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use super::{Dormant, Instance, Instances};
+use crate::raft::proposal::Proposal;
+use crate::raft::responder::AckResponder;
+use crate::raft::types::{CommittedTerm, Types};
+
+/// A proposal for an instance. Dropping it reports an unknown outcome.
+pub(super) struct RaftWrite {
+    pub(super) term: u64,
+    pub(super) proposal: Proposal,
+    pub(super) responder: AckResponder<ClientWriteResult<Types>>,
+}
+
+/// Keeps an instance's users from it while it rests.
+#[derive(Default)]
+pub(super) struct RestGate {
+    /// `None` unless the leader rests.
+    waiting: Mutex<Option<RestWaiters>>,
+    opened: Notify,
+}
+
+struct RestWaiters {
+    /// Users end its tickets themselves, so that a leader whose core hangs is replaced.
+    quiet: Arc<Dormant>,
+    writes: Vec<RaftWrite>,
+}
+
+/// Ends a rest, also one that is cancelled.
+struct RestGuard<'a>(&'a Instances, &'a Arc<Dormant>);
+
+impl RaftWrite {
+    pub(super) async fn submit(self, raft: &Instance) {
+        let write = raft
+            .write(self.proposal)
+            .with_leader(CommittedTerm::new(self.term));
+        // A stopped instance drops the responder.
+        let _ = write.responder(self.responder).await;
+    }
+}
+
+impl RestGate {
+    /// Has a resting leader submit the write, so that a request for many partitions waits for none. Otherwise returns it.
+    /// The caller has claimed the instance.
+    pub(super) fn pass(&self, write: RaftWrite) -> Option<RaftWrite> {
+        match &mut *self.waiting.lock() {
+            None => return Some(write),
+            Some(waiting) => {
+                waiting.quiet.end_tickets();
+                waiting.writes.push(write);
+            }
+        }
+        None
+    }
+
+    /// Ends the rest, if there is one. The caller has claimed the instance.
+    pub(super) async fn open(&self) {
+        loop {
+            let opened = self.opened.notified();
+            match &*self.waiting.lock() {
+                None => return,
+                Some(waiting) => waiting.quiet.end_tickets(),
+            }
+            opened.await;
+        }
+    }
+
+    /// Opens the gate once no write is left, so that none is overtaken.
+    fn take_writes(&self) -> Option<Vec<RaftWrite>> {
+        let mut waiting = self.waiting.lock();
+        waiting.take_if(|it| it.writes.is_empty());
+        waiting.as_mut().map(|it| mem::take(&mut it.writes))
+    }
+}
+
+impl Instances {
+    /// The leader's state, if all is committed and every follower has it.
+    pub(crate) fn quiet_leader(&self, raft: &Instance) -> Option<Dormant> {
+        let quiet = self.dormant_leader(raft)?;
+        let is_level = (quiet.followers().iter())
+            .all(|one| one.contact.has_session() && one.matched() == Some(quiet.last));
+        (is_level && !quiet.followers().is_empty() && self.is_unused(raft, &quiet)).then_some(quiet)
+    }
+
+    /// Rests until the instance is needed or a ticket of `quiet` ends. Returns whether proposals have ended the rest.
+    pub(crate) async fn rest(&self, raft: &Instance, quiet: &Arc<Dormant>) -> bool {
+        {
+            // Users claim the instance before they take this lock.
+            let mut waiting = self.rest_gate.waiting.lock();
+            if !self.is_unused(raft, quiet) {
+                return false;
+            }
+            *waiting = Some(RestWaiters {
+                quiet: quiet.clone(),
+                writes: Vec::new(),
+            });
+        }
+        let _rests = RestGuard(self, quiet);
+        self.begin_replayed(quiet);
+        let tickets =
+            (quiet.followers().iter()).map(|one| Box::pin(OptionFuture::from(one.ticket_ends())));
+        select_all(tickets).await;
+        quiet.end_tickets();
+        self.renew_raft_lease(raft, quiet).await;
+        self.end_replayed(quiet);
+        let mut has_written = false;
+        while let Some(writes) = self.rest_gate.take_writes() {
+            has_written = true;
+            for write in writes {
+                write.submit(raft).await;
+            }
+        }
+        has_written
+    }
+
+    fn is_unused(&self, raft: &Instance, quiet: &Dormant) -> bool {
+        self.uses.is_free() && self.is_idle(raft, quiet.vote(), quiet.last)
+    }
+
+    async fn renew_raft_lease(&self, raft: &Instance, quiet: &Dormant) {
+        let is_fresh = |now: &RaftDataMetrics<Types>| {
+            (now.last_quorum_acked).is_some_and(|at| at.elapsed() < self.lease() / 2)
+        };
+        let mut metrics = raft.data_metrics();
+        if is_fresh(&metrics.borrow_watched()) || !self.holds_lease(quiet) {
+            return;
+        }
+        let _replay = self
+            .shared
+            .replay
+            .begin(quiet.last, quiet.level_within(self.lease()));
+        // The keeper reports an instance that has stopped.
+        let _ = raft.trigger().heartbeat().await;
+        let _ = timeout(self.lease() / 4, metrics.wait_until(is_fresh)).await;
+    }
+}
+
+impl Drop for RestGuard<'_> {
+    fn drop(&mut self) {
+        let Self(instances, quiet) = self;
+        quiet.end_tickets();
+        instances.end_replayed(quiet);
+        let unsent = instances.rest_gate.waiting.lock().take();
+        for write in unsent.into_iter().flat_map(|it| it.writes) {
+            write.responder.refuse();
+        }
+        instances.rest_gate.opened.notify_waiters();
+    }
+}

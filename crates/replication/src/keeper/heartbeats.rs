@@ -1,0 +1,97 @@
+//! A leader's heartbeats. A quiet partition rests instead, and a leader without a quorum falls silent.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use model::GroupId;
+use peers::RequestKind;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::tickets;
+use crate::group::{Dormant, Instance, Instances};
+use crate::raft::ticks::part_of;
+use crate::raft::wire::Hibernated;
+
+/// After a follower has not taken its ticket, the group does not try to rest for this many heartbeats.
+const RESTLESS_BEATS: u32 = 10;
+
+/// Without a quorum, silence and heartbeats alternate in phases of this many leases: enough for an election.
+const PHASE_LEASES: u32 = 3;
+
+pub(super) async fn send(
+    instances: &Instances,
+    raft: &Instance,
+    is_only_voter: bool,
+) -> Infallible {
+    let (began, interval) = (Instant::now(), instances.ticks.heartbeat);
+    let silenced = SilenceGuard(&instances.shared.is_silenced);
+    let is_partition = matches!(instances.group(), GroupId::Log { .. });
+    let mut rests_from = began + interval;
+    // Spreads groups with stretched intervals over the grid.
+    let mut pause = part_of(interval);
+    let unconfirmed = || {
+        began
+            .elapsed()
+            .min(instances.quorum_silence().unwrap_or(Duration::MAX))
+    };
+    loop {
+        let mut has_written = false;
+        if is_partition
+            && rests_from <= Instant::now()
+            && unconfirmed() >= interval / 2
+            && let Some(quiet) = instances.quiet_leader(raft).map(Arc::new)
+        {
+            match Box::pin(timeout(interval, issue_tickets(instances, &quiet))).await {
+                Ok(true) => has_written = Box::pin(instances.rest(raft, &quiet)).await,
+                _ => rests_from = Instant::now() + interval * RESTLESS_BEATS,
+            }
+        }
+        let is_silent = !is_only_voter && is_silent_after(unconfirmed(), instances.lease());
+        silenced.0.store(is_silent, Ordering::Relaxed);
+        if !is_silent && !has_written {
+            // openraft skips it right after an answer, also a local one. The keeper reports a stopped instance.
+            let _ = raft.trigger().heartbeat().await;
+        }
+        sleep_until(instances.pulses.grid.within(pause)).await;
+        pause = interval;
+    }
+}
+
+/// A leader that can send but not receive must stop its heartbeats, or no other is elected. openraft's own rule would
+/// take a rest for the loss of the quorum.
+fn is_silent_after(unconfirmed: Duration, lease: Duration) -> bool {
+    let phase = (lease * PHASE_LEASES).as_nanos().max(1);
+    (unconfirmed.checked_sub(lease)).is_some_and(|over| (over.as_nanos() / phase).is_multiple_of(2))
+}
+
+/// Whether every follower holds one.
+async fn issue_tickets(instances: &Instances, quiet: &Dormant) -> bool {
+    let asked = (quiet.followers().iter())
+        .map(|one| tickets::offer(instances, RequestKind::Rest, quiet, one));
+    (join_all(asked).await.iter()).all(|answer| matches!(answer, Some(Hibernated::HoldsTicket)))
+}
+
+/// Ends the silence with the leadership.
+struct SilenceGuard<'a>(&'a AtomicBool);
+
+impl Drop for SilenceGuard<'_> {
+    fn drop(&mut self) {
+        self.0.store(false, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silence_begins_when_the_lease_ends_and_alternates_with_heartbeats() {
+        let is_silent =
+            |millis| is_silent_after(Duration::from_millis(millis), Duration::from_millis(400));
+        assert_eq!([0, 399, 1_600, 2_799].map(is_silent), [false; 4]);
+        assert_eq!([400, 1_599, 2_800].map(is_silent), [true; 3]);
+    }
+}
