@@ -77,6 +77,7 @@ impl QueueService {
             match write.stored() {
                 Err(QueueError::Deleted { .. }) => missed.push(Publication {
                     queues: self.successors(&queues)?,
+                    is_transient: false,
                     ..publication.clone()
                 }),
                 stored => stored?,

@@ -227,7 +227,7 @@ impl RaftGroup {
     pub(crate) async fn write(&self, term: u64, proposal: Proposal, proposer: Proposer) {
         let mut offered = (proposal, proposer);
         let raft = loop {
-            let Some([returned]) = self.instances.sole.offer(term, [offered]) else {
+            let Some([returned]) = self.instances.sole.offer(term, [offered], false) else {
                 return;
             };
             offered = returned;
@@ -361,11 +361,12 @@ impl GroupOccupant for RaftGroup {
 }
 
 impl RaftGroup {
-    /// Syncs a `page-cache` log, so that a power cut after a clean shutdown loses nothing.
+    /// Syncs a `page-cache` log or transient entries, so that a power cut after a clean shutdown loses nothing.
     async fn sync_what_is_acknowledged(&self) {
         let log = self.shared.log.clone();
         let ends = log.ends();
-        let is_lax = log.settings().durability == Durability::PageCache;
+        let is_lax =
+            log.settings().durability == Durability::PageCache || self.shared.has_attached();
         if !is_lax || ends.durable_index == ends.end_index || log.failed().is_some() {
             return;
         }

@@ -47,6 +47,8 @@ struct SoleInbox {
     is_open: bool,
     term: u64,
     proposals: Vec<(Proposal, Proposer)>,
+    /// Whether none of them needs a sync.
+    are_transient: bool,
     /// Accepted proposals without an outcome, here or in the log.
     unanswered: usize,
     /// The end of the entries that the log has acknowledged.
@@ -86,11 +88,13 @@ impl SoleWriter {
     }
 
     /// Accepts proposals as adjacent entries; each proposer then gets an outcome. Returns them if the writer is closed.
+    /// Transient ones may be committed without a sync.
     #[must_use]
     pub(crate) fn offer<P: IntoIterator<Item = (Proposal, Proposer)>>(
         self: &Arc<Self>,
         term: u64,
         proposals: P,
+        is_transient: bool,
     ) -> Option<P> {
         let mut inbox = self.inbox.lock();
         if !inbox.is_open {
@@ -102,6 +106,7 @@ impl SoleWriter {
             return None;
         }
         let before = inbox.proposals.len();
+        inbox.are_transient = is_transient && (before == 0 || inbox.are_transient);
         inbox.proposals.extend(proposals);
         inbox.unanswered += inbox.proposals.len() - before;
         if !mem::replace(&mut inbox.is_awake, true) {
@@ -225,11 +230,12 @@ impl SoleWriter {
         // Not `take`: freeing what another thread has allocated contends for the allocator's lock.
         let (term, mut proposals) = (inbox.term, Vec::new());
         proposals.append(&mut inbox.proposals);
+        let are_transient = inbox.are_transient;
         drop(inbox);
         let rounds = rounds.get_or_insert_with(|| Box::new(SoleRounds::new(shared)));
         if !proposals.is_empty() {
             let this = Arc::downgrade(self);
-            let appended = rounds.append(term, proposals, move |end, outcome| {
+            let appended = rounds.append(term, proposals, are_transient, move |end, outcome| {
                 if let Some(this) = this.upgrade() {
                     this.on_durable(end, outcome);
                 }

@@ -19,6 +19,8 @@
 //! before acknowledging have no key and are never in doubt; nor are logs created after the power cut. The exception
 //! is a power cut together with damage to the append journal, which gives every log a key ([`Runs::doubt_all`]).
 //!
+//! [Transient entries](crate::Log::append_unsynced) need no key, because they may be lost.
+//!
 //! A run ends cleanly only if all such logs are synced, including those that a killed earlier run left unsynced and
 //! this run has not opened.
 

@@ -41,7 +41,7 @@ pub struct AmqpProperties {
     pub content_encoding: Option<String>,
     /// The application's headers, and the broker's, such as `x-death`.
     pub headers: AmqpTable,
-    /// 1 for transient, 2 for persistent. Both are stored durably.
+    /// 1 for transient, 2 for persistent. This API stores both durably.
     pub delivery_mode: Option<u8>,
     /// Higher priorities are delivered first.
     pub priority: Option<u8>,

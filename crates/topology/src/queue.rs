@@ -32,7 +32,7 @@ pub struct ConnectionOwner {
 pub struct QueueDeclaration {
     /// Its name.
     pub path: QueuePath,
-    /// Stored and compared only: every queue survives a restart.
+    /// Whether its transient messages and its deliveries are synced too. Every queue survives a restart.
     pub is_durable: bool,
     /// Whether it is deleted when its last consumer leaves.
     pub is_auto_delete: bool,

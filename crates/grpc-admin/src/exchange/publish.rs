@@ -96,7 +96,11 @@ impl ExchangeService {
         }
         caller.charge(QuotaKey::ProduceBytes, || bytes);
         let publications = self.queues.route(&exchange.vhost, &message).await;
-        let publications = publications.map_err(failure::queue)?;
+        let mut publications = publications.map_err(failure::queue)?;
+        // This API promises a sync whatever the delivery mode.
+        publications
+            .iter_mut()
+            .for_each(|it| it.is_transient = false);
         if is_direct {
             for queue in publications.iter().flat_map(|one| &one.queues) {
                 let name = queue.path().resource_name();

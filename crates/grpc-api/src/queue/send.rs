@@ -90,5 +90,6 @@ fn publication(
         },
         delay: fields::duration("delay_ms", entry.delay_ms)?,
         ttl: ttl.transpose()?,
+        is_transient: false,
     })
 }

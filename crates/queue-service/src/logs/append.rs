@@ -19,7 +19,7 @@ use topology::{Publication, QueueDefinition};
 
 use super::call::{RetryPause, answer_wait_max, error_of, send};
 use super::missed::check_not_replaced;
-use super::protocol::{LeaderFault, LeaderRequest};
+use super::protocol::{LeaderFault, LeaderRequest, LeaderWrite};
 use super::records::{
     BATCH_BYTES_MAX, LOG_BYTES_MAX, RecordDraft, RecordMemory, check_size, record_bytes,
 };
@@ -265,9 +265,14 @@ async fn write(
     while created.elapsed() < answer_wait_max(service, log) && !service.broker.is_stopping() {
         let request = LeaderRequest::Append;
         let sending = async {
-            send(service, log, request, Some(batch.clone()), priority)
-                .await
-                .await
+            send(
+                service,
+                log,
+                request,
+                LeaderWrite::durable(Some(batch.clone()), priority),
+            )
+            .await
+            .await
         };
         let timed_out = |_| Err(LeaderFault::Unknown("the leader has not answered".into()));
         match timeout_at(created + ANSWER_WAIT_MAX, sending)

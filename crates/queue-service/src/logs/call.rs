@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use model::batch::Batch;
-use model::{GroupId, ReplicaId, SpacePriority};
+use model::{GroupId, ReplicaId};
 use queues::QueueNumber;
 use replication::{ServiceCallError, ServiceMessage};
 use tokio::time::{Instant, sleep};
 use topology::{DEFAULT_VHOST, QueueDefinition, QueuePath};
 
 use super::protocol::{
-    LeaderFault, LeaderRequest, LeaderResult, QueueCall, decode_answer, encode_batch, encode_call,
+    LeaderFault, LeaderRequest, LeaderResult, LeaderWrite, QueueCall, decode_answer, encode_batch,
+    encode_call,
 };
 use super::{ANSWER_WAIT_MAX, QueueLogId, service};
 use crate::freshness::CUT_OFF_WAIT_MAX;
@@ -43,22 +43,20 @@ impl RetryPause {
     }
 }
 
-/// Sends a request once, after all earlier calls that have returned. What it writes takes disk space with
-/// `priority`. The result resolves to the answer.
+/// Sends a request once, after all earlier calls that have returned. The result resolves to the answer.
 pub(super) async fn send(
     service: &Arc<QueueService>,
     log: &QueueLogId,
     request: LeaderRequest,
-    batch: Option<Batch>,
-    priority: SpacePriority,
+    write: LeaderWrite,
 ) -> BoxFuture<'static, LeaderResult> {
     let leader = match leader_of(service, log) {
         Ok(leader) => leader,
         Err(fault) => return ready(Err(fault)).boxed(),
     };
     let begun = match leader == service.broker.replica() {
-        true => service::begin(service, log, request, batch, priority).await,
-        false => call(service, leader, log, request, batch, priority).await,
+        true => service::begin(service, log, request, write).await,
+        false => call(service, leader, log, request, write).await,
     };
     let answer = match begun {
         Ok(answer) => answer,
@@ -79,8 +77,7 @@ async fn call(
     leader: ReplicaId,
     log: &QueueLogId,
     request: LeaderRequest,
-    batch: Option<Batch>,
-    priority: SpacePriority,
+    write: LeaderWrite,
 ) -> Result<BoxFuture<'static, LeaderResult>, LeaderFault> {
     let fault = |error: ServiceCallError| match error.is_without_effect() {
         true => LeaderFault::Unavailable(error.to_string()),
@@ -91,8 +88,8 @@ async fn call(
         matches!(request, LeaderRequest::Poll { .. }),
     );
     let message = ServiceMessage {
-        head: encode_call(&QueueCall::Log(log.clone(), request), priority),
-        bodies: encode_batch(batch),
+        head: encode_call(&QueueCall::Log(log.clone(), request), write.priority),
+        bodies: encode_batch(write.batch),
     };
     let replication = service.broker.replication();
     // A poll keeps its session alive, so it must not wait behind the rounds of a slow log.
@@ -207,16 +204,10 @@ pub(super) async fn ask(
     let mut pause = RetryPause::default();
     loop {
         // Erases the type, which is too deep for the compiler in the listeners' futures.
-        match send(
-            service,
-            log,
-            request.clone(),
-            None,
-            SpacePriority::Consuming,
-        )
-        .boxed()
-        .await
-        .await
+        match send(service, log, request.clone(), LeaderWrite::NOTHING)
+            .boxed()
+            .await
+            .await
         {
             Err(LeaderFault::Unavailable(reason) | LeaderFault::Unknown(reason)) => {
                 if began.elapsed() >= answer_wait_max(service, log) || service.broker.is_stopping()

@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use model::SpacePriority;
 use queues::{QueueAction, QueueSessionId};
 use replication::process::spawn;
 use tokio::sync::Notify;
@@ -15,7 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::call::{RetryPause, answer_wait_max, ask, send};
 use super::ledger::IDLE_MAX;
-use super::protocol::{LeaderFault, LeaderReply, LeaderRequest};
+use super::protocol::{LeaderFault, LeaderReply, LeaderRequest, LeaderWrite};
 use super::service::skip_deleted;
 use super::{QueueLink, missed, shutting_down};
 use crate::QueueService;
@@ -87,7 +86,12 @@ async fn send_rounds(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
             if let Some(mut attempt) = link.update(|ledger| ledger.next_attempt(new_session)) {
                 skip_deleted(service, &mut attempt.action);
                 let (tag, request) = (attempt.tag, LeaderRequest::Command(attempt.action));
-                let answer = send(service, &link.log, request, attempt.batch, tag.priority).await;
+                let write = LeaderWrite {
+                    batch: attempt.batch,
+                    priority: tag.priority,
+                    is_transient: tag.is_transient,
+                };
+                let answer = send(service, &link.log, request, write).await;
                 answers.push(answer.map(move |answer| (tag, answer)));
                 continue;
             }
@@ -135,7 +139,7 @@ async fn poll_events(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
             wait,
         };
         let sent = Instant::now();
-        let answer = send(service, &link.log, request, None, SpacePriority::Consuming)
+        let answer = send(service, &link.log, request, LeaderWrite::NOTHING)
             .await
             .await;
         // After a failure the next leader answers at once, so that the link keeps its session.

@@ -474,10 +474,7 @@ fn topic_letter(
         key: copied.and_then(|record| record.key.clone()),
         value: copied.and_then(|record| record.value.clone()),
         headers,
-        partition_key: None,
-        priority: 0,
-        delay: Duration::ZERO,
-        ttl: None,
+        ..Publication::default()
     }
 }
 

@@ -1,6 +1,6 @@
 //! A log that this broker leads: its lease, its clock, and the liveness of its sessions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use replication::process::spawn_on;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
-use super::protocol::LeaderFault;
+use super::protocol::{LeaderFault, LeaderWrite};
 use super::{QueueLogId, maintain, resume};
 use crate::QueueService;
 use crate::machine::QueueMachine;
@@ -157,9 +157,8 @@ impl LedLog {
     /// Proposes an action after all earlier calls that have returned. The result resolves once it is applied.
     pub(super) async fn propose(
         &self,
-        batch: Option<Batch>,
         action: QueueAction,
-        priority: SpacePriority,
+        mut write: LeaderWrite,
     ) -> Result<impl Future<Output = Result<ActionOutcome, LeaderFault>> + Send + use<>, LeaderFault>
     {
         let look = |engine: &QueueEngine| {
@@ -176,7 +175,24 @@ impl LedLog {
             Box::pin(self.resume()).await?;
         }
         let command = self.command(self.now(), action, is_paced);
-        self.propose_command(batch, command, priority).await
+        write.is_transient = write.is_transient && self.may_be_undone(&command);
+        self.propose_command(command, write).await
+    }
+
+    /// Whether nobody would remember a command that a power cut undoes: its message ids and events are then used again.
+    fn may_be_undone(&self, command: &QueueCommand) -> bool {
+        let QueueAction::Round(round) = &command.action else {
+            return false;
+        };
+        let is_contained = |engine: &QueueEngine| {
+            let queues: BTreeSet<_> = round.operations.iter().map(|(queue, _)| *queue).collect();
+            // Any command runs the due timers, also those of durable queues.
+            engine.next_timer().is_none_or(|due| due > command.now)
+                && !queues.iter().any(|queue| engine.has_timed_consumer(*queue))
+        };
+        // Other brokers' sessions and exclusive queues would outlive it.
+        (self.served.service.broker).state(|state| state.brokers().len() == 1)
+            && self.served.engine(is_contained) == Some(true)
     }
 
     /// Returns once the engine can take commands at the leader's time.
@@ -221,13 +237,12 @@ impl LedLog {
 
     pub(super) async fn propose_command(
         &self,
-        batch: Option<Batch>,
         command: QueueCommand,
-        priority: SpacePriority,
+        write: LeaderWrite,
     ) -> Result<impl Future<Output = Result<ActionOutcome, LeaderFault>> + Send + use<>, LeaderFault>
     {
         let (broker, group) = (&self.served.service.broker, &self.served.partition.group);
-        let command = command.encode();
+        let (command, batch, priority) = (command.encode(), write.batch, write.priority);
         let bytes = (command.len() + batch.as_ref().map_or(0, Batch::total_bytes)) as u64;
         if let Some((follower, left)) =
             broker.short_follower(group, priority, bytes, batch.is_some())
@@ -236,7 +251,9 @@ impl LedLog {
                 "a queue's log needs {bytes} bytes of disk on broker {follower}, {left} are left; delete data or enlarge the disk"
             )));
         }
-        let pending = group.propose_command(batch, command, priority).await?;
+        let pending = group
+            .propose_command(batch, command, priority, write.is_transient)
+            .await?;
         Ok(async move { ActionOutcome::decode(&pending.await?).ok_or_else(LeaderFault::malformed) })
     }
 
@@ -253,7 +270,8 @@ impl LedLog {
             QueueAction::Tick if has_unfinished() => SpacePriority::Freeing,
             _ => SpacePriority::Consuming,
         };
-        self.propose(batch, action, priority).await?.await
+        let write = LeaderWrite::durable(batch, priority);
+        self.propose(action, write).await?.await
     }
 }
 

@@ -144,6 +144,8 @@ impl QueueLink {
             }
             let round = ledger.round_for_records(bytes, SpacePriority::Producing);
             round.is_pinned |= ended_sessions.is_some();
+            // Its input may be settled in another log.
+            round.is_transient = false;
             round.records.add_memory(memory);
             let mut tickets = Vec::new();
             for (queues, publication) in enqueues {

@@ -78,6 +78,26 @@ pub(super) enum LeaderRequest {
     Append,
 }
 
+/// What a request writes beside its action, and how.
+pub(super) struct LeaderWrite {
+    pub(super) batch: Option<Batch>,
+    pub(super) priority: SpacePriority,
+    /// Whether it needs no sync. Peers are not told.
+    pub(super) is_transient: bool,
+}
+
+impl LeaderWrite {
+    pub(super) const NOTHING: Self = Self::durable(None, SpacePriority::Consuming);
+
+    pub(super) const fn durable(batch: Option<Batch>, priority: SpacePriority) -> Self {
+        Self {
+            batch,
+            priority,
+            is_transient: false,
+        }
+    }
+}
+
 /// A position in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum LogPoint {

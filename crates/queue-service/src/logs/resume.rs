@@ -13,7 +13,7 @@ use queues::{
 };
 
 use super::leader::{LedLog, time_between};
-use super::protocol::LeaderFault;
+use super::protocol::{LeaderFault, LeaderWrite};
 
 /// No broker has this id.
 const LEADER_REPLICA: ReplicaId = ReplicaId::new(u64::MAX);
@@ -156,7 +156,7 @@ impl<'a> LeaderSession<'a> {
 async fn apply(led: &LedLog, at: Timestamp, action: QueueAction) -> Result<(), LeaderFault> {
     let command = led.command(at, action, false);
     let applied = async {
-        led.propose_command(None, command, SpacePriority::Freeing)
+        led.propose_command(command, LeaderWrite::durable(None, SpacePriority::Freeing))
             .await?
             .await
     };

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use model::batch::Batch;
 use model::{Offset, PartitionIndex, SpacePriority, Timestamp};
 use queues::{
-    EnqueueRun, LeaseClaim, LeaseRun, MessageRun, MessageSource, OperationRefusal, OperationReply,
-    QueueNumber, QueueOperation,
+    EnqueueRun, LeaseClaim, LeaseRun, LeaseTerm, MessageRun, MessageSource, MessageTaker,
+    OperationRefusal, OperationReply, QueueNumber, QueueOperation, Settlement,
 };
 use tokio::time::Instant;
 use topology::{Publication, QueueDefinition, QueueStorage};
@@ -44,6 +44,8 @@ pub(super) struct LinkRound {
     pub(super) priority: SpacePriority,
     /// Whether it has an operation that drops messages at an operator's request.
     frees_space: bool,
+    /// Whether a power cut may undo all its operations.
+    pub(super) is_transient: bool,
     /// The records, once the round is sealed.
     pub(super) batch: Option<Batch>,
     queues: BTreeMap<QueueNumber, QueueUse>,
@@ -84,6 +86,7 @@ impl LinkRound {
             records: RecordDraft::default(),
             priority: SpacePriority::Producing,
             frees_space: false,
+            is_transient: true,
             batch: None,
             queues: BTreeMap::new(),
             operation_bytes: 0,
@@ -130,6 +133,7 @@ impl LinkRound {
             ttl: publication.ttl,
         };
         for queue in queues {
+            self.is_transient &= may_lose(queue, publication.is_transient);
             let used = self.queues.entry(queue.number).or_default();
             used.define(queue);
             let last = used.last.and_then(|last| self.operations.get_mut(last));
@@ -175,6 +179,7 @@ impl LinkRound {
             operation,
             Purge | Delete { .. } | RemoveDead(None) | Configure { .. }
         );
+        self.is_transient &= definition.is_some_and(|it| may_lose(it, is_delivery(&operation)));
         let added = RoundOperation::new(queue, operation, needs_batch);
         let is_lasting = added.is_lasting();
         // Only ascending ids merge, so that a fault belongs to exactly one caller.
@@ -340,6 +345,23 @@ impl QueueUse {
         if (self.definition.as_ref()).is_none_or(|known| known.revision < queue.revision) {
             self.definition = Some(queue.clone());
         }
+    }
+}
+
+/// Whether a change of a queue needs no sync. An exclusive one ends with its broker anyway.
+fn may_lose(queue: &QueueDefinition, is_transient: bool) -> bool {
+    let declared = &queue.declared;
+    queue.topic().is_none() && (declared.owner.is_some() || (is_transient && !declared.is_durable))
+}
+
+/// Whether undoing an operation only delivers messages again.
+fn is_delivery(operation: &QueueOperation) -> bool {
+    match operation {
+        QueueOperation::Settle(_, how) => !matches!(how, Settlement::Extend(_)),
+        QueueOperation::Take { taker, .. } => {
+            matches!(taker, MessageTaker::Request(LeaseTerm::Session, _))
+        }
+        _ => false,
     }
 }
 

@@ -19,8 +19,8 @@ use topology::{AmqpMessage, ConnectionOwner};
 
 use super::leader::ServedLog;
 use super::protocol::{
-    LeaderFault, LeaderReply, LeaderRequest, LeaderResult, QueueCall, decode_batch, decode_call,
-    encode_answer,
+    LeaderFault, LeaderReply, LeaderRequest, LeaderResult, LeaderWrite, QueueCall, decode_batch,
+    decode_call, encode_answer,
 };
 use super::{QueueLogId, QueueLogKey, runtime_of};
 use crate::QueueService;
@@ -72,7 +72,8 @@ impl PeerService for QueuePeerService {
             if let Some(earlier) = earlier {
                 let _ = earlier.await;
             }
-            let answer = begin(&service, &log, request, decode_batch(&bodies)?, priority).await;
+            let write = LeaderWrite::durable(decode_batch(&bodies)?, priority);
+            let answer = begin(&service, &log, request, write).await;
             drop(turn);
             answer?.await
         };
@@ -121,13 +122,12 @@ pub(super) async fn begin(
     service: &Arc<QueueService>,
     log: &QueueLogId,
     request: LeaderRequest,
-    batch: Option<Batch>,
-    priority: SpacePriority,
+    write: LeaderWrite,
 ) -> Result<BoxFuture<'static, LeaderResult>, LeaderFault> {
     let served = ServedLog::find(service, log)?;
     served.check_lease().await?;
     Ok(match request {
-        LeaderRequest::Command(action) => command(&served, action, batch, priority).await?,
+        LeaderRequest::Command(action) => command(&served, action, write).await?,
         LeaderRequest::Poll {
             session,
             after,
@@ -154,7 +154,8 @@ pub(super) async fn begin(
         } => served.fetch(from, bytes_max, wait).boxed(),
         LeaderRequest::Offset(at) => served.offset(at).boxed(),
         LeaderRequest::Append => {
-            append(served, batch.ok_or_else(LeaderFault::malformed)?, priority).boxed()
+            let batch = write.batch.ok_or_else(LeaderFault::malformed)?;
+            append(served, batch, write.priority).boxed()
         }
     })
 }
@@ -162,10 +163,9 @@ pub(super) async fn begin(
 async fn command(
     served: &ServedLog,
     mut action: QueueAction,
-    batch: Option<Batch>,
-    priority: SpacePriority,
+    write: LeaderWrite,
 ) -> Result<BoxFuture<'static, LeaderResult>, LeaderFault> {
-    if batch.is_some() && served.id.topic.as_str() != QUEUE_LOGS_TOPIC {
+    if write.batch.is_some() && served.id.topic.as_str() != QUEUE_LOGS_TOPIC {
         let reason = format!("topic `{}` holds no lists", served.id.topic);
         return Err(LeaderFault::Refused(reason));
     }
@@ -184,7 +184,7 @@ async fn command(
     }
     skip_deleted(&served.service, &mut action);
     shrink_takes(served, &mut action);
-    let outcome = led.propose(batch, action, priority).await?;
+    let outcome = led.propose(action, write).await?;
     Ok(Box::pin(async move {
         Ok(LeaderReply::Outcome(outcome.await?).into())
     }))

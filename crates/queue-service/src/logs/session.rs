@@ -73,6 +73,7 @@ pub(super) struct AttemptTag {
     /// `None` for `Open`.
     sequence: Option<u64>,
     pub(super) has_batch: bool,
+    pub(super) is_transient: bool,
     pub(super) priority: SpacePriority,
     sent: Instant,
 }
@@ -137,6 +138,7 @@ impl LinkSession {
             pass: self.pass,
             sequence: None,
             has_batch: false,
+            is_transient: false,
             priority: SpacePriority::Consuming,
             sent: Instant::now(),
         };
@@ -150,6 +152,8 @@ impl LinkSession {
         sent.doubts += 1;
         let batch = sent.round.batch.clone();
         (tag.sequence, tag.has_batch) = (Some(sent.sequence), batch.is_some());
+        // An empty round may be that of a window, whose topic must not get an unsynced tail.
+        tag.is_transient = sent.round.is_transient && !sent.round.operations.is_empty();
         if tag.has_batch {
             tag.priority = sent.round.priority;
         }

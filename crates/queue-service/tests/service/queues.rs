@@ -8,6 +8,7 @@ mod space;
 mod steps;
 mod topics;
 mod transactions;
+mod transient;
 
 use std::sync::Arc;
 use std::time::Duration;

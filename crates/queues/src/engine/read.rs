@@ -47,6 +47,13 @@ impl QueueEngine {
         idle.collect()
     }
 
+    /// Whether a queue has a consumer whose leases outlive its session.
+    pub fn has_timed_consumer(&self, queue: QueueNumber) -> bool {
+        let mut consumers =
+            (self.queues.get(&queue).into_iter()).flat_map(|queue| queue.consumers.all().iter());
+        consumers.any(|it| it.terms.lease != LeaseTerm::Session)
+    }
+
     /// The sessions with a consumer that is handed messages under leases of at most this length. Takes one step per queue
     /// and consumer.
     pub fn sessions_with_leases_up_to(&self, most: Duration) -> BTreeSet<QueueSessionId> {

@@ -1,5 +1,5 @@
-//! Resumes a group that this replica led as sole member in the broker's last run, if its log has lost nothing. That
-//! needs no election and no Raft instance: its [writer](crate::sole) opens at once.
+//! Resumes a group that this replica led as sole member in the broker's last run, if its log has lost nothing but
+//! transient entries. That needs no election and no Raft instance: its [writer](crate::sole) opens at once.
 
 use std::io;
 

@@ -40,6 +40,8 @@ impl LogGroup {
     /// Either entry may be committed without the other, and a plain [`LogGroup::propose`] may come between them, so the
     /// command must identify its batch. Both take disk space with `priority`.
     ///
+    /// A sole replica commits a transient command without a sync, so a power cut may undo it until a later entry is synced.
+    ///
     /// # Errors
     /// Nothing was written. A command that the attached machine cannot decode is refused as [`ProposeError::Stopped`].
     pub async fn propose_command(
@@ -47,6 +49,7 @@ impl LogGroup {
         batch: Option<Batch>,
         command: Bytes,
         priority: SpacePriority,
+        is_transient: bool,
     ) -> Result<PendingCommand, ProposeError> {
         let group = &self.group;
         let mut blank = group.shared.applied.read().machine.blank();
@@ -56,7 +59,11 @@ impl LogGroup {
         }
         let batch_bytes = batch.as_ref().map_or(0, Batch::total_bytes) as u64;
         let command_bytes = command.len() as u64 + COMMAND_ENTRY_BYTES;
-        let (term, bytes) = group.admit(batch_bytes + command_bytes).await?;
+        let ((term, bytes), is_transient) = match group.admit_now(batch_bytes + command_bytes) {
+            Ok(admitted) => (admitted, is_transient),
+            // The state by which the caller has judged may change meanwhile.
+            Err(_) => (group.admit(batch_bytes + command_bytes).await?, false),
+        };
         let log = self.log();
         let mut before = self.attaching_entries(priority)?;
         if let Some(batch) = batch {
@@ -77,7 +84,7 @@ impl LogGroup {
         let before = before.into_iter().map(|proposal| (proposal, unheard()));
         let entries: Vec<_> = before.chain([(last, proposer)]).collect();
         let entries = match group.shared.commands().proposing.try_lock() {
-            Ok(_turn) => group.instances.sole.offer(term, entries),
+            Ok(_turn) => group.instances.sole.offer(term, entries, is_transient),
             Err(_) => Some(entries),
         };
         if let Some(entries) = entries {

@@ -24,6 +24,8 @@ pub(crate) struct DecidedEntries {
     pub(crate) batches: Vec<Batch>,
     promised: Vec<SpaceReservation>,
     pub(crate) changes_members: bool,
+    /// Whether the entries count as durable once they are written. Never for Raft, which relies on its log.
+    pub(crate) is_transient: bool,
 }
 
 impl DecidedEntries {
@@ -60,6 +62,7 @@ impl DecidedEntries {
             batches,
             promised,
             changes_members,
+            is_transient: false,
         })
     }
 
@@ -74,6 +77,7 @@ impl DecidedEntries {
             mut batches,
             promised,
             changes_members,
+            is_transient,
         } = self;
         let Some(first) = first else {
             on_durable(Ok(()));
@@ -101,6 +105,7 @@ impl DecidedEntries {
             }
             // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
             None if changes_members => shared.log.append_synced(first, batches, on_durable),
+            None if is_transient => shared.log.append_unsynced(first, batches, on_durable),
             None => shared.log.append(first, batches, on_durable),
         };
         appended.map(drop).map_err(io::Error::other)

@@ -43,6 +43,8 @@ impl GroupShared {
     /// Stores the state at a segment's base. Returns false if the caller should retry. A failure slows the next start
     /// and delays purges.
     pub(crate) fn store_checkpoint(&self, base: LogIndex, state: &[u8]) -> bool {
+        // Before the sync: the ids of transient entries that a power cut takes are used again.
+        let committed = *self.committed.lock();
         // The applied state may be ahead of the durable log. After a power cut openraft would see a gap and wipe the
         // log.
         let stored = self.log.sync().map_err(io::Error::other).and_then(|()| {
@@ -55,7 +57,7 @@ impl GroupShared {
         if let Err(error) = &stored {
             tracing::warn!(log = %self.log.path().display(), %base, %error, "checkpoint not stored");
         }
-        if let Some(committed) = *self.committed.lock() {
+        if let Some(committed) = committed.filter(|_| stored.is_ok()) {
             let row = &self.votes;
             if let Err(error) = row.votes.record_committed(&row.key, committed) {
                 tracing::warn!(log = %self.log.path().display(), %error, "committed hint not journaled");

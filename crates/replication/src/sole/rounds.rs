@@ -40,6 +40,7 @@ impl SoleRounds {
         &mut self,
         term: u64,
         offered: Vec<(Proposal, Proposer)>,
+        is_transient: bool,
         on_durable: impl FnOnce(LogIndex, Result<(), SyncFailed>) + Send + 'static,
     ) -> io::Result<()> {
         // All proposers are queued before anything can fail.
@@ -58,7 +59,9 @@ impl SoleRounds {
                 log_id: to_raft(LogId { term, index }),
                 payload: Payload::Normal(proposal),
             });
-        let decided = DecidedEntries::new(&self.shared, entries)?;
+        let mut decided = DecidedEntries::new(&self.shared, entries)?;
+        // Their proposer has judged by the applied state.
+        decided.is_transient = is_transient && self.entries.is_empty();
         for (batch, index) in decided.batches.iter().zip(indexes()) {
             self.entries.push_back(entry::to_apply(index, batch)?);
         }

@@ -80,7 +80,12 @@ fn command(letter: u8, number: u64) -> Bytes {
 
 async fn run(group: &LogGroup, letter: u8, number: u64) -> u64 {
     let pending = group
-        .propose_command(None, command(letter, number), SpacePriority::Consuming)
+        .propose_command(
+            None,
+            command(letter, number),
+            SpacePriority::Consuming,
+            false,
+        )
         .await;
     pending.unwrap().await.unwrap().get_u64()
 }
@@ -93,7 +98,7 @@ async fn claim(group: &LogGroup, text: &str, count: usize) -> u64 {
         let claim = command(b'c', batch.header().crc().into());
         pending.push(
             group
-                .propose_command(Some(batch), claim, SpacePriority::Producing)
+                .propose_command(Some(batch), claim, SpacePriority::Producing, false)
                 .await
                 .unwrap(),
         );
@@ -146,6 +151,7 @@ async fn an_unreadable_command_is_not_written_nor_is_its_batch() {
         Some(batch("a", 1)),
         command(b'?', 0),
         SpacePriority::Producing,
+        false,
     );
     let refused = refused.await.unwrap_err().to_string();
     assert!(refused.contains("no such command"), "{refused}");
@@ -285,6 +291,7 @@ async fn a_full_disk_refuses_batches_and_still_takes_commands() {
         Some(batch("x", 1)),
         command(b'c', 0),
         SpacePriority::Producing,
+        false,
     );
     assert!(matches!(refused.await, Err(ProposeError::NoSpace(_))));
     for floor in 0..100 {
@@ -311,4 +318,43 @@ async fn a_follower_without_a_free_byte_takes_commands_and_can_still_delete() {
     let deletion = follower.log().reserve_as(SpacePriority::Freeing, 100_000);
     drop(deletion.unwrap());
     cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_transient_command_is_synced_only_behind_a_durable_one_or_with_followers() {
+    for founders in [&[0][..], &[0, 1, 2]] {
+        let cluster =
+            Cluster::found_with(founders, LogSettings::default(), crate::trio::calm).await;
+        let group = cluster.group(cluster.leader().await);
+        until(|| group.runs_raft() == (founders.len() > 1)).await;
+        let propose = async |is_transient| {
+            let proposed = group.propose_command(
+                None,
+                command(b'c', 1),
+                SpacePriority::Consuming,
+                is_transient,
+            );
+            proposed.await.unwrap()
+        };
+        let synced = || {
+            let ends = founders.iter().map(|one| cluster.group(*one).log().ends());
+            ends.filter(|it| it.durable_index == group.log().ends().end_index)
+                .count()
+        };
+        propose(false).await.await.unwrap();
+        propose(true).await.await.unwrap();
+        assert_eq!(synced() > founders.len() / 2, founders.len() > 1);
+
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        if founders.len() == 1 {
+            let (block, blocked) = tokio::sync::oneshot::channel();
+            (group.runtime()).spawn(async move { (block.send(()), released.recv()) });
+            blocked.await.unwrap();
+        }
+        let (_, last) = (propose(false).await, propose(true).await);
+        drop(release);
+        last.await.unwrap();
+        assert!(synced() > founders.len() / 2);
+        cluster.stop_all().await;
+    }
 }

@@ -12,9 +12,9 @@ use crate::recorded_ends::EndPosition;
 use crate::segment::{ActiveSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex};
 use crate::term_table::TermStart;
 
-/// A `page-cache` log starts a background sync after this many written bytes.
+/// A log starts a background sync after this many written bytes.
 pub(super) const BACKGROUND_SYNC_BYTES: u64 = 32 << 20;
-/// Appends to a `page-cache` log wait once this many bytes were written since the last sync began. This limits the loss
+/// Appends wait once this many bytes were written since the last sync began. This limits the loss
 /// in a power cut, and keeps the kernel from throttling the writing thread.
 const UNSYNCED_BYTES_MAX: u64 = 256 << 20;
 /// The segments of a log that holds messages are compared with the free space at each multiple of this size.
@@ -23,6 +23,7 @@ const SMALL_SEGMENT_BYTES: u64 = 1 << 20;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum AppendMode {
     Plain,
+    Unsynced,
     Synced,
     SyncedInNewSegment,
 }
@@ -54,6 +55,17 @@ impl Log {
         on_durable: OnDurable,
     ) -> Result<AppendedEnd, AppendError> {
         self.append_as(first_index, batches, on_durable, AppendMode::Synced)
+    }
+
+    /// Like [`Log::append`], but for entries that a power cut may take without putting the log in doubt. `on_written` runs
+    /// as in `page-cache` mode.
+    pub fn append_unsynced(
+        &self,
+        first_index: LogIndex,
+        batches: Vec<Batch>,
+        on_written: OnDurable,
+    ) -> Result<AppendedEnd, AppendError> {
+        self.append_as(first_index, batches, on_written, AppendMode::Unsynced)
     }
 
     /// Like [`Log::append_synced`], but the entries begin a segment, so that all earlier ones can be purged.
@@ -99,16 +111,16 @@ impl Log {
             end_index: state.end.index,
             end_offset: state.end.offset,
         };
-        let is_lax =
-            mode == AppendMode::Plain && state.settings.durability == Durability::PageCache;
+        let is_lax = match mode {
+            AppendMode::Plain => {
+                state.settings.durability == Durability::PageCache && state.may_ack_before_sync
+            }
+            // Without a spare file, a new segment would block the caller.
+            AppendMode::Unsynced => state.staged.iter().all(|it| it.position > 0),
+            AppendMode::Synced | AppendMode::SyncedInNewSegment => false,
+        };
         let keeps_up = state.unsynced_bytes < UNSYNCED_BYTES_MAX;
-        if is_lax
-            && state.may_ack_before_sync
-            && state.waiting.is_empty()
-            && !begins
-            && is_open
-            && keeps_up
-        {
+        if is_lax && state.waiting.is_empty() && !begins && is_open && keeps_up {
             drop(state);
             self.inner.write_inline(appended.end_index, on_durable);
         } else {
@@ -244,7 +256,7 @@ impl LogInner {
 
     /// Writes the staged entries and runs the callback on the caller's thread. A sync thread syncs later.
     fn write_inline(self: &Arc<Self>, end_index: LogIndex, on_durable: OnDurable) {
-        let outcome = self.write_staged(&mut self.writer.lock());
+        let outcome = self.write_staged(&mut self.writer.lock(), false);
         if let Err(failed) = &outcome {
             self.latch(failed);
         }

@@ -121,7 +121,7 @@ impl LogInner {
     ) -> Result<(FlushedEnd, Result<(), SyncFailed>), SyncFailed> {
         let (current, unsealed, written, synced, outcome) = {
             let mut writer = self.writer.lock();
-            let outcome = self.write_staged(&mut writer).map(|_| ());
+            let outcome = self.write_staged(&mut writer, true).map(|_| ());
             if let Err(failed) = &outcome
                 && failed.is_final
             {

@@ -96,9 +96,7 @@ impl LogInner {
             return None;
         }
         let segment = writer.current.as_ref()?.segment.clone();
-        writer.is_journaled = true;
-        let staged = self.write_staged(&mut writer);
-        writer.is_journaled = false;
+        let staged = self.write_staged(&mut writer, false);
         // The log's own flush hits the same failure and reports it.
         let staged = staged.ok()?;
         let is_in_one = staged.iter().all(|s| Arc::ptr_eq(&s.segment, &segment));

@@ -69,7 +69,7 @@ impl LogInner {
     fn move_start_beyond(&self, start: StoredLogStart) -> Result<(), SyncFailed> {
         let _round = self.flushing.lock();
         let mut writer = self.writer.lock();
-        let written = self.write_staged(&mut writer);
+        let written = self.write_staged(&mut writer, true);
         let is_reset = start.purged.index >= self.state.lock().end.index;
         // A reset frees space, so it does not wait for entries that lack space and will be dropped.
         if let Err(failed) = written

@@ -3,7 +3,7 @@
 //!
 //! Full segments are sealed in log order while appends continue in later ones, and no end above a segment is recorded
 //! before it is sealed. So the log may end in any segment above the recorded end. Segments after the first torn one
-//! were never acknowledged, or only in `page-cache` mode, and are deleted.
+//! were never acknowledged, or only without a sync, and are deleted.
 
 use std::collections::VecDeque;
 use std::io;

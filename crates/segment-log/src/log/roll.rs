@@ -49,7 +49,7 @@ impl LogInner {
     fn end_active(&self) -> Result<Option<Unsealed>, SyncFailed> {
         let mut writer = self.writer.lock();
         self.reopen_file(&mut writer)?;
-        self.write_staged(&mut writer)?;
+        self.write_staged(&mut writer, true)?;
         let mut state = self.state.lock();
         // Entries staged in the meantime belong to this segment, so it stays active.
         if !state.staged.is_empty() {

@@ -69,7 +69,7 @@ pub(super) struct LogMemoryState {
     pub(super) cuts: u64,
     /// Whether it is durably recorded that the log may acknowledge before syncing. Until then it syncs first.
     pub(super) may_ack_before_sync: bool,
-    /// Written and not yet synced, in bytes: `page-cache` only.
+    /// Written and not yet synced, in bytes.
     pub(super) unsynced_bytes: u64,
     pub(super) failed: Option<SyncFailed>,
     pub(super) on_failure: Option<OnFailure>,

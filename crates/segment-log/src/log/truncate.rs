@@ -60,7 +60,7 @@ impl LogInner {
         last: Option<LogIndex>,
     ) -> Result<(), TruncateError> {
         self.reopen_file(writer)?;
-        let written = self.write_staged(writer);
+        let written = self.write_staged(writer, true);
         if let (Err(failed), Some(_)) = (&written, &writer.leftovers) {
             return Err(failed.clone().into());
         }

@@ -37,8 +37,6 @@ pub(super) struct LogWriter {
     pub(super) unsealed: Unsealed,
     /// Whether the spare file exists.
     pub(super) has_spare: bool,
-    /// The append journal is synced instead of the file, so zero-filling gains nothing.
-    pub(super) is_journaled: bool,
     /// The log is listed in [`WritableFiles`](crate::writable_files::WritableFiles).
     pub(super) is_counted: bool,
 }
@@ -72,20 +70,22 @@ impl WritableSegment {
 }
 
 impl LogInner {
-    /// Writes and returns all staged entries.
+    /// Writes and returns all staged entries. Zero-filling ahead pays only if the caller then `syncs_file`.
     ///
     /// A final failure is latched before `writer` is released, so that the next caller does not assume the entries were
     /// written. After a transient failure, unwritten entries stay staged.
     pub(super) fn write_staged(
         &self,
         writer: &mut LogWriter,
+        syncs_file: bool,
     ) -> Result<Vec<StagedEntry>, SyncFailed> {
         let (mut staged, terms, settings) = {
             let mut state = self.state.lock();
             state.check()?;
             let terms = std::mem::take(&mut state.terms_dirty).then(|| state.terms.clone());
             let staged = std::mem::take(&mut state.staged);
-            let settings = (state.settings.durability, state.settings.reserve_step_max);
+            let is_synced = syncs_file && state.settings.durability == Durability::Fsync;
+            let settings = (is_synced, state.settings.reserve_step_max);
             (staged, terms, settings)
         };
         let (mut count, mut bytes) = (0, 0);
@@ -141,13 +141,12 @@ impl LogInner {
         &self,
         writer: &mut LogWriter,
         run: &[StagedEntry],
-        (durability, step_max): (Durability, u64),
+        (is_synced, step_max): (bool, u64),
     ) -> Result<u64, SyncFailed> {
         let (Some(first), Some(last)) = (run.first(), run.last()) else {
             return Ok(0);
         };
         let end = last.position + last.batch.total_bytes() as u64;
-        let is_synced = durability == Durability::Fsync && !writer.is_journaled;
         let current = self.enter(writer, &first.segment)?;
         if is_synced && self.shared.disk.overwrites_in_place() {
             self.zero_fill(current, first.position, end, step_max);

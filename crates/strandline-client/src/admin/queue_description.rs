@@ -77,7 +77,7 @@ pub struct QueueDescription {
     pub topic: Option<String>,
     /// The share group that it belongs to.
     pub share_group: Option<String>,
-    /// AMQP's flag. Every queue is stored durably.
+    /// AMQP's flag. Every queue survives a restart.
     pub is_durable: bool,
     /// Whether it is deleted when its last consumer leaves.
     pub is_auto_delete: bool,

@@ -31,7 +31,7 @@ pub struct NewQueue {
     pub arguments: AmqpTable,
     /// Uses AMQP's defaults: no limit of attempts, no backoff, and dead messages are dropped.
     pub amqp_defaults: bool,
-    /// Declares it as not durable, for AMQP clients that do so. It is stored like any other queue.
+    /// Declares it as not durable, for AMQP clients that do so. It survives a restart all the same.
     pub is_transient: bool,
     /// Deletes it when its last consumer leaves.
     pub is_auto_delete: bool,

@@ -13,6 +13,9 @@ use crate::{AmqpMessage, BasicProperties, FieldTable, FieldValue, RoutingKey, To
 pub(super) const CC: &str = "CC";
 pub(super) const BCC: &str = "BCC";
 
+/// The `delivery-mode` of a persistent message.
+const PERSISTENT: u8 = 2;
+
 pub(super) const QUEUE_DELAY: &str = "x-strandline-delay";
 const EXCHANGE_DELAY: &str = "x-delay";
 
@@ -27,6 +30,7 @@ pub(super) struct ParsedMessage<'a> {
     /// The properties without the header `BCC`, and that header, if the message has it.
     pub(super) without_bcc: Option<(Bytes, FieldValue)>,
     pub(super) priority: Option<u8>,
+    pub(super) is_persistent: bool,
     pub(super) ttl: Option<Duration>,
     /// The wait in a list.
     pub(super) delay: Duration,
@@ -104,6 +108,7 @@ impl<'a> ParsedMessage<'a> {
             headers: properties.headers.unwrap_or_default(),
             without_bcc,
             priority: properties.priority,
+            is_persistent: properties.delivery_mode >= Some(PERSISTENT),
             ttl,
             delay: Duration::ZERO,
             was_delayed: false,

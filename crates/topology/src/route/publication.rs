@@ -31,6 +31,8 @@ pub struct Publication {
     pub delay: Duration,
     /// Its own time to live in a list.
     pub ttl: Option<Duration>,
+    /// Whether its publisher has not asked to have it persisted.
+    pub is_transient: bool,
 }
 
 impl ParsedMessage<'_> {
@@ -65,6 +67,7 @@ impl ParsedMessage<'_> {
                 priority,
                 delay: self.delay,
                 ttl: self.ttl,
+                is_transient: !self.is_persistent && origin.is_none(),
                 ..self.list_record(mem::replace(&mut queues, others), origin)
             });
         }

@@ -28,6 +28,7 @@ fn a_list_gets_the_properties_byte_for_byte() {
         }],
         priority: 7,
         ttl: Some(Duration::from_millis(25)),
+        is_transient: true,
         ..Publication::default()
     };
     assert_eq!(routed, [expected]);

@@ -47,7 +47,7 @@ pub(super) struct CreateQueueArgs {
     /// Use AMQP's defaults: no limit of attempts, no backoff, and dead messages are dropped
     #[arg(long)]
     amqp_defaults: bool,
-    /// Declare it as not durable, for AMQP clients that do so; it is stored like any other queue
+    /// Declare it as not durable, for AMQP clients that do so; it survives a restart all the same
     #[arg(long)]
     transient: bool,
     /// Delete it when its last consumer leaves

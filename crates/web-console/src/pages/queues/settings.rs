@@ -19,7 +19,7 @@ pub(super) fn settings(queue: &v1::QueueInfo) -> Markup {
         ),
         (
             !queue.durable,
-            "; declared as transient, but stored durably",
+            "; declared as transient, but it survives a restart",
         ),
     ];
     html! {
