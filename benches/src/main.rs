@@ -136,6 +136,7 @@ fn run(options: Options) -> Result<()> {
         gigabytes: options.gigabytes,
         before: options.before,
         without_peer: options.without_peer,
+        only: options.only,
         kafka_version: options.kafka_version,
         seconds: options.seconds,
         minutes: options.minutes.max(1),

@@ -58,6 +58,10 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) without_peer: bool,
 
+    /// Of those benchmarks, run only the loads whose name contains one of these texts.
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) only: Vec<String>,
+
     /// The version of Apache Kafka to compare with.
     #[arg(long, value_name = "VERSION", default_value = "4.4.0")]
     pub(crate) kafka_version: String,

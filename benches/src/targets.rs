@@ -60,6 +60,7 @@ pub(crate) struct Setup {
     /// A second broker binary to compare with.
     pub(crate) before: Option<PathBuf>,
     pub(crate) without_peer: bool,
+    pub(crate) only: Vec<String>,
     pub(crate) kafka_version: String,
     /// How long each pass of `queues` publishes.
     pub(crate) seconds: f64,

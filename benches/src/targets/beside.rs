@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use super::Setup;
 use crate::harness::{Bound, Figure, Pass, Rounds, Subject, take_turns};
@@ -41,6 +41,13 @@ pub(crate) type Comparison = (&'static str, &'static str, Metric, Bound);
 /// A pass of each load, by the load's name.
 pub(crate) type Turn = Vec<(&'static str, Pass)>;
 
+impl Setup {
+    /// Whether `--only` leaves this load in.
+    pub(crate) fn runs(&self, load: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|text| load.contains(text))
+    }
+}
+
 /// Takes turns. `turn` starts a server, warms it up and runs the loads: on a build of Strandline, or with `None` on the peer.
 pub(crate) fn compare(
     setup: &Setup,
@@ -48,6 +55,10 @@ pub(crate) fn compare(
     rows: &[Comparison],
     turn: &dyn Fn(Option<&Path>) -> Result<Turn>,
 ) -> Result<Vec<Figure>> {
+    ensure!(
+        rows.iter().any(|row| setup.runs(row.1)),
+        "--only matches no load"
+    );
     let mut servers = vec![("strand", Some(setup.broker.as_path()))];
     servers.extend((!setup.without_peer).then_some((peer, None)));
     servers.extend(
@@ -66,7 +77,7 @@ pub(crate) fn compare(
         lines.collect()
     })?;
     let mut figures = Vec::new();
-    for &(target, load, metric, bound) in rows {
+    for &(target, load, metric, bound) in rows.iter().filter(|row| setup.runs(row.1)) {
         let of_load = |turns: &Vec<Turn>| {
             let passes = turns.iter().flatten().filter(|(name, _)| *name == load);
             passes.map(|(_, pass)| pass.clone()).collect()

@@ -69,7 +69,6 @@ pub(super) fn method() -> String {
 
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let rabbitmq = rabbitmq_4()?;
-    let duration = Duration::try_from_secs_f64(setup.seconds)?;
     let rows = LOADS
         .map(|(target, name, least, _)| -> Comparison { (target, name, RATE, AtLeast(least)) });
     compare(setup, "RabbitMQ", &rows, &|program| {
@@ -77,25 +76,21 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         let home = std::path::absolute(scratch.path().join("data"))?;
         if let Some(program) = program {
             let broker = Broker::start(program, &home)?;
-            return turn(
-                broker.amqp_address()?,
-                broker.process_id(),
-                &scratch,
-                duration,
-            );
+            return turn(broker.amqp_address()?, broker.process_id(), &scratch, setup);
         }
         let rival = Rival::rabbitmq(&rabbitmq, &home)?;
-        turn(rival.address, rival.process.id(), &scratch, duration)
+        turn(rival.address, rival.process.id(), &scratch, setup)
     })
 }
 
-fn turn(server: SocketAddr, process: u32, scratch: &Scratch, duration: Duration) -> Result<Turn> {
+fn turn(server: SocketAddr, process: u32, scratch: &Scratch, setup: &Setup) -> Result<Turn> {
+    let duration = Duration::try_from_secs_f64(setup.seconds)?;
     for queue in [CLASSIC, QUORUM] {
         let arguments = FieldTable::default().with("x-queue-type", FieldValue::from(queue));
         AmqpConnection::open(server)?.declare(queue, &arguments)?;
     }
     let mut passes = Vec::new();
-    for (_, name, _, load) in LOADS {
+    for (_, name, _, load) in LOADS.into_iter().filter(|it| setup.runs(it.1)) {
         let (mut best, mut steady) = (0.0, 0);
         while steady < STEADY_PASSES {
             let rate = load(server, duration / 2)?.batches_per_second();

@@ -11,7 +11,7 @@ use crate::harness::Bound::{self, AtLeast, AtMost};
 use crate::harness::{Figure, Pass, Scratch};
 use crate::load::{KeyedProducer, encoded_batch};
 use crate::targets::Setup;
-use crate::targets::beside::{CPU_EACH, Comparison, MEMORY, P99, RATE, compare};
+use crate::targets::beside::{CPU_EACH, Comparison, MEMORY, P99, RATE, Turn, compare};
 
 const WARM_UP_PASS: Duration = Duration::from_secs(2);
 const MEASURED: Duration = Duration::from_secs(8);
@@ -19,7 +19,7 @@ const MEASURED: Duration = Duration::from_secs(8);
 const WRITABLE_WITHIN: Duration = Duration::from_secs(120);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-const HUNDRED: &str = "keyed, 100 partitions";
+const HUNDRED: &str = "keyed, 100 partitions, no syncs";
 const THOUSAND: &str = "keyed, 1,000 partitions";
 const DURABLE: &str = "keyed, 100 partitions, synced only by Strandline";
 
@@ -67,17 +67,20 @@ pub(crate) fn measure(setup: &Setup, is_cluster: bool) -> Result<Vec<Figure>> {
             scratch.sync()?;
             server.measure(|address| load(MEASURED).run(address))
         };
-        let hundred = pass("hundred", 100, false)?;
-        let durable = match server.is_apache() {
-            true => hundred.clone(),
-            false => pass("durable", 100, true)?,
-        };
-        let thousand = pass("thousand", 1_000, false)?;
-        Ok(vec![
-            (HUNDRED, hundred),
-            (DURABLE, durable),
-            (THOUSAND, thousand),
-        ])
+        let mut turn = Turn::new();
+        let loads = [
+            (HUNDRED, "hundred", 100),
+            (DURABLE, "durable", 100),
+            (THOUSAND, "thousand", 1_000),
+        ];
+        for (name, topic, partitions) in loads.into_iter().filter(|it| setup.runs(it.0)) {
+            let measured = match turn.last() {
+                Some((_, same)) if name == DURABLE && server.is_apache() => same.clone(),
+                _ => pass(topic, partitions, name == DURABLE && !server.is_apache())?,
+            };
+            turn.push((name, measured));
+        }
+        Ok(turn)
     })
 }
 
