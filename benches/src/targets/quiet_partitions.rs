@@ -1,33 +1,57 @@
 //! The CPU time of three brokers whose partitions are written too often to hibernate, and no more.
 
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
 use super::Setup;
 use crate::broker::Durability;
 use crate::cluster::Cluster;
-use crate::harness::{Bound, Figure, Scratch, Subject, alternate};
+use crate::harness::{Bound, Figure, Pass, Scratch, Subject, alternate};
 use crate::load::{KeyedProducer, encoded_batch};
+
+const TOPIC: &str = "quiet";
+const PARTITIONS: usize = 100;
+
+/// The name, and the most partitions in a request.
+const LOADS: [(&str, usize); 2] = [
+    ("a request for each leader", PARTITIONS),
+    ("a request for each partition", 1),
+];
 
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let scratch = Scratch::new()?;
     let cluster = Cluster::start(&setup.broker, scratch.path())?;
-    let load = KeyedProducer {
-        topic: "quiet",
-        batch: &encoded_batch(1 << 10, 1)?,
-        per_request: 1,
-        interval: Some(Duration::from_secs(1)),
-        duration: Duration::from_secs(10),
-    };
-    cluster.create_topic(load.topic, 100, Durability::PageCache)?;
-    let pass = || cluster.measure(|| load.run(cluster.any()?.kafka_address()));
-    let rounds = alternate(setup.long_rounds, vec![Subject::new("strand", pass)])?;
-    let share = rounds.values(0, |pass| 100.0 * pass.server_cpu_seconds / pass.seconds);
-    let what = "three brokers, 100 partitions, each written once a second in turn, page-cache: CPU"
-        .to_owned();
-    Ok(vec![Figure {
-        bound: Bound::AtMost(6.0),
-        ..Figure::plain("H8", what, share, "% of a core")
-    }])
+    let batch = encoded_batch(1 << 10, 1)?;
+    cluster.create_topic(TOPIC, PARTITIONS, Durability::PageCache)?;
+    let subjects = LOADS.map(|(name, per_request)| {
+        let load = KeyedProducer {
+            topic: TOPIC,
+            batch: &batch,
+            per_request,
+            interval: Some(Duration::from_secs(1)),
+            duration: Duration::from_secs(5),
+        };
+        let cluster = &cluster;
+        Subject::new(name, move || {
+            cluster.measure(|| {
+                let began = Instant::now();
+                let pass = load.run(cluster.any()?.kafka_address())?;
+                // The time after the last request belongs to it.
+                thread::sleep(load.duration.saturating_sub(began.elapsed()));
+                Ok(Pass {
+                    seconds: began.elapsed().as_secs_f64(),
+                    ..pass
+                })
+            })
+        })
+    });
+    let rounds = alternate(setup.long_rounds, subjects.into())?;
+    let figures = LOADS.iter().enumerate().map(|(index, (name, _))| {
+        let share = rounds.values(index, |pass| 100.0 * pass.server_cpu_seconds / pass.seconds);
+        let what = format!("three brokers, {PARTITIONS} partitions, each written once a second, {name}, page-cache: CPU");
+        Figure { bound: Bound::AtMost(6.0), ..Figure::plain("H8", what, share, "% of a core") }
+    });
+    Ok(figures.collect())
 }
