@@ -37,7 +37,8 @@ struct FollowedPartition {
     wanted: PartitionFetch,
     /// Its latest turn; it is in `due` unless it is parked.
     turn: u64,
-    parked: Option<(Weak<LocalPartition>, Arc<ChangeWatch>)>,
+    /// Without the partition if it has one voter, whose lease cannot end.
+    parked: Option<(Option<Weak<LocalPartition>>, Arc<ChangeWatch>)>,
 }
 
 impl FollowedPartitions {
@@ -126,7 +127,7 @@ impl FollowedPartitions {
         } else if self.leases_checked.elapsed() >= LEASE_CHECK_INTERVAL {
             self.leases_checked = Instant::now();
             for (key, one) in &self.all {
-                if let Some((partition, _)) = &one.parked
+                if let Some((Some(partition), _)) = &one.parked
                     && partition.upgrade().is_none_or(|it| is_cut_off(&it))
                 {
                     woken.push(*key);
@@ -169,7 +170,9 @@ impl FollowedPartitions {
                 let watch = self
                     .changed
                     .watch(&partition.group, read.ends(), *key, is_near);
-                one.parked = Some((Arc::downgrade(partition), watch));
+                // After the watch, which reports a change of members.
+                let has_lease = is_near || partition.group.members().voters.len() > 1;
+                one.parked = Some((has_lease.then(|| Arc::downgrade(partition)), watch));
                 self.due.remove(&one.turn);
             }
         }

@@ -78,6 +78,12 @@ impl LogInner {
         let wanted = fetched.next_offset;
         let opened = self.open(at, SeekTarget::Offset(wanted)).ok()??;
         let mut cursor = opened.from;
+        if fetched.bytes == 0
+            && opened.limit.saturating_sub(cursor.position) < BATCH_BYTES_MIN as u64
+        {
+            // A consumer at the end would pay for the headers since the last index entry.
+            return None;
+        }
         let mut run: Option<SendRun> = None;
         let mut is_full = false;
         while cursor.position < opened.limit {
