@@ -84,7 +84,6 @@ impl PeerQueue {
         self.next += 1;
         let (group, kind) = (request.group, request.kind);
         let is_urgent = kind.is_urgent();
-        let (admitted, admission) = oneshot::channel();
         let item = Item {
             to,
             group,
@@ -94,7 +93,7 @@ impl PeerQueue {
                 request.payload_bytes()
             },
             request: Some(request),
-            admitted: (!is_urgent).then_some(admitted),
+            admitted: None,
             is_admitted: is_urgent,
             reply,
         };
@@ -109,8 +108,13 @@ impl PeerQueue {
             self.wants(group);
             self.admit();
         }
-        let is_admitted = self.items.get(&number).is_none_or(|item| item.is_admitted);
-        (number, (!is_admitted).then_some(admission))
+        let waiting = self.items.get_mut(&number).filter(|it| !it.is_admitted);
+        let admission = waiting.map(|item| {
+            let (admitted, admission) = oneshot::channel();
+            item.admitted = Some(admitted);
+            admission
+        });
+        (number, admission)
     }
 
     /// Whether anything can be sent at once.

@@ -252,10 +252,12 @@ impl GroupShared {
             log_start,
             high_watermark,
         };
-        let mut trimmed = false;
-        let has_moved = self.ends.send_if_modified(|ends| {
+        let (mut trimmed, mut has_moved) = (false, false);
+        self.ends.send_if_modified(|ends| {
             trimmed = ends.log_start != now.log_start;
-            std::mem::replace(ends, now) != now
+            has_moved = std::mem::replace(ends, now) != now;
+            // Notifying takes eight locks. A later subscriber reads the new value.
+            has_moved && self.ends.receiver_count() > 0
         });
         if has_moved {
             self.watches.fire();

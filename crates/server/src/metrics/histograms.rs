@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use metrics::{
     Counter, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder, SharedString, Unit,
@@ -27,9 +27,22 @@ type HistogramSeries = BTreeMap<String, Arc<Buckets>>;
 #[derive(Clone, Default)]
 pub(super) struct Histograms(Arc<Mutex<BTreeMap<String, HistogramSeries>>>);
 
+/// Threads record in different shards: a shared cache line would move between cores with every batch.
+const SHARDS: usize = 8;
+
+static THREADS: AtomicUsize = AtomicUsize::new(0);
+
+thread_local! {
+    static SHARD: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS;
+}
+
+#[derive(Default)]
+struct Buckets([BucketShard; SHARDS]);
+
 /// Non-cumulative count per bucket, and the sum.
 #[derive(Default)]
-struct Buckets {
+#[repr(align(64))]
+struct BucketShard {
     counts: [AtomicU64; BOUNDS.len() + 1],
     nanoseconds: AtomicU64,
 }
@@ -37,11 +50,12 @@ struct Buckets {
 impl HistogramFn for Buckets {
     fn record(&self, seconds: f64) {
         let bucket = BOUNDS.partition_point(|bound| *bound < seconds);
-        if let Some(count) = self.counts.get(bucket) {
+        let shard = &self.0[SHARD.with(|shard| *shard)];
+        if let Some(count) = shard.counts.get(bucket) {
             count.fetch_add(1, Ordering::Relaxed);
         }
         let nanoseconds = (seconds * NANOSECONDS) as u64;
-        self.nanoseconds.fetch_add(nanoseconds, Ordering::Relaxed);
+        shard.nanoseconds.fetch_add(nanoseconds, Ordering::Relaxed);
     }
 }
 
@@ -66,19 +80,24 @@ impl Histograms {
 }
 
 impl Buckets {
+    fn sum(&self, of: impl Fn(&BucketShard) -> &AtomicU64) -> u64 {
+        let values = self.0.iter().map(|shard| of(shard).load(Ordering::Relaxed));
+        values.fold(0, u64::wrapping_add)
+    }
+
     fn render(&self, text: &mut String, name: &str, labels: &str) {
         let mut total = 0;
         let bounds = BOUNDS.iter().map(f64::to_string);
         let bounds = bounds.chain(["+Inf".to_owned()]);
         let comma = if labels.is_empty() { "" } else { "," };
-        for (bound, count) in bounds.zip(&self.counts) {
-            total += count.load(Ordering::Relaxed);
+        for (bucket, bound) in bounds.enumerate() {
+            total += self.sum(|shard| &shard.counts[bucket]);
             let _ = writeln!(
                 text,
                 "{name}_bucket{{{labels}{comma}le=\"{bound}\"}} {total}"
             );
         }
-        let seconds = self.nanoseconds.load(Ordering::Relaxed) as f64 / NANOSECONDS;
+        let seconds = self.sum(|shard| &shard.nanoseconds) as f64 / NANOSECONDS;
         let labels = match labels {
             "" => String::new(),
             labels => format!("{{{labels}}}"),
