@@ -10,15 +10,24 @@ use crate::core_tasks::CoreTasks;
 use crate::sole::SoleCore;
 
 #[derive(Default)]
-pub(crate) struct HomeCores(Mutex<HashMap<runtime::Id, (Arc<CoreTasks>, SoleCore)>>);
+pub(crate) struct HomeCores {
+    started: Mutex<HashMap<runtime::Id, HomeCore>>,
+    family: Arc<()>,
+}
+
+type HomeCore = (Arc<CoreTasks>, Arc<SoleCore>);
 
 impl HomeCores {
-    pub(crate) fn of(&self, home: &Handle) -> (Arc<CoreTasks>, SoleCore) {
+    pub(crate) fn of(&self, home: &Handle) -> HomeCore {
         let start = || {
             let tasks = CoreTasks::start(home);
-            let sole = SoleCore::start(&tasks);
+            let sole = SoleCore::start(&tasks, self.family.clone());
             (Arc::new(tasks), sole)
         };
-        self.0.lock().entry(home.id()).or_insert_with(start).clone()
+        self.started
+            .lock()
+            .entry(home.id())
+            .or_insert_with(start)
+            .clone()
     }
 }

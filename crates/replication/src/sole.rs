@@ -5,6 +5,8 @@
 //! proposer ─▶ SoleInbox ─▶ home core: decide, append ─▶ the log's callback ─▶ home core: apply, publish, answer
 //! ```
 //!
+//! A lone small batch stays on its proposer's core instead.
+//!
 //! The writer and a Raft instance never run together. It opens when an elected instance has applied its whole log and
 //! shut down, and is drained before the next one starts. To Raft, the leader has kept its term.
 
@@ -31,8 +33,10 @@ use rounds::SoleRounds;
 /// A drain holds up the purge, so it must end even if its entries wait for disk space.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(10);
 
+const SMALL_BYTES_MAX: usize = 16 << 10;
+
 pub(crate) struct SoleWriter {
-    core: SoleCore,
+    core: Arc<SoleCore>,
     /// Weak, so that a stopped writer does not keep the log open.
     shared: Weak<GroupShared>,
     /// Held for a whole round, and taken before `inbox`. `None` while the writer is closed or hibernates.
@@ -53,7 +57,9 @@ struct SoleInbox {
     unanswered: usize,
     /// The end of the entries that the log has acknowledged.
     committed: LogIndex,
-    /// Whether the home core will look at the inbox.
+    /// The core that runs the rounds of a lone batch instead of the home core.
+    guest_core: Option<Arc<SoleCore>>,
+    /// Whether a core will look at the inbox.
     is_scheduled: bool,
     is_awake: bool,
     /// Why nothing more is written.
@@ -62,7 +68,7 @@ struct SoleInbox {
 
 impl SoleWriter {
     /// A closed writer.
-    pub(crate) fn new(core: SoleCore, shared: &Arc<GroupShared>) -> Arc<Self> {
+    pub(crate) fn new(core: Arc<SoleCore>, shared: &Arc<GroupShared>) -> Arc<Self> {
         Arc::new(Self {
             core,
             shared: Arc::downgrade(shared),
@@ -108,6 +114,8 @@ impl SoleWriter {
         let before = inbox.proposals.len();
         inbox.are_transient = is_transient && (before == 0 || inbox.are_transient);
         inbox.proposals.extend(proposals);
+        let is_lone = inbox.unanswered == 0 && inbox.proposals.iter().all(|(it, _)| is_small(it));
+        inbox.guest_core = is_lone.then(|| self.core.nearer()).flatten();
         inbox.unanswered += inbox.proposals.len() - before;
         if !mem::replace(&mut inbox.is_awake, true) {
             self.changed.notify_waiters();
@@ -197,8 +205,9 @@ impl SoleWriter {
     /// Releases the lock first: the core that this wakes takes it at once.
     fn schedule(self: &Arc<Self>, mut inbox: parking_lot::MutexGuard<'_, SoleInbox>) {
         if !mem::replace(&mut inbox.is_scheduled, true) {
+            let guest = inbox.guest_core.clone();
             drop(inbox);
-            self.core.schedule(self);
+            guest.as_ref().unwrap_or(&self.core).schedule(self);
         }
     }
 
@@ -261,6 +270,11 @@ impl SoleInbox {
     fn check_runs(&self) -> Result<(), Arc<str>> {
         self.stopped.clone().map_or(Ok(()), Err)
     }
+}
+
+/// A large batch is better written while its proposer receives the next. Commands come from the home core.
+fn is_small(proposal: &Proposal) -> bool {
+    matches!(proposal, Proposal::Batch { batch, .. } if batch.total_bytes() <= SMALL_BYTES_MAX)
 }
 
 fn answer_all(proposals: impl IntoIterator<Item = (Proposal, Proposer)>, outcome: &WriteOutcome) {

@@ -1,5 +1,7 @@
-//! One task on each core runs the rounds of all its sole replicas.
+//! One task on each core runs the rounds of sole replicas.
 
+use std::cell::RefCell;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use tokio::sync::mpsc;
@@ -9,27 +11,58 @@ use crate::core_tasks::CoreTasks;
 
 const ROUNDS_AT_ONCE: usize = 32;
 
-/// The queue of one core. A writer is in it at most once.
-#[derive(Clone)]
-pub(crate) struct SoleCore(mpsc::UnboundedSender<Weak<SoleWriter>>);
+/// A core takes another's writer while fewer than this wait for it. That many rounds cost less than waking a thread.
+const NEARBY_WRITERS_MAX: usize = 4;
+
+thread_local! {
+    static HERE: RefCell<Weak<SoleCore>> = const { RefCell::new(Weak::new()) };
+}
+
+/// The queue of one core. A writer is in at most one queue, once.
+pub(crate) struct SoleCore {
+    /// Shared by the cores of one data directory, which stop together.
+    family: Arc<()>,
+    writers: mpsc::UnboundedSender<Weak<SoleWriter>>,
+    waiting: AtomicUsize,
+}
 
 impl SoleCore {
     /// The task ends after its last writer.
-    pub(crate) fn start(tasks: &CoreTasks) -> Self {
-        let (sender, scheduled) = mpsc::unbounded_channel();
-        tasks.spawn(run(scheduled));
-        Self(sender)
+    pub(crate) fn start(tasks: &CoreTasks, family: Arc<()>) -> Arc<Self> {
+        let (writers, scheduled) = mpsc::unbounded_channel();
+        let waiting = AtomicUsize::new(0);
+        let core = Arc::new(Self {
+            family,
+            writers,
+            waiting,
+        });
+        tasks.spawn(run(Arc::downgrade(&core), scheduled));
+        core
+    }
+
+    /// The calling thread's core, if it is another one and has little to do.
+    pub(super) fn nearer(&self) -> Option<Arc<Self>> {
+        let here = HERE.with_borrow(Weak::upgrade)?;
+        let is_nearer = !std::ptr::eq(&*here, self)
+            && here.waiting.load(Ordering::Relaxed) < NEARBY_WRITERS_MAX
+            && Arc::ptr_eq(&here.family, &self.family);
+        is_nearer.then_some(here)
     }
 
     pub(super) fn schedule(&self, writer: &Arc<SoleWriter>) {
+        self.waiting.fetch_add(1, Ordering::Relaxed);
         // Cores stop after their groups, which have then answered every proposal.
-        let _ = self.0.send(Arc::downgrade(writer));
+        let _ = self.writers.send(Arc::downgrade(writer));
     }
 }
 
-async fn run(mut scheduled: mpsc::UnboundedReceiver<Weak<SoleWriter>>) {
+async fn run(core: Weak<SoleCore>, mut scheduled: mpsc::UnboundedReceiver<Weak<SoleWriter>>) {
+    HERE.set(core.clone());
     let mut writers = Vec::new();
     while scheduled.recv_many(&mut writers, ROUNDS_AT_ONCE).await > 0 {
+        if let Some(core) = core.upgrade() {
+            core.waiting.fetch_sub(writers.len(), Ordering::Relaxed);
+        }
         for writer in writers.drain(..).filter_map(|writer| writer.upgrade()) {
             if let Err(reason) = writer.run_round() {
                 writer.stop(&reason);

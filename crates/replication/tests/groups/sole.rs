@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use model::{Durability, LogIndex, Offset, Timestamp};
+use model::{Durability, LogIndex, Offset, PartitionIndex, Timestamp};
 use peers::RequestKind;
 use replication::{AnswerSink, LogGroup, LogSettings, ProduceOutcome};
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{
-    Answers, Process, append, batch, produce, read_all, small_segments, stamped, until, until_some,
+    Answers, Process, TOPIC, alone, append, batch, produce, read_all, small_segments, stamped,
+    until, until_some,
 };
 use crate::members::{reconfigure, voters};
 use crate::trio::{Cluster, calm};
@@ -210,4 +211,23 @@ async fn the_vote_request_of_a_removed_replica_is_refused_without_raft() {
         .unwrap_err();
     assert!(refused.to_string().contains("only member"), "{refused}");
     cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_lone_batch_from_another_core_does_not_need_the_home_core() {
+    let process = Process::start(SimulatedDisk::new(1).mount());
+    let group = process.serve(&LogSettings::default()).await;
+    let (partition, settings) = (PartitionIndex::new(1), LogSettings::default());
+    let other = (process.replication).open_log_group(TOPIC, partition, settings, alone(), 1);
+    let other = other.await.unwrap();
+    until(|| !group.runs_raft() && !other.runs_raft()).await;
+    let (release, released) = std::sync::mpsc::channel::<()>();
+    let (block, blocked) = tokio::sync::oneshot::channel();
+    (group.runtime()).spawn(async move { (block.send(()), released.recv()) });
+    blocked.await.unwrap();
+    let appended = (other.runtime()).spawn(async move { append(&group, batch("lone", 1)).await });
+    until(|| appended.is_finished()).await;
+    assert_eq!(appended.await.unwrap(), Offset::ZERO);
+    drop((release, other));
+    process.stop().await;
 }
