@@ -16,6 +16,9 @@ use crate::error::{ReadFromError, ReadLogError};
 use crate::file_part::FilePart;
 use crate::segment::scan::{ScanCursor, mismatch};
 
+/// Each slice costs system calls, so one covers the headers between an index entry and the wanted batch.
+const SCAN_AHEAD_BYTES: u64 = 8 << 10;
+
 impl Log {
     /// Reads about `max_bytes` of record batches, from the one containing `from` up to `up_to` (the high watermark).
     /// The first batch is returned whole, however large. Blocks.
@@ -239,7 +242,7 @@ impl MappedWindow<'_> {
     fn header(&mut self, cursor: &ScanCursor, ahead: usize) -> Result<BatchHeader, ReadLogError> {
         let room = self.opened.limit - cursor.position;
         let end = cursor.position + room.min(HEADER_BYTES as u64);
-        let ahead = (ahead as u64).saturating_add(HEADER_BYTES as u64);
+        let ahead = (ahead as u64).saturating_add(SCAN_AHEAD_BYTES);
         let bytes = self.get(cursor.position..end, ahead)?;
         let damage = |reason| self.log.damage(self.at, cursor.position, reason);
         let header = BatchHeader::parse(&bytes).map_err(|error| damage(error.to_string()))?;
