@@ -55,9 +55,7 @@ pub use metadata::{
     UserRecord,
 };
 
-pub use replication::{
-    ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd, waking_cores_once,
-};
+pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd, deferring_wakes};
 
 pub use arrival::{MessageReservation, RequestMemory, RequestMemoryPool};
 pub use broker::Broker;

@@ -129,7 +129,10 @@ impl ProducerService {
                 results.extend(answered.unwrap_or_default());
             }
         };
-        let both = async { tokio::join!(submit, collect) };
+        let both = async {
+            let submit = std::pin::pin!(submit);
+            tokio::join!(broker::deferring_wakes(submit), collect)
+        };
         if deadline.bound(both).await.is_none() {
             results.extend(answers.abandon());
             if acks == Acks::Quorum {

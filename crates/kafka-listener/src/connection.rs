@@ -118,7 +118,9 @@ impl KafkaConnection {
         };
         // Bounded by the `UNANSWERED_MAX` permits.
         let (queue, unanswered) = mpsc::unbounded_channel();
-        let reading = served.read(&mut self.reading, queue, stopped);
+        let reading = async {
+            broker::deferring_wakes(pin!(served.read(&mut self.reading, queue, stopped))).await
+        };
         // A refusal lets the writing half finish. Any other error cancels it.
         let reading = reading.map(|read| match read {
             Err(reason) if !reason.is_refusal() => Err(reason),

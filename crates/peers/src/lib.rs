@@ -44,6 +44,7 @@ mod settings;
 mod stats;
 mod stream;
 mod transport;
+pub mod wakes;
 mod wire;
 
 pub use address_book::{AddressBook, RegisteredBroker};

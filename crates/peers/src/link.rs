@@ -1,6 +1,7 @@
 //! The outbound side of one peer: maintains a stream to it and reads the replies.
 
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -21,6 +22,7 @@ use crate::network::PeerContext;
 use crate::outbox::Outbox;
 use crate::stats::Counters;
 use crate::stream::{HeartbeatTimer, Incoming, PeerStreamError, RequestStream};
+use crate::wakes::deferring_wakes;
 use crate::wire::PeerFrame;
 
 /// An attempt or stream that lasts this long resets the backoff.
@@ -260,8 +262,9 @@ impl PeerLink {
             }
         };
         let may_upgrade = !is_encrypted && shared.settings.tls.has_cluster_key();
+        let reading = pin!(self.read(shared, &hello, incoming, closed));
         let ended = tokio::select! {
-            ended = self.read(shared, &hello, incoming, closed) => ended,
+            ended = deferring_wakes(reading) => ended,
             () = telling => LinkEnd::Stopped,
             () = until_tls_works(&shared.settings, self.broker, address), if may_upgrade => {
                 LinkEnd::Failed("it now accepts the cluster key, reconnecting with TLS".to_owned())

@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
 use crate::queue::PeerQueue;
+use crate::wakes::take_unless_deferred;
 use crate::wire::{PeerFrame, WireOutcome, write};
 use crate::{Called, PeerCallError, PeerLimits, PeerReply, PeerRequest};
 
@@ -244,7 +245,7 @@ impl Outbox {
 
 impl OutboxState {
     fn wake(&mut self) {
-        if let Some(waker) = self.waker.take() {
+        if let Some(waker) = take_unless_deferred(&mut self.waker) {
             waker.wake();
         }
     }

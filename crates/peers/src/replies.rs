@@ -10,6 +10,7 @@ use peer_rpc::framing::MessageWriter;
 use tokio::sync::Notify;
 
 use crate::stats::Counters;
+use crate::wakes::take_unless_deferred;
 use crate::wire::{OVERHEAD_BYTES_MAX, PeerFrame, WireOutcome, write};
 use crate::{ReplyOutcome, ReplySlot};
 
@@ -219,7 +220,7 @@ impl RepliesState {
     }
 
     fn wake(&mut self) {
-        if let Some(waker) = self.waker.take() {
+        if let Some(waker) = take_unless_deferred(&mut self.waker) {
             waker.wake();
         }
     }

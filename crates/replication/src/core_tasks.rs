@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::mem;
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
@@ -15,6 +16,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use peers::wakes::{deferring_wakes, defers_task, take_unless_deferred};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::{coop, yield_now};
@@ -29,8 +31,6 @@ type RunningQueue = (Arc<RunQueue>, VecDeque<Arc<CoreTask>>);
 
 thread_local! {
     static RUNNING: RefCell<Option<RunningQueue>> = const { RefCell::new(None) };
-    /// The queues to wake at the end of [`waking_cores_once`].
-    static DEFERRED: RefCell<Option<Vec<Arc<RunQueue>>>> = const { RefCell::new(None) };
 }
 
 /// Spawns tasks on one core. After it is dropped, the tokio task ends with the last of them.
@@ -60,22 +60,6 @@ struct CoreTask {
 /// Drops the remaining tasks when the runtime drops it.
 struct TaskRunner(Arc<RunQueue>);
 
-/// Wakes each core once for all that `act` proposes, after it has returned. `act` must not block.
-pub fn waking_cores_once<T>(act: impl FnOnce() -> T) -> T {
-    let _scope = DeferredWakes(DEFERRED.replace(Some(Vec::new())));
-    act()
-}
-
-/// Holds the list of the enclosing scope.
-struct DeferredWakes(Option<Vec<Arc<RunQueue>>>);
-
-impl Drop for DeferredWakes {
-    fn drop(&mut self) {
-        let queues = DEFERRED.replace(self.0.take());
-        queues.iter().flatten().for_each(|queue| queue.wake());
-    }
-}
-
 /// Spawns a task beside the calling one, which may be a tokio task. See [`CoreTasks::spawn`].
 pub(crate) fn spawn<F: Future<Output: Send> + Send + 'static>(
     future: F,
@@ -93,7 +77,8 @@ impl CoreTasks {
         let queue = Arc::<RunQueue>::default();
         let runner = TaskRunner(queue.clone());
         process::spawn_on(home, async move {
-            while poll_fn(|context| runner.poll_some(context)).await {
+            let mut some = pin!(poll_fn(|context| runner.poll_some(context)));
+            while deferring_wakes(some.as_mut()).await {
                 yield_now().await;
             }
         });
@@ -153,20 +138,6 @@ impl RunQueue {
         let sleeping = self.0.lock().sleeping.take();
         sleeping.into_iter().for_each(Waker::wake);
     }
-
-    /// False outside of [`waking_cores_once`].
-    fn defers_wake(self: &Arc<Self>) -> bool {
-        let defer = |deferred: &RefCell<Option<Vec<_>>>| {
-            let Some(queues) = &mut *deferred.borrow_mut() else {
-                return false;
-            };
-            if !queues.iter().any(|it| Arc::ptr_eq(it, self)) {
-                queues.push(self.clone());
-            }
-            true
-        };
-        DEFERRED.try_with(defer) == Ok(true)
-    }
 }
 
 impl Wake for CoreTask {
@@ -175,28 +146,28 @@ impl Wake for CoreTask {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        if self.is_woken.swap(true, Ordering::AcqRel) {
-            return;
-        }
         let runs_next = RUNNING.try_with(|running| match &mut *running.borrow_mut() {
             Some((queue, next)) if Arc::ptr_eq(queue, &self.queue) => {
-                next.push_back(self.clone());
+                if !self.is_woken.swap(true, Ordering::AcqRel) {
+                    next.push_back(self.clone());
+                }
                 true
             }
             _ => false,
         });
-        if runs_next == Ok(true) {
+        if runs_next == Ok(true)
+            || defers_task(|| self.clone().into())
+            || self.is_woken.swap(true, Ordering::AcqRel)
+        {
             return;
         }
         let mut state = self.queue.0.lock();
         if !state.has_stopped {
             state.woken.push_back(self.clone());
         }
-        let sleeps = state.sleeping.is_some();
+        let sleeping = take_unless_deferred(&mut state.sleeping);
         drop(state);
-        if sleeps && !self.queue.defers_wake() {
-            self.queue.wake();
-        }
+        sleeping.into_iter().for_each(Waker::wake);
     }
 }
 
@@ -204,6 +175,7 @@ impl TaskRunner {
     /// Ready with true if it must yield, and with false at its end.
     fn poll_some(&self, context: &Context<'_>) -> Poll<bool> {
         let queue = &self.0;
+        queue.0.lock().sleeping = None;
         RUNNING.set(Some((queue.clone(), VecDeque::new())));
         for _ in (0..POLLS_AT_ONCE).take_while(|_| coop::has_budget_remaining()) {
             let next = RUNNING.with_borrow_mut(|running| running.as_mut()?.1.pop_front());

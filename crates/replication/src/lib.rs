@@ -45,7 +45,6 @@ pub use answer::{AnswerSink, ProduceOutcome, ProduceRefusal};
 pub use attached::AttachedMachine;
 pub use byte_budget::{ByteBudget, ByteShare};
 pub use changes::{ChangeWatch, ChangedPartitions};
-pub use core_tasks::waking_cores_once;
 pub use cores::Cores;
 pub use error::{
     OpenGroupError, OpenReplicationError, ProposeError, ReadIndexError, ReconfigureError,
@@ -55,6 +54,7 @@ pub use group_handle::GroupHandle;
 pub use log_group::{Admission, LogGroup, PendingCommand};
 pub use members::{Follower, GroupStart, Members, Reconfigured};
 pub use peers::PEER_FORMAT;
+pub use peers::wakes::deferring_wakes;
 pub use recovery::repair::OtherReplicas;
 pub use replication::Replication;
 pub use service::{

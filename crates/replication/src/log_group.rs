@@ -61,12 +61,9 @@ impl Admission<'_> {
         sink: &Arc<dyn AnswerSink>,
         tag: u64,
     ) -> Result<(), ProposeError> {
+        let bytes = batch.total_bytes();
         // Inside Raft a full disk would be final.
-        let space = self
-            .group
-            .shared
-            .log
-            .reserve_as(priority, batch.total_bytes() as u64)?;
+        let space = self.group.shared.log.reserve_as(priority, bytes as u64)?;
         let proposer = Proposer::Stream {
             sink: sink.clone(),
             tag,
@@ -77,7 +74,9 @@ impl Admission<'_> {
             expected,
             space,
         };
+
         self.group.write(self.term, proposal, proposer).await;
+        peers::wakes::count_work(bytes);
         Ok(())
     }
 }

@@ -33,8 +33,6 @@ use rounds::SoleRounds;
 /// A drain holds up the purge, so it must end even if its entries wait for disk space.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(10);
 
-const SMALL_BYTES_MAX: usize = 16 << 10;
-
 pub(crate) struct SoleWriter {
     core: Arc<SoleCore>,
     /// Weak, so that a stopped writer does not keep the log open.
@@ -57,7 +55,7 @@ struct SoleInbox {
     unanswered: usize,
     /// The end of the entries that the log has acknowledged.
     committed: LogIndex,
-    /// The core that runs the rounds of a lone batch instead of the home core.
+    /// Runs the round of a lone batch, and of those that join it, instead of the home core.
     guest_core: Option<Arc<SoleCore>>,
     /// Whether a core will look at the inbox.
     is_scheduled: bool,
@@ -114,7 +112,8 @@ impl SoleWriter {
         let before = inbox.proposals.len();
         inbox.are_transient = is_transient && (before == 0 || inbox.are_transient);
         inbox.proposals.extend(proposals);
-        let is_lone = inbox.unanswered == 0 && inbox.proposals.iter().all(|(it, _)| is_small(it));
+        let is_lone =
+            inbox.unanswered == 0 && inbox.proposals.iter().all(|(it, _)| it.is_small_batch());
         inbox.guest_core = is_lone.then(|| self.core.nearer()).flatten();
         inbox.unanswered += inbox.proposals.len() - before;
         if !mem::replace(&mut inbox.is_awake, true) {
@@ -270,11 +269,6 @@ impl SoleInbox {
     fn check_runs(&self) -> Result<(), Arc<str>> {
         self.stopped.clone().map_or(Ok(()), Err)
     }
-}
-
-/// A large batch is better written while its proposer receives the next. Commands come from the home core.
-fn is_small(proposal: &Proposal) -> bool {
-    matches!(proposal, Proposal::Batch { batch, .. } if batch.total_bytes() <= SMALL_BYTES_MAX)
 }
 
 fn answer_all(proposals: impl IntoIterator<Item = (Proposal, Proposer)>, outcome: &WriteOutcome) {

@@ -6,6 +6,7 @@ use model::batch::Batch;
 use model::{Acks, PartitionIndex, SpacePriority, TopicName};
 use replication::AnswerSink;
 use tokio::runtime::Handle;
+use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
 use super::auto_create::TopicCreator;
@@ -19,6 +20,9 @@ use super::{Destination, ProduceResult};
 use crate::partitions::{LocalPartition, Located};
 use crate::{At, Broker, Caller, PartitionError, ProduceBatchError};
 
+/// tokio has a task yield after 128 units. Pipelined requests share their partitions' rounds only until then.
+const BATCHES_PER_BUDGET_UNIT: u64 = 8;
+
 /// Submits batches, each under a label of the caller's. Dropping it ends the session; what was submitted is still
 /// answered.
 pub struct ProduceSession<L = u64> {
@@ -27,6 +31,7 @@ pub struct ProduceSession<L = u64> {
     client_id: String,
     last_topic: LastTopic,
     home: CoreAffinity,
+    submitted: u64,
     priority: SpacePriority,
     slots: Arc<ResultSlots<L>>,
     /// `slots`, as the sink for replication outcomes.
@@ -57,6 +62,7 @@ impl Broker {
             client_id: String::new(),
             last_topic: LastTopic::new(self),
             home: CoreAffinity::default(),
+            submitted: 0,
             priority: SpacePriority::Producing,
             sink: slots.clone(),
             slots: slots.clone(),
@@ -102,6 +108,10 @@ impl<L: Send + 'static> ProduceSession<L> {
 
     /// Like [`ProduceSession::submit`], with the destination's preconditions.
     pub async fn submit_to(&mut self, to: Destination<'_>, batch: Batch, acks: Acks, tag: L) {
+        self.submitted += 1;
+        if self.submitted.is_multiple_of(BATCHES_PER_BUDGET_UNIT) {
+            consume_budget().await;
+        }
         let numbered = BatchSequence::of(&to, batch.header());
         let mut unfinished = SubmissionGuard {
             position: self.slots.begin(tag, acks, numbered).await,
@@ -132,6 +142,7 @@ impl<L: Send + 'static> ProduceSession<L> {
     /// Reserves the next slot for a batch that the caller answers itself. Waits for a free slot like
     /// [`ProduceSession::submit`].
     pub async fn own_slot(&mut self, tag: L) -> OwnSlot<L> {
+        consume_budget().await;
         OwnSlot {
             position: self.slots.begin(tag, Acks::Quorum, None).await,
             slots: self.slots.clone(),

@@ -123,8 +123,9 @@ impl<L> ResultSlots<L> {
         numbered: Option<BatchSequence>,
     ) -> SlotPosition {
         // The semaphore is never closed; without a permit the session would only be less bounded.
-        if let Ok(permit) = self.free.acquire().await {
-            SemaphorePermit::forget(permit);
+        match self.free.try_acquire() {
+            Ok(permit) => permit.forget(),
+            Err(_) => drop(self.free.acquire().await.map(SemaphorePermit::forget)),
         }
         let mut queue = self.queue.lock();
         let position = SlotPosition(queue.first + queue.slots.len() as u64);

@@ -20,6 +20,15 @@ const QUOTA: Option<QuotaKey> = Some(QuotaKey::ProduceBytes);
 /// Submits batches until the client ends the stream or may do nothing any more, the result receiver is dropped, or the
 /// API stops. Reads nothing while the client is over its quota.
 pub(super) async fn read(
+    requests: impl Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Unpin,
+    submitter: Submitter,
+    caller: GrpcCaller,
+    stop: StopSignal,
+) {
+    broker::deferring_wakes(pin!(read_each(requests, submitter, caller, stop))).await;
+}
+
+async fn read_each(
     mut requests: impl Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Unpin,
     mut submitter: Submitter,
     caller: GrpcCaller,

@@ -1,7 +1,5 @@
 //! Submits record batches unchanged and assembles the response from their results.
 
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,15 +54,6 @@ pub(crate) struct PendingProduceResponse {
 }
 
 pub(super) async fn submit(
-    body: WireReader,
-    call: &KafkaRequestContext,
-    session: &mut ProduceSession<ProduceResponseIndex>,
-) -> Result<KafkaReply, KafkaCloseReason> {
-    let mut submitted = pin!(submit_each(body, call, session));
-    poll_fn(|context| broker::waking_cores_once(|| submitted.as_mut().poll(context))).await
-}
-
-async fn submit_each(
     body: WireReader,
     call: &KafkaRequestContext,
     session: &mut ProduceSession<ProduceResponseIndex>,

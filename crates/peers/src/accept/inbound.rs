@@ -1,5 +1,6 @@
 //! Reads one inbound stream: the peer's `Hello`, then its requests.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -14,6 +15,7 @@ use crate::link::PeerLink;
 use crate::network::PeerContext;
 use crate::replies::Replies;
 use crate::stream::{Incoming, PeerStreamError};
+use crate::wakes::{count_work, deferring_wakes};
 use crate::wire::PeerFrame;
 use crate::{Hello, MembershipStatus, PeerRequest, RequestKind};
 
@@ -96,7 +98,8 @@ async fn serve(
         is_plain,
         closed,
     };
-    match inbound.read(incoming).await {
+    let ended = deferring_wakes(pin!(inbound.read(incoming))).await;
+    match ended {
         InboundEnd::Refused(reason) => {
             shared.log_refusal(inbound.hello.broker, &reason);
             replies.send_control(PeerFrame::Refusal { reason });
@@ -130,7 +133,9 @@ impl Inbound {
                 message = next => match message {
                     Ok(message) => {
                         self.link.counters.received(incoming.frame_bytes as u64);
-                        self.take(message)
+                        let taken = self.take(message);
+                        count_work(incoming.frame_bytes);
+                        taken
                     }
                     Err(error) => return wrong(&error),
                 },

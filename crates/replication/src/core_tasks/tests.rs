@@ -22,10 +22,11 @@ fn fifty_tasks_wake_their_core_once_and_only_after_the_last() {
     let ((tasks, runner), count) = (by_hand(), Arc::<WakeCount>::default());
     let waker = Waker::from(count.clone());
     assert!(runner.poll_some(&Context::from_waker(&waker)).is_pending());
-    waking_cores_once(|| {
+    deferring_wakes(pin!(async {
         (0..50).for_each(|_| drop(tasks.spawn(ready(()))));
         assert_eq!(count.0.load(Ordering::Relaxed), 0);
-    });
+    }))
+    .now_or_never();
     assert_eq!(count.0.load(Ordering::Relaxed), 1);
     drop(tasks);
     assert_eq!(

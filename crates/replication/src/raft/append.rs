@@ -88,6 +88,7 @@ impl DecidedEntries {
             let appended = shared.log.append(first, batches, Box::new(|_| {}));
             return appended.map(drop).map_err(io::Error::other);
         }
+        peers::wakes::count_work(batches.iter().map(Batch::total_bytes).sum());
         let on_durable = Box::new(move |outcome| {
             // The reservation is used up.
             drop(promised);

@@ -6,6 +6,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::Offset;
 use model::batch::control::ControlKind;
 use model::batch::{Batch, BatchHeader};
+use peers::wakes::SMALL_BYTES_MAX;
 use segment_log::SpaceReservation;
 
 use crate::answer::ProduceOutcome;
@@ -64,6 +65,13 @@ pub(crate) enum ApplyResult {
     LogStart(Offset),
     /// To a command.
     Command(Bytes),
+}
+
+impl Proposal {
+    /// Whether writing it costs less than passing it to another core.
+    pub(crate) fn is_small_batch(&self) -> bool {
+        matches!(self, Self::Batch { batch, .. } if batch.total_bytes() <= SMALL_BYTES_MAX)
+    }
 }
 
 impl LogStartChange {
