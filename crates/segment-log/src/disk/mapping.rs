@@ -116,6 +116,22 @@ impl AsRef<[u8]> for MappedBytes {
     }
 }
 
+/// Has the device begin to write a range. Blocks only while its queue is full. The next sync reports any error.
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+pub(super) fn start_write_back(file: &File, range: Range<u64>) {
+    #[cfg(target_os = "linux")]
+    // SAFETY: the descriptor is open, and no memory is passed.
+    unsafe {
+        let (start, bytes) = (range.start as _, (range.end - range.start) as _);
+        libc::sync_file_range(
+            std::os::fd::AsRawFd::as_raw_fd(file),
+            start,
+            bytes,
+            libc::SYNC_FILE_RANGE_WRITE,
+        );
+    }
+}
+
 /// Returns free heap pages to the operating system; glibc otherwise keeps them forever. Blocks.
 pub fn unmap_free_heap() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]

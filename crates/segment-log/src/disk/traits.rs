@@ -115,6 +115,11 @@ pub trait DiskFile: Send + Sync + 'static {
     /// Errors: `StorageFull` where the disk is full, and whatever the device reports.
     fn write_at(&self, position: FilePosition, parts: &[IoSlice<'_>]) -> io::Result<()>;
 
+    /// Like [`DiskFile::write_at`], when a sync follows. The device may take the first bytes while later ones are copied.
+    fn write_before_sync(&self, position: FilePosition, parts: &[IoSlice<'_>]) -> io::Result<()> {
+        self.write_at(position, parts)
+    }
+
     /// Fills `buffer` from `position` on. `UnexpectedEof` where that reaches past the length.
     fn read_at(&self, position: FilePosition, buffer: &mut [u8]) -> io::Result<()>;
 

@@ -158,7 +158,10 @@ impl LogInner {
             .map(IoSlice::new)
             .collect();
         let length = current.file.length();
-        let write = || current.file.write_at(at, &parts);
+        let write = || match is_synced {
+            true => current.file.write_before_sync(at, &parts),
+            false => current.file.write_at(at, &parts),
+        };
         let began = Instant::now();
         let written = if end - first.position <= BALLAST_WRITE_BYTES_MAX {
             self.shared.with_ballast(write)

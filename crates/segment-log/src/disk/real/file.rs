@@ -18,6 +18,9 @@ use super::super::mapping::{self, Mapping};
 use super::super::traits::DiskFile;
 use super::OpenFile;
 
+/// A large write that is about to be synced passes to the device in steps of this size.
+const WRITE_BACK_BYTES: u64 = 1 << 20;
+
 /// Source buffer for zero-filling, repeated within one call.
 static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 const ZERO_PARTS_PER_CALL: u64 = 16;
@@ -169,6 +172,27 @@ impl DiskFile for RealFile {
         }
     }
 
+    fn write_before_sync(&self, mut at: FilePosition, parts: &[IoSlice<'_>]) -> io::Result<()> {
+        let (mut step, mut end) = (Vec::with_capacity(parts.len()), at.get());
+        for mut part in parts.iter().map(|part| &**part) {
+            // Steps end at aligned positions, so that no page is written twice.
+            let step_end = |at: FilePosition| {
+                (at.get() + WRITE_BACK_BYTES / 2).next_multiple_of(WRITE_BACK_BYTES)
+            };
+            while let Some((head, rest)) = part.split_at_checked(as_usize(step_end(at) - end)?) {
+                step.push(IoSlice::new(head));
+                self.write_at(at, &step)?;
+                (end, part) = (step_end(at), rest);
+                mapping::start_write_back(&self.file, at.get()..end);
+                at = FilePosition::new(end);
+                step.clear();
+            }
+            step.push(IoSlice::new(part));
+            end += part.len() as u64;
+        }
+        self.write_at(at, &step)
+    }
+
     fn read_at(&self, position: FilePosition, buffer: &mut [u8]) -> io::Result<()> {
         match self.read_cached(position, buffer)? {
             true => Ok(()),
@@ -305,6 +329,21 @@ fn as_usize(value: u64) -> io::Result<usize> {
 mod tests {
     use super::super::open_files::OpenFiles;
     use super::*;
+
+    #[test]
+    fn a_write_in_steps_puts_every_byte_in_its_place() {
+        let bytes: Vec<_> = (0..4 << 20).map(|at: u32| (at % 251) as u8).collect();
+        for (position, part_bytes) in [(0, 1 << 20), (7, 3_000_001), (1_048_570, 999)] {
+            let new = || Ok((tempfile::tempfile()?, 0));
+            let (file, open) = Arc::new(OpenFiles::default()).open(new).unwrap();
+            let file = RealFile::new(file, 0, PathBuf::from("steps"), open);
+            let parts: Vec<_> = bytes.chunks(part_bytes).map(IoSlice::new).collect();
+            let (at, mut read) = (FilePosition::new(position), vec![0; bytes.len()]);
+            file.write_before_sync(at, &parts).unwrap();
+            file.read_at(at, &mut read).unwrap();
+            assert!(read == bytes && file.length() == position + (4 << 20));
+        }
+    }
 
     #[test]
     fn after_a_failed_sync_every_sync_of_the_file_fails_alike() {
