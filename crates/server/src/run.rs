@@ -40,6 +40,7 @@ pub fn run(args: BrokerArgs, prints_json: bool) -> Result<(), RunError> {
     }
     raise_open_files_limit();
     install_bus_error_handler()?;
+    raise_heap_thresholds();
     // This runtime handles signals, HTTP and periodic tasks. Connections and partitions run on the core threads.
     let runtime = Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
@@ -65,4 +66,10 @@ fn print_ready(ready: &ReadyBroker) {
         // The parent may have closed the pipe; keep serving.
         tracing::warn!(%error, "the ready line cannot be printed");
     }
+}
+
+/// glibc keeps free heap of twice the largest mapped block that was freed (mallopt(3)). With less, the buffers of each
+/// burst of batches go back to the kernel, and are faulted in again.
+fn raise_heap_thresholds() {
+    drop(std::hint::black_box(Vec::<u8>::with_capacity(4 << 20)));
 }
