@@ -36,6 +36,8 @@ const PARTITIONS: usize = 4;
 const CYCLE_OBJECTS: u64 = 8;
 /// The records, and the messages, of one cycle.
 const CYCLE_MESSAGES: u64 = 200;
+/// By then the leaders have settled.
+const EARLY_CYCLES: usize = 200;
 const DRAINED_MESSAGES: u64 = 1_000_000;
 
 /// The name and unit of each value of [`sizes`].
@@ -103,7 +105,13 @@ fn cycle(cluster: &Cluster, number: usize) -> Result<()> {
     block_on(produce(broker.address(), &name)).context("producing")?;
     for index in 0..CYCLE_OBJECTS {
         let own = format!("{name}-{index}");
-        use_group(broker.address(), &own, &name).context("using a group")?;
+        if let Err(error) = use_group(broker.address(), &own, &name) {
+            // A new cluster spreads its coordinators, and this bare client does not retry.
+            ensure!(number < EARLY_CYCLES, error.context("using a group"));
+            eprintln!("  using group {own} again: {error:#}");
+            thread::sleep(Duration::from_secs(1));
+            use_group(broker.address(), &own, &name).context("using a group")?;
+        }
         use_queue(broker.amqp_address()?, &own).context("using a queue")?;
     }
     with_topics(broker.address(), async |mut topics| {
