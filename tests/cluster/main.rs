@@ -7,6 +7,7 @@
 mod catching_up;
 mod clients;
 mod containers;
+mod costs;
 mod cut_off;
 mod dev;
 mod failed_disk;

@@ -34,6 +34,14 @@ pub fn ask_over<R: ApiRequest>(
     version: i16,
 ) -> io::Result<R::Response> {
     stream.write_all(&frame(request, version))?;
+    read_response::<R>(stream, version)
+}
+
+/// Reads the response to a [`frame`].
+pub fn read_response<R: ApiRequest>(
+    stream: &mut impl Read,
+    version: i16,
+) -> io::Result<R::Response> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;
     let mut answer = vec![0; u32::from_be_bytes(length) as usize];
