@@ -33,7 +33,7 @@ pub(super) struct Mapping {
 }
 
 impl Mapping {
-    /// Maps the first `length` bytes of a file; `path` is for the message of a bus error.
+    /// Maps the first `length` bytes of a file, which may still be shorter; `path` is for the message of a bus error.
     pub(super) fn new(
         file: &File,
         length: usize,

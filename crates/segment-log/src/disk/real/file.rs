@@ -25,6 +25,8 @@ const WRITE_BACK_BYTES: u64 = 1 << 20;
 static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 const ZERO_PARTS_PER_CALL: u64 = 16;
 
+const MAPPED_AHEAD_BYTES_MIN: usize = 256 << 10;
+
 /// How much is read into the page cache with one call.
 const READ_IN_BYTES: usize = 256 << 10;
 
@@ -33,7 +35,7 @@ pub(super) struct RealFile {
     /// For error and SIGBUS messages.
     path: PathBuf,
     length: AtomicU64,
-    /// Covers the file's length at the time of mapping; replaced when a slice needs more.
+    /// May reach past the file's end, which no slice does; replaced when a slice needs more.
     mapping: Mutex<Option<Arc<Mapping>>>,
     /// See [`DiskFile::take_cache_miss`]. Set before the read, so that any thread that finds the pages cached also sees
     /// the flag.
@@ -72,7 +74,11 @@ impl RealFile {
         if let Some(current) = mapping.as_ref().filter(|current| current.length() >= end) {
             return Ok(Arc::clone(current));
         }
-        let length = as_usize(self.length())?.max(end);
+        let mut length = as_usize(self.length())?.max(end);
+        if mapping.is_some() {
+            // The file grows, and a consumer at its end would have it mapped again for every batch.
+            length = length.saturating_add(length.max(MAPPED_AHEAD_BYTES_MIN));
+        }
         let grown = Arc::new(Mapping::new(&self.file, length, &self.path, &self.open)?);
         *mapping = Some(Arc::clone(&grown));
         Ok(grown)
@@ -330,19 +336,38 @@ mod tests {
     use super::super::open_files::OpenFiles;
     use super::*;
 
+    fn temporary() -> RealFile {
+        let new = || Ok((tempfile::tempfile()?, 0));
+        let (file, open) = Arc::new(OpenFiles::default()).open(new).unwrap();
+        RealFile::new(file, 0, PathBuf::from("temporary"), open)
+    }
+
     #[test]
     fn a_write_in_steps_puts_every_byte_in_its_place() {
         let bytes: Vec<_> = (0..4 << 20).map(|at: u32| (at % 251) as u8).collect();
         for (position, part_bytes) in [(0, 1 << 20), (7, 3_000_001), (1_048_570, 999)] {
-            let new = || Ok((tempfile::tempfile()?, 0));
-            let (file, open) = Arc::new(OpenFiles::default()).open(new).unwrap();
-            let file = RealFile::new(file, 0, PathBuf::from("steps"), open);
+            let file = temporary();
             let parts: Vec<_> = bytes.chunks(part_bytes).map(IoSlice::new).collect();
             let (at, mut read) = (FilePosition::new(position), vec![0; bytes.len()]);
             file.write_before_sync(at, &parts).unwrap();
             file.read_at(at, &mut read).unwrap();
             assert!(read == bytes && file.length() == position + (4 << 20));
         }
+    }
+
+    #[test]
+    fn a_growing_file_keeps_its_mapping_and_serves_nothing_past_its_end() {
+        let (file, mut starts) = (temporary(), Vec::new());
+        for number in 0..100 {
+            let (at, bytes) = (u64::from(number) * 1_000, [number; 1_000]);
+            file.write_at(FilePosition::new(at), &[IoSlice::new(&bytes)])
+                .unwrap();
+            assert_eq!(file.slice(at..at + 1_000).unwrap(), bytes[..]);
+            assert!(file.slice(at..at + 1_001).is_err());
+            starts.push(file.slice(0..1).unwrap());
+        }
+        starts.dedup_by_key(|it| it.as_ptr());
+        assert_eq!(starts.len(), 2);
     }
 
     #[test]
