@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::call::{RetryPause, answer_wait_max, ask, send};
-use super::ledger::IDLE_MAX;
+use super::ledger::{IDLE_MAX, LinkLedger};
 use super::protocol::{LeaderFault, LeaderReply, LeaderRequest, LeaderWrite};
 use super::service::skip_deleted;
 use super::{QueueLink, missed, shutting_down};
@@ -95,10 +95,10 @@ async fn send_rounds(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
                 answers.push(answer.map(move |answer| (tag, answer)));
                 continue;
             }
-            let lingered = link.update(|ledger| ledger.lingers_until).map(sleep_until);
+            let lingered = link.update(LinkLedger::linger_timer).map(sleep_until);
             tokio::select! {
                 biased;
-                Some(()) = OptionFuture::from(lingered) => link.update(|ledger| ledger.lingers_until = None),
+                Some(()) = OptionFuture::from(lingered) => link.update(LinkLedger::linger_timer_fired),
                 Some(answer) = answers.next() => answered = Some(answer),
                 () = link.news.notified() => {}
             }

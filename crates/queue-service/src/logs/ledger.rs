@@ -48,6 +48,8 @@ pub(super) struct LinkLedger {
     waiting: VecDeque<LinkRound>,
     /// Set while the only unsent operation is one of [`LinkLedger::submit_lingering`].
     pub(super) lingers_until: Option<Instant>,
+    /// When the driver looks at that. The timer runs on once it is not needed, so that the next such operation wakes nobody.
+    linger_timer: Option<Instant>,
     session: Option<LinkSession>,
     pub(super) consumers: BTreeMap<ConsumerNumber, ConsumerInbox>,
     pub(super) last_consumer: u64,
@@ -71,6 +73,7 @@ impl LinkLedger {
             has_lost_leases: false,
             waiting: VecDeque::new(),
             lingers_until: None,
+            linger_timer: None,
             session: None,
             consumers: BTreeMap::new(),
             last_consumer: 0,
@@ -139,10 +142,24 @@ impl LinkLedger {
         queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
         operation: QueueOperation,
     ) -> RoundTicket {
-        let is_first = self.waiting.is_empty();
+        let (is_first, had_news) = (self.waiting.is_empty(), self.has_news);
         let ticket = self.submit(queue, operation);
         self.lingers_until = is_first.then(|| Instant::now() + LINGER);
+        if is_first && self.linger_timer.is_some() {
+            self.has_news = had_news;
+        }
         ticket
+    }
+
+    /// The time at which the driver must call [`LinkLedger::linger_timer_fired`].
+    pub(super) fn linger_timer(&mut self) -> Option<Instant> {
+        self.linger_timer = self.linger_timer.or(self.lingers_until);
+        self.linger_timer
+    }
+
+    pub(super) fn linger_timer_fired(&mut self) {
+        self.linger_timer = None;
+        self.lingers_until.take_if(|until| *until <= Instant::now());
     }
 
     /// Returns messages that no client has seen.
@@ -448,6 +465,7 @@ impl LinkLedger {
             !inbox.is_leaving
         });
         self.holding.clear();
+        self.linger_timer = None;
         self.has_news = false;
         session
     }

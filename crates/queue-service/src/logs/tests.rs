@@ -495,4 +495,13 @@ fn a_lingering_acknowledgement_shares_the_next_round_and_delays_no_earlier_opera
     accept(&mut bench, 1);
     bench.ledger.pending();
     assert!(bench.next().is_some(), "a flush ends the wait");
+
+    let mut bench = LinkBench::holding(2);
+    accept(&mut bench, 0);
+    assert!(bench.ledger.has_news && bench.ledger.linger_timer().is_some());
+    bench.take(1);
+    assert!(sends_both(&mut bench));
+    bench.ledger.has_news = false;
+    accept(&mut bench, 1);
+    assert!(!bench.ledger.has_news, "the timer still runs");
 }
