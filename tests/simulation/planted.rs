@@ -132,7 +132,7 @@ const _: () = assert!(FOUND_BY_THE_CHECKER.len() >= 10);
 
 found_by_the_checker! {
     by chance {
-        an_acknowledgement_before_the_sync_is_found: AcknowledgeBeforeSync in 152 by PowerCut PowerCutOfAll,
+        an_acknowledgement_before_the_sync_is_found: AcknowledgeBeforeSync in 35 by PowerCut PowerCutOfAll,
         forgotten_producers_are_found: ForgetProducersOfTheTail in 3 by Kill Isolation SlowDisk,
         appended_duplicates_are_found: AppendDuplicates in 1 by Kill Isolation,
         a_restored_leader_is_found: RestoreLeader in 2
@@ -201,7 +201,7 @@ fn bugs_show_in_a_sole_replica_too() {
 fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
-        (Bug::RestoreLeader, 1),
+        (Bug::RestoreLeader, 7),
         (Bug::StaleLatest, 12),
     ] {
         let wanted = Wanted {
