@@ -327,22 +327,21 @@ async fn a_transient_command_is_synced_only_behind_a_durable_one_or_with_followe
             Cluster::found_with(founders, LogSettings::default(), crate::trio::calm).await;
         let group = cluster.group(cluster.leader().await);
         until(|| group.runs_raft() == (founders.len() > 1)).await;
-        let propose = async |is_transient| {
-            let proposed = group.propose_command(
+        let propose = |is_transient| {
+            group.propose_command(
                 None,
                 command(b'c', 1),
                 SpacePriority::Consuming,
                 is_transient,
-            );
-            proposed.await.unwrap()
+            )
         };
         let synced = || {
             let ends = founders.iter().map(|one| cluster.group(*one).log().ends());
             ends.filter(|it| it.durable_index == group.log().ends().end_index)
                 .count()
         };
-        propose(false).await.await.unwrap();
-        propose(true).await.await.unwrap();
+        propose(false).await.unwrap().await.unwrap();
+        propose(true).await.unwrap().await.unwrap();
         assert_eq!(synced() > founders.len() / 2, founders.len() > 1);
 
         let (release, released) = std::sync::mpsc::channel::<()>();
@@ -351,7 +350,7 @@ async fn a_transient_command_is_synced_only_behind_a_durable_one_or_with_followe
             (group.runtime()).spawn(async move { (block.send(()), released.recv()) });
             blocked.await.unwrap();
         }
-        let (_, last) = (propose(false).await, propose(true).await);
+        let (_, last) = (propose(false).await.unwrap(), propose(true).await.unwrap());
         drop(release);
         last.await.unwrap();
         assert!(synced() > founders.len() / 2);
