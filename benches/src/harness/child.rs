@@ -103,6 +103,10 @@ impl Child {
 
     /// Sends SIGTERM and waits for the exit.
     pub(crate) fn terminate(mut self) -> Result<()> {
+        self.stop()
+    }
+
+    fn stop(&mut self) -> Result<()> {
         let id = Pid::from_child(&self.process);
         kill_process(id, Signal::TERM)?;
         let deadline = Instant::now() + STOPPED_WITHIN;
@@ -129,6 +133,12 @@ impl Child {
 
 impl Drop for Child {
     fn drop(&mut self) {
+        // An instrumented program writes its profile when it exits.
+        if std::env::var_os("LLVM_PROFILE_FILE").is_some()
+            && matches!(self.process.try_wait(), Ok(None))
+        {
+            let _ = self.stop();
+        }
         // It may be dead already.
         let _ = self.process.kill();
         let _ = self.process.wait();
