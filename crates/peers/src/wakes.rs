@@ -1,4 +1,4 @@
-//! Holds wake-ups back while a task works through what it has received, so that whoever it wakes gets all of it at
+//! Holds wake-ups back while a task works through what it has received, so that each woken task gets all of it at
 //! once: a group the batches of pipelined requests, and a peer's stream the appends of all groups.
 
 use std::cell::RefCell;

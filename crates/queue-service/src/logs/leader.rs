@@ -179,7 +179,7 @@ impl LedLog {
         self.propose_command(command, write).await
     }
 
-    /// Whether nobody would remember a command that a power cut undoes: its message ids and events are then used again.
+    /// Whether a power cut that undoes this command leaves no trace of it. Its message ids and events are then used again.
     fn may_be_undone(&self, command: &QueueCommand) -> bool {
         let QueueAction::Round(round) = &command.action else {
             return false;

@@ -48,7 +48,7 @@ pub(super) struct LinkLedger {
     waiting: VecDeque<LinkRound>,
     /// Set while the only unsent operation is one of [`LinkLedger::submit_lingering`].
     pub(super) lingers_until: Option<Instant>,
-    /// When the driver looks at that. The timer runs on once it is not needed, so that the next such operation wakes nobody.
+    /// When the driver checks `lingers_until`. The timer is never cancelled, so the next such operation needs no wake-up.
     linger_timer: Option<Instant>,
     session: Option<LinkSession>,
     pub(super) consumers: BTreeMap<ConsumerNumber, ConsumerInbox>,

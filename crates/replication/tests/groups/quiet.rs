@@ -43,7 +43,7 @@ fn record(cluster: &Cluster, leader: u64, seen: &SeenRequests, rests: bool) {
     });
 }
 
-/// Waits for so many pulses in a row, of both other replicas, that a lease has passed.
+/// Waits until both other replicas have sent only pulses for longer than a lease.
 async fn only_pulses(seen: &SeenRequests) {
     let is_pulse = |it: &&PeerRequest| it.kind == RequestKind::Pulse;
     until(|| seen.lock().iter().rev().take_while(is_pulse).count() > 60).await;
