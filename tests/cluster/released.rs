@@ -16,6 +16,9 @@ const SHARED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared");
 /// The version that both releases report.
 const RELEASED_VERSION: &str = "0.1.0";
 
+/// The newest peer format of this build.
+const PEER_FORMAT: u32 = 5;
+
 /// A released build, and the newest formats that it reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Release {
@@ -74,7 +77,7 @@ impl Release {
     pub(crate) fn await_shown(self, cluster: &Cluster, old: &[u32], metadata_format: u32) {
         let unknown = json!({"metadata": null, "peer": null});
         let of_release = json!({"metadata": self.metadata_format, "peer": self.peer_format});
-        let of_tested = json!({"metadata": 11, "peer": 5});
+        let of_tested = json!({"metadata": 11, "peer": PEER_FORMAT});
         let least = if old.is_empty() {
             &of_tested
         } else {
@@ -116,7 +119,7 @@ fn a_broker_that_is_down_has_no_version_and_leaves_the_peer_format_unknown() {
     let mut cluster = Cluster::start(3);
     LAST_RELEASE.await_shown(&cluster, &[], 6);
     cluster.kill(2);
-    let up = json!([env!("CARGO_PKG_VERSION"), {"metadata": 11, "peer": 5}]);
+    let up = json!([env!("CARGO_PKG_VERSION"), {"metadata": 11, "peer": PEER_FORMAT}]);
     let down = json!([null, {"metadata": null, "peer": null}]);
     let expected = (
         json!({"metadata": 6, "peer": null}),
@@ -131,10 +134,13 @@ fn a_broker_that_is_down_has_no_version_and_leaves_the_peer_format_unknown() {
         .lines()
         .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
         .collect();
-    let up = concat!(env!("CARGO_PKG_VERSION"), " metadata 11, peer 5");
+    let up = format!(
+        "{} metadata 11, peer {PEER_FORMAT}",
+        env!("CARGO_PKG_VERSION")
+    );
     for (start, end) in [
         ("formats ", " metadata 6, peer ?"),
-        ("1 ", up),
+        ("1 ", up.as_str()),
         ("2 ", " ? metadata ?, peer ?"),
     ] {
         let is_it = |line: &String| line.starts_with(start) && line.ends_with(end);

@@ -11,7 +11,7 @@ use strandline_tests::harness::{
 };
 use tempfile::TempDir;
 
-use super::{FIRST_RELEASE, LAST_RELEASE, RELEASED_VERSION, Release, SHARED};
+use super::{FIRST_RELEASE, LAST_RELEASE, PEER_FORMAT, RELEASED_VERSION, Release, SHARED};
 
 /// Unpacks the release's data, and plans a broker that expires none of it, however old the archive is.
 #[track_caller]
@@ -87,14 +87,20 @@ fn what_the_last_release_stored_before_it_was_killed_is_all_there_also_after_goi
 
     let mut broker = Broker::start_as(plan.clone());
     assert_stored(&broker);
-    assert_eq!(in_force(&broker), json!({"metadata": 9, "peer": 5}));
+    assert_eq!(
+        in_force(&broker),
+        json!({"metadata": 9, "peer": PEER_FORMAT})
+    );
     let session = app.call(broker.grpc(), async |mut api| {
         api.security.create_session(CreateSessionRequest {}).await
     });
     let signed_in = Login::default()
         .trusting(&key)
         .bearer(&session.unwrap().unwrap().into_inner().secret);
-    assert_eq!(in_force(&broker), json!({"metadata": 10, "peer": 5}));
+    assert_eq!(
+        in_force(&broker),
+        json!({"metadata": 10, "peer": PEER_FORMAT})
+    );
     assert_eq!(broker.terminate().code, Some(0));
 
     let mut broker = Broker::start_as(Plan {

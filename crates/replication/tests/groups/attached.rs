@@ -9,7 +9,7 @@ use replication::{AttachedMachine, LogGroup, ProposeError};
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Process, append, batch, produce, small_segments, until};
+use crate::harness::{Process, append, batch, block_core, produce, small_segments, until};
 use crate::lost_snapshots::{damage_states, start_repair};
 use crate::trio::Cluster;
 
@@ -344,12 +344,10 @@ async fn a_transient_command_is_synced_only_behind_a_durable_one_or_with_followe
         propose(true).await.unwrap().await.unwrap();
         assert_eq!(synced() > founders.len() / 2, founders.len() > 1);
 
-        let (release, released) = std::sync::mpsc::channel::<()>();
-        if founders.len() == 1 {
-            let (block, blocked) = tokio::sync::oneshot::channel();
-            (group.runtime()).spawn(async move { (block.send(()), released.recv()) });
-            blocked.await.unwrap();
-        }
+        let release = match founders.len() {
+            1 => Some(block_core(group).await),
+            _ => None,
+        };
         let (_, last) = (propose(false).await.unwrap(), propose(true).await.unwrap());
         drop(release);
         last.await.unwrap();

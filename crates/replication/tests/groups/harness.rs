@@ -278,3 +278,12 @@ pub(crate) async fn until_some<T>(find: impl Fn() -> Option<T>) -> T {
     let looked = tokio::time::timeout(PATIENCE, looked).await;
     looked.expect("it becomes so in time")
 }
+
+/// Occupies the group's core until the result is dropped.
+pub(crate) async fn block_core(group: &LogGroup) -> std::sync::mpsc::Sender<()> {
+    let (release, released) = std::sync::mpsc::channel();
+    let (block, blocked) = tokio::sync::oneshot::channel();
+    (group.runtime()).spawn(async move { (block.send(()), released.recv()) });
+    blocked.await.unwrap();
+    release
+}

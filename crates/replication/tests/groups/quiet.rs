@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use parking_lot::Mutex;
 use peers::{PeerRequest, RequestKind};
 
-use crate::harness::{small_segments, stamped, until};
+use crate::harness::{block_core, small_segments, stamped, until};
 use crate::trio::{Cluster, calm};
 
 type SeenRequests = Arc<Mutex<Vec<PeerRequest>>>;
@@ -63,13 +63,7 @@ async fn a_repeated_heartbeat_is_answered_without_the_groups_core_unless_an_appe
     let follower = (leader + 1) % 3;
     let heartbeat = of_kind(&seen, RequestKind::Heartbeat).pop().unwrap();
     let repeat = || cluster.network.send(leader, follower, heartbeat.clone());
-    let (release, released) = std::sync::mpsc::channel::<()>();
-    let (block, blocked) = tokio::sync::oneshot::channel();
-    cluster
-        .group(follower)
-        .runtime()
-        .spawn(async move { (block.send(()), released.recv()) });
-    blocked.await.unwrap();
+    let release = block_core(cluster.group(follower)).await;
     let accepted = repeat().now_or_never().expect("it needs no task").unwrap();
     let _unanswered = cluster.propose(leader, stamped(5, 0, 1, 1)).await;
     until(|| !of_kind(&seen, RequestKind::Append).is_empty() && repeat().now_or_never().is_none())

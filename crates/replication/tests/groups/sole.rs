@@ -10,8 +10,8 @@ use replication::{AnswerSink, LogGroup, LogSettings, ProduceOutcome};
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{
-    Answers, Process, TOPIC, alone, append, batch, produce, read_all, small_segments, stamped,
-    until, until_some,
+    Answers, Process, TOPIC, alone, append, batch, block_core, produce, read_all, small_segments,
+    stamped, until, until_some,
 };
 use crate::members::{reconfigure, voters};
 use crate::trio::{Cluster, calm};
@@ -144,12 +144,7 @@ async fn an_entry_that_waits_for_space_fails_a_change_of_members_and_holds_up_no
     let sink: Arc<dyn AnswerSink> = answers.clone();
     let propose_without_space = async |tag| {
         // The disk fills between the reservation and the write.
-        let (resume, paused) = std::sync::mpsc::channel::<()>();
-        let (pauses, has_paused) = tokio::sync::oneshot::channel();
-        group
-            .runtime()
-            .spawn(async move { (pauses.send(()), paused.recv()) });
-        has_paused.await.unwrap();
+        let resume = block_core(&group).await;
         group
             .propose(batch(&"x".repeat(1 << 20), 1), &sink, tag)
             .await
@@ -221,10 +216,7 @@ async fn a_lone_batch_from_another_core_does_not_need_the_home_core() {
     let other = (process.replication).open_log_group(TOPIC, partition, settings, alone(), 1);
     let other = other.await.unwrap();
     until(|| !group.runs_raft() && !other.runs_raft()).await;
-    let (release, released) = std::sync::mpsc::channel::<()>();
-    let (block, blocked) = tokio::sync::oneshot::channel();
-    (group.runtime()).spawn(async move { (block.send(()), released.recv()) });
-    blocked.await.unwrap();
+    let release = block_core(&group).await;
     let appended = (other.runtime()).spawn(async move { append(&group, batch("lone", 1)).await });
     until(|| appended.is_finished()).await;
     assert_eq!(appended.await.unwrap(), Offset::ZERO);
