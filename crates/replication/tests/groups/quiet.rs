@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use peers::{PeerRequest, RequestKind};
+use replication::ReplicationSettings;
 
 use crate::harness::{block_core, small_segments, stamped, until};
 use crate::trio::{Cluster, calm};
@@ -55,6 +56,19 @@ fn of_kind(seen: &SeenRequests, kind: RequestKind) -> Vec<PeerRequest> {
         .filter(|it| it.kind == kind)
         .cloned()
         .collect()
+}
+
+#[tokio::test]
+async fn a_leader_that_cannot_rest_sends_at_most_one_heartbeat_per_interval() {
+    let (cluster, _, seen) = quiet(false).await;
+    let began = std::time::Instant::now();
+    seen.lock().clear();
+    until(|| of_kind(&seen, RequestKind::Heartbeat).len() >= 20).await;
+    let beats = of_kind(&seen, RequestKind::Heartbeat).len() as u32;
+    // A few may have been under way. A slow machine only takes longer.
+    let least = ReplicationSettings::HEARTBEAT_INTERVAL_DEFAULT * (beats - 4);
+    assert!(began.elapsed() >= least, "{beats} in {:?}", began.elapsed());
+    cluster.stop_all().await;
 }
 
 #[tokio::test]
