@@ -18,7 +18,7 @@ pub(crate) const BROKERS: usize = 3;
 
 /// Timeout until every partition has a leader and every replica is in sync.
 const WHOLE_WITHIN: Duration = Duration::from_secs(300);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A broker's flags and data directory, reused across restarts.
 struct MemberConfig {

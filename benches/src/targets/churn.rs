@@ -15,11 +15,12 @@ use rpc::v1::{
     LeaveGroupRequest,
 };
 use strandline_client::{Client, OutgoingRecord, Producer, ProducerSettings, TopicName};
+use tonic::{Code, Status};
 
 use super::Setup;
 use super::deep_queue::disk_bytes;
 use crate::broker::{Durability, connected, with_topics};
-use crate::cluster::{Cluster, files_of};
+use crate::cluster::{Cluster, POLL_INTERVAL, files_of};
 use crate::harness::{Bound, Figure, Resident, Scratch, Spread};
 use crate::load::{QueueAt, WINDOW, block_on};
 use crate::wire::AmqpConnection;
@@ -36,8 +37,7 @@ const PARTITIONS: usize = 4;
 const CYCLE_OBJECTS: u64 = 8;
 /// The records, and the messages, of one cycle.
 const CYCLE_MESSAGES: u64 = 200;
-/// By then the leaders have settled.
-const EARLY_CYCLES: usize = 200;
+const COORDINATOR_WITHIN: Duration = Duration::from_secs(10);
 const DRAINED_MESSAGES: u64 = 1_000_000;
 
 /// The name and unit of each value of [`sizes`].
@@ -105,12 +105,16 @@ fn cycle(cluster: &Cluster, number: usize) -> Result<()> {
     block_on(produce(broker.address(), &name)).context("producing")?;
     for index in 0..CYCLE_OBJECTS {
         let own = format!("{name}-{index}");
-        if let Err(error) = use_group(broker.address(), &own, &name) {
+        let began = Instant::now();
+        while let Err(error) = use_group(broker.address(), &own, &name) {
             // A new cluster spreads its coordinators, and this bare client does not retry.
-            ensure!(number < EARLY_CYCLES, error.context("using a group"));
+            let is_moving = error.downcast_ref().map(Status::code) == Some(Code::Unavailable);
+            ensure!(
+                is_moving && began.elapsed() < COORDINATOR_WITHIN,
+                error.context("using a group")
+            );
             eprintln!("  using group {own} again: {error:#}");
-            thread::sleep(Duration::from_secs(1));
-            use_group(broker.address(), &own, &name).context("using a group")?;
+            thread::sleep(POLL_INTERVAL);
         }
         use_queue(broker.amqp_address()?, &own).context("using a queue")?;
     }
