@@ -37,6 +37,8 @@ const PARTITIONS: usize = 4;
 const CYCLE_OBJECTS: u64 = 8;
 /// The records, and the messages, of one cycle.
 const CYCLE_MESSAGES: u64 = 200;
+/// By then the leaders have settled.
+const EARLY_CYCLES: usize = 200;
 const COORDINATOR_WITHIN: Duration = Duration::from_secs(10);
 const DRAINED_MESSAGES: u64 = 1_000_000;
 
@@ -110,7 +112,7 @@ fn cycle(cluster: &Cluster, number: usize) -> Result<()> {
             // A new cluster spreads its coordinators, and this bare client does not retry.
             let is_moving = error.downcast_ref().map(Status::code) == Some(Code::Unavailable);
             ensure!(
-                is_moving && began.elapsed() < COORDINATOR_WITHIN,
+                is_moving && number < EARLY_CYCLES && began.elapsed() < COORDINATOR_WITHIN,
                 error.context("using a group")
             );
             eprintln!("  using group {own} again: {error:#}");
