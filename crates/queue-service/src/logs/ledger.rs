@@ -48,7 +48,7 @@ pub(super) struct LinkLedger {
     waiting: VecDeque<LinkRound>,
     /// Set while the only unsent operation is one of [`LinkLedger::submit_lingering`].
     pub(super) lingers_until: Option<Instant>,
-    /// When the driver checks `lingers_until`. The timer is never cancelled, so the next such operation needs no wake-up.
+    /// When the driver checks `lingers_until`. The timer outlives its operation, so the next such one needs no wake-up.
     linger_timer: Option<Instant>,
     session: Option<LinkSession>,
     pub(super) consumers: BTreeMap<ConsumerNumber, ConsumerInbox>,
