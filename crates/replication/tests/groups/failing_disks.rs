@@ -102,16 +102,21 @@ async fn a_leader_that_syncs_in_the_background_hands_over_once_a_sync_fails() {
     cluster.caught_up(1).await;
     let leader = cluster.leader().await;
     let asked = watch_for_a_handover(&cluster);
+    let sync = || {
+        let log = cluster.group(leader).log().clone();
+        tokio::task::spawn_blocking(move || log.sync())
+    };
+    // A log syncs every append until its first flush has ended, and the followers commit without waiting for that.
+    sync().await.unwrap().unwrap();
     cluster.members[&leader].disk.fail_next_sync(".log");
+    cluster.produce(stamped(1, 0, 1, 1)).await;
     // No client waits for this sync, and no append follows it.
-    let log = cluster.group(leader).log().clone();
-    let failed = tokio::task::spawn_blocking(move || log.sync()).await;
-    assert!(failed.unwrap().is_err());
+    assert!(sync().await.unwrap().is_err());
     until(|| cluster.serving().is_some_and(|next| next != leader)).await;
     assert!(asked.load(Ordering::Relaxed), "the followers did not wait");
     let stopped = cluster.group(leader).status().stopped.unwrap();
     assert!(stopped.contains(".log"), "{stopped}");
-    assert_eq!(cluster.produce(stamped(1, 0, 1, 1)).await, 1);
+    assert_eq!(cluster.produce(stamped(1, 0, 2, 1)).await, 2);
     cluster.crash(leader).await;
     cluster.stop_all().await;
 }
