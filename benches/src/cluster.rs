@@ -19,6 +19,7 @@ pub(crate) const BROKERS: usize = 3;
 /// Timeout until every partition has a leader and every replica is in sync.
 const WHOLE_WITHIN: Duration = Duration::from_secs(300);
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const RETRIES: usize = 4;
 
 /// A broker's flags and data directory, reused across restarts.
 struct MemberConfig {
@@ -192,6 +193,18 @@ impl MemberConfig {
     }
 }
 
+/// Repeats a pass that fails. The loads do not follow a leader, which moves when the cluster balances or is saturated.
+pub(crate) fn with_retries(pass: impl Fn() -> Result<Pass>) -> Result<Pass> {
+    for _ in 0..RETRIES {
+        match pass() {
+            Err(error) => eprintln!("  the pass failed and is repeated: {error:#}"),
+            done => return done,
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+    pass()
+}
+
 /// A process's numbers of open files and of memory mappings.
 pub(crate) fn files_of(process: u32) -> Result<(usize, usize)> {
     let open = fs::read_dir(format!("/proc/{process}/fd"))?.count();
@@ -206,4 +219,24 @@ pub(crate) fn free_ports(count: usize) -> Result<Vec<u16>> {
     let listeners = (0..count).map(bind).collect::<Result<Vec<_>, _>>()?;
     let port = |listener: &TcpListener| Ok(listener.local_addr()?.port());
     listeners.iter().map(port).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[test]
+    fn a_failed_pass_is_repeated_a_limited_number_of_times() {
+        for (failures, succeeds) in [(0, true), (RETRIES, true), (RETRIES + 1, false)] {
+            let tries = Cell::new(0);
+            let outcome = with_retries(|| {
+                ensure!(tries.replace(tries.get() + 1) >= failures, "not the leader");
+                Ok(Pass::default())
+            });
+            assert_eq!(outcome.is_ok(), succeeds);
+            assert_eq!(tries.get(), failures.min(RETRIES) + 1);
+        }
+    }
 }

@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use super::Setup;
 use crate::broker::Durability;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, with_retries};
 use crate::harness::{Bound, Figure, Pass, Scratch, Subject, alternate};
 use crate::load::{KeyedProducer, encoded_batch};
 
@@ -34,18 +34,17 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
             duration: Duration::from_secs(5),
         };
         let cluster = &cluster;
-        Subject::new(name, move || {
-            cluster.measure(|| {
-                let began = Instant::now();
-                let pass = load.run(cluster.any()?.kafka_address())?;
-                // The time after the last request belongs to it.
-                thread::sleep(load.duration.saturating_sub(began.elapsed()));
-                Ok(Pass {
-                    seconds: began.elapsed().as_secs_f64(),
-                    ..pass
-                })
+        let pass = move || {
+            let began = Instant::now();
+            let pass = load.run(cluster.any()?.kafka_address())?;
+            // The time after the last request belongs to it.
+            thread::sleep(load.duration.saturating_sub(began.elapsed()));
+            Ok(Pass {
+                seconds: began.elapsed().as_secs_f64(),
+                ..pass
             })
-        })
+        };
+        Subject::new(name, move || with_retries(|| cluster.measure(&pass)))
     });
     let rounds = alternate(setup.long_rounds, subjects.into())?;
     let figures = LOADS.iter().enumerate().map(|(index, (name, _))| {

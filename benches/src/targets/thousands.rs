@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::Setup;
 use super::durable::BATCH_BYTES;
 use crate::broker::Durability;
-use crate::cluster::{BROKERS, Cluster, files_of};
+use crate::cluster::{BROKERS, Cluster, files_of, with_retries};
 use crate::harness::{Bound, Figure, Latencies, Pass, Scratch, Subject, alternate};
 use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame};
 
@@ -18,7 +18,6 @@ pub(super) const MANY: usize = 1_000;
 const IN_FLIGHT: usize = 1_000;
 const WARM_UP: Duration = Duration::from_millis(500);
 const MEASURED: Duration = Duration::from_secs(3);
-const TRIES: usize = 5;
 
 /// P12: batches per second, with the same number in flight in both cases and one stream to each broker.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
@@ -59,18 +58,12 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     }])
 }
 
-/// Runs one pass and retries on failure: leadership can move when the load and the brokers saturate one machine.
 fn pass(cluster: &Cluster, topic: &str, batch: &Bytes) -> Result<Pass> {
-    let mut tries_left = TRIES;
-    loop {
-        tries_left -= 1;
+    with_retries(|| {
         cluster.await_whole()?;
         let load = Load::on(cluster, topic, batch)?;
-        match cluster.measure(|| load.run(cluster)) {
-            Err(error) if tries_left > 0 => eprintln!("  broke off, once more: {error:#}"),
-            done => return done,
-        }
-    }
+        cluster.measure(|| load.run(cluster))
+    })
 }
 
 /// For each broker, one message per partition that it leads.

@@ -7,6 +7,7 @@ use anyhow::Result;
 use super::server::{Contender, Server};
 use super::warm_up::until_steady;
 use crate::apache_kafka::ApacheKafka;
+use crate::cluster::with_retries;
 use crate::harness::Bound::{self, AtLeast, AtMost};
 use crate::harness::{Figure, Pass, Scratch};
 use crate::load::{KeyedProducer, encoded_batch};
@@ -65,7 +66,7 @@ pub(crate) fn measure(setup: &Setup, is_cluster: bool) -> Result<Vec<Figure>> {
             };
             warm_up(&server, &load(WARM_UP_PASS))?;
             scratch.sync()?;
-            server.measure(|address| load(MEASURED).run(address))
+            with_retries(|| server.measure(|address| load(MEASURED).run(address)))
         };
         let mut turn = Turn::new();
         let loads = [
@@ -94,7 +95,7 @@ fn warm_up(server: &Server, load: &KeyedProducer<'_>) -> Result<()> {
         std::thread::sleep(RETRY_PAUSE);
     }
     match server.is_apache() {
-        true => until_steady(load.topic, pass),
-        false => pass().map(drop),
+        true => until_steady(load.topic, || with_retries(pass)),
+        false => with_retries(pass).map(drop),
     }
 }
