@@ -341,8 +341,13 @@ async fn a_transient_command_is_synced_only_behind_a_durable_one_or_with_followe
                 .count()
         };
         propose(false).await.unwrap().await.unwrap();
-        propose(true).await.unwrap().await.unwrap();
-        assert_eq!(synced() > founders.len() / 2, founders.len() > 1);
+        // The flush that is just ending may take the next command along.
+        let mut always_synced = true;
+        for _ in 0..20 {
+            propose(true).await.unwrap().await.unwrap();
+            always_synced &= synced() > founders.len() / 2;
+        }
+        assert_eq!(always_synced, founders.len() > 1);
 
         let release = match founders.len() {
             1 => Some(block_core(group).await),

@@ -106,7 +106,7 @@ async fn a_leader_that_syncs_in_the_background_hands_over_once_a_sync_fails() {
         let log = cluster.group(leader).log().clone();
         tokio::task::spawn_blocking(move || log.sync())
     };
-    // A log syncs every append until its first flush has ended, and the followers commit without waiting for that.
+    // An append is synced while an earlier one waits for its flush, as a term's first does.
     sync().await.unwrap().unwrap();
     cluster.members[&leader].disk.fail_next_sync(".log");
     cluster.produce(stamped(1, 0, 1, 1)).await;
