@@ -380,7 +380,7 @@ impl Node {
         note!(self.world.trace, "repair {}: {suspects:?}", self.replica);
         let state = self.running.as_ref().map(|running| running.boot.clone());
         self.change(|opener, before| async move {
-            // Drop the group's handle before the repair starts.
+            // `before` keeps the group's handle throughout, as a slow reader would.
             let (replication, directory) = match before {
                 Boot::Up(replication, directory, _) => (replication, directory),
                 Boot::Damaged(replication, directory, _) => (replication, directory),

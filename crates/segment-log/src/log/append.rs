@@ -234,7 +234,7 @@ impl LogInner {
             position,
             batch,
             end: state.end,
-            _unwritten: self.shared.budget.unwritten(total),
+            unwritten: Some(self.shared.budget.unwritten(total)),
         });
     }
 

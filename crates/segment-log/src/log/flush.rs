@@ -266,6 +266,9 @@ impl LogInner {
                 first();
                 state.failed = Some(failed.clone());
             }
+            for staged in &mut state.staged {
+                staged.unwritten = None;
+            }
             std::mem::take(&mut state.waiting)
         };
         for waiting in waiting {
@@ -279,6 +282,8 @@ impl LogInner {
         let _round = self.flushing.lock();
         let mut writer = self.writer.lock();
         self.drop_spare(&mut writer);
+        // No retry will find that space is back, and readers may keep this log for long.
+        self.shared.budget.record_write(&self.path, &Ok(()));
         let gone = std::io::Error::new(std::io::ErrorKind::NotFound, reason);
         self.stop(&self.failure(&self.path, gone), || {
             tracing::debug!(log = %self.path.display(), reason, "the log is retired");

@@ -26,8 +26,8 @@ pub(super) struct StagedEntry {
     pub(super) batch: Batch,
     /// The log's end after this entry.
     pub(super) end: EndPosition,
-    /// Counts the bytes as used space until they are written.
-    pub(super) _unwritten: Unwritten,
+    /// Counts the bytes as used space until they are written, or the log stops.
+    pub(super) unwritten: Option<Unwritten>,
 }
 
 /// A callback waiting for `end_index` to become durable. Truncating its entries drops it.

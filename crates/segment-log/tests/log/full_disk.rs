@@ -340,3 +340,27 @@ fn consumers_leave_half_of_the_ballast_while_another_program_takes_whatever_beco
     assert_eq!(steps(SpacePriority::Committing), 0);
     assert_eq!(steps(SpacePriority::Freeing), 7);
 }
+
+#[test]
+fn a_log_that_is_released_while_entries_wait_keeps_no_space_from_its_successor() {
+    let disk = SimulatedDisk::new(1);
+    let directory = directory(disk.mount());
+    let [released, other] =
+        [path(), "other".as_ref()].map(|path| directory.open_log(path, small_segments()).unwrap());
+    fill(&released, 1);
+    released.sync().unwrap();
+    disk.set_capacity(0);
+    let large = records(1, 1, 1, 4 << 20, 0);
+    released
+        .append(LogIndex::new(1), vec![large], ignore())
+        .unwrap();
+    assert!(released.sync().is_err());
+    disk.leave_free(5 << 20);
+    directory.release_log(path());
+
+    let successor = directory.open_log(path(), small_segments()).unwrap();
+    fill(&other, 1);
+    successor
+        .reserve_as(SpacePriority::Moving, 2 << 20)
+        .unwrap();
+}
