@@ -1,5 +1,6 @@
 //! Everything that openraft sees: its types, the log store, the state machine, the network.
 
+mod acknowledgements;
 pub(crate) mod append;
 pub(crate) mod applier;
 pub(crate) mod apply;

@@ -2,10 +2,11 @@
 
 use boxed::boxed;
 use openraft::ReadPolicy;
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 
 use model::ReplicaId;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::RaftGroup;
 use crate::error::{ProposeError, ReadIndexError};
@@ -16,13 +17,13 @@ impl RaftGroup {
     /// served before. Does not use the lease, which a restarted voter has forgotten.
     #[boxed]
     pub(crate) async fn confirm(&self) -> Result<(), ReadIndexError> {
-        match self.serving_term() {
+        let term = match self.serving_term() {
             Err(ProposeError::NotLeader { leader }) => {
                 return Err(ReadIndexError::NotLeader { leader });
             }
             Err(_) => return Err(self.stopped_reading()),
-            Ok(_) => {}
-        }
+            Ok(term) => term,
+        };
         if let Some(dormant) = self.instances.dormant()
             && timeout(self.settings.heartbeat_interval, dormant.confirm()).await == Ok(true)
         {
@@ -30,8 +31,21 @@ impl RaftGroup {
         }
         let raft = self.instances.awake().await;
         let raft = &*raft.map_err(|_| self.stopped_reading())?;
-        let confirmed = raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
-        let confirmed = confirmed.map_err(|error| self.read_index_error(error))?;
+        let began = Instant::now();
+        let confirmed = loop {
+            let confirmed = raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
+            let confirmed = confirmed.map_err(|error| self.read_index_error(error))?;
+            // openraft may be satisfied by responses that were given before this call.
+            let is_fresh = self.instances.confirmed_at(raft) >= Some(began);
+            // Read second, so that the acknowledgements were of no later term.
+            let current_term = raft.server_metrics().borrow_watched().vote.leader_id.term;
+            if current_term > term {
+                return Err(ReadIndexError::NotLeader { leader: None });
+            }
+            if is_fresh {
+                break confirmed;
+            }
+        };
         let is_ready = confirmed.await_ready(raft).await;
         is_ready.map(drop).map_err(|_| self.stopped_reading())
     }

@@ -28,10 +28,12 @@ impl RaftGroup {
             }
         };
         let metrics = raft.data_metrics().borrow_watched().clone();
+        let vote = raft.server_metrics().borrow_watched().vote;
         let others = metrics.replication.iter().flatten();
         let others = others.filter(|(id, _)| **id != self.replica.get());
         let followers = others.map(|(id, matched)| {
-            let silent_for = self.instances.follower_silence(&metrics, *id);
+            let heard = self.instances.acknowledged_at(vote, ReplicaId::new(*id));
+            let silent_for = heard.map(|sent| sent.elapsed());
             self.follower(ReplicaId::new(*id), metrics.last_log, *matched, silent_for)
         });
         followers.collect()

@@ -99,11 +99,9 @@ impl Instances {
         if !others.is_empty() && matches!(self.group(), GroupId::State(_)) {
             return None;
         }
+        let vote = raft.server_metrics().borrow_watched().vote;
         let followers = others.into_iter().map(|(id, matched)| {
-            let now = Instant::now();
-            let heard = self
-                .follower_silence(&metrics, id)
-                .and_then(|silence| now.checked_sub(silence));
+            let heard = self.acknowledged_at(vote, ReplicaId::new(id));
             DormantPeer::new(self.pulses.contact(ReplicaId::new(id)), matched, heard)
         });
         let dormant = Dormant {
@@ -152,11 +150,11 @@ impl Instances {
         let log = self.shared.log.path().display();
         if is_idle() {
             self.shared.hibernate();
-            *self.replayed.lock() = None;
             if self.is_sole() && dormant.followed().is_none() {
                 self.sole.open(*dormant.last.leader_id, true);
             }
             self.set_current(InstanceState::Hibernates(Arc::new(dormant)));
+            *self.last_quiet.lock() = None;
             return tracing::debug!(%log, "the group hibernates");
         }
         // A message of a newer term reached the instance just before it shut down.

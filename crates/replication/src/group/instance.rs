@@ -16,7 +16,6 @@ use tokio::sync::{Notify, Semaphore};
 use tokio_util::task::TaskTracker;
 
 use super::dormant::{Dormant, DormantRole};
-use super::lease::Replayed;
 use super::open::open_shared;
 use super::rest::RestGate;
 use super::uses::Uses;
@@ -62,7 +61,8 @@ pub(crate) struct Instances {
     current: RwLock<InstanceState>,
     /// Open only while no instance runs. It opens and drains under `replacing`.
     pub(crate) sole: Arc<SoleWriter>,
-    pub(super) replayed: Mutex<Option<Replayed>>,
+    /// A running leader's state in its current or last rest or hibernation, whose pulses count for its lease.
+    pub(super) last_quiet: Mutex<Option<Arc<Dormant>>>,
     /// Notifies its waiters when the group wakes, hibernates, takes a ticket or stops.
     pub(crate) changed: Notify,
     pub(super) uses: Uses,
@@ -148,7 +148,7 @@ impl Instances {
             home: home.clone(),
             pulses,
             campaigns,
-            replayed: Mutex::default(),
+            last_quiet: Mutex::default(),
             rest_gate: RestGate::default(),
             uses: Uses::new(matches!(current, InstanceState::Runs(_))),
             current: RwLock::new(current),

@@ -5,36 +5,39 @@
 //! its connections gets only the configured timeout. If it is still alive, it serves stale fetches until its stretched
 //! lease ends, but commits and confirms nothing.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::ReplicaId;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::metrics::RaftDataMetrics;
 use openraft::raft::TransferLeaderRequest;
-use openraft::{AsyncRuntime, Instant as _};
+use tokio::time::Instant;
 
 use super::dormant::Dormant;
 use super::instance::{Instance, InstanceState, Instances};
 use crate::keeper::Leadership;
 use crate::pulse::Contact;
-use crate::raft::runtime::Runtime;
-use crate::raft::types::Types;
-
-type RaftInstant = <Runtime as AsyncRuntime>::Instant;
+use crate::raft::types::Vote;
 
 /// Election timeouts without contact after which a follower reports no leader. By then there is a new leader, or no
 /// quorum.
 const SILENT_TIMEOUTS_MAX: u32 = 3;
 
-/// A leader's state when it woke. Needed because openraft treats [replayed](crate::raft::replay) responses as fresh.
-pub(super) struct Replayed {
-    ended: Option<RaftInstant>,
-    before: Arc<Dormant>,
-}
-
 fn lease_of(election_timeout: Duration) -> Duration {
     election_timeout / 3 * 2
+}
+
+/// The highest value that a majority of every set of voters has reached.
+fn reached_by_quorums<T: Ord>(
+    sets: &[BTreeSet<u64>],
+    reached: impl Fn(u64) -> Option<T>,
+) -> Option<T> {
+    let by_majority = |voters: &BTreeSet<u64>| {
+        let mut values: Vec<_> = voters.iter().copied().map(&reached).collect();
+        values.sort_unstable();
+        values.into_iter().nth_back(voters.len() / 2)?
+    };
+    sets.iter().map(by_majority).min()?
 }
 
 impl Instances {
@@ -105,43 +108,27 @@ impl Instances {
         broker.lost_for() >= Some(lease_of(self.pulses.settings.election_timeout))
     }
 
-    /// Relies on `before`, and on no response, until [`Instances::end_replayed`].
-    pub(super) fn begin_replayed(&self, before: &Arc<Dormant>) {
-        let (ended, before) = (None, before.clone());
-        *self.replayed.lock() = Some(Replayed { ended, before });
+    /// Send time of the newest request or pulse of this leader, with this vote, that a follower has acknowledged.
+    pub(super) fn acknowledged_at(&self, vote: Vote, follower: ReplicaId) -> Option<Instant> {
+        let quiet = self.last_quiet.lock();
+        let pulsed = (quiet.iter().filter(|quiet| quiet.vote() == vote))
+            .flat_map(|quiet| quiet.followers())
+            .find(|one| one.contact.replica == follower)
+            .and_then(|one| one.heard());
+        pulsed.max((self.shared.acknowledgements).newest(follower, vote.leader_id.term))
     }
 
-    /// Records that the responses to later requests are real.
-    pub(super) fn end_replayed(&self, before: &Arc<Dormant>) {
-        if let Some(replayed) = &mut *self.replayed.lock()
-            && Arc::ptr_eq(&replayed.before, before)
-        {
-            replayed.ended.get_or_insert_with(RaftInstant::now);
+    /// Send time of the newest request that a quorum has acknowledged.
+    pub(super) fn confirmed_at(&self, raft: &Instance) -> Option<Instant> {
+        let metrics = raft.server_metrics().borrow_watched().clone();
+        if !metrics.vote.committed || metrics.vote.leader_id.voted_for != metrics.id {
+            return None;
         }
-    }
-
-    /// The state to use instead of the response to a request sent at `sent`, if that response may have been replayed.
-    fn replayed_at(&self, sent: RaftInstant) -> Option<Arc<Dormant>> {
-        let replayed = self.replayed.lock();
-        let replayed = replayed
-            .as_ref()
-            .filter(|replay| replay.ended.is_none_or(|ended| sent <= ended))?;
-        Some(replayed.before.clone())
-    }
-
-    /// Age of the newest request that a follower has acknowledged.
-    pub(super) fn follower_silence(
-        &self,
-        metrics: &RaftDataMetrics<Types>,
-        id: u64,
-    ) -> Option<Duration> {
-        let sent = *(*metrics.heartbeat.as_ref()?.get(&id)?)?;
-        let Some(before) = self.replayed_at(sent) else {
-            return Some(sent.elapsed());
-        };
-        let mut followers = before.followers().iter();
-        let follower = followers.find(|one| one.contact.replica.get() == id)?;
-        Some(follower.heard()?.elapsed())
+        let voters = metrics.membership_config.membership().get_joint_config();
+        reached_by_quorums(voters, |id| match id == metrics.id {
+            true => Some(Instant::now()),
+            false => self.acknowledged_at(metrics.vote, ReplicaId::new(id)),
+        })
     }
 
     /// Whether a quorum has confirmed `replica` as leader within `time`.
@@ -156,14 +143,25 @@ impl Instances {
 
     /// Age of the newest request that a quorum has acknowledged.
     pub(crate) fn quorum_silence(&self) -> Option<Duration> {
-        let raft = match self.state() {
-            InstanceState::Hibernates(dormant) => return Some(dormant.confirmed_at()?.elapsed()),
-            InstanceState::Runs(raft) => raft,
+        let sent = match self.state() {
+            InstanceState::Hibernates(dormant) => dormant.confirmed_at(),
+            InstanceState::Runs(raft) => self.confirmed_at(&raft),
         };
-        let sent = *raft.data_metrics().borrow_watched().last_quorum_acked?;
-        match self.replayed_at(sent) {
-            Some(before) => Some(before.confirmed_at()?.elapsed()),
-            None => Some(sent.elapsed()),
-        }
+        Some(sent?.elapsed())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quorum_is_more_than_half_of_each_set_of_voters() {
+        let reached =
+            |sets: &[BTreeSet<u64>]| reached_by_quorums(sets, |id| (id < 8).then_some(id));
+        assert_eq!(reached(&[[1, 2, 3].into()]), Some(2));
+        assert_eq!(reached(&[[1, 2, 3, 4].into()]), Some(2));
+        assert_eq!(reached(&[[5, 6, 7].into(), [1, 7, 8].into()]), Some(1));
+        assert_eq!(reached(&[[5, 6, 7].into(), [7, 8].into()]), None);
     }
 }

@@ -112,13 +112,12 @@ impl Instances {
             });
         }
         let _rests = RestGuard(self, quiet);
-        self.begin_replayed(quiet);
+        *self.last_quiet.lock() = Some(quiet.clone());
         let tickets =
             (quiet.followers().iter()).map(|one| Box::pin(OptionFuture::from(one.ticket_ends())));
         select_all(tickets).await;
         quiet.end_tickets();
         self.renew_raft_lease(raft, quiet).await;
-        self.end_replayed(quiet);
         let mut has_written = false;
         while let Some(writes) = self.rest_gate.take_writes() {
             has_written = true;
@@ -155,7 +154,6 @@ impl Drop for RestGuard<'_> {
     fn drop(&mut self) {
         let Self(instances, quiet) = self;
         quiet.end_tickets();
-        instances.end_replayed(quiet);
         let unsent = instances.rest_gate.waiting.lock().take();
         for write in unsent.into_iter().flat_map(|it| it.writes) {
             write.responder.refuse();

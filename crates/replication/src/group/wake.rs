@@ -112,8 +112,8 @@ impl Instances {
     async fn start_leader(&self, dormant: &Arc<Dormant>) -> Started {
         let last = Some(dormant.last);
         let known = dormant.level_within(self.lease());
-        self.begin_replayed(dormant);
-        let replay = self.shared.replay.begin(dormant.last, known.clone());
+        *self.last_quiet.lock() = Some(dormant.clone());
+        let _replay = self.shared.replay.begin(dormant.last, known.clone());
         let started = self.start(StartRole::ResumesLeading).await;
         if let Ok(raft) = &started {
             let mut metrics = raft.data_metrics();
@@ -124,8 +124,6 @@ impl Instances {
             // After the timeout, the remaining probes go to the followers.
             let _ = timeout(self.lease() / 4, replayed).await;
         }
-        drop(replay);
-        self.end_replayed(dormant);
         started
     }
 }

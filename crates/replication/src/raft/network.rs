@@ -18,6 +18,7 @@ use openraft::raft::{
 use openraft::{AnyError, EmptyNode};
 use peers::{PeerCallError, PeerReply, PeerRequest, Peers, RequestKind};
 
+use super::acknowledgements::Acknowledgements;
 use super::pipeline::Pipeline;
 use super::replay::Replay;
 use super::shared::GroupShared;
@@ -45,6 +46,7 @@ pub(crate) struct Network {
     peers: Arc<dyn Peers>,
     not_sent_below: Arc<AtomicU64>,
     settled: Arc<SettledReplicas>,
+    acknowledgements: Arc<Acknowledgements>,
     replay: Arc<Replay>,
     is_silenced: Arc<AtomicBool>,
     unsent: Arc<UnsentEntries>,
@@ -58,6 +60,7 @@ impl Network {
             peers,
             not_sent_below: shared.not_sent_below.clone(),
             settled: shared.settled.clone(),
+            acknowledgements: shared.acknowledgements.clone(),
             replay: shared.replay.clone(),
             is_silenced: shared.is_silenced.clone(),
             unsent: shared.unsent.clone(),
@@ -73,6 +76,7 @@ impl Network {
                 to: ReplicaId::new(target),
                 not_sent_below: self.not_sent_below.clone(),
                 settled: self.settled.clone(),
+                acknowledgements: self.acknowledgements.clone(),
                 replay: self.replay.clone(),
                 is_silenced: self.is_silenced.clone(),
                 unsent: self.unsent.clone(),
@@ -105,6 +109,7 @@ pub(super) struct ReplicaLink {
     pub(super) to: ReplicaId,
     not_sent_below: Arc<AtomicU64>,
     pub(super) settled: Arc<SettledReplicas>,
+    pub(super) acknowledgements: Arc<Acknowledgements>,
     pub(super) replay: Arc<Replay>,
     is_silenced: Arc<AtomicBool>,
     pub(super) unsent: Arc<UnsentEntries>,

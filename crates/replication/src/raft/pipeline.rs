@@ -2,7 +2,8 @@
 //!
 //! A request that only advances a partition's commit index is held back unless consumers read from that follower: at low
 //! load one would follow every batch. The next batch or heartbeat carries the index. The next response covers the held
-//! request too, because openraft treats it as acknowledging all entries up to the one it names.
+//! request too, because openraft treats it as acknowledging all entries up to the one it names. That is right for the
+//! entries but not for the time: see [`acknowledgements`](super::acknowledgements).
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -15,6 +16,7 @@ use openraft::entry::RaftEntry;
 use openraft::errors::{RPCError, Unreachable};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
 use peers::{Called, PeerCallError, PeerReply, Replied, RequestKind};
+use tokio::time::Instant;
 
 use super::network::{ReplicaLink, unreachable};
 use super::types::{Payload, RaftLogId, Types};
@@ -51,6 +53,8 @@ pub(super) struct Pipeline<'s, S> {
 
 #[derive(Clone, Copy)]
 struct SentAppend {
+    /// `None` if it is answered locally.
+    at: Option<Instant>,
     term: u64,
     prev: Option<RaftLogId>,
     last: Option<RaftLogId>,
@@ -143,6 +147,7 @@ where
         let last = request.entries.last().map(RaftEntry::log_id).or(prev);
         let term = request.vote.leader_id.term;
         let mut sent = SentAppend {
+            at: None,
             term,
             prev,
             last,
@@ -173,6 +178,7 @@ where
         };
         let message = append.encode();
         sent.bytes = message.0.len() + message.1.iter().map(bytes::Bytes::len).sum::<usize>();
+        sent.at = Some(Instant::now());
         let called = self.link.send(self.kind, message, self.timeout);
         self.bytes += sent.bytes;
         self.sent = last;
@@ -277,6 +283,9 @@ where
         this.unanswered.pop_front();
         this.bytes -= sent.bytes;
         let answer = this.answer(sent, reply);
+        if let (Some(at), Ok(Ok(_) | Err(StreamAppendError::Conflict(_)))) = (sent.at, &answer) {
+            (this.link.acknowledgements).record(this.link.to, sent.term, at);
+        }
         this.ended = !matches!(answer, Ok(Ok(_)));
         if this.ended {
             *this.position = None;

@@ -11,6 +11,7 @@ use segment_log::planted::{self, Bug};
 use segment_log::{CheckpointError, HeaderAt, Log};
 use tokio::sync::{Notify, watch};
 
+use super::acknowledgements::Acknowledgements;
 use super::apply::{Applied, FrozenState};
 use super::checkpoint::AppliedPosition;
 use super::decide;
@@ -95,6 +96,7 @@ pub(crate) struct GroupShared {
     pub(crate) newcomer: Arc<Newcomer>,
     /// As a leader: which of the others are no newcomers.
     pub(crate) settled: Arc<SettledReplicas>,
+    pub(crate) acknowledgements: Arc<Acknowledgements>,
     pub(crate) replay: Arc<Replay>,
     /// Whether this leader sends no heartbeat, not even for a read, so that another can be elected.
     pub(crate) is_silenced: Arc<AtomicBool>,
@@ -177,6 +179,7 @@ impl GroupShared {
             log_failed,
             newcomer: Arc::new(newcomer),
             settled: Arc::default(),
+            acknowledgements: Arc::default(),
             replay: Arc::default(),
             is_silenced: Arc::default(),
             follower_reads: Arc::default(),

@@ -9,6 +9,7 @@ use replication::{GroupStart, LogSettings, Members, OpenGroupError, Reconfigured
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{PATIENCE, Process, TOPIC, batch, read_all, small_segments, until};
+use crate::hibernation::{all_hibernate, hibernates_soon};
 use crate::trio::Cluster;
 
 /// Segments so large that no roll triggers a sync.
@@ -372,4 +373,28 @@ async fn membership_is_synced_before_it_takes_effect() {
         cluster.start_damaged(0).await,
         OpenGroupError::InDoubt { .. }
     ));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hibernating_leader_readmits_a_replica_only_with_its_quorum() {
+    let mut cluster = Cluster::found_with(&[0, 1, 2], page_cache(), hibernates_soon).await;
+    for is_cut_off in [false, true] {
+        let end = cluster.acknowledge(10).await;
+        cluster.caught_up(end).await;
+        let leader = cluster.leader().await;
+        let (doubted, third) = ((leader + 1) % 3, (leader + 2) % 3);
+        cluster.crash(doubted).await;
+        all_hibernate(&cluster).await;
+        if is_cut_off {
+            cluster.cut_off(third);
+        }
+        cluster.start_in_doubt(doubted, 0).await;
+        if is_cut_off {
+            cluster.is_refused(doubted).await;
+            cluster.network.heal();
+        }
+        cluster.readmitted(doubted).await;
+        assert_eq!(cluster.log_end(doubted), end);
+    }
+    cluster.stop_all().await;
 }

@@ -11,7 +11,7 @@ use replication::{GroupStart, ProduceOutcome, ReplicationSettings};
 use crate::harness::{TOPIC, read_all, small_segments, stamped, until};
 use crate::trio::{Cluster, calm};
 
-fn hibernates_soon(settings: &mut ReplicationSettings) {
+pub(crate) fn hibernates_soon(settings: &mut ReplicationSettings) {
     calm(settings);
     settings.hibernate_after = Duration::from_millis(20);
 }
@@ -31,7 +31,7 @@ async fn hibernating_with(batches: i32, adjust: fn(&mut ReplicationSettings)) ->
     (cluster, leader)
 }
 
-async fn all_hibernate(cluster: &Cluster) {
+pub(crate) async fn all_hibernate(cluster: &Cluster) {
     let running = cluster.running();
     until(|| running.iter().all(|one| cluster.group(*one).hibernates())).await;
 }

@@ -11,7 +11,7 @@ use peers::{
     Called, GroupInbox, PeerCallError, PeerReply, PeerRequest, Peers, Registration, ReplyOutcome,
     ReplySlot, RequestKind,
 };
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 type Alter = Arc<dyn Fn(ReplicaId, ReplicaId, &mut PeerRequest) + Send + Sync>;
 
@@ -30,6 +30,8 @@ pub struct Network {
     alter: Mutex<Option<Alter>>,
     /// Replicas that handle appends serially and slowly.
     slow: Mutex<HashMap<ReplicaId, Arc<tokio::sync::Mutex<()>>>>,
+    /// Each response to an append takes a permit.
+    gate: Mutex<Option<Arc<Semaphore>>>,
     registrations: Mutex<u64>,
 }
 
@@ -58,6 +60,11 @@ impl Network {
     pub fn slow_down(&self, replica: u64) {
         let mut slow = self.slow.lock();
         slow.insert(ReplicaId::new(replica), Arc::default());
+    }
+
+    /// Holds the responses to later appends back. Each added permit lets one through.
+    pub fn hold_responses(&self) -> Arc<Semaphore> {
+        self.gate.lock().insert(Arc::new(Semaphore::new(0))).clone()
     }
 
     /// Restores all links.
@@ -145,8 +152,12 @@ impl Peers for ReplicaEndpoint {
                 Err(_) => Err(late),
             }
         };
+        let gate = self.network.gate.lock().clone();
         let turn = self.network.slow.lock().get(&to).cloned();
         let replied = async move {
+            if let Some(gate) = gate.filter(|_| is_append) {
+                gate.acquire().await.unwrap().forget();
+            }
             if let Some(turn) = turn.filter(|_| is_append) {
                 let _turn = turn.lock().await;
                 tokio::time::sleep(SLOW).await;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use model::LogIndex;
-use openraft::raft::ReadPolicy;
 use peers::{PeerReply, PeerRequest, ReplySlot};
 use segment_log::Log;
 
@@ -72,12 +71,7 @@ pub(crate) async fn local_summary(log: Log) -> Result<PeerReply, String> {
 
 async fn leader_summary(group: &RaftGroup) -> Result<PeerReply, String> {
     let term = group.serving_term().map_err(|error| error.to_string())?;
-    let raft = group.instances.awake().await;
-    let raft = raft.map_err(|error| error.to_string())?;
-    let confirmed = raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
-    let confirmed = confirmed.map_err(|error| error.to_string())?;
-    let ready = confirmed.await_ready(&raft).await;
-    ready.map_err(|error| error.to_string())?;
+    group.confirm().await.map_err(|error| error.to_string())?;
     let shared = &group.shared;
     let standing = ReplicaLogSummary {
         // Read first, so that the fields below cover every applied entry.

@@ -1,0 +1,37 @@
+//! Responses that reach a leader long after they were given, as after a pause or a one-way cut.
+
+use crate::harness::{small_segments, stamped, until};
+use crate::trio::Cluster;
+
+#[tokio::test]
+async fn late_responses_commit_entries_but_confirm_no_leader() {
+    let mut cluster = Cluster::of_three_calm(small_segments()).await;
+    cluster.produce(stamped(5, 0, 0, 1)).await;
+    cluster.caught_up(1).await;
+    let leader = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    cluster.stop((leader + 2) % 3).await;
+    let gate = cluster.network.hold_responses();
+    for number in 1..=3 {
+        cluster.propose(leader, stamped(5, 0, number, 1)).await;
+        let log = cluster.group(follower).log();
+        until(|| log.ends().durable_offset.get() > number as u64).await;
+    }
+    let group = cluster.group(leader);
+    // Makes the lease newer than the appends.
+    group.latest().await.unwrap();
+    cluster.network.cut_one_way(leader, follower);
+    until(|| !group.is_confirmed()).await;
+
+    // Each commit makes openraft prepare an empty request, and it takes the last response for the answer to that.
+    let arrive = async {
+        for end in 2..=4 {
+            gate.add_permits(1);
+            until(|| group.ends().high_watermark.get() >= end).await;
+        }
+        group.is_confirmed()
+    };
+    let (latest, has_lease) = tokio::join!(biased; group.latest(), arrive);
+    assert!(latest.is_err() && !has_lease, "{latest:?}, {has_lease}");
+    cluster.stop_all().await;
+}
