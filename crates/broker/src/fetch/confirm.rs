@@ -30,9 +30,13 @@ pub(super) async fn confirm(
     found: &[FoundPartition],
     read: &mut ReadPass,
 ) {
-    let answers = wanted.iter().zip(found).zip(&mut read.partitions);
-    let answers = answers.filter_map(|((wanted, found), answer)| match found {
-        Ok(partition) if !is_confirmed(partition, answer) => {
+    let answers = wanted
+        .iter()
+        .zip(found)
+        .zip(&read.follows)
+        .zip(&mut read.partitions);
+    let answers = answers.filter_map(|(((wanted, found), follows), answer)| match found {
+        Ok(partition) if !is_confirmed(partition, *follows, answer) => {
             Some(confirm_one(partition, wanted, answer))
         }
         _ => None,
@@ -49,14 +53,16 @@ pub(super) async fn confirm(
 /// Whether an answer may go out without asking a quorum.
 fn is_confirmed(
     partition: &LocalPartition,
+    was_follower: bool,
     answer: &Result<FetchedPartition, At<FetchError>>,
 ) -> bool {
     let group = &partition.group;
     let is_fit = match answer {
-        Ok(_) => group.is_confirmed() || group.is_current_follower(),
+        Ok(_) => group.is_confirmed() || (was_follower && group.is_current_follower()),
         Err(failed) => !matches!(failed.error, FetchError::AboveLogEnd { .. }),
     };
-    is_fit || group.stopped().is_some()
+    // A sole voter that has stopped knows all that was committed.
+    is_fit || (group.stopped().is_some() && group.serves())
 }
 
 #[boxed]

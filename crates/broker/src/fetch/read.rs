@@ -15,6 +15,8 @@ use crate::{At, FetchError, PartitionError};
 #[derive(Debug, Default)]
 pub(super) struct ReadPass {
     pub(super) partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
+    /// For each partition, whether it was read as a current follower.
+    pub(super) follows: Vec<bool>,
     pub(super) bytes: u64,
 }
 
@@ -56,8 +58,13 @@ pub(super) async fn read_all(
             left: bytes_max.saturating_sub(all.bytes),
             is_first: all.bytes == 0,
         };
+        let follows = is_near
+            && found
+                .as_ref()
+                .is_ok_and(|it| it.group.is_current_follower());
+        all.follows.push(follows);
         let read = match found {
-            Ok(partition) => read_one(partition, wanted, limits, delivery, is_near).await,
+            Ok(partition) => read_one(partition, wanted, limits, delivery, follows).await,
             Err(error) => Err(error.clone()),
         };
         all.bytes += read.as_ref().map_or(0, |read| read.bytes);
@@ -80,9 +87,8 @@ async fn read_one(
     wanted: &PartitionFetch,
     limits: PartitionReadLimits,
     delivery: FetchDelivery,
-    is_near: bool,
+    follows: bool,
 ) -> Result<FetchedPartition, FetchError> {
-    let follows = is_near && partition.group.is_current_follower();
     match follows {
         true => partition.group.watch_commits(),
         false => partition.check_serves()?,
