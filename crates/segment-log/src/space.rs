@@ -107,6 +107,8 @@ struct BudgetState {
     reserved_total: u64,
     /// Only the logs that have needed one.
     accounts: BTreeMap<PathBuf, LogAccount>,
+    /// How often each log is open: readers may keep a retired one beside its successor.
+    open: BTreeMap<PathBuf, u32>,
     floors: SpaceFloors,
     overdrafts: Overdrafts,
 }
@@ -292,12 +294,20 @@ impl SpaceBudget {
         self.state.lock().free / 64
     }
 
-    pub(crate) fn log_opened(&self) {
+    pub(crate) fn log_opened(&self, log: &Path) {
+        *self.state.lock().open.entry(log.to_owned()).or_default() += 1;
         self.logs.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn log_closed(&self, log: &Path) {
         self.logs.fetch_sub(1, Ordering::Relaxed);
+        let mut state = self.state.lock();
+        if let Some(count @ 2..) = state.open.get_mut(log) {
+            *count -= 1;
+            return;
+        }
+        state.open.remove(log);
+        drop(state);
         self.forget(log);
     }
 

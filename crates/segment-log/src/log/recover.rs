@@ -112,7 +112,7 @@ impl Log {
         let synced = state.synced;
         let was_left_unsynced = shared.runs.opened(path);
         state.may_ack_before_sync = may_ack_before_sync(&shared, path, durability, is_new);
-        shared.budget.log_opened();
+        shared.budget.log_opened(path);
         let inner = Arc::new_cyclic(|this| LogInner {
             this: this.clone(),
             path: path.to_owned(),

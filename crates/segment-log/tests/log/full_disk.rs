@@ -263,6 +263,20 @@ fn a_closed_log_keeps_no_space_back() {
 }
 
 #[test]
+fn the_last_reader_of_a_released_log_leaves_its_successor_the_space_kept_back() {
+    let disk = SimulatedDisk::new(1);
+    let directory = directory(disk.mount());
+    disk.leave_free(32 << 20);
+    let released = directory.open_log(path(), LogSettings::default()).unwrap();
+    directory.release_log(path());
+    let log = directory.open_log(path(), LogSettings::default()).unwrap();
+    log.set_state_bytes(16 << 20);
+    drop(released);
+    directory.measure_headroom();
+    assert!(log.reserve(1).is_err());
+}
+
+#[test]
 fn deletions_and_starts_pass_while_another_program_takes_whatever_becomes_free() {
     let disk = SimulatedDisk::new(1);
     let log = open(&disk, &LogSettings::default()).unwrap();
