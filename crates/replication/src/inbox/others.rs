@@ -5,7 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::{GroupId, Offset, ReplicaId, SpacePriority};
 use openraft::errors::{Infallible, RaftError};
+use openraft::raft::AppendEntriesRequest;
 use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
+use tokio::time::timeout;
 
 use crate::error::ProposeError;
 use crate::group::RaftGroup;
@@ -106,6 +108,17 @@ pub(super) async fn snapshot(
         Ok(raft) => raft,
         Err(error) => return reply.refuse(error.to_string()),
     };
+    // If the log holds the snapshot's last entry, this commits it and nothing is installed. Installing would set
+    // openraft's progress back, and later entries would stay unapplied.
+    let commit = raft.append_entries(AppendEntriesRequest {
+        vote,
+        prev_log_id: Some(last),
+        entries: Vec::new(),
+        leader_commit: Some(last),
+    });
+    if timeout(group.instances.lease(), commit).await.is_err() {
+        return reply.refuse("the entries that the snapshot covers are still being written");
+    }
     let installed = raft.install_full_snapshot(vote, snapshot).await;
     drop(space);
     // openraft reports a resent snapshot as installed while the first copy is still being stored. The leader could then

@@ -1,5 +1,6 @@
-//! Responses that reach a leader long after they were given, as after a pause or a one-way cut.
+//! Responses that reach a leader late or never, as after a pause or a one-way cut.
 
+use crate::catching_up::trim;
 use crate::harness::{small_segments, stamped, until};
 use crate::trio::Cluster;
 
@@ -33,5 +34,31 @@ async fn late_responses_commit_entries_but_confirm_no_leader() {
     };
     let (latest, has_lease) = tokio::join!(biased; group.latest(), arrive);
     assert!(latest.is_err() && !has_lease, "{latest:?}, {has_lease}");
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_follower_whose_responses_were_lost_keeps_its_entries_beyond_a_snapshot() {
+    let mut cluster = Cluster::of_three_calm(small_segments()).await;
+    cluster.produce(stamped(5, 0, 0, 1)).await;
+    cluster.caught_up(1).await;
+    let leader = cluster.leader().await;
+    let (follower, third) = ((leader + 1) % 3, (leader + 2) % 3);
+    cluster.stop(third).await;
+    let lost = cluster.network.hold_responses();
+    for number in 1..60 {
+        cluster.propose(leader, stamped(5, 0, number, 1)).await;
+    }
+    until(|| cluster.group(follower).status().log_end.get() == 60).await;
+    cluster.cut_off(follower);
+    cluster.network.hold_responses().add_permits(1 << 20);
+    lost.close();
+    cluster.start(third).await;
+    until(|| cluster.group(third).ends().high_watermark.get() == 60).await;
+    trim(&cluster, 30).await;
+
+    cluster.network.heal();
+    cluster.caught_up(60).await;
+    assert_eq!(cluster.group(follower).stopped(), None);
     cluster.stop_all().await;
 }

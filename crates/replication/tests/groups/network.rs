@@ -62,7 +62,7 @@ impl Network {
         slow.insert(ReplicaId::new(replica), Arc::default());
     }
 
-    /// Holds the responses to later appends back. Each added permit lets one through.
+    /// Holds the responses to later appends back. Each added permit lets one through; closing loses them.
     pub fn hold_responses(&self) -> Arc<Semaphore> {
         self.gate.lock().insert(Arc::new(Semaphore::new(0))).clone()
     }
@@ -156,7 +156,8 @@ impl Peers for ReplicaEndpoint {
         let turn = self.network.slow.lock().get(&to).cloned();
         let replied = async move {
             if let Some(gate) = gate.filter(|_| is_append) {
-                gate.acquire().await.unwrap().forget();
+                let permit = gate.acquire().await;
+                permit.map_err(|_| PeerCallError::Dropped { to })?.forget();
             }
             if let Some(turn) = turn.filter(|_| is_append) {
                 let _turn = turn.lock().await;
