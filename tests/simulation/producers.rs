@@ -173,6 +173,7 @@ impl Client {
             Some(Attempt::Unknown) | None => (Kind::Info, None),
         };
         self.recorder.end(&open, kind, send(&values, offset));
+        self.process = process_after(self.process, kind);
     }
 
     fn acknowledged(&self, found: &Found, offset: u64, values: &[String]) {
@@ -192,6 +193,15 @@ impl Client {
             let values = self.values(&mut next_value);
             self.send_once(&found, values).await;
         }
+    }
+}
+
+/// After an unknown outcome a plain producer continues as a new process: its batch may wait in a paused broker, and be
+/// written after later ones.
+pub(crate) fn process_after(process: u32, outcome: Kind) -> u32 {
+    match outcome {
+        Kind::Info => process + 100_000,
+        _ => process,
     }
 }
 

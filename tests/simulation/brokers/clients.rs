@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use super::fleet::{Fleet, Found};
 use super::topic;
-use crate::producers::{build, send_to, values};
+use crate::producers::{build, process_after, send_to, values};
 use crate::readers::records_in;
 use crate::recorder::Recorder;
 
@@ -154,6 +154,7 @@ impl Client {
                 Attempt::Unknown => (Kind::Info, None),
             };
             self.recorder.end(&open, kind, action(offset));
+            self.process = process_after(self.process, kind);
         }
     }
 
