@@ -200,6 +200,8 @@ impl Worker {
             }
             RequestKind::Snapshot => match self.parts.take(from, &request) {
                 Ok(Some(snapshot)) => {
+                    // The snapshot must not overtake earlier appends.
+                    self.appends.answer_all().await;
                     process::spawn(others::snapshot(group, from, snapshot, reply));
                 }
                 Ok(None) => reply.answer(PeerReply::of_head(Bytes::new())),

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::AppendEntriesRequest;
 use tokio::time::timeout;
 
 use super::dormant::{Dormant, DormantPeer};
@@ -13,6 +12,7 @@ use super::instance::{Instance, InstanceState, Instances, StartRole};
 use super::uses::InUse;
 use crate::error::OpenGroupError;
 use crate::raft::ticks::FollowerPosition;
+use crate::raft::types::commit_request;
 
 type Started = Result<Arc<Instance>, OpenGroupError>;
 
@@ -97,12 +97,7 @@ impl Instances {
         let raft = self.start(StartRole::Follows).await?;
         if self.holds_lease(dormant) {
             // Replays the last pulse as a heartbeat; otherwise the new instance would vote at once.
-            let heartbeat = raft.append_entries(AppendEntriesRequest {
-                vote: dormant.vote(),
-                prev_log_id: Some(dormant.last),
-                entries: Vec::new(),
-                leader_commit: Some(dormant.last),
-            });
+            let heartbeat = raft.append_entries(commit_request(dormant.vote(), dormant.last));
             // The keeper reports an instance that has stopped.
             let _ = heartbeat.await;
         }

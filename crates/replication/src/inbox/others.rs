@@ -5,7 +5,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::{GroupId, Offset, ReplicaId, SpacePriority};
 use openraft::errors::{Infallible, RaftError};
-use openraft::raft::AppendEntriesRequest;
 use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 use tokio::time::timeout;
 
@@ -13,7 +12,8 @@ use crate::error::ProposeError;
 use crate::group::RaftGroup;
 use crate::process;
 use crate::raft::checkpoint::AppliedPosition;
-use crate::raft::types::{RaftSnapshot, Types, Vote};
+use crate::raft::network::SNAPSHOT_TIMEOUT;
+use crate::raft::types::{RaftSnapshot, Types, Vote, commit_request};
 use crate::raft::wire::{self, SnapshotPart};
 use crate::state_group::forward;
 
@@ -108,26 +108,25 @@ pub(super) async fn snapshot(
         Ok(raft) => raft,
         Err(error) => return reply.refuse(error.to_string()),
     };
-    // If the log holds the snapshot's last entry, this commits it and nothing is installed. Installing would set
-    // openraft's progress back, and later entries would stay unapplied.
-    let commit = raft.append_entries(AppendEntriesRequest {
-        vote,
-        prev_log_id: Some(last),
-        entries: Vec::new(),
-        leader_commit: Some(last),
-    });
-    if timeout(group.instances.lease(), commit).await.is_err() {
+    // If the log holds the snapshot's last entry, this commits it and nothing is installed: installing would set
+    // openraft's cursor back behind later entries. A conflicting entry is truncated, as the install would do.
+    let commit = raft.append_entries(commit_request(vote, last));
+    if timeout(SNAPSHOT_TIMEOUT, commit).await.is_err() {
         return reply.refuse("the entries that the snapshot covers are still being written");
     }
     let installed = raft.install_full_snapshot(vote, snapshot).await;
     drop(space);
-    // openraft reports a resent snapshot as installed while the first copy is still being stored. The leader could then
-    // promote a replica that fails to store it.
+    // openraft responds at once to a snapshot that is committed here, even if it is still being applied or stored. The
+    // leader could then promote a replica that fails to store it.
     let follows = installed
         .as_ref()
         .is_ok_and(|response| response.vote <= vote);
-    if follows && group.shared.applied.read().position.last < Some(last) {
-        return reply.refuse("the snapshot is still being installed");
+    let is_applied = || group.shared.applied.read().position.last >= Some(last);
+    if follows && !is_applied() {
+        let wait = raft.wait(Some(SNAPSHOT_TIMEOUT));
+        if wait.metrics(|_| is_applied(), "snapshot").await.is_err() {
+            return reply.refuse("the snapshot is still being installed");
+        }
     }
     match installed {
         Ok(response) => reply.answer(PeerReply::of_head(wire::encode_installed(&response))),

@@ -31,7 +31,7 @@ use crate::log_group::FollowerReads;
 /// How long a follower may take to answer an append: its disk may be slow, and a retry makes it no faster.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a follower may take to receive a snapshot part, or to install the snapshot.
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Installing may take one more second for each this many bytes.
 const SNAPSHOT_BYTES_PER_SECOND: u64 = 4 << 20;
 /// How much of a snapshot is sent in one message.

@@ -5,6 +5,7 @@ use std::io;
 use bytes::Bytes;
 use model::{LogId, LogIndex, Term};
 use openraft::impls::{BoxedErrorSource, InlineBatch, leader_id_std};
+use openraft::raft::AppendEntriesRequest;
 use openraft::{EmptyNode, RaftTypeConfig, Vote as RaftVote};
 
 pub(crate) use super::payload::Payload;
@@ -79,4 +80,14 @@ pub(crate) fn to_term(term: u64) -> io::Result<Term> {
         ))
     };
     Term::new(term).ok_or_else(too_large)
+}
+
+/// An empty append that commits `last`, if the log holds it.
+pub(crate) fn commit_request(vote: Vote, last: RaftLogId) -> AppendEntriesRequest<Types> {
+    AppendEntriesRequest {
+        vote,
+        prev_log_id: Some(last),
+        entries: Vec::new(),
+        leader_commit: Some(last),
+    }
 }

@@ -12,6 +12,17 @@ use segment_log::LogSettings;
 use crate::harness::{batch, produce, read_all, small_segments, stamped, until};
 use crate::trio::{Cluster, calm};
 
+/// Counts the snapshot parts that are sent to `replica` from now on.
+pub fn count_snapshots(cluster: &Cluster, replica: u64) -> Arc<AtomicUsize> {
+    let snapshots = Arc::new(AtomicUsize::new(0));
+    let sent = snapshots.clone();
+    cluster.network.alter(move |_, to, request| {
+        let is_snapshot = request.kind == RequestKind::Snapshot && to.get() == replica;
+        sent.fetch_add(usize::from(is_snapshot), Ordering::Relaxed);
+    });
+    snapshots
+}
+
 #[tokio::test]
 async fn a_returning_replica_catches_up_from_sealed_segments() {
     let mut cluster = Cluster::of_three().await;
@@ -85,12 +96,7 @@ async fn a_follower_too_slow_for_log_trimming_is_sent_the_snapshot() {
     let slow = (leader + 1) % 3;
     cluster.produce(batch("before", 1)).await;
     cluster.caught_up(1).await;
-    let snapshots = Arc::new(AtomicUsize::new(0));
-    let sent = snapshots.clone();
-    cluster.network.alter(move |_, to, request| {
-        let is_snapshot = request.kind == RequestKind::Snapshot && to.get() == slow;
-        sent.fetch_add(usize::from(is_snapshot), Ordering::Relaxed);
-    });
+    let snapshots = count_snapshots(&cluster, slow);
     cluster.network.slow_down(slow);
     // Far more than can be in flight to one follower.
     let value = "x".repeat(64 << 10);

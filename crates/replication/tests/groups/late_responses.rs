@@ -1,16 +1,14 @@
 //! Responses that reach a leader late or never, as after a pause or a one-way cut.
 
-use crate::catching_up::trim;
-use crate::harness::{small_segments, stamped, until};
-use crate::trio::Cluster;
+use std::sync::atomic::Ordering;
+
+use crate::catching_up::{count_snapshots, trim};
+use crate::follower_reads::start;
+use crate::harness::{stamped, until};
 
 #[tokio::test]
 async fn late_responses_commit_entries_but_confirm_no_leader() {
-    let mut cluster = Cluster::of_three_calm(small_segments()).await;
-    cluster.produce(stamped(5, 0, 0, 1)).await;
-    cluster.caught_up(1).await;
-    let leader = cluster.leader().await;
-    let follower = (leader + 1) % 3;
+    let (mut cluster, leader, follower) = start().await;
     cluster.stop((leader + 2) % 3).await;
     let gate = cluster.network.hold_responses();
     for number in 1..=3 {
@@ -39,11 +37,8 @@ async fn late_responses_commit_entries_but_confirm_no_leader() {
 
 #[tokio::test]
 async fn a_follower_whose_responses_were_lost_keeps_its_entries_beyond_a_snapshot() {
-    let mut cluster = Cluster::of_three_calm(small_segments()).await;
-    cluster.produce(stamped(5, 0, 0, 1)).await;
-    cluster.caught_up(1).await;
-    let leader = cluster.leader().await;
-    let (follower, third) = ((leader + 1) % 3, (leader + 2) % 3);
+    let (mut cluster, leader, follower) = start().await;
+    let third = (leader + 2) % 3;
     cluster.stop(third).await;
     let lost = cluster.network.hold_responses();
     for number in 1..60 {
@@ -58,7 +53,10 @@ async fn a_follower_whose_responses_were_lost_keeps_its_entries_beyond_a_snapsho
     trim(&cluster, 30).await;
 
     cluster.network.heal();
+    let snapshots = count_snapshots(&cluster, follower);
     cluster.caught_up(60).await;
+    // openraft's debug assertions stop a replica whose cursor goes back.
     assert_eq!(cluster.group(follower).stopped(), None);
+    assert!(snapshots.load(Ordering::Relaxed) <= 1, "it was resent");
     cluster.stop_all().await;
 }
