@@ -307,14 +307,18 @@ impl SpaceBudget {
             return;
         }
         state.open.remove(log);
-        drop(state);
-        self.forget(log);
+        self.forget_locked(&mut state, log);
     }
 
     /// Drops all that is known of a log, and stops keeping space free for it.
     pub(crate) fn forget(&self, log: &Path) {
-        self.record_write(log, &Ok(()));
-        let mut state = self.state.lock();
+        self.forget_locked(&mut self.state.lock(), log);
+    }
+
+    fn forget_locked(&self, state: &mut BudgetState, log: &Path) {
+        state.refused.remove(log);
+        self.has_refused
+            .store(!state.refused.is_empty(), Ordering::Relaxed);
         state.overdrafts.forget(log);
         if let Some(account) = state.accounts.remove(log) {
             state.floors.replace(account.demand, LogDemand::default());
