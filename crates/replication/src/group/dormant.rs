@@ -9,6 +9,7 @@ use model::ReplicaId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::lease::reached_by;
 use crate::pulse::{Contact, Ticket};
 use crate::raft::types::{RaftLogId, Vote};
 
@@ -77,10 +78,8 @@ impl Dormant {
 
     /// Send time of the newest request that a quorum acknowledged; `None` without followers.
     pub(crate) fn confirmed_at(&self) -> Option<Instant> {
-        let heard = || self.followers().iter().filter_map(DormantPeer::heard);
-        let has_quorum =
-            |at: &Instant| heard().filter(|other| other >= at).count() >= self.followers_needed();
-        heard().filter(has_quorum).max()
+        let heard = self.followers().iter().filter_map(DormantPeer::heard);
+        reached_by(self.followers_needed(), heard)
     }
 
     /// Whether this replica leads, and a quorum still hibernates under it after this call: so no other was elected

@@ -11,6 +11,7 @@ use std::time::Duration;
 use model::ReplicaId;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
+use smallvec::SmallVec;
 use tokio::time::Instant;
 
 use super::dormant::Dormant;
@@ -27,15 +28,23 @@ fn lease_of(election_timeout: Duration) -> Duration {
     election_timeout / 3 * 2
 }
 
+/// The highest value that `count` of the `values` have reached; `None` for a count of zero.
+pub(super) fn reached_by<T: Ord>(count: usize, values: impl Iterator<Item = T>) -> Option<T> {
+    let mut values: SmallVec<[T; 5]> = values.collect();
+    values.sort_unstable();
+    values.into_iter().nth_back(count.checked_sub(1)?)
+}
+
 /// The highest value that a majority of every set of voters has reached.
 fn reached_by_quorums<T: Ord>(
     sets: &[BTreeSet<u64>],
     reached: impl Fn(u64) -> Option<T>,
 ) -> Option<T> {
     let by_majority = |voters: &BTreeSet<u64>| {
-        let mut values: Vec<_> = voters.iter().copied().map(&reached).collect();
-        values.sort_unstable();
-        values.into_iter().nth_back(voters.len() / 2)?
+        reached_by(
+            voters.len() / 2 + 1,
+            voters.iter().copied().filter_map(&reached),
+        )
     };
     sets.iter().map(by_majority).min()?
 }
