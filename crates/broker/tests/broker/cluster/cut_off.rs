@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use broker::{GroupError, GroupHeartbeat, JoinGroup, MemberSettings, TopicSubscription};
 use broker_fixture::{PATIENCE, Stage, batch, eventually, eventually_some, name, partition};
+use futures_util::FutureExt;
 use model::batch::ProducerStamp;
-use model::{Acks, BrokerId, GroupName, MemberId, ProducerId};
+use model::{Acks, BrokerId, GroupName, MemberId, Offset, ProducerId};
 use tokio::time::{Instant, timeout};
 
 /// The leader that each broker names to clients.
@@ -124,4 +125,29 @@ async fn a_batch_does_not_overtake_one_whose_request_timed_out() {
     submit(1).await;
     results.next_ready(&mut taken).await;
     assert!(matches!(taken[1].outcome, Some(Err(_))), "{taken:?}");
+}
+
+#[tokio::test]
+async fn a_fetch_that_outlasts_its_leader_reports_no_stale_end() {
+    let stage = Stage::on_racks(3, &["a"]).await;
+    stage.create(0, "t", 1, 3).await;
+    stage.produce("t", batch(&["first"])).await;
+    let (old, fetch) = eventually_some("a fetch waits for the disk", async || {
+        // Pushes the first record out of the cache.
+        stage.produce("t", batch(&[&"x".repeat(64 << 10)])).await;
+        let old = stage.leader("t").await;
+        let mut fetch = Box::pin(stage.node(old).fetch("t", 0));
+        let waits = (&mut fetch).now_or_never().is_none();
+        waits.then_some((old, fetch))
+    })
+    .await;
+    stage.hand_over("t", old, None).await;
+    stage.produce("t", batch(&["last"])).await;
+    eventually("the old leader is a current follower", async || {
+        (stage.broker(old)).follows_near("a", &name("t"), partition(0), Offset::ZERO)
+    })
+    .await;
+    let read = fetch.await.partitions.remove(0);
+    let end = read.map(|read| read.high_watermark);
+    assert!(end.is_err(), "{end:?}");
 }
