@@ -13,7 +13,7 @@ use crate::harness::{batch, produce, read_all, small_segments, stamped, until};
 use crate::trio::{Cluster, calm};
 
 /// Counts the snapshot parts that are sent to `replica` from now on.
-pub fn count_snapshots(cluster: &Cluster, replica: u64) -> Arc<AtomicUsize> {
+pub(crate) fn count_snapshots(cluster: &Cluster, replica: u64) -> Arc<AtomicUsize> {
     let snapshots = Arc::new(AtomicUsize::new(0));
     let sent = snapshots.clone();
     cluster.network.alter(move |_, to, request| {

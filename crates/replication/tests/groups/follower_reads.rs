@@ -10,7 +10,7 @@ use crate::harness::{small_segments, stamped, until};
 use crate::trio::Cluster;
 
 /// Three replicas with one record, their leader, and a current follower.
-pub async fn start() -> (Cluster, u64, u64) {
+pub(crate) async fn start() -> (Cluster, u64, u64) {
     let cluster = Cluster::of_three_calm(small_segments()).await;
     cluster.produce(stamped(5, 0, 0, 1)).await;
     cluster.caught_up(1).await;

@@ -57,6 +57,6 @@ async fn a_follower_whose_responses_were_lost_keeps_its_entries_beyond_a_snapsho
     cluster.caught_up(60).await;
     // openraft's debug assertions stop a replica whose cursor goes back.
     assert_eq!(cluster.group(follower).stopped(), None);
-    assert!(snapshots.load(Ordering::Relaxed) <= 1, "it was resent");
+    assert_eq!(snapshots.load(Ordering::Relaxed), 1);
     cluster.stop_all().await;
 }
