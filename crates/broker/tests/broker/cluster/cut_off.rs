@@ -133,9 +133,12 @@ async fn a_fetch_that_outlasts_its_leader_reports_no_stale_end() {
     stage.create(0, "t", 1, 3).await;
     stage.produce("t", batch(&["first"])).await;
     let (old, fetch) = eventually_some("a fetch waits for the disk", async || {
-        // Pushes the first record out of the cache.
-        stage.produce("t", batch(&[&"x".repeat(64 << 10)])).await;
         let old = stage.leader("t").await;
+        // Only records far from the end are read on another thread.
+        stage
+            .node(old)
+            .produce_all("t", vec![batch(&["v"]); 500])
+            .await;
         let mut fetch = Box::pin(stage.node(old).fetch("t", 0));
         let waits = (&mut fetch).now_or_never().is_none();
         waits.then_some((old, fetch))
