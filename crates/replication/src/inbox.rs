@@ -198,10 +198,12 @@ impl Worker {
             RequestKind::Vote | RequestKind::PreVote => {
                 process::spawn(others::vote(group, from, request, reply).map(|()| drop(counted)));
             }
+            // It must not overtake them, and waiting for the disk here would hold heartbeats up.
+            RequestKind::Snapshot if self.appends.is_writing() => {
+                reply.refuse("earlier entries are still being written");
+            }
             RequestKind::Snapshot => match self.parts.take(from, &request) {
                 Ok(Some(snapshot)) => {
-                    // The snapshot must not overtake earlier appends.
-                    self.appends.answer_all().await;
                     process::spawn(others::snapshot(group, from, snapshot, reply));
                 }
                 Ok(None) => reply.answer(PeerReply::of_head(Bytes::new())),

@@ -50,6 +50,7 @@ struct InFlightAppend {
     reply: ReplySlot,
     vote: Vote,
     committed: Option<RaftLogId>,
+    has_entries: bool,
     /// Held until the entries are in the log.
     _space: Option<SpaceReservation>,
     _counted: Option<RequestGuard>,
@@ -83,6 +84,11 @@ impl Appends {
             _ => std::future::pending().await,
         };
         self.answered(answer);
+    }
+
+    /// Whether entries await Raft's response.
+    pub(super) fn is_writing(&self) -> bool {
+        self.unanswered.iter().any(|it| it.has_entries)
     }
 
     /// Waits until Raft has answered everything.
@@ -166,6 +172,7 @@ impl Appends {
             reply,
             vote: append.vote,
             committed: append.committed,
+            has_entries: last.is_some(),
             _space,
             _counted: counted,
         });

@@ -12,7 +12,7 @@ use crate::error::ProposeError;
 use crate::group::RaftGroup;
 use crate::process;
 use crate::raft::checkpoint::AppliedPosition;
-use crate::raft::network::SNAPSHOT_TIMEOUT;
+use crate::raft::network::snapshot_timeout;
 use crate::raft::types::{RaftSnapshot, Types, Vote, commit_request};
 use crate::raft::wire::{self, SnapshotPart};
 use crate::state_group::forward;
@@ -109,9 +109,10 @@ pub(super) async fn snapshot(
         Err(error) => return reply.refuse(error.to_string()),
     };
     // If the log holds the snapshot's last entry, this commits it and nothing is installed: installing would set
-    // openraft's cursor back behind later entries. A conflicting entry is truncated, as the install would do.
+    // openraft's cursor back behind later entries.
     let commit = raft.append_entries(commit_request(vote, last));
-    if timeout(SNAPSHOT_TIMEOUT, commit).await.is_err() {
+    let patience = snapshot_timeout(head.bytes);
+    if timeout(patience, commit).await.is_err() {
         return reply.refuse("the entries that the snapshot covers are still being written");
     }
     let installed = raft.install_full_snapshot(vote, snapshot).await;
@@ -123,9 +124,10 @@ pub(super) async fn snapshot(
         .is_ok_and(|response| response.vote <= vote);
     let is_applied = || group.shared.applied.read().position.last >= Some(last);
     if follows && !is_applied() {
-        let wait = raft.wait(Some(SNAPSHOT_TIMEOUT));
+        let wait = raft.wait(Some(patience));
         if wait.metrics(|_| is_applied(), "snapshot").await.is_err() {
-            return reply.refuse("the snapshot is still being installed");
+            return reply
+                .refuse("the snapshot is still being installed, or the replica has stopped");
         }
     }
     match installed {

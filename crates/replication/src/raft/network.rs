@@ -31,7 +31,7 @@ use crate::log_group::FollowerReads;
 /// How long a follower may take to answer an append: its disk may be slow, and a retry makes it no faster.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a follower may take to receive a snapshot part, or to install the snapshot.
-pub(crate) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Installing may take one more second for each this many bytes.
 const SNAPSHOT_BYTES_PER_SECOND: u64 = 4 << 20;
 /// How much of a snapshot is sent in one message.
@@ -39,6 +39,10 @@ const SNAPSHOT_PART_BYTES: usize = 1 << 20;
 /// Backoff bounds for an unreachable replica. A retry is cheap, because the transport knows whether it is connected.
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
 const BACKOFF_MAX: Duration = Duration::from_millis(320);
+
+pub(crate) fn snapshot_timeout(installed_bytes: u64) -> Duration {
+    SNAPSHOT_TIMEOUT + Duration::from_secs(installed_bytes / SNAPSHOT_BYTES_PER_SECOND)
+}
 
 /// Creates the clients for one group's replicas.
 pub(crate) struct Network {
@@ -311,8 +315,7 @@ impl ReplicaClient {
             let bytes = next.len() as u64;
             let message = (part.encode(), vec![next]);
             let installed_bytes = if rest.is_empty() { part.bytes } else { 0 };
-            let timeout =
-                SNAPSHOT_TIMEOUT + Duration::from_secs(installed_bytes / SNAPSHOT_BYTES_PER_SECOND);
+            let timeout = snapshot_timeout(installed_bytes);
             let sent = self.link.ask(RequestKind::Snapshot, message, timeout);
             let reply = sent.await?;
             if rest.is_empty() {

@@ -82,7 +82,8 @@ pub(crate) fn to_term(term: u64) -> io::Result<Term> {
     Term::new(term).ok_or_else(too_large)
 }
 
-/// An empty append that commits `last`, if the log holds it.
+/// An empty append that renews the leader's lease and commits `last`, if the log holds it. It truncates a conflicting
+/// entry.
 pub(crate) fn commit_request(vote: Vote, last: RaftLogId) -> AppendEntriesRequest<Types> {
     AppendEntriesRequest {
         vote,

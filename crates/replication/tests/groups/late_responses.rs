@@ -52,9 +52,12 @@ async fn a_follower_whose_responses_were_lost_keeps_its_entries_beyond_a_snapsho
     until(|| cluster.group(third).ends().high_watermark.get() == 60).await;
     trim(&cluster, 30).await;
 
-    cluster.network.heal();
     let snapshots = count_snapshots(&cluster, follower);
+    cluster.network.heal();
     cluster.caught_up(60).await;
+    // The next record follows only an accepted snapshot.
+    cluster.produce(stamped(5, 0, 60, 1)).await;
+    cluster.caught_up(61).await;
     // openraft's debug assertions stop a replica whose cursor goes back.
     assert_eq!(cluster.group(follower).stopped(), None);
     assert_eq!(snapshots.load(Ordering::Relaxed), 1);

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use model::{FilePosition, ReplicaId};
 use parking_lot::{Condvar, Mutex};
-use peers::RequestKind;
+use peers::{PeerRequest, RequestKind};
 use replication::{GroupStart, LogGroup};
 use segment_log::disk::{CacheId, DirectoryEntry, Disk, DiskFile, SimulatedDisk};
 
@@ -170,7 +170,7 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
     /// 1.5 times the lease of a [`calm`] leader.
     const STALL: Duration = Duration::from_secs(3);
 
-    let (_, members) = start().await;
+    let (network, members) = start().await;
     let serving = || {
         members
             .iter()
@@ -182,6 +182,13 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
     until(|| group.followers().iter().all(|follower| follower.is_in_sync)).await;
     let term = group.status().term;
 
+    let sent = Arc::new(Mutex::new(None));
+    let noted = sent.clone();
+    network.alter(move |_, _, request| {
+        if request.kind == RequestKind::Append {
+            *noted.lock() = Some(request.clone());
+        }
+    });
     let followers = members.iter().filter(|(replica, _)| *replica != leader);
     let stalls: Vec<_> = followers.map(|(_, (_, stall, _))| stall).collect();
     stalls.iter().for_each(|stall| stall.set(true));
@@ -199,7 +206,19 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
             .all(|(_, _, it)| it.serves() || it.is_current_follower())
     );
     assert_eq!((answers.get(0), answers.get(1)), (None, None));
+    // A snapshot neither overtakes those entries nor waits for them.
+    let snapshot = PeerRequest {
+        kind: RequestKind::Snapshot,
+        ..sent.lock().take().unwrap()
+    };
+    let refused = network
+        .send(leader.get(), (leader.get() + 1) % 3, snapshot)
+        .await;
     stalls.iter().for_each(|stall| stall.set(false));
+    assert!(
+        format!("{refused:?}").contains("still being written"),
+        "{refused:?}"
+    );
 
     for tag in [0, 1] {
         let outcome = answers.wait_for(tag).await;
