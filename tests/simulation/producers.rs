@@ -197,10 +197,10 @@ impl Client {
 }
 
 /// After an unknown outcome a plain producer continues as a new process: its batch may wait in a paused broker, and be
-/// written after later ones.
+/// written after later ones. Rule 13 still orders its acknowledged batches.
 pub(crate) fn process_after(process: u32, outcome: Kind) -> u32 {
     match outcome {
-        Kind::Info => process + 100_000,
+        Kind::Info => process + 1_000_000,
         _ => process,
     }
 }
