@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io;
+use std::path::Path;
 
 /// Kernel's `USER_HZ`, the unit of `/proc/<pid>/stat` on every Linux there is today.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -11,13 +12,27 @@ const TICKS_PER_SECOND: f64 = 100.0;
 pub(crate) fn cpu_seconds(process: u32) -> io::Result<f64> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
     let ticks = ticks(&stat).ok_or(io::ErrorKind::InvalidData)?;
+    Ok((ticks as f64 / TICKS_PER_SECOND).max(threads_seconds(process, |_| true)?))
+}
+
+/// CPU seconds of a JVM's just-in-time compilers; zero for other programs.
+pub(crate) fn compiler_seconds(process: u32) -> io::Result<f64> {
+    threads_seconds(process, |task| {
+        fs::read_to_string(task.join("comm")).is_ok_and(|name| name.contains("CompilerThre"))
+    })
+}
+
+fn threads_seconds(process: u32, counts: fn(&Path) -> bool) -> io::Result<f64> {
     let mut nanoseconds = 0;
     for task in fs::read_dir(format!("/proc/{process}/task"))? {
-        // A thread may end meanwhile.
-        let schedstat = fs::read_to_string(task?.path().join("schedstat")).unwrap_or_default();
-        nanoseconds += first_number(&schedstat).unwrap_or(0);
+        let task = task?.path();
+        if counts(&task) {
+            // A thread may end meanwhile.
+            let schedstat = fs::read_to_string(task.join("schedstat")).unwrap_or_default();
+            nanoseconds += first_number(&schedstat).unwrap_or(0);
+        }
     }
-    Ok((ticks as f64 / TICKS_PER_SECOND).max(nanoseconds as f64 / 1e9))
+    Ok(nanoseconds as f64 / 1e9)
 }
 
 /// Sums `utime` and `stime`, fields 14 and 15 (1-based) of `/proc/<pid>/stat`. Field 2, the name in parentheses, may

@@ -95,7 +95,7 @@ fn warm_up(server: &Server, load: &KeyedProducer<'_>) -> Result<()> {
         std::thread::sleep(RETRY_PAUSE);
     }
     match server.is_apache() {
-        true => until_steady(load.topic, || with_retries(pass)),
+        true => until_steady(server, load.topic, || with_retries(pass)),
         false => with_retries(pass).map(drop),
     }
 }

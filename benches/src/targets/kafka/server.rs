@@ -74,11 +74,14 @@ impl Server {
     }
 
     pub(super) fn measure(&self, load: impl FnOnce(SocketAddr) -> Result<Pass>) -> Result<Pass> {
-        let processes = match self {
+        measure_processes(&self.processes(), || load(self.address()?))
+    }
+
+    pub(super) fn processes(&self) -> Vec<u32> {
+        match self {
             Self::Strand(broker) => vec![broker.process_id()],
             Self::StrandCluster(cluster) => cluster.process_ids(),
             Self::ApacheKafka(processes, _) => processes.iter().map(Child::id).collect(),
-        };
-        measure_processes(&processes, || load(self.address()?))
+        }
     }
 }

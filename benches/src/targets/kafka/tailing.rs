@@ -33,7 +33,7 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         server.create(TOPIC, 1_000, false)?;
         let mut clients = TailingClients::start(&kafka, scratch.path(), server.address()?, TOPIC)?;
         let mut pass = |seconds, rate| server.measure(|_| clients.run(seconds * rate, rate));
-        until_steady(TOPIC, || pass(2, WARM_UP_PER_SECOND))?;
+        until_steady(&server, TOPIC, || pass(2, WARM_UP_PER_SECOND))?;
         scratch.sync()?;
         Ok(vec![(LOAD, pass(SECONDS, PER_SECOND)?)])
     })
