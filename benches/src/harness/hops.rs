@@ -11,7 +11,7 @@ use super::{Pass, Scratch};
 /// Each hop's name and symbol patterns. A sample belongs to the first hop that matches its kernel stack or, in user
 /// space, its leaf function.
 pub(crate) const HOPS: [(&str, &[&str]); 17] = [
-    ("kernel: write the file", &["sys_pwrite"]),
+    ("kernel: write the file", &["sys_pwrite", "do_pwritev"]),
     ("kernel: sync the file", &["sys_fdatasync", "sys_fsync"]),
     (
         "kernel: read, map",
