@@ -16,8 +16,12 @@ use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame};
 const FEW: usize = 10;
 pub(super) const MANY: usize = 1_000;
 const IN_FLIGHT: usize = 1_000;
-const WARM_UP: Duration = Duration::from_millis(500);
-const MEASURED: Duration = Duration::from_secs(3);
+/// Batches for each partition before a pass, which would otherwise measure waking partitions and creating their files.
+const WARM_UP_LAPS: u64 = 2;
+const TIMED: Until = Until::Time {
+    warm_up: Duration::from_millis(500),
+    measured: Duration::from_secs(3),
+};
 
 /// P12: batches per second, with the same number in flight in both cases and one stream to each broker.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
@@ -62,7 +66,8 @@ fn pass(cluster: &Cluster, topic: &str, batch: &Bytes) -> Result<Pass> {
     with_retries(|| {
         cluster.await_whole()?;
         let load = Load::on(cluster, topic, batch)?;
-        cluster.measure(|| load.run(cluster))
+        load.run(cluster, |led| Until::Batches(WARM_UP_LAPS * led))?;
+        cluster.measure(|| load.run(cluster, |_| TIMED))
     })
 }
 
@@ -78,8 +83,8 @@ impl Load {
         Ok(Self(messages))
     }
 
-    /// Sends to all brokers concurrently and sums the results.
-    fn run(&self, cluster: &Cluster) -> Result<Pass> {
+    /// Sends to all brokers concurrently and sums the results. `until` gets the number of partitions that a broker leads.
+    fn run(&self, cluster: &Cluster, until: fn(u64) -> Until) -> Result<Pass> {
         let led = self.0.iter().enumerate();
         let led = led.filter(|(_, messages)| !messages.is_empty());
         thread::scope(|scope| {
@@ -89,21 +94,16 @@ impl Load {
                 let load = ClosedLoop {
                     streams: vec![messages.clone()],
                     in_flight: IN_FLIGHT / BROKERS,
-                    until: Until::Time {
-                        warm_up: WARM_UP,
-                        measured: MEASURED,
-                    },
+                    until: until(messages.len() as u64),
                     batch_bytes: BATCH_BYTES,
                 };
                 running.push(scope.spawn(move || load.run(address)));
             }
-            let mut sum = Pass {
-                seconds: MEASURED.as_secs_f64(),
-                ..Pass::default()
-            };
+            let mut sum = Pass::default();
             let mut latencies = Latencies::default();
             for one in running {
                 let pass = one.join().map_err(|_| anyhow!("a load panicked"))??;
+                sum.seconds = sum.seconds.max(pass.seconds);
                 sum.batches += pass.batches;
                 sum.bytes += pass.bytes;
                 latencies.merge(pass.latencies);
