@@ -20,22 +20,24 @@ const RECORDS: usize = 655;
 /// Each record adds 5 to 7 bytes of overhead to its value.
 const RECORD_VALUE_BYTES: usize = 93;
 const FEW: u64 = 200;
-const MANY: u64 = 1_200;
+/// Starting and stopping vary by the cost of about 100 batches.
+const MANY: u64 = 10_200;
 
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let counter = Counter::find();
     let scratch = Scratch::new()?;
-    let many_records = batch_of(RECORDS, RECORD_VALUE_BYTES, RECORD_VALUE_BYTES)?;
-    let one_record = encoded_batch(many_records.len(), 1)?;
-    let per_batch = |protocol, batch: &Bytes| -> Result<f64> {
-        let few = counter.count(setup, &scratch, protocol, batch, FEW)?;
-        let many = counter.count(setup, &scratch, protocol, batch, MANY)?;
-        Ok((many - few) / (MANY - FEW) as f64)
+    let bytes = batch_of(RECORDS, RECORD_VALUE_BYTES, RECORD_VALUE_BYTES)?.len();
+    let per_batch = |protocol, records| -> Result<f64> {
+        let count = |batches| {
+            // Encoded anew, because the broker reads every record of a batch with an old timestamp.
+            let batch = encoded_batch(bytes, records)?;
+            counter.count(setup, &scratch, protocol, &batch, batches)
+        };
+        Ok((count(MANY)? - count(FEW)?) / (MANY - FEW) as f64)
     };
     let measure = |protocol: Protocol| -> Result<Figure> {
-        let many = per_batch(protocol, &many_records)?;
-        let one = per_batch(protocol, &one_record)?;
-        Ok(figure(counter, protocol, many_records.len(), many, one))
+        let (many, one) = (per_batch(protocol, RECORDS)?, per_batch(protocol, 1)?);
+        Ok(figure(counter, protocol, bytes, many, one))
     };
     Ok(vec![measure(Protocol::Grpc)?, measure(Protocol::Kafka)?])
 }
