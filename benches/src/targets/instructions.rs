@@ -29,7 +29,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let bytes = batch_of(RECORDS, RECORD_VALUE_BYTES, RECORD_VALUE_BYTES)?.len();
     let per_batch = |protocol, records| -> Result<f64> {
         let count = |batches| {
-            // Encoded anew, because the broker reads every record of a batch with an old timestamp.
+            // Encoded for each count, because the broker reads every record of a batch with an old timestamp.
             let batch = encoded_batch(bytes, records)?;
             counter.count(setup, &scratch, protocol, &batch, batches)
         };
