@@ -74,6 +74,8 @@ check_types() {
 }
 
 step_build() {
+  # Only .ci/full builds the fuzz targets, whose lock file must follow the crates' dependencies.
+  cargo update --workspace --locked --manifest-path tests/fuzz/Cargo.toml
   cargo test --workspace --locked --no-run
   touch target/tests-built
 }
