@@ -6,7 +6,8 @@ import tempfile
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from servers import broker_command, free_ports, running, wait_until_ready, without_settings
+from ports import free_port
+from servers import broker_command, running, wait_until_ready, without_settings
 
 
 class Member(NamedTuple):
@@ -21,7 +22,7 @@ class Member(NamedTuple):
 @contextlib.contextmanager
 def three_brokers() -> Iterator[list[Member]]:
     """A ready cluster. A test may kill the first broker; the others must still run at the end."""
-    peers = [f"127.0.0.1:{port}" for port in free_ports(3)]
+    peers = [f"127.0.0.1:{free_port()}" for _ in range(3)]
     with tempfile.TemporaryDirectory(prefix="strandline-amqp-") as home, contextlib.ExitStack() as stack:
         processes = []
         for number, peer in enumerate(peers):

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from ports import free_port
 from skips import list_skip, skip
 
 HERE = Path(__file__).parent
@@ -70,8 +71,7 @@ def rabbitmq(config: str, port: int = 0, disk: str | None = None) -> Iterator[in
             list_skip("the AMQP tests with rabbitmq-server", "RabbitMQ 4 is installed by micromamba, which is not on PATH")
             raise unittest.SkipTest("no micromamba")
         skip("the AMQP tests with rabbitmq-server", "it cannot be installed")
-    free_port, mapper_port, node_port = free_ports(3)
-    port = port or free_port
+    port, mapper_port, node_port = port or free_port(), free_port(), free_port()
     with tempfile.TemporaryDirectory(prefix="strandline-rabbitmq-", dir=disk) as home:
         Path(home, "rabbitmq.conf").write_text(f"listeners.tcp.1 = 127.0.0.1:{port}\n{config}")
         Path(home, "plugins").write_text("[rabbitmq_jms_topic_exchange].")
@@ -132,11 +132,6 @@ def wait_until_listening(process: "subprocess.Popen[str]", port: int) -> None:
             return
         time.sleep(0.2)
     raise RuntimeError(f"{process.args!r} does not listen on port {port}; its status is {process.returncode}")
-
-
-def free_ports(count: int) -> list[int]:
-    with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
 
 
 # Servers are in process groups of their own, so a terminated run must unwind to end them.

@@ -5,13 +5,13 @@ import json
 import os
 import select
 import shlex
-import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from ports import free_port
 from processes import PATIENCE_SECONDS, running, wait_until, without_settings
 
 PORTS = ("grpc", "peer", "http", "kafka")
@@ -109,9 +109,4 @@ def wait_until_ready(process: "subprocess.Popen[bytes]") -> None:
 
 
 def free_ports(brokers: int) -> list[dict[str, int]]:
-    with contextlib.ExitStack() as stack:
-
-        def free_port() -> int:
-            return int(stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1])
-
-        return [{name: free_port() for name in PORTS} for _ in range(brokers)]
+    return [{name: free_port() for name in PORTS} for _ in range(brokers)]
