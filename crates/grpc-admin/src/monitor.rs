@@ -30,9 +30,9 @@ use grpc_api::numbers::broker_id;
 use grpc_api::{GrpcApiSettings, StreamStopper, served};
 use model::Clock;
 use queue_service::QueueService;
-use rpc::v1;
 use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::monitor_server::Monitor;
+use rpc::{Reason, v1};
 use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 use tonic::transport::Channel;
@@ -170,18 +170,27 @@ impl MonitorService {
                 }
                 Err(status) => {
                     tracing::debug!(broker = peer, %status, "sample not received, leaving it out");
-                    missing.push(peer);
-                    match status.code() {
-                        Code::DeadlineExceeded => coverage.slow_brokers.push(peer),
-                        Code::Unimplemented => coverage.outdated_brokers.push(peer),
-                        _ => {}
-                    }
+                    note_failure(&mut coverage, peer, &status);
                 }
             }
         }
-        missing.sort_unstable();
-        coverage.missing_brokers = missing;
+        coverage.missing_brokers.extend(missing);
+        coverage.missing_brokers.sort_unstable();
         (responses, coverage)
+    }
+}
+
+fn note_failure(coverage: &mut v1::SampleCoverage, peer: i32, status: &Status) {
+    // The broker is well: it is taking over groups, or giving them up.
+    if v1::Error::from_status(status).known_reason() == Some(Reason::NotCoordinator) {
+        coverage.lacks_coordinator = true;
+        return;
+    }
+    coverage.missing_brokers.push(peer);
+    match status.code() {
+        Code::DeadlineExceeded => coverage.slow_brokers.push(peer),
+        Code::Unimplemented => coverage.outdated_brokers.push(peer),
+        _ => {}
     }
 }
 
@@ -207,4 +216,20 @@ served! {
     "PreviewPartitions" preview_partitions(PreviewPartitionsRequest) -> PreviewPartitionsResponse => partitions_preview;
     "GetBrokerSample" get_broker_sample(GetBrokerSampleRequest) -> GetBrokerSampleResponse => broker_sample;
     "GetGroupSample" get_group_sample(GetGroupSampleRequest) -> GetGroupSampleResponse => group_sample;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_that_is_taking_over_groups_is_not_missing() {
+        let mut coverage = v1::SampleCoverage::default();
+        note_failure(&mut coverage, 0, &Status::unavailable("connection refused"));
+        assert!(!coverage.lacks_coordinator);
+        let taking_over = grpc_api::failure::no_coordinator().into();
+        note_failure(&mut coverage, 2, &taking_over);
+        assert_eq!(coverage.missing_brokers, [0]);
+        assert!(coverage.lacks_coordinator);
+    }
 }

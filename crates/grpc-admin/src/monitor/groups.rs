@@ -237,13 +237,13 @@ impl MonitorService {
             groups: own.groups.clone(),
             next_page_token: String::new(),
         });
+        gaps.lacks_coordinator |= !own.is_complete || coordinators.contains(&None);
         let coverage = v1::SampleCoverage {
             as_of_ms: samples
                 .iter()
                 .map(|one| one.as_of_ms)
                 .min()
                 .unwrap_or_default(),
-            lacks_coordinator: !own.is_complete || coordinators.contains(&None),
             ..gaps
         };
         MergedGroups {
