@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::tickets;
 use crate::group::{Dormant, Instance, Instances};
+use crate::raft::network::Withheld;
 use crate::raft::ticks::part_of;
 use crate::raft::wire::Hibernated;
 
@@ -27,21 +28,18 @@ pub(super) async fn send(
     is_only_voter: bool,
 ) -> Infallible {
     let (began, interval) = (Instant::now(), instances.ticks.heartbeat);
-    let silenced = SilenceGuard(&instances.shared.is_silenced);
+    let withheld = WithheldGuard(&instances.shared.withheld);
     let is_partition = matches!(instances.group(), GroupId::Log { .. });
     let mut rests_from = began + interval;
     // Spreads groups with stretched intervals over the grid.
     let mut pause = part_of(interval);
-    let unconfirmed = || {
-        began
-            .elapsed()
-            .min(instances.quorum_silence().unwrap_or(Duration::MAX))
-    };
+    let since_start =
+        |silence: Option<Duration>| began.elapsed().min(silence.unwrap_or(Duration::MAX));
     loop {
         let mut has_written = false;
         if is_partition
             && rests_from <= Instant::now()
-            && unconfirmed() >= interval / 2
+            && since_start(instances.quorum_silence()) >= interval / 2
             && let Some(quiet) = instances.quiet_leader(raft).map(Arc::new)
         {
             match Box::pin(timeout(interval, issue_tickets(instances, &quiet))).await {
@@ -49,8 +47,10 @@ pub(super) async fn send(
                 _ => rests_from = Instant::now() + interval * RESTLESS_BEATS,
             }
         }
-        let is_silent = !is_only_voter && is_silent_after(unconfirmed(), instances.lease());
-        silenced.0.store(is_silent, Ordering::Relaxed);
+        let (silence, lease) = (instances.quorum_silence(), instances.lease());
+        let is_silent = !is_only_voter && is_silent_after(since_start(silence), lease);
+        // The whole silence counts here, because waking renews no lease.
+        withheld.set(is_silent, is_partition && silence >= Some(lease));
         if !is_silent && !has_written {
             // openraft skips it right after an answer, also a local one. The keeper reports a stopped instance.
             let _ = raft.trigger().heartbeat().await;
@@ -74,12 +74,19 @@ async fn issue_tickets(instances: &Instances, quiet: &Dormant) -> bool {
     (join_all(asked).await.iter()).all(|answer| matches!(answer, Some(Hibernated::HoldsTicket)))
 }
 
-/// Ends the silence with the leadership.
-struct SilenceGuard<'a>(&'a AtomicBool);
+/// Withholds nothing once the leadership ends.
+struct WithheldGuard<'a>(&'a Withheld);
 
-impl Drop for SilenceGuard<'_> {
+impl WithheldGuard<'_> {
+    fn set(&self, heartbeats: bool, commit_index: bool) {
+        self.0.heartbeats.store(heartbeats, Ordering::Relaxed);
+        self.0.commit_index.store(commit_index, Ordering::Relaxed);
+    }
+}
+
+impl Drop for WithheldGuard<'_> {
     fn drop(&mut self) {
-        self.0.store(false, Ordering::Relaxed);
+        self.set(false, false);
     }
 }
 

@@ -1,7 +1,8 @@
 //! Lets consumers read from a follower.
 //!
 //! A follower is *current* if it has applied all that its leader had committed less than a lease ago. So its reads are
-//! about as fresh as those of a leader that has just been replaced.
+//! about as fresh as those of a leader that has just been replaced. A leader whose own lease has ended
+//! [withholds](crate::raft::network::Withheld) its commit index.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,12 +16,17 @@ use peers::{PeerCallError, PeerReply, PeerRequest, RequestKind};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::LogGroup;
+use crate::members::Members;
 use crate::process;
 use crate::raft::shared::GroupShared;
 use crate::raft::ticks::FollowerPosition;
 use crate::raft::types::RaftLogId;
 
 const APPLIED_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Election timeouts for which a follower stays current if it is cut off together with its leader: two until that
+/// leader's pulses to the others fail, and a lease. The others have a quorum only in a group of more than three.
+const CUT_OFF_TIMEOUTS: u32 = 3;
 
 /// One group's state, for either role.
 #[derive(Default)]
@@ -136,7 +142,13 @@ impl LogGroup {
                 sleep(APPLIED_POLL_INTERVAL).await;
             }
         });
-        let _ = timeout(self.group.instances.election_timeout, join_all(applied)).await;
+        let Members { voters, learners } = self.members();
+        let timeouts = match voters.len() + learners.len() {
+            ..=3 => 1,
+            _ => CUT_OFF_TIMEOUTS,
+        };
+        let patience = self.group.instances.election_timeout * timeouts;
+        let _ = timeout(patience, join_all(applied)).await;
     }
 
     fn ask(

@@ -44,6 +44,15 @@ pub(crate) fn snapshot_timeout(installed_bytes: u64) -> Duration {
     SNAPSHOT_TIMEOUT + Duration::from_secs(installed_bytes / SNAPSHOT_BYTES_PER_SECOND)
 }
 
+/// What a leader without a quorum keeps from its remaining followers.
+#[derive(Default)]
+pub(crate) struct Withheld {
+    /// Also those for a read, so that another leader can be elected.
+    pub(crate) heartbeats: AtomicBool,
+    /// A follower that has applied it would serve consumers, although another leader may have committed more.
+    pub(crate) commit_index: AtomicBool,
+}
+
 /// Creates the clients for one group's replicas.
 pub(crate) struct Network {
     group: GroupId,
@@ -52,7 +61,7 @@ pub(crate) struct Network {
     settled: Arc<SettledReplicas>,
     acknowledgements: Arc<Acknowledgements>,
     replay: Arc<Replay>,
-    is_silenced: Arc<AtomicBool>,
+    withheld: Arc<Withheld>,
     unsent: Arc<UnsentEntries>,
     follower_reads: Arc<FollowerReads>,
 }
@@ -66,7 +75,7 @@ impl Network {
             settled: shared.settled.clone(),
             acknowledgements: shared.acknowledgements.clone(),
             replay: shared.replay.clone(),
-            is_silenced: shared.is_silenced.clone(),
+            withheld: shared.withheld.clone(),
             unsent: shared.unsent.clone(),
             follower_reads: shared.follower_reads.clone(),
         }
@@ -82,7 +91,7 @@ impl Network {
                 settled: self.settled.clone(),
                 acknowledgements: self.acknowledgements.clone(),
                 replay: self.replay.clone(),
-                is_silenced: self.is_silenced.clone(),
+                withheld: self.withheld.clone(),
                 unsent: self.unsent.clone(),
                 follower_reads: self.follower_reads.clone(),
                 missed: AtomicU64::default(),
@@ -115,7 +124,7 @@ pub(super) struct ReplicaLink {
     pub(super) settled: Arc<SettledReplicas>,
     pub(super) acknowledgements: Arc<Acknowledgements>,
     pub(super) replay: Arc<Replay>,
-    is_silenced: Arc<AtomicBool>,
+    pub(super) withheld: Arc<Withheld>,
     pub(super) unsent: Arc<UnsentEntries>,
     pub(super) follower_reads: Arc<FollowerReads>,
     /// One past the index of the acknowledged entry that the replica was last found to lack.
@@ -156,10 +165,6 @@ impl ReplicaLink {
     ) -> Result<PeerReply, Unreachable<Types>> {
         let called = async { self.send(kind, message, timeout).await?.await };
         called.await.map_err(unreachable)
-    }
-
-    pub(super) fn is_silenced(&self) -> bool {
-        self.is_silenced.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_of_a_log(&self) -> bool {

@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 use std::pin::Pin;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -156,9 +157,11 @@ where
         if self.link.replay.answers(self.link.to, last) {
             return self.replay(sent);
         }
-        if self.kind == RequestKind::Heartbeat && self.link.is_silenced() {
+        let withheld = &self.link.withheld;
+        if self.kind == RequestKind::Heartbeat && withheld.heartbeats.load(Ordering::Relaxed) {
             return self.fail("this leader has lost its quorum");
         }
+        let tells_commit = !withheld.commit_index.load(Ordering::Relaxed);
         let whole = request
             .entries
             .into_iter()
@@ -173,7 +176,7 @@ where
         let append = Append {
             vote: request.vote,
             prev,
-            committed: request.leader_commit,
+            committed: request.leader_commit.filter(|_| tells_commit),
             batches,
         };
         let message = append.encode();

@@ -16,6 +16,7 @@ use super::apply::{Applied, FrozenState};
 use super::checkpoint::AppliedPosition;
 use super::decide;
 use super::entry;
+use super::network::Withheld;
 use super::pace::CatchUpLimiter;
 use super::persist::PersistFailure;
 use super::replay::Replay;
@@ -98,8 +99,7 @@ pub(crate) struct GroupShared {
     pub(crate) settled: Arc<SettledReplicas>,
     pub(crate) acknowledgements: Arc<Acknowledgements>,
     pub(crate) replay: Arc<Replay>,
-    /// Whether this leader sends no heartbeat, not even for a read, so that another can be elected.
-    pub(crate) is_silenced: Arc<AtomicBool>,
+    pub(crate) withheld: Arc<Withheld>,
     pub(crate) follower_reads: Arc<FollowerReads>,
     pub(crate) unsent: Arc<UnsentEntries>,
     /// Entries below this index are no longer sent; followers that lack them get the snapshot.
@@ -181,7 +181,7 @@ impl GroupShared {
             settled: Arc::default(),
             acknowledgements: Arc::default(),
             replay: Arc::default(),
-            is_silenced: Arc::default(),
+            withheld: Arc::default(),
             follower_reads: Arc::default(),
             unsent: Arc::default(),
             not_sent_below: Arc::default(),

@@ -1,6 +1,7 @@
 //! Followers that consumers read from.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::{Offset, ReplicaId, Timestamp};
 use parking_lot::Mutex;
@@ -58,5 +59,48 @@ async fn a_follower_that_gets_heartbeats_but_not_a_deletion_is_no_longer_current
     assert!(lagging.hears_leader() && !lagging.is_current_follower());
     cluster.network.alter(|_, _, _| {});
     until(|| lagging.is_current_follower() && lagging.ends().log_start == Offset::new(1)).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_follower_that_is_cut_off_with_its_leader_is_not_current_after_the_next_leaders_deletion()
+{
+    let cluster = Cluster::found_with(&[0, 1, 2, 3, 4], small_segments(), |settings| {
+        settings.election_timeout = Duration::from_millis(1_500);
+    })
+    .await;
+    cluster.produce(stamped(5, 0, 0, 1)).await;
+    cluster.caught_up(1).await;
+    let old = cluster.leader().await;
+    let follower = (old + 1) % 5;
+    let heard = Arc::new(Mutex::new(Vec::new()));
+    let noted = heard.clone();
+    cluster.network.alter(move |from, to, request| {
+        if (from.get(), to.get()) == (old, follower) {
+            noted.lock().push(request.kind);
+        }
+    });
+    // The group rests, so at first pulses keep the follower current.
+    until(|| heard.lock().ends_with(&[RequestKind::Pulse; 3])).await;
+    for other in [2, 3, 4].map(|step| (old + step) % 5) {
+        cluster.network.cut_silently(old, other);
+        cluster.network.cut_silently(follower, other);
+    }
+    let (led, stale) = (cluster.successor_of(old).await, cluster.group(follower));
+    let led = cluster.group(led);
+    led.set_log_start(Offset::new(1), Timestamp::from_millis(0))
+        .await
+        .unwrap();
+    led.await_followers(&[ReplicaId::new(follower)]).await;
+    heard.lock().clear();
+    until(|| {
+        assert!(!stale.is_current_follower());
+        let heard = heard.lock();
+        let beats = heard.iter().filter(|it| **it == RequestKind::Heartbeat);
+        beats.count() >= 3
+    })
+    .await;
+    cluster.network.heal();
+    until(|| stale.is_current_follower() && stale.ends().log_start == Offset::new(1)).await;
     cluster.stop_all().await;
 }

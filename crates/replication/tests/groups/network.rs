@@ -27,6 +27,8 @@ const SLOW: Duration = Duration::from_millis(80);
 pub struct Network {
     inboxes: Mutex<HashMap<(ReplicaId, GroupId), Registered>>,
     cuts: Mutex<HashSet<(ReplicaId, ReplicaId)>>,
+    /// Requests on these links time out.
+    black_holes: Mutex<HashSet<(ReplicaId, ReplicaId)>>,
     alter: Mutex<Option<Alter>>,
     /// Replicas that handle appends serially and slowly.
     slow: Mutex<HashMap<ReplicaId, Arc<tokio::sync::Mutex<()>>>>,
@@ -50,6 +52,12 @@ impl Network {
         self.cuts.lock().extend([(one, other), (other, one)]);
     }
 
+    /// Loses the requests in both directions, without an error for their senders.
+    pub fn cut_silently(&self, one: u64, other: u64) {
+        let (one, other) = (ReplicaId::new(one), ReplicaId::new(other));
+        self.black_holes.lock().extend([(one, other), (other, one)]);
+    }
+
     /// Drops requests and responses in one direction only.
     pub fn cut_one_way(&self, from: u64, to: u64) {
         let way = (ReplicaId::new(from), ReplicaId::new(to));
@@ -70,6 +78,7 @@ impl Network {
     /// Restores all links.
     pub fn heal(&self) {
         self.cuts.lock().clear();
+        self.black_holes.lock().clear();
         self.slow.lock().clear();
     }
 
@@ -139,8 +148,14 @@ impl Peers for ReplicaEndpoint {
             let _ = sender.send(reply);
         });
         let is_append = request.kind == RequestKind::Append;
-        inbox.deliver(Some(from), request, slot);
+        let mut undelivered = None;
+        let is_lost = self.network.black_holes.lock().contains(&(from, to));
+        match is_lost {
+            true => undelivered = Some(slot),
+            false => inbox.deliver(Some(from), request, slot),
+        }
         let replied = async move {
+            let _undelivered = undelivered;
             let late = PeerCallError::Timeout {
                 to,
                 after: timeout,
