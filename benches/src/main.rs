@@ -33,7 +33,7 @@
 //! | `one-partition` | P13, P14: the same loads on Apache Kafka; a lone 1 KiB batch | Kafka; a bare sink | the broker's own work on a request |
 //! | `keyed`, `keyed-cluster` | 1 KiB batches for 100 and 1,000 partitions, many in a request: rate, CPU, p99, memory | Kafka | a write per batch; with replicas, a Raft round per batch |
 //! | `tailing` | Kafka's Java clients over 1,000 partitions: CPU, time from send to poll | Kafka | the producer's `linger.ms`; the consumer's own work |
-//! | `quiet-partitions` | 100 partitions on three brokers, each written once a second: CPU | – | heartbeats |
+//! | `quiet-partitions` | 100 partitions on three brokers, each written once a second: CPU | – | a Raft round per write |
 //! | `rabbitmq` | request and reply, single workers, large messages, pipelined messages | RabbitMQ 4 | a sync per round |
 //! | `disturbed` | produce at 100 MB/s while segments are sealed, deleted, scrubbed: p99.9; topics created meanwhile | undisturbed | the disk, which all share |
 //! | `slow-disk` | durable produce over 1,000 partitions, syncs of 2 ms more: p99, syncs, CPU | one partition | a write per partition, and the journal's sync |

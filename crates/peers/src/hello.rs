@@ -17,7 +17,8 @@ pub struct Hello {
     pub protocol: u32,
     /// The newest request kinds that the broker supports: 0 those of the first release, 1 adds hibernation, 2 adds
     /// [`RequestKind::AppliedIndex`](crate::RequestKind::AppliedIndex), 3 adds
-    /// [`RequestKind::Service`](crate::RequestKind::Service), 4 adds reads from followers. Peers send it no newer ones.
+    /// [`RequestKind::Service`](crate::RequestKind::Service), 4 adds reads from followers, 5 adds
+    /// [`RequestKind::Rest`](crate::RequestKind::Rest). Peers send it no newer ones.
     pub peer_format: u32,
     /// The newest metadata format that the broker reads; 0 in the first release.
     pub metadata_format: u32,
