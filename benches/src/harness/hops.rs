@@ -10,7 +10,7 @@ use super::{Pass, Scratch};
 
 /// Each hop's name and symbol patterns. A sample belongs to the first hop that matches its kernel stack or, in user
 /// space, its leaf function.
-pub(crate) const HOPS: [(&str, &[&str]); 17] = [
+pub(crate) const HOPS: [(&str, &[&str]); 19] = [
     ("kernel: write the file", &["sys_pwrite", "do_pwritev"]),
     ("kernel: sync the file", &["sys_fdatasync", "sys_fsync"]),
     (
@@ -23,6 +23,8 @@ pub(crate) const HOPS: [(&str, &[&str]); 17] = [
     ("kernel: sleep, wake", &["[kernel"]),
     ("CRC-32C", &["crc_fast"]),
     ("Kafka connection", &["kafka_"]),
+    ("AMQP connection", &["amqp_"]),
+    ("queues", &["queue_service::", "queues::", "topology::"]),
     (
         "gRPC",
         &["h2::", "hyper", "tonic", "prost", "grpc", "rpc::"],
