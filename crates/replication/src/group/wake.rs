@@ -84,15 +84,8 @@ impl Instances {
         dormant.end_tickets();
         if let Some(at) = leader.heard() {
             self.ticks.heard(at, None);
-            let (vote, last) = (dormant.vote(), Some(dormant.last));
-            self.shared.record_leader_commit(
-                FollowerPosition {
-                    vote,
-                    matched: last,
-                    committed: last,
-                },
-                at,
-            );
+            let position = FollowerPosition::level(dormant.vote(), dormant.last);
+            self.shared.record_leader_commit(position, at);
         }
         let raft = self.start(StartRole::Follows).await?;
         if self.holds_lease(dormant) {

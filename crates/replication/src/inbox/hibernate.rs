@@ -44,14 +44,10 @@ pub(super) async fn answer(
 }
 
 fn rest(instances: &Instances, asked: &Hibernate) -> Hibernated {
-    let (shared, last) = (&instances.shared, Some(asked.last));
-    let position = FollowerPosition {
-        vote: asked.vote(),
-        matched: last,
-        committed: last,
-    };
+    let shared = &instances.shared;
+    let position = FollowerPosition::level(asked.vote(), asked.last);
     let takes = |ticket| instances.ticks.takes_ticket(position, ticket);
-    let is_held = shared.applied.read().position.last == last
+    let is_held = shared.applied.read().position.last == Some(asked.last)
         && shared.newcomer.is_settled()
         && shared
             .saved_vote

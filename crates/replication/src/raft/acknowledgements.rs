@@ -21,12 +21,14 @@ impl Acknowledgements {
     /// Records that `follower` has accepted the vote in a request that was `sent` then.
     pub(super) fn record(&self, follower: ReplicaId, term: u64, sent: Instant) {
         let known = &mut *self.0.lock();
+        if term < known.term {
+            return;
+        }
         if term > known.term {
             known.term = term;
             known.sent.clear();
         }
         match known.sent.iter_mut().find(|(id, _)| *id == follower) {
-            _ if term < known.term => {}
             Some((_, newest)) => *newest = sent.max(*newest),
             None => known.sent.push((follower, sent)),
         }

@@ -36,6 +36,17 @@ pub(crate) struct FollowerPosition {
     pub(crate) committed: Option<RaftLogId>,
 }
 
+impl FollowerPosition {
+    /// A follower that holds the leader's whole log, and knows it to be committed.
+    pub(crate) fn level(vote: Vote, last: RaftLogId) -> Self {
+        Self {
+            vote,
+            matched: Some(last),
+            committed: Some(last),
+        }
+    }
+}
+
 #[derive(Default)]
 struct LeaderContact {
     /// Arrival time of the last request that openraft has accepted.
