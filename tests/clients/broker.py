@@ -1,23 +1,16 @@
 """Runs brokers for a test, on free loopback ports, with data of their own."""
 
-import contextlib
-import itertools
 import os
-import random
 import re
 import select
-import socket
 import subprocess
 import tempfile
+
+from ports import free_port
 
 READY_S = 60
 LOG_LEVEL = "error,audit=off"
 READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), kafka ([^,]+), http ([^,]+), ")
-# Below Linux's ephemeral ports: an outgoing connection could take one of those while its broker is not listening.
-PORTS = range(10_000, 32_768)
-
-# Start at a random port, so that concurrent runs do not collide.
-ports = itertools.islice(itertools.cycle(PORTS), random.randrange(len(PORTS)), None)
 
 
 class Broker:
@@ -121,9 +114,4 @@ def stop(process):
 
 def free_addresses(count):
     """Unused addresses that no earlier call has returned."""
-    addresses = []
-    while len(addresses) < count:
-        port = next(ports)
-        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
-            addresses.append(f"127.0.0.1:{port}")
-    return addresses
+    return [f"127.0.0.1:{free_port()}" for _ in range(count)]
