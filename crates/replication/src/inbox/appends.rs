@@ -136,10 +136,7 @@ impl Appends {
         };
         let new = append.batches.get(known..entries.len()).unwrap_or_default();
         let last = entries.last().map(|entry| entry.log_id);
-        let space = match self
-            .space
-            .reserve(&self.shared, new, last, append.committed)
-        {
+        let space = match self.space.reserve(&self.shared, new, last, &append) {
             Ok(space) => space,
             Err(full) => return reply.refuse(full.to_string()),
         };

@@ -1,7 +1,8 @@
 //! One replica's disk fails or is full: the group continues, and no acknowledged record depends on that disk.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::Duration;
 
 use model::{Durability, Offset, Timestamp};
 use peers::RequestKind;
@@ -192,6 +193,39 @@ async fn records_that_both_followers_refuse_do_not_keep_any_replica_from_deletin
 }
 
 #[tokio::test]
+async fn a_follower_keeps_its_reserve_from_a_committed_backlog_when_its_leader_loses_the_quorum() {
+    let cluster = Cluster::found_with(&[0, 1, 2, 3, 4], LogSettings::default(), |settings| {
+        settings.election_timeout = Duration::from_millis(1_500);
+    })
+    .await;
+    cluster.produce(batch("before", 1)).await;
+    cluster.caught_up(1).await;
+    let leader = cluster.leader().await;
+    let short = (leader + 1) % 5;
+    cluster.cut_off(short);
+    cluster.members[&short].disk.leave_free(4 << 20);
+    cluster.produce(batch(&"x".repeat(1_200_000), 1)).await;
+    let offers = Arc::new(AtomicU32::new(0));
+    let counted = offers.clone();
+    cluster.network.alter(move |_, to, request| {
+        let is_offer = to.get() == short && !request.entries.is_empty();
+        counted.fetch_add(is_offer.into(), Ordering::Relaxed);
+    });
+    cluster.network.heal();
+    until(|| offers.load(Ordering::Relaxed) >= 2).await;
+    for step in 2..5 {
+        cluster.cut_off((leader + step) % 5);
+    }
+    // The leader's retries back off, so these outlast its lease and a stall.
+    until(|| {
+        assert_eq!(cluster.group(short).status().log_end, Offset::new(1));
+        offers.load(Ordering::Relaxed) >= 20
+    })
+    .await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
 async fn a_follower_needs_no_space_for_entries_that_it_has() {
     let cluster = Cluster::of_three_calm(LogSettings::default()).await;
     let leader = cluster.leader().await;
@@ -237,7 +271,7 @@ async fn a_wiped_voter_does_not_count_towards_a_quorum() {
     assert!(!acknowledged, "{answer:?}");
     cluster.stop(leader).await;
     cluster.start(leader).await;
-    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
     assert_eq!(cluster.serving(), None);
     cluster.start(other).await;
     assert_eq!(cluster.produce(stamped(1, 0, 10, 1)).await, 10);
