@@ -132,13 +132,13 @@ const _: () = assert!(FOUND_BY_THE_CHECKER.len() >= 10);
 
 found_by_the_checker! {
     by chance {
-        an_acknowledgement_before_the_sync_is_found: AcknowledgeBeforeSync in 35 by PowerCut PowerCutOfAll,
+        an_acknowledgement_before_the_sync_is_found: AcknowledgeBeforeSync in 17 by PowerCut PowerCutOfAll,
         forgotten_producers_are_found: ForgetProducersOfTheTail in 3 by Kill Isolation SlowDisk,
         appended_duplicates_are_found: AppendDuplicates in 1 by Kill Isolation,
         a_restored_leader_is_found: RestoreLeader in 2
             by PowerCutOfAll Kill PowerCut SlowDisk CrashWhileWriting,
         a_purge_before_the_snapshot_is_found: PurgeBeforeSnapshot in 1 by Kill PowerCut,
-        a_follower_that_does_not_check_is_found: SkipFollowerChecks in 91 by Corruption Kill,
+        a_follower_that_does_not_check_is_found: SkipFollowerChecks in 29 by Corruption Kill,
         reads_of_what_is_not_committed_are_found: ReadUncommitted in 1 by SlowDisk Isolation,
         a_stale_end_is_found: StaleLatest in 16 by Isolation Pause OneWayPartition,
     }
@@ -176,7 +176,7 @@ found_in_queues! {
     a_queue_with_second_holders_is_found: HandToSecondHolder in 3 by 2,
     a_queue_that_returns_accepted_messages_is_found: ReturnAccepted in 3 by 3,
     a_queue_that_obeys_stale_leases_is_found: SettleStaleLease in 3 by 4,
-    a_queue_that_applies_a_round_twice_is_found: ApplyRoundTwice in 3 by 5,
+    a_queue_that_applies_a_round_twice_is_found: ApplyRoundTwice in 1 by 5,
     a_queue_without_its_delivery_limit_is_found: IgnoreDeliveryLimit in 3 by 7,
 }
 
@@ -202,7 +202,7 @@ fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
         (Bug::RestoreLeader, 7),
-        (Bug::StaleLatest, 12),
+        (Bug::StaleLatest, 34),
     ] {
         let wanted = Wanted {
             brokers: true,
