@@ -37,11 +37,11 @@ class Suites(unittest.TestCase):
         with management.serving(self.broker.grpc), ThreadPoolExecutor(10) as pool:
             for result in pool.map(run_tests, ([name] for name in waiting)):
                 results |= result
-        for name in EXPECTED["amqp091-go"]["repeated"]:
-            for _ in range(REPEATS_MAX):
-                if results.get(name) == "fail":
-                    print(f"{name} failed; repeating it", flush=True)
-                    results |= run_tests([name])
+            for name in EXPECTED["amqp091-go"]["repeated"]:
+                for _ in range(REPEATS_MAX):
+                    if results.get(name) == "fail":
+                        print(f"{name} failed; repeating it", flush=True)
+                        results |= run_tests([name])
         self.judge("amqp091-go", results, "\n".join(outputs))
 
     def test_amqplib(self):
