@@ -136,7 +136,10 @@ impl Appends {
         };
         let new = append.batches.get(known..entries.len()).unwrap_or_default();
         let last = entries.last().map(|entry| entry.log_id);
-        let space = match self.space.reserve(&self.shared, new, last, &append) {
+        let space = match self
+            .space
+            .reserve(&self.shared, new, last, append.committed)
+        {
             Ok(space) => space,
             Err(full) => return reply.refuse(full.to_string()),
         };
@@ -296,7 +299,11 @@ impl Appends {
                             committed: next.committed,
                         };
                         self.instances.ticks.heard(next.came, Some(position));
-                        self.shared.record_leader_commit(position, next.came);
+                        // A leader tells its commit index with a backlog even if it has no lease.
+                        let is_backlog = next.has_entries && *matched <= next.committed;
+                        if !is_backlog {
+                            self.shared.record_leader_commit(position, next.came);
+                        }
                         self.synced_vote = Some(next.vote);
                         self.catch_up(*matched, &next);
                     }

@@ -15,7 +15,6 @@ use tokio::time::Instant;
 
 use crate::raft::shared::GroupShared;
 use crate::raft::types::RaftLogId;
-use crate::raft::wire::Append;
 
 const SMALL_ENTRY_BYTES: usize = 4096;
 
@@ -27,8 +26,6 @@ pub(super) struct FollowerSpace {
     /// The leader's commit index at the last refusal, and when it was first seen.
     stalled: Option<(Option<RaftLogId>, Instant)>,
     needed_until: Option<Instant>,
-    /// The last commit index that a leader has sent, with that leader's term.
-    told: Option<(u64, RaftLogId)>,
 }
 
 impl FollowerSpace {
@@ -38,9 +35,8 @@ impl FollowerSpace {
         shared: &GroupShared,
         new: &[Batch],
         last: Option<RaftLogId>,
-        append: &Append,
+        committed: Option<RaftLogId>,
     ) -> Result<Option<SpaceReservation>, NoSpace> {
-        let committed = self.commit_index(append);
         let counted = new.iter().filter(|batch| !is_rafts_own(batch));
         let bytes: u64 = counted.map(|batch| batch.total_bytes() as u64).sum();
         if bytes == 0 {
@@ -54,14 +50,6 @@ impl FollowerSpace {
                 true => reserve(SpacePriority::Freeing),
                 false => Err(full),
             })
-    }
-
-    /// A leader without a quorum withholds it, which must not make a committed backlog look needed.
-    fn commit_index(&mut self, append: &Append) -> Option<RaftLogId> {
-        let term = append.vote.leader_id.term;
-        self.told = append.committed.map(|it| (term, it)).or(self.told);
-        let (told_in, committed) = self.told?;
-        (told_in == term).then_some(committed)
     }
 
     fn is_needed(&mut self, committed: Option<RaftLogId>) -> bool {

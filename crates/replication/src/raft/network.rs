@@ -50,6 +50,9 @@ pub(crate) struct Withheld {
     /// Also those for a read, so that another leader can be elected.
     pub(crate) heartbeats: AtomicBool,
     /// A follower that has applied it would serve consumers, although another leader may have committed more.
+    ///
+    /// A backlog, whose entries are all committed, still carries it, or a follower would spend its disk reserve on them.
+    /// So a backlog makes no follower current.
     pub(crate) commit_index: AtomicBool,
 }
 

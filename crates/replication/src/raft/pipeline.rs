@@ -161,7 +161,8 @@ where
         if self.kind == RequestKind::Heartbeat && withheld.heartbeats.load(Ordering::Relaxed) {
             return self.fail("this leader has lost its quorum");
         }
-        let tells_commit = !withheld.commit_index.load(Ordering::Relaxed);
+        let is_backlog = first.is_some() && last <= request.leader_commit;
+        let tells_commit = is_backlog || !withheld.commit_index.load(Ordering::Relaxed);
         let whole = request
             .entries
             .into_iter()

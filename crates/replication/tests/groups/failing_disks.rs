@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use model::{Durability, Offset, Timestamp};
-use peers::RequestKind;
+use peers::{PeerRequest, RequestKind};
 use segment_log::LogSettings;
 
 use crate::harness::{batch, read_all, small_segments, stamped, until};
@@ -192,34 +192,55 @@ async fn records_that_both_followers_refuse_do_not_keep_any_replica_from_deletin
     cluster.stop_all().await;
 }
 
+/// Counts the matching requests to a replica from now on.
+fn count_requests(
+    cluster: &Cluster,
+    replica: u64,
+    matches: fn(&PeerRequest) -> bool,
+) -> Arc<AtomicU32> {
+    let count = Arc::new(AtomicU32::new(0));
+    let counted = count.clone();
+    cluster.network.alter(move |_, to, request| {
+        let is_counted = to.get() == replica && matches(request);
+        counted.fetch_add(is_counted.into(), Ordering::Relaxed);
+    });
+    count
+}
+
 #[tokio::test]
 async fn a_follower_keeps_its_reserve_from_a_committed_backlog_when_its_leader_loses_the_quorum() {
-    let cluster = Cluster::found_with(&[0, 1, 2, 3, 4], LogSettings::default(), |settings| {
-        settings.election_timeout = Duration::from_millis(1_500);
-    })
-    .await;
+    let mut cluster = Cluster::of_five(LogSettings::default()).await;
     cluster.produce(batch("before", 1)).await;
     cluster.caught_up(1).await;
     let leader = cluster.leader().await;
     let short = (leader + 1) % 5;
-    cluster.cut_off(short);
-    cluster.members[&short].disk.leave_free(4 << 20);
+    cluster.stop(short).await;
     cluster.produce(batch(&"x".repeat(1_200_000), 1)).await;
-    let offers = Arc::new(AtomicU32::new(0));
-    let counted = offers.clone();
-    cluster.network.alter(move |_, to, request| {
-        let is_offer = to.get() == short && !request.entries.is_empty();
-        counted.fetch_add(is_offer.into(), Ordering::Relaxed);
-    });
-    cluster.network.heal();
-    until(|| offers.load(Ordering::Relaxed) >= 2).await;
+    cluster.cut_off(short);
+    cluster.start(short).await;
+    cluster.members[&short].disk.leave_free(4 << 20);
     for step in 2..5 {
-        cluster.cut_off((leader + step) % 5);
+        cluster.kill((leader + step) % 5).await;
     }
-    // The leader's retries back off, so these outlast its lease and a stall.
+    until(|| !cluster.group(leader).hears_leader()).await;
+    let offers = count_requests(&cluster, short, |request| !request.entries.is_empty());
+    cluster.network.heal();
+    // The leader's retries back off, so these outlast a stall.
     until(|| {
         assert_eq!(cluster.group(short).status().log_end, Offset::new(1));
-        offers.load(Ordering::Relaxed) >= 20
+        offers.load(Ordering::Relaxed) >= 10
+    })
+    .await;
+    cluster.members[&short].disk.leave_free(1 << 40);
+    let follower = cluster.group(short);
+    until(|| follower.ends().high_watermark == Offset::new(2)).await;
+    // The backlog came with the commit index, but from a leader that may have been replaced.
+    let beats = count_requests(&cluster, short, |request| {
+        request.kind == RequestKind::Heartbeat
+    });
+    until(|| {
+        assert!(!follower.is_current_follower());
+        beats.load(Ordering::Relaxed) >= 3
     })
     .await;
     cluster.stop_all().await;

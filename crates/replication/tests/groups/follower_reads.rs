@@ -1,7 +1,6 @@
 //! Followers that consumers read from.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use model::{Offset, ReplicaId, Timestamp};
 use parking_lot::Mutex;
@@ -65,10 +64,7 @@ async fn a_follower_that_gets_heartbeats_but_not_a_deletion_is_no_longer_current
 #[tokio::test]
 async fn a_follower_that_is_cut_off_with_its_leader_is_not_current_after_the_next_leaders_deletion()
 {
-    let cluster = Cluster::found_with(&[0, 1, 2, 3, 4], small_segments(), |settings| {
-        settings.election_timeout = Duration::from_millis(1_500);
-    })
-    .await;
+    let cluster = Cluster::of_five(small_segments()).await;
     cluster.produce(stamped(5, 0, 0, 1)).await;
     cluster.caught_up(1).await;
     let old = cluster.leader().await;

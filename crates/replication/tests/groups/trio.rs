@@ -69,6 +69,14 @@ impl Cluster {
         Self::found_with(&[0, 1, 2], settings, calm).await
     }
 
+    /// Replicas 0 to 4: a leader and one follower are no quorum. A lease lasts a second.
+    pub(crate) async fn of_five(settings: LogSettings) -> Self {
+        Self::found_with(&[0, 1, 2, 3, 4], settings, |settings| {
+            settings.election_timeout = Duration::from_millis(1_500);
+        })
+        .await
+    }
+
     pub(crate) async fn found_with(
         founders: &[u64],
         settings: LogSettings,
