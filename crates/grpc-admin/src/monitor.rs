@@ -146,7 +146,8 @@ impl MonitorService {
     where
         F: Future<Output = Result<T, Status>>,
     {
-        let (mut asked, mut calls, mut missing) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut asked, mut calls) = (Vec::new(), Vec::new());
+        let mut coverage = v1::SampleCoverage::default();
         let here = self.broker.settings().identity.broker;
         let mut others = self.broker.cluster_members();
         others.retain(|member| member.id != here);
@@ -158,11 +159,11 @@ impl MonitorService {
                     asked.push(broker_id(peer));
                     calls.push(tokio::time::timeout(PEER_TIMEOUT, ask(client)));
                 }
-                None => missing.push(broker_id(peer)),
+                None => coverage.missing_brokers.push(broker_id(peer)),
             }
         }
         let results = join_all(calls).await;
-        let (mut responses, mut coverage) = (BTreeMap::new(), v1::SampleCoverage::default());
+        let mut responses = BTreeMap::new();
         for (peer, result) in asked.into_iter().zip(results) {
             match result.unwrap_or_else(|_| Err(Status::deadline_exceeded("no response"))) {
                 Ok(response) => {
@@ -174,7 +175,6 @@ impl MonitorService {
                 }
             }
         }
-        coverage.missing_brokers.extend(missing);
         coverage.missing_brokers.sort_unstable();
         (responses, coverage)
     }
