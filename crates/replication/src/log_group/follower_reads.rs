@@ -2,7 +2,8 @@
 //!
 //! A follower is *current* if it has applied all that its leader had committed less than a lease ago. So its reads are
 //! about as fresh as those of a leader that has just been replaced. A leader whose own lease has ended
-//! [withholds](crate::raft::network::Withheld) its commit index.
+//! [withholds](crate::raft::network::Withheld) its commit index, except from a backlog. So a follower that gets nothing but
+//! entries that are already committed is not current.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
