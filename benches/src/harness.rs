@@ -14,6 +14,7 @@ mod resident;
 mod scratch;
 mod slow_disk;
 mod statistics;
+mod warm_pages;
 
 pub(crate) use alternation::{Rounds, Subject, alternate, take_turns};
 pub(crate) use child::{Child, announce, exit_with_parent, measure_processes};
@@ -29,3 +30,4 @@ pub(crate) use resident::Resident;
 pub(crate) use scratch::{Scratch, target_directory};
 pub(crate) use slow_disk::SlowDisk;
 pub(crate) use statistics::{SplitMix64, Spread};
+pub(crate) use warm_pages::WarmPages;

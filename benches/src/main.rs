@@ -53,7 +53,7 @@
 //! | `churn` | topics, groups, queues and producers that come and go: memory, files, disk; memory after a drain | an early period | – |
 //! | `console-lists` | the console's pages with 10,000 topics and groups: time, size; idle CPU and memory | `/healthz` | – |
 //! | `console-load` | produce at a fixed rate beside live readers, idle tabs and searches: p50, p99; `/healthz` | nobody looking | – |
-//! | `versus` | the loads of P1, P4 and P6 in short passes | the build that `--before` names | – |
+//! | `versus` | bulk, pipelined, durable and single batches in short passes | the build that `--before` names | – |
 //! | `noise` | P1's floor against itself | the same | how far noise alone moves a ratio |
 //! | `storage` | the storage in this process | bare system calls | – |
 //! | `floors` | the floors without a broker | – | – |

@@ -50,15 +50,15 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 10.0)]
     pub(crate) gigabytes: f64,
 
-    /// A second broker binary to compare with in `versus`, and beside Apache Kafka or RabbitMQ 4.
+    /// Another broker binary to compare with: one in `versus`, any number beside Apache Kafka or RabbitMQ 4.
     #[arg(long, value_name = "PROGRAM")]
-    pub(crate) before: Option<PathBuf>,
+    pub(crate) before: Vec<PathBuf>,
 
-    /// Do not run the peer in `keyed`, `keyed-cluster`, `tailing` and `rabbitmq`. It must still be installed.
+    /// Do not run Apache Kafka or RabbitMQ 4. They must still be installed.
     #[arg(long)]
     pub(crate) without_peer: bool,
 
-    /// Of those benchmarks, run only the loads whose name contains one of these texts.
+    /// In `keyed`, `keyed-cluster`, `tailing` and `rabbitmq`, run only the loads whose name contains one of these texts.
     #[arg(long, value_name = "TEXT")]
     pub(crate) only: Vec<String>,
 
@@ -196,7 +196,7 @@ pub(crate) enum Target {
     ConsoleLists,
     /// Produce latency beside the console's live readers, idle tabs and searches.
     ConsoleLoad,
-    /// The loads of P1, P4 and P6, against the build that --before names.
+    /// Bulk, pipelined, durable and single batches, against the build that --before names.
     Versus,
     /// A floor against itself, to show this machine's current noise.
     #[value(alias = "aa")]

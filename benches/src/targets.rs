@@ -57,8 +57,8 @@ pub(crate) struct Setup {
     pub(crate) partitions: Option<usize>,
     /// Data that the broker deletes in P15.
     pub(crate) gigabytes: f64,
-    /// A second broker binary to compare with.
-    pub(crate) before: Option<PathBuf>,
+    /// Other broker binaries to compare with.
+    pub(crate) before: Vec<PathBuf>,
     pub(crate) without_peer: bool,
     pub(crate) only: Vec<String>,
     pub(crate) kafka_version: String,
@@ -80,12 +80,16 @@ pub(crate) struct Setup {
 /// Describes the method, for targets whose figures need that explanation.
 pub(crate) fn method(target: Target, setup: &Setup) -> Result<Option<String>> {
     match target {
-        Target::Rabbitmq | Target::Keyed | Target::KeyedCluster | Target::Tailing
+        Target::Rabbitmq
+        | Target::OnePartition
+        | Target::Keyed
+        | Target::KeyedCluster
+        | Target::Tailing
             if setup.without_peer =>
         {
             Ok(None)
         }
-        Target::OnePartition | Target::Queues if setup.without_peer => {
+        Target::Queues if setup.without_peer => {
             anyhow::bail!("it always runs its peers: leave out --without-peer")
         }
         Target::Rabbitmq => Ok(Some(rabbitmq::method())),

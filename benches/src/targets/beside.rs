@@ -1,4 +1,4 @@
-//! Compares this build with a peer, and with the build that `--before` names. Each runs alone on the machine.
+//! Compares this build with a peer, and with the builds that `--before` names. Each runs alone on the machine.
 
 use std::path::Path;
 
@@ -41,10 +41,27 @@ pub(crate) type Comparison = (&'static str, &'static str, Metric, Bound);
 /// A pass of each load, by the load's name.
 pub(crate) type Turn = Vec<(&'static str, Pass)>;
 
+/// A name, and a build of Strandline or `None` for the peer.
+pub(crate) type NamedServer<'a> = (&'static str, Option<&'a Path>);
+
 impl Setup {
     /// Whether `--only` leaves this load in.
     pub(crate) fn runs(&self, load: &str) -> bool {
         self.only.is_empty() || self.only.iter().any(|text| load.contains(text))
+    }
+
+    /// This build, the peer unless it is left out, and the other builds.
+    pub(crate) fn servers(&self, peer: &'static str) -> Vec<NamedServer<'_>> {
+        let mut servers = vec![("strand", Some(self.broker.as_path()))];
+        servers.extend((!self.without_peer).then_some((peer, None)));
+        servers.extend(self.before.iter().map(|program| {
+            let name = match self.before.len() {
+                1 => "the broker before",
+                _ => program.display().to_string().leak(),
+            };
+            (name, Some(program.as_path()))
+        }));
+        servers
     }
 }
 
@@ -59,14 +76,7 @@ pub(crate) fn compare(
         rows.iter().any(|row| setup.runs(row.1)),
         "--only matches no load"
     );
-    let mut servers = vec![("strand", Some(setup.broker.as_path()))];
-    servers.extend((!setup.without_peer).then_some((peer, None)));
-    servers.extend(
-        setup
-            .before
-            .as_deref()
-            .map(|it| ("the broker before", Some(it))),
-    );
+    let servers = setup.servers(peer);
     let subjects = servers
         .iter()
         .map(|&(name, program)| Subject::new(name, move || turn(program)));
@@ -77,27 +87,78 @@ pub(crate) fn compare(
         lines.collect()
     })?;
     let mut figures = Vec::new();
-    for &(target, load, metric, bound) in rows.iter().filter(|row| setup.runs(row.1)) {
+    for &row in rows.iter().filter(|row| setup.runs(row.1)) {
         let of_load = |turns: &Vec<Turn>| {
-            let passes = turns.iter().flatten().filter(|(name, _)| *name == load);
+            let passes = turns.iter().flatten().filter(|(name, _)| *name == row.1);
             passes.map(|(_, pass)| pass.clone()).collect()
         };
         let rounds = Rounds::new(turns.iter().map(of_load).collect());
-        let ours = || {
-            let what = format!("{load}, {}", metric.name);
-            Figure::plain(target, what, rounds.values(0, metric.of), metric.unit)
-        };
-        figures.extend((servers.len() == 1).then(ours));
-        for (other, (name, _)) in servers.iter().enumerate().skip(1) {
-            figures.push(Figure {
-                bound: if *name == peer { bound } else { Bound::None },
-                ..ours().over(
-                    name,
-                    rounds.values(other, metric.of),
-                    rounds.ratio(0, other, metric.of),
-                )
-            });
-        }
+        figures.extend(ratios(&servers, &rounds, row, false));
     }
     Ok(figures)
+}
+
+/// This build against each other server, then the other builds against the peer. With `has_rate`, a server can fall behind.
+pub(crate) fn ratios(
+    servers: &[NamedServer<'_>],
+    rounds: &Rounds,
+    (target, load, metric, bound): Comparison,
+    has_rate: bool,
+) -> Vec<Figure> {
+    let plain = |one: usize| {
+        let what = match one {
+            0 => format!("{load}, {}", metric.name),
+            _ => format!("{load}, {}, of {}", metric.name, servers[one].0),
+        };
+        Figure::plain(target, what, rounds.values(one, metric.of), metric.unit)
+    };
+    if servers.len() == 1 {
+        return vec![plain(0)];
+    }
+    let peer = servers.iter().position(|(_, program)| program.is_none());
+    let ours = (1..servers.len()).map(|other| (0, other));
+    let theirs = (2..servers.len()).filter_map(|one| Some((one, peer?)));
+    let ratio = |(one, other): (usize, usize)| {
+        let has_target = one == 0 && Some(other) == peer;
+        let figure = Figure {
+            bound: if has_target { bound } else { Bound::None },
+            ..plain(one).over(
+                servers[other].0,
+                rounds.values(other, metric.of),
+                rounds.ratio(one, other, metric.of),
+            )
+        };
+        figure.unless_fell_behind(has_rate && rounds.fell_behind(other))
+    };
+    ours.chain(theirs).map(ratio).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_build_is_compared_with_the_peer_and_only_this_one_has_the_target() {
+        let build = Some(Path::new("strand"));
+        let servers = [("strand", build), ("peer", None), ("old", build)];
+        let passes = [12, 2, 4].map(|batches| {
+            vec![Pass {
+                batches,
+                seconds: 1.0,
+                ..Pass::default()
+            }]
+        });
+        let target = Bound::AtLeast(3.0);
+        let row = ("H1", "keyed", RATE, target);
+        let figures = ratios(&servers, &Rounds::new(passes.into()), row, false);
+        let shown: Vec<_> = (figures.iter())
+            .map(|it| (&*it.what, it.floor_is, it.compared.median, it.bound))
+            .collect();
+        let expected = [
+            ("keyed, rate", "peer", 6.0, target),
+            ("keyed, rate", "old", 3.0, Bound::None),
+            ("keyed, rate, of old", "peer", 2.0, Bound::None),
+        ];
+        assert_eq!(shown, expected);
+    }
 }

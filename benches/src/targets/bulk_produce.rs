@@ -9,7 +9,7 @@ use super::Setup;
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
 use crate::harness::{
-    Bound, Child, Figure, OneProcessor, Pass, Rounds, Scratch, Subject, alternate,
+    Bound, Child, Figure, OneProcessor, Pass, Rounds, Scratch, Subject, WarmPages, alternate,
 };
 use crate::load::{Producer, Protocol, encoded_batch, send_batches};
 
@@ -86,6 +86,8 @@ fn rounds(setup: &Setup, floor: FloorServer) -> Result<Rounds> {
     let load = Bulk::new(BATCHES)?;
     let floor = RawReceiver::start(floor, &scratch)?;
     let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
+    // For each subject: a file may be freed only after the next pass has begun.
+    let _warm = WarmPages::of_mebibytes((3 * BATCHES * BATCH_BYTES as u64) >> 20)?;
     alternate(
         setup.rounds,
         vec![
@@ -105,8 +107,12 @@ pub(super) struct Bulk {
 
 impl Bulk {
     pub(super) fn new(batches_per_pass: u64) -> Result<Self> {
+        Self::of(BATCH_BYTES, batches_per_pass)
+    }
+
+    pub(super) fn of(batch_bytes: usize, batches_per_pass: u64) -> Result<Self> {
         Ok(Self {
-            batch: encoded_batch(BATCH_BYTES, 1)?,
+            batch: encoded_batch(batch_bytes, 1)?,
             batches_per_pass,
             passes: Cell::new(0),
         })

@@ -1,6 +1,5 @@
 //! P15: produce at a fixed rate while the broker seals, deletes or reads large files, against an undisturbed run.
 
-use std::fs::File;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -12,7 +11,9 @@ use rpc::v1::{DeleteTopicRequest, UpdateTopicRequest};
 use super::Setup;
 use super::bulk_produce::BATCH_BYTES;
 use crate::broker::{Broker, Durability, loopback_listeners, with_topics};
-use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, take_turns};
+use crate::harness::{
+    Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, WarmPages, take_turns,
+};
 use crate::load::{KafkaOpenLoop, Producer, Protocol, encoded_batch};
 
 /// 100 MB/s, for 12 s.
@@ -117,7 +118,8 @@ fn pass(setup: &Setup, disturbance: Disturbance, batch: &Bytes) -> Result<[Pass;
     flags.extend(disturbance.settings().map(str::to_owned));
     let broker = Broker::start_with(&setup.broker, &scratch.path().join("data"), &flags)?;
     prepare(&broker, disturbance, setup.gigabytes, batch)?;
-    rustix::fs::syncfs(File::open(scratch.path())?)?;
+    scratch.sync()?;
+    let _warm = WarmPages::of_mebibytes((BATCHES * BATCH_BYTES as u64) >> 20)?;
     let load = KafkaOpenLoop {
         topic: BUSY,
         batch,

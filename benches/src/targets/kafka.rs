@@ -14,7 +14,7 @@ mod warm_up;
 use anyhow::Result;
 
 use super::Setup;
-use super::beside::Metric;
+use super::beside::{Metric, NamedServer, ratios};
 use crate::apache_kafka::ApacheKafka;
 use crate::floor::FloorServer;
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, take_turns};
@@ -22,51 +22,37 @@ use life::{Batches, Load};
 use rows::{ROWS, SINK_ROW};
 use server::Contender;
 
-/// Subject indexes. The bare sink comes last.
-const STRAND: usize = 0;
-const KAFKA: usize = 1;
-const BEFORE: usize = 2;
-
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let kafka = ApacheKafka::find(&setup.kafka_version)?;
     let batches = Batches::new()?;
-    let mut contenders = vec![
-        ("strand", Contender::Strand(&setup.broker)),
-        ("Apache Kafka", Contender::ApacheKafka(&kafka)),
-    ];
-    let before = setup.before.as_deref();
-    contenders.extend(before.map(|program| ("strand before", Contender::Strand(program))));
+    let servers = setup.servers("Apache Kafka");
     let mut subjects = Vec::new();
-    for (name, contender) in contenders {
+    for &(name, program) in &servers {
+        let contender = program.map_or(Contender::ApacheKafka(&kafka), Contender::Strand);
         let batches = &batches;
         subjects.push(Subject::new(name, move || contender.live(name, batches)));
     }
-    let sink = subjects.len();
     subjects.push(Subject::new("bare sink", || {
         Ok(vec![sunk_alone(&batches)?])
     }));
     let mut lives = take_turns(setup.long_rounds, subjects, |_| "done".to_owned())?;
     let sunk = lives.pop().unwrap_or_default().concat();
-    let of_load = |load: usize| -> Vec<Vec<Pass>> {
-        let passes = |lives: &Vec<Vec<Pass>>| lives.iter().map(|life| life[load].clone()).collect();
+    let of_load = |load: Load| -> Vec<Vec<Pass>> {
+        let passes = |lives: &Vec<Vec<Pass>>| {
+            lives
+                .iter()
+                .map(|life| life[load as usize].clone())
+                .collect()
+        };
         lives.iter().map(passes).collect()
     };
-    let mut passes: Vec<_> = (0..Load::ALL.len()).map(of_load).collect();
-    passes[Load::Alone as usize].push(sunk);
-    let rounds: Vec<_> = passes.into_iter().map(Rounds::new).collect();
-    let figure = |(load, metric, bound), other, is| {
-        let rounds = &rounds[load as usize];
-        against(rounds, load, metric, bound, (other, is))
-    };
     let mut figures = Vec::new();
-    for (load, metric, bound) in ROWS.iter().copied() {
-        figures.push(figure((load, metric, bound), KAFKA, "Apache Kafka"));
-        if before.is_some() {
-            let row = (load, metric, Bound::None);
-            figures.push(figure(row, BEFORE, "the broker before"));
-        }
+    for &row in ROWS {
+        figures.extend(against(&servers, of_load(row.0), row));
     }
-    figures.push(figure(SINK_ROW, sink, "a bare sink: CRC-32C, pwrite"));
+    let pair = [servers[0], ("a bare sink: CRC-32C, pwrite", None)];
+    let ours = of_load(SINK_ROW.0).swap_remove(0);
+    figures.extend(against(&pair, vec![ours, sunk], SINK_ROW));
     Ok(figures)
 }
 
@@ -76,7 +62,8 @@ pub(super) fn method(setup: &Setup) -> Result<String> {
     Ok(format!(
         "{} (1 GiB heap and settings as released) and Strandline ran in turns, each alone on the machine, started afresh and warmed \
          up in each of {rounds} rounds. The same client sent both the same loads over Kafka's protocol, to topics with the same \
-         configs (Kafka's default segments of 1 GiB) unless a row says otherwise. Medians; in brackets the smallest and the largest.",
+         configs (Kafka's default segments of 1 GiB) unless a row says otherwise. The memory that a heavy pass fills was touched \
+         just before it. Medians; in brackets the smallest and the largest.",
         kafka.describe()
     ))
 }
@@ -85,28 +72,20 @@ pub(super) fn method(setup: &Setup) -> Result<String> {
 fn sunk_alone(batches: &Batches) -> Result<Pass> {
     let scratch = Scratch::new()?;
     let (process, address) = FloorServer::Sink.start(scratch.path())?;
+    let _warm = Load::Alone.warm_pages()?;
     process.measure(|| Load::Alone.run(address, batches))
 }
 
-/// Strandline's figure and its ratio to another subject's.
+/// One row's figures, from the passes of its load by server and round.
 fn against(
-    rounds: &Rounds,
-    load: Load,
-    metric: Metric,
-    bound: Bound,
-    (other, is): (usize, &'static str),
-) -> Figure {
-    let figure = Figure {
-        target: load.target(),
-        what: format!("{}, {}", load.what(), metric.name),
-        measured: rounds.values(STRAND, metric.of),
-        unit: metric.unit,
-        floor_is: is,
-        floor: Some(rounds.values(other, metric.of)),
-        compared: rounds.ratio(STRAND, other, metric.of),
-        compared_unit: "x",
-        bound,
-        note: load.note().to_owned(),
-    };
-    figure.unless_fell_behind(load.has_rate() && rounds.fell_behind(other))
+    servers: &[NamedServer<'_>],
+    passes: Vec<Vec<Pass>>,
+    (load, metric, bound): (Load, Metric, Bound),
+) -> Vec<Figure> {
+    let row = (load.target(), load.what(), metric, bound);
+    let mut figures = ratios(servers, &Rounds::new(passes), row, load.has_rate());
+    for figure in figures.iter_mut().filter(|it| it.note.is_empty()) {
+        load.note().clone_into(&mut figure.note);
+    }
+    figures
 }

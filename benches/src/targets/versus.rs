@@ -1,10 +1,10 @@
-//! The loads of P1, P4 and P6 on two builds of the broker, in short passes that take turns.
+//! Bulk, pipelined, durable and single batches on two builds of the broker, in short passes that take turns.
 //!
 //! A machine's speed drifts between separate runs by more than the few per cent that tell two builds apart.
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Result, bail};
 
 use super::bulk_produce::Bulk;
 use super::{Setup, durable};
@@ -16,6 +16,7 @@ use crate::load::{ClosedLoop, Producer, Protocol, Until, encoded_batch, produce_
 const PASSES_PER_ROUND: usize = 10;
 
 const BULK_BATCHES: u64 = 1_024;
+const SMALL_BATCHES: u64 = 8_192;
 const ROUND_TRIPS: u64 = 1_000;
 const DURABLE_PASS: Until = Until::Time {
     warm_up: Duration::from_millis(50),
@@ -32,7 +33,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         Builds::start(setup)?.bulk()?
     };
     let builds = Builds::start(setup)?;
-    Ok([bulk, builds.durable()?, builds.idle()?].concat())
+    Ok([bulk, builds.durable()?, builds.idle()?, builds.pipelined()?].concat())
 }
 
 struct Builds {
@@ -45,9 +46,9 @@ struct Builds {
 
 impl Builds {
     fn start(setup: &Setup) -> Result<Self> {
-        let before = setup.before.as_deref();
-        let before =
-            before.context("`versus` compares two builds; name the other with --before")?;
+        let [before] = &setup.before[..] else {
+            bail!("`versus` compares two builds; name the other with --before, once");
+        };
         let scratch = Scratch::new()?;
         Ok(Self {
             now: Broker::start(&setup.broker, &scratch.path().join("now"))?,
@@ -65,6 +66,22 @@ impl Builds {
             let what = format!("bulk produce, {port}, broker CPU, one processor");
             let cpu = Pass::cpu_seconds_per_gigabyte;
             figures.push(figure("P1", what, &rounds, cpu, "s/GB"));
+        }
+        Ok(figures)
+    }
+
+    /// The two loads of `one-partition` with 64 batches in flight.
+    fn pipelined(&self) -> Result<Vec<Figure>> {
+        let loads = [
+            ("P13", "64 KiB", Bulk::new(BULK_BATCHES)?),
+            ("P14", "1 KiB", Bulk::of(1 << 10, SMALL_BATCHES)?),
+        ];
+        let mut figures = Vec::new();
+        for (target, size, load) in loads {
+            let rounds = self.alternate(|broker| load.pass(broker, Protocol::Kafka))?;
+            let what = format!("produce {size} batches, 64 in flight, Kafka, rate");
+            let rate = Pass::batches_per_second;
+            figures.push(figure(target, what, &rounds, rate, "batches/s"));
         }
         Ok(figures)
     }

@@ -9,13 +9,15 @@ use super::warm_up::until_steady;
 use crate::apache_kafka::ApacheKafka;
 use crate::cluster::with_retries;
 use crate::harness::Bound::{self, AtLeast, AtMost};
-use crate::harness::{Figure, Pass, Scratch};
+use crate::harness::{Figure, Pass, Scratch, WarmPages};
 use crate::load::{KeyedProducer, encoded_batch};
 use crate::targets::Setup;
 use crate::targets::beside::{CPU_EACH, Comparison, MEMORY, P99, RATE, Turn, compare};
 
 const WARM_UP_PASS: Duration = Duration::from_secs(2);
 const MEASURED: Duration = Duration::from_secs(8);
+/// About what the fastest pass writes.
+const PASS_MIB: u64 = 1_536;
 /// Kafka names a new partition's leader before that accepts batches.
 const WRITABLE_WITHIN: Duration = Duration::from_secs(120);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -66,6 +68,7 @@ pub(crate) fn measure(setup: &Setup, is_cluster: bool) -> Result<Vec<Figure>> {
             };
             warm_up(&server, &load(WARM_UP_PASS))?;
             scratch.sync()?;
+            let _warm = WarmPages::of_mebibytes(PASS_MIB)?;
             with_retries(|| server.measure(|address| load(MEASURED).run(address)))
         };
         let mut turn = Turn::new();

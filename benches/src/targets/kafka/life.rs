@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::server::Contender;
 use super::warm_up::warm_up;
-use crate::harness::{Pass, Scratch};
+use crate::harness::{Pass, Scratch, WarmPages};
 use crate::load::{CatchUp, KafkaClients, KafkaOpenLoop, Producer, Protocol, encoded_batch};
 
 const LARGE_BYTES: usize = 64 << 10;
@@ -66,6 +66,15 @@ impl Load {
             Self::Durable => "durable",
             Self::Alone => "alone",
         }
+    }
+
+    /// More than the load writes.
+    pub(super) fn warm_pages(self) -> Result<WarmPages> {
+        WarmPages::of_mebibytes(match self {
+            Self::Bulk | Self::AtRate => 2_304,
+            Self::CatchUp => 0,
+            _ => 512,
+        })
     }
 
     /// Runs the load against a broker or the bare sink.
@@ -144,6 +153,7 @@ impl Contender<'_> {
             }
             // Flush dirty pages, so that this load does not pay for the previous one.
             scratch.sync()?;
+            let _warm = load.warm_pages()?;
             let pass = server.measure(|address| load.run(address, batches))?;
             eprintln!("    {name}, {load:?}: {}", pass.summary());
             Ok(pass)

@@ -1,8 +1,5 @@
 //! The CPU time of a batch on the Kafka port by hop, against the bare sink.
 
-use std::fs::File;
-use std::path::Path;
-
 use anyhow::Result;
 
 use super::life::{Batches, Load};
@@ -16,23 +13,21 @@ use crate::targets::Setup;
 pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let (batches, mut figures) = (Batches::new()?, Vec::new());
     for load in [Load::Alone, Load::Bulk] {
-        let sunk = || {
+        let sunk = {
             let scratch = Scratch::new()?;
             let (sink, at) = FloorServer::Sink.start(scratch.path())?;
-            by_hop(sink.id(), scratch.path(), || {
+            by_hop(sink.id(), &scratch, load, || {
                 sink.measure(|| load.run(at, &batches))
-            })
+            })?
         };
-        // Discard the first run: in a virtual machine, the first use of a page costs more.
-        sunk()?;
         let ours = {
             let scratch = Scratch::new()?;
             let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
             broker.create_topic(load.topic(), 1, Durability::PageCache)?;
             let run = || broker.measure_at(Protocol::Kafka, |at| load.run(at, &batches));
-            by_hop(broker.process_id(), scratch.path(), run)?
+            by_hop(broker.process_id(), &scratch, load, run)?
         };
-        let hops = HOPS.iter().zip(ours).zip(sunk()?);
+        let hops = HOPS.iter().zip(ours).zip(sunk);
         figures.extend(hops.map(|(((hop, _), ours), bare)| Figure {
             target: load.target(),
             what: format!("{}: {hop}", load.what()),
@@ -50,8 +45,14 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
 }
 
 /// Samples a process during a pass; microseconds of CPU per batch, for each hop.
-fn by_hop(process: u32, scratch: &Path, run: impl FnOnce() -> Result<Pass>) -> Result<Vec<f64>> {
-    rustix::fs::syncfs(File::open(scratch)?)?;
+fn by_hop(
+    process: u32,
+    scratch: &Scratch,
+    load: Load,
+    run: impl FnOnce() -> Result<Pass>,
+) -> Result<Vec<f64>> {
+    scratch.sync()?;
+    let _warm = load.warm_pages()?;
     let (pass, shares) = profile(&[process], run)?;
     let total = pass.cpu_microseconds_per_batch();
     Ok(shares.into_iter().map(|share| share * total).collect())
