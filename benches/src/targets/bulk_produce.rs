@@ -86,14 +86,14 @@ fn rounds(setup: &Setup, floor: FloorServer) -> Result<Rounds> {
     let load = Bulk::new(BATCHES)?;
     let floor = RawReceiver::start(floor, &scratch)?;
     let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
-    // For each subject: a file may be freed only after the next pass has begun.
-    let _warm = WarmPages::of_mebibytes((3 * BATCHES * BATCH_BYTES as u64) >> 20)?;
+    let warm = || WarmPages::for_mebibytes((BATCHES * BATCH_BYTES as u64) >> 20);
+    let through = |protocol| warm()?.spend_on(|| load.pass(&broker, protocol));
     alternate(
         setup.rounds,
         vec![
-            Subject::new("broker, gRPC", || load.pass(&broker, Protocol::Grpc)),
-            Subject::new("broker, Kafka", || load.pass(&broker, Protocol::Kafka)),
-            Subject::new("floor", || floor.pass(&load.batch)),
+            Subject::new("broker, gRPC", || through(Protocol::Grpc)),
+            Subject::new("broker, Kafka", || through(Protocol::Kafka)),
+            Subject::new("floor", || warm()?.spend_on(|| floor.pass(&load.batch))),
         ],
     )
 }

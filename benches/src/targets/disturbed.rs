@@ -118,8 +118,7 @@ fn pass(setup: &Setup, disturbance: Disturbance, batch: &Bytes) -> Result<[Pass;
     flags.extend(disturbance.settings().map(str::to_owned));
     let broker = Broker::start_with(&setup.broker, &scratch.path().join("data"), &flags)?;
     prepare(&broker, disturbance, setup.gigabytes, batch)?;
-    scratch.sync()?;
-    let _warm = WarmPages::of_mebibytes((BATCHES * BATCH_BYTES as u64) >> 20)?;
+    let warm = WarmPages::for_mebibytes((BATCHES * BATCH_BYTES as u64) >> 20)?;
     let load = KafkaOpenLoop {
         topic: BUSY,
         batch,
@@ -145,7 +144,7 @@ fn pass(setup: &Setup, disturbance: Disturbance, batch: &Bytes) -> Result<[Pass;
                 ..Pass::default()
             })
         });
-        let produced = broker.measure_at(Protocol::Kafka, |address| load.run(address));
+        let produced = warm.spend_on(|| broker.measure_at(Protocol::Kafka, |at| load.run(at)));
         drop(over);
         let created = meanwhile
             .join()

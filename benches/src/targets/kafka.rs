@@ -72,8 +72,8 @@ pub(super) fn method(setup: &Setup) -> Result<String> {
 fn sunk_alone(batches: &Batches) -> Result<Pass> {
     let scratch = Scratch::new()?;
     let (process, address) = FloorServer::Sink.start(scratch.path())?;
-    let _warm = Load::Alone.warm_pages()?;
-    process.measure(|| Load::Alone.run(address, batches))
+    let warm = Load::Alone.warm_pages()?;
+    warm.spend_on(|| process.measure(|| Load::Alone.run(address, batches)))
 }
 
 /// One row's figures, from the passes of its load by server and round.

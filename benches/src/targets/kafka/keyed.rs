@@ -67,9 +67,10 @@ pub(crate) fn measure(setup: &Setup, is_cluster: bool) -> Result<Vec<Figure>> {
                 duration,
             };
             warm_up(&server, &load(WARM_UP_PASS))?;
-            scratch.sync()?;
-            let _warm = WarmPages::of_mebibytes(PASS_MIB)?;
-            with_retries(|| server.measure(|address| load(MEASURED).run(address)))
+            with_retries(|| {
+                let warm = WarmPages::for_mebibytes(PASS_MIB)?;
+                warm.spend_on(|| server.measure(|address| load(MEASURED).run(address)))
+            })
         };
         let mut turn = Turn::new();
         let loads = [

@@ -70,8 +70,8 @@ impl Load {
 
     /// More than the load writes.
     pub(super) fn warm_pages(self) -> Result<WarmPages> {
-        WarmPages::of_mebibytes(match self {
-            Self::Bulk | Self::AtRate => 2_304,
+        WarmPages::for_mebibytes(match self {
+            Self::Bulk | Self::AtRate => 2_112,
             Self::CatchUp => 0,
             _ => 512,
         })
@@ -151,10 +151,8 @@ impl Contender<'_> {
             if load != Load::CatchUp {
                 server.create(load.topic(), 1, load == Load::Durable)?;
             }
-            // Flush dirty pages, so that this load does not pay for the previous one.
-            scratch.sync()?;
-            let _warm = load.warm_pages()?;
-            let pass = server.measure(|address| load.run(address, batches))?;
+            let warm = load.warm_pages()?;
+            let pass = warm.spend_on(|| server.measure(|address| load.run(address, batches)))?;
             eprintln!("    {name}, {load:?}: {}", pass.summary());
             Ok(pass)
         };

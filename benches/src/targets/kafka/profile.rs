@@ -16,16 +16,14 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         let sunk = {
             let scratch = Scratch::new()?;
             let (sink, at) = FloorServer::Sink.start(scratch.path())?;
-            by_hop(sink.id(), &scratch, load, || {
-                sink.measure(|| load.run(at, &batches))
-            })?
+            by_hop(sink.id(), load, || sink.measure(|| load.run(at, &batches)))?
         };
         let ours = {
             let scratch = Scratch::new()?;
             let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
             broker.create_topic(load.topic(), 1, Durability::PageCache)?;
             let run = || broker.measure_at(Protocol::Kafka, |at| load.run(at, &batches));
-            by_hop(broker.process_id(), &scratch, load, run)?
+            by_hop(broker.process_id(), load, run)?
         };
         let hops = HOPS.iter().zip(ours).zip(sunk);
         figures.extend(hops.map(|(((hop, _), ours), bare)| Figure {
@@ -45,15 +43,8 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
 }
 
 /// Samples a process during a pass; microseconds of CPU per batch, for each hop.
-fn by_hop(
-    process: u32,
-    scratch: &Scratch,
-    load: Load,
-    run: impl FnOnce() -> Result<Pass>,
-) -> Result<Vec<f64>> {
-    scratch.sync()?;
-    let _warm = load.warm_pages()?;
-    let (pass, shares) = profile(&[process], run)?;
+fn by_hop(process: u32, load: Load, run: impl FnOnce() -> Result<Pass>) -> Result<Vec<f64>> {
+    let (pass, shares) = load.warm_pages()?.spend_on(|| profile(&[process], run))?;
     let total = pass.cpu_microseconds_per_batch();
     Ok(shares.into_iter().map(|share| share * total).collect())
 }
