@@ -1,10 +1,10 @@
 //! Uses `perf` to attribute a server's CPU time to hops: the stages of the request path.
 
-use std::process::{self, Command};
+use std::io::{self, Read, Write};
+use std::process::{self, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, Result, ensure};
-use rustix::process::{Pid, Signal, kill_process};
 
 use super::{Pass, Scratch};
 
@@ -83,11 +83,14 @@ pub(crate) fn profile(
     };
     let processes: Vec<_> = processes.iter().map(u32::to_string).collect();
     let record = "record -q -N -e cpu-clock -F 2999 -g --kernel-callchains -o perf.data";
-    let mut recording = perf(&format!("{record} -p {}", processes.join(",")))
+    // perf records for as long as `cat` runs, whose input `wait` closes.
+    let mut recording = perf(&format!("{record} -p {} -- cat", processes.join(",")))
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
         .spawn()
         .context("running perf; install linux-perf")?;
-    let pass = await_samples(&mut recording, &scratch).and_then(|()| run());
-    kill_process(Pid::from_child(&recording), Signal::INT)?;
+    let started = await_echo(&mut recording).context("perf has ended; it may need root");
+    let pass = started.and_then(|()| run());
     recording.wait()?;
     let pass = pass?;
     let script = |arguments: &str| -> Result<String> {
@@ -107,17 +110,12 @@ pub(crate) fn profile(
     Ok((pass, (0..HOPS.len()).map(share).collect()))
 }
 
-/// Waits until perf has attached and written its file header; otherwise it could miss a short pass.
-fn await_samples(recording: &mut process::Child, scratch: &Scratch) -> Result<()> {
-    let data = scratch.path().join("perf.data");
-    while !data.metadata().is_ok_and(|file| file.len() > 0) {
-        ensure!(
-            recording.try_wait()?.is_none(),
-            "perf has ended; it may need root"
-        );
-        std::thread::sleep(std::time::Duration::from_millis(5));
-    }
-    Ok(())
+/// Waits until `cat` runs. perf starts it once it takes samples, so it cannot miss a short pass.
+fn await_echo(recording: &mut process::Child) -> io::Result<()> {
+    let pipes = recording.stdin.as_mut().zip(recording.stdout.as_mut());
+    let (input, output) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
+    input.write_all(b"\n")?;
+    output.read_exact(&mut [0])
 }
 
 fn hop_of(sample: &str) -> Option<usize> {
