@@ -4,7 +4,7 @@
 
 mod boxing;
 mod features;
-mod links;
+mod pages;
 mod released;
 mod words;
 

@@ -1,33 +1,43 @@
-//! Every relative link in a tracked Markdown page leads to a file, and its anchor to a heading.
+//! In every tracked Markdown page, relative links lead to files, their anchors to headings, and tables are whole.
 //!
 //! Only inline links and images are read: the pages use no reference links.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use strandline_tests::harness::skip_optional;
 
 #[test]
 fn every_relative_link_resolves() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    if !root.join(".git").exists() {
-        return skip_optional("links", "only a git checkout says which pages are tracked");
-    }
+    let Some(pages) = tracked_pages() else { return };
     let mut checked = 0;
     let mut broken = Vec::new();
-    for name in tracked_pages(&root) {
-        let page = root.join(&name);
+    for page in pages {
         for link in relative_links(&read(&page)) {
             checked += 1;
             if !resolves(&page, &link) {
-                broken.push(format!("{name}: {link}"));
+                broken.push(format!("{}: {link}", page.display()));
             }
         }
     }
     assert!(checked > 100, "found only {checked} links");
     assert!(broken.is_empty(), "broken links: {broken:#?}");
+}
+
+#[test]
+fn every_row_of_a_table_has_as_many_cells_as_the_row_above() {
+    let Some(pages) = tracked_pages() else { return };
+    let bars = |row: &str| row.replace("\\|", "").matches('|').count();
+    for page in pages {
+        let text = read(&page);
+        for (above, row) in prose(&text).zip(prose(&text).skip(1)) {
+            if above.starts_with('|') && row.starts_with('|') {
+                assert_eq!(bars(row), bars(above), "{}: {row}", page.display());
+            }
+        }
+    }
 }
 
 #[test]
@@ -43,18 +53,23 @@ fn anchors_drop_punctuation_and_number_repeated_headings() {
     assert_eq!(anchors(page), expected.map(String::from).into());
 }
 
-/// Paths relative to `root`, without pages that are deleted but still in the index.
-fn tracked_pages(root: &Path) -> Vec<String> {
+/// Without pages that are deleted but still in the index. `None` if the test is skipped.
+fn tracked_pages() -> Option<Vec<PathBuf>> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    if !root.join(".git").exists() {
+        skip_optional("pages", "only a git checkout says which pages are tracked");
+        return None;
+    }
     let listed = Command::new("git")
         .args(["ls-files", "-z", "--", "*.md"])
-        .current_dir(root)
+        .current_dir(&root)
         .output()
         .expect("git runs");
     let error = String::from_utf8_lossy(&listed.stderr);
     assert!(listed.status.success(), "git ls-files: {error}");
     let names = String::from_utf8(listed.stdout).expect("paths are UTF-8");
-    let names = names.split_terminator('\0').map(String::from);
-    names.filter(|name| root.join(name).exists()).collect()
+    let pages = names.split_terminator('\0').map(|name| root.join(name));
+    Some(pages.filter(|page| page.exists()).collect())
 }
 
 fn resolves(page: &Path, link: &str) -> bool {
