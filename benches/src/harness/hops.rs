@@ -1,5 +1,6 @@
 //! Uses `perf` to attribute a server's CPU time to hops: the stages of the request path.
 
+use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::process::{self, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -82,14 +83,19 @@ pub(crate) fn profile(
         perf
     };
     let processes: Vec<_> = processes.iter().map(u32::to_string).collect();
-    let record = "record -q -N -e cpu-clock -F 2999 -g --kernel-callchains -o perf.data";
+    let record = "record -N -e cpu-clock -F 2999 -g --kernel-callchains -o perf.data";
+    let complaints = scratch.path().join("perf.log");
     // perf records for as long as `cat` runs, whose input `wait` closes.
     let mut recording = perf(&format!("{record} -p {} -- cat", processes.join(",")))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
+        .stderr(File::create(&complaints)?)
         .spawn()
         .context("running perf; install linux-perf")?;
-    let started = await_echo(&mut recording).context("perf has ended; it may need root");
+    let started = await_echo(&mut recording).with_context(|| {
+        let said = fs::read_to_string(&complaints).unwrap_or_default();
+        format!("perf has ended; it may need root. It said: {}", said.trim())
+    });
     let pass = started.and_then(|()| run());
     recording.wait()?;
     let pass = pass?;

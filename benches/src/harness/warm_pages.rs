@@ -13,6 +13,8 @@ use anyhow::{Context, Result, anyhow};
 use memmap2::{Advice, MmapMut};
 use rustix::param::page_size;
 
+use super::Scratch;
+
 const BLOCK_MIB: u64 = 8;
 const FREE_INTERVAL: Duration = Duration::from_millis(20);
 /// More than any server writes in that interval.
@@ -22,10 +24,9 @@ const AHEAD_MIB: u64 = 64;
 pub(crate) struct WarmPages(Vec<MmapMut>);
 
 impl WarmPages {
-    /// Writes back all dirty pages, so that the pass does not pay for an earlier one, and touches enough for a pass that
-    /// writes this much.
-    pub(crate) fn for_mebibytes(count: u64) -> Result<Self> {
-        rustix::fs::sync();
+    /// Syncs `scratch`, so that the pass does not pay for an earlier one, and touches enough for a pass that writes this much.
+    pub(crate) fn for_mebibytes(count: u64, scratch: &Scratch) -> Result<Self> {
+        scratch.sync()?;
         let blocks = (0..(count + AHEAD_MIB).div_ceil(BLOCK_MIB)).map(|_| {
             let mut block = MmapMut::map_anon((BLOCK_MIB << 20) as usize)
                 .with_context(|| format!("mapping {count} MiB of memory"))?;

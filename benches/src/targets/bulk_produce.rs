@@ -86,7 +86,7 @@ fn rounds(setup: &Setup, floor: FloorServer) -> Result<Rounds> {
     let load = Bulk::new(BATCHES)?;
     let floor = RawReceiver::start(floor, &scratch)?;
     let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
-    let warm = || WarmPages::for_mebibytes((BATCHES * BATCH_BYTES as u64) >> 20);
+    let warm = || WarmPages::for_mebibytes((BATCHES * BATCH_BYTES as u64) >> 20, &scratch);
     let through = |protocol| warm()?.spend_on(|| load.pass(&broker, protocol));
     alternate(
         setup.rounds,

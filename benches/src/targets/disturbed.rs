@@ -118,7 +118,7 @@ fn pass(setup: &Setup, disturbance: Disturbance, batch: &Bytes) -> Result<[Pass;
     flags.extend(disturbance.settings().map(str::to_owned));
     let broker = Broker::start_with(&setup.broker, &scratch.path().join("data"), &flags)?;
     prepare(&broker, disturbance, setup.gigabytes, batch)?;
-    let warm = WarmPages::for_mebibytes((BATCHES * BATCH_BYTES as u64) >> 20)?;
+    let warm = WarmPages::for_mebibytes((BATCHES * BATCH_BYTES as u64) >> 20, &scratch)?;
     let load = KafkaOpenLoop {
         topic: BUSY,
         batch,

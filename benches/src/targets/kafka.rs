@@ -72,7 +72,7 @@ pub(super) fn method(setup: &Setup) -> Result<String> {
 fn sunk_alone(batches: &Batches) -> Result<Pass> {
     let scratch = Scratch::new()?;
     let (process, address) = FloorServer::Sink.start(scratch.path())?;
-    let warm = Load::Alone.warm_pages()?;
+    let warm = Load::Alone.warm_pages(&scratch)?;
     warm.spend_on(|| process.measure(|| Load::Alone.run(address, batches)))
 }
 

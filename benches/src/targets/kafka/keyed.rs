@@ -68,7 +68,7 @@ pub(crate) fn measure(setup: &Setup, is_cluster: bool) -> Result<Vec<Figure>> {
             };
             warm_up(&server, &load(WARM_UP_PASS))?;
             with_retries(|| {
-                let warm = WarmPages::for_mebibytes(PASS_MIB)?;
+                let warm = WarmPages::for_mebibytes(PASS_MIB, &scratch)?;
                 warm.spend_on(|| server.measure(|address| load(MEASURED).run(address)))
             })
         };

@@ -69,12 +69,13 @@ impl Load {
     }
 
     /// More than the load writes.
-    pub(super) fn warm_pages(self) -> Result<WarmPages> {
-        WarmPages::for_mebibytes(match self {
+    pub(super) fn warm_pages(self, scratch: &Scratch) -> Result<WarmPages> {
+        let mebibytes = match self {
             Self::Bulk | Self::AtRate => 2_112,
             Self::CatchUp => 0,
             _ => 512,
-        })
+        };
+        WarmPages::for_mebibytes(mebibytes, scratch)
     }
 
     /// Runs the load against a broker or the bare sink.
@@ -151,7 +152,7 @@ impl Contender<'_> {
             if load != Load::CatchUp {
                 server.create(load.topic(), 1, load == Load::Durable)?;
             }
-            let warm = load.warm_pages()?;
+            let warm = load.warm_pages(&scratch)?;
             let pass = warm.spend_on(|| server.measure(|address| load.run(address, batches)))?;
             eprintln!("    {name}, {load:?}: {}", pass.summary());
             Ok(pass)

@@ -5,7 +5,7 @@ use anyhow::Result;
 use super::life::{Batches, Load};
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
-use crate::harness::{Bound, Figure, HOPS, Pass, Scratch, Spread, profile};
+use crate::harness::{Bound, Figure, HOPS, Pass, Scratch, Spread, WarmPages, profile};
 use crate::load::Protocol;
 use crate::targets::Setup;
 
@@ -16,14 +16,15 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         let sunk = {
             let scratch = Scratch::new()?;
             let (sink, at) = FloorServer::Sink.start(scratch.path())?;
-            by_hop(sink.id(), load, || sink.measure(|| load.run(at, &batches)))?
+            let run = || sink.measure(|| load.run(at, &batches));
+            by_hop(sink.id(), load.warm_pages(&scratch)?, run)?
         };
         let ours = {
             let scratch = Scratch::new()?;
             let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
             broker.create_topic(load.topic(), 1, Durability::PageCache)?;
             let run = || broker.measure_at(Protocol::Kafka, |at| load.run(at, &batches));
-            by_hop(broker.process_id(), load, run)?
+            by_hop(broker.process_id(), load.warm_pages(&scratch)?, run)?
         };
         let hops = HOPS.iter().zip(ours).zip(sunk);
         figures.extend(hops.map(|(((hop, _), ours), bare)| Figure {
@@ -43,8 +44,8 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
 }
 
 /// Samples a process during a pass; microseconds of CPU per batch, for each hop.
-fn by_hop(process: u32, load: Load, run: impl FnOnce() -> Result<Pass>) -> Result<Vec<f64>> {
-    let (pass, shares) = load.warm_pages()?.spend_on(|| profile(&[process], run))?;
+fn by_hop(process: u32, warm: WarmPages, run: impl FnOnce() -> Result<Pass>) -> Result<Vec<f64>> {
+    let (pass, shares) = warm.spend_on(|| profile(&[process], run))?;
     let total = pass.cpu_microseconds_per_batch();
     Ok(shares.into_iter().map(|share| share * total).collect())
 }
