@@ -48,7 +48,7 @@ impl WarmPages {
             Ok(())
         };
         free()?;
-        thread::scope(|scope| {
+        let outcome = thread::scope(|scope| {
             let (running, ended) = channel::<()>();
             let freeing = scope.spawn(move || -> Result<()> {
                 while ended.recv_timeout(FREE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
@@ -61,7 +61,13 @@ impl WarmPages {
             let freed = freeing.join();
             freed.map_err(|_| anyhow!("freeing pages panicked"))??;
             outcome
-        })
+        });
+        let written_mib = (dirtied_bytes()? - dirtied_before) >> 20;
+        let warm_mib = blocks as u64 * BLOCK_MIB;
+        if written_mib > warm_mib {
+            eprintln!("warning: the pass wrote {written_mib} MiB, but only {warm_mib} were warm");
+        }
+        outcome
     }
 }
 

@@ -46,11 +46,11 @@ pub(super) fn cpu(setup: &Setup) -> Result<Vec<Figure>> {
         };
         let [note, pinned_note] = match protocol {
             Protocol::Grpc => [
-                "two thirds are the kernel's: writing, receiving, acknowledging",
+                "three quarters are the kernel's: writing, receiving, acknowledging",
                 "no wake-ups across processors; larger reads, for the sender runs ahead",
             ],
             Protocol::Kafka => [
-                "two thirds are the kernel's: writing, and a read and an answer for each batch",
+                "three quarters are the kernel's: writing, and a read and an answer for each batch",
                 "no wake-ups across processors",
             ],
         };

@@ -68,10 +68,10 @@ impl Load {
         }
     }
 
-    /// More than the load writes.
+    /// As much as the load writes, or more.
     pub(super) fn warm_pages(self, scratch: &Scratch) -> Result<WarmPages> {
         let mebibytes = match self {
-            Self::Bulk | Self::AtRate => 2_112,
+            Self::Bulk | Self::AtRate => 2_048,
             Self::CatchUp => 0,
             _ => 512,
         };
