@@ -124,7 +124,7 @@ fn a_broker_with_thousands_of_partitions_starts_serves_and_stays_small() {
 #[test]
 fn hundreds_of_replicated_partitions_survive_the_loss_of_a_broker() {
     let _turn = Turn::alone();
-    let mut cluster = Cluster::start(3);
+    let mut cluster = Cluster::start_with(3, &["--hibernate-after=500ms"]);
     let partitions = replicated();
     cluster.create_topic(TOPIC, partitions, 3, &[]).ok();
     eventually("every replica in sync", || {

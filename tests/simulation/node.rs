@@ -222,6 +222,7 @@ impl Node {
                     .map_err(|error| failed(&error))?;
                 let settings = ReplicationSettings {
                     hibernate_after,
+                    regular_use_factor: 1,
                     ..ReplicationSettings::new(replica)
                 };
                 let cores = Arc::new(Cores::here());

@@ -27,7 +27,7 @@ use crate::wire::AmqpConnection;
 
 const TARGET: &str = "churn";
 const PERIODS: u32 = 8;
-/// Long enough for partitions to hibernate, and for the brokers to return free memory.
+/// Long enough for partitions that are not in regular use to hibernate, and for the brokers to return free memory.
 const AT_REST: Duration = Duration::from_secs(20);
 /// The growth that still counts as flat.
 const RATIO_MAX: f64 = 1.1;

@@ -2,6 +2,7 @@
 //! leadership.
 
 mod heartbeats;
+mod idle_time;
 mod succession;
 mod tickets;
 
@@ -16,6 +17,7 @@ use openraft::errors::Fatal;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use self::idle_time::IdleTime;
 use crate::group::{Instance, InstanceState, Instances};
 use crate::members::Members;
 use crate::process;
@@ -63,7 +65,7 @@ pub(crate) struct Keeper {
     instances: Arc<Instances>,
     replica: ReplicaId,
     slow_follower_timeout: Duration,
-    hibernate_after: Duration,
+    idle: IdleTime,
     leadership: watch::Sender<Leadership>,
 }
 
@@ -81,7 +83,7 @@ impl Keeper {
             instances,
             replica: settings.replica,
             slow_follower_timeout: settings.slow_follower_timeout,
-            hibernate_after: settings.hibernate_after,
+            idle: IdleTime::new(settings),
             leadership: watch::Sender::new(leadership.unwrap_or_default()),
         }
     }
@@ -137,6 +139,7 @@ impl Keeper {
 
     /// Publishes leadership until Raft stops, then returns the reason.
     async fn follow_leadership(&self) -> Arc<str> {
+        let mut idle = self.idle;
         loop {
             let changed = self.instances.changed.notified();
             let raft = match self.instances.state() {
@@ -148,11 +151,13 @@ impl Keeper {
                 InstanceState::Hibernates(dormant) => tokio::select! {
                     biased;
                     () = changed => continue,
-                    reason = self.instances.sole.keep(self.hibernate_after) => return self.failure().unwrap_or(reason),
+                    reason = self.instances.sole.keep(idle.usual) => return self.failure().unwrap_or(reason),
                     never = tickets::keep(&self.instances, &dormant) => match never {},
                 },
             };
-            Box::pin(self.follow_instance(&raft)).await;
+            let idle_time = idle.at(Instant::now());
+            Box::pin(self.follow_instance(&raft, idle_time)).await;
+            idle.end(idle_time, Instant::now());
             self.instances.settled().await;
             let next = self.instances.current();
             if next.is_some_and(|next| Arc::ptr_eq(&next, &raft)) {
@@ -162,7 +167,7 @@ impl Keeper {
     }
 
     /// Publishes leadership until the instance stops.
-    async fn follow_instance(&self, raft: &Instance) {
+    async fn follow_instance(&self, raft: &Instance, idle_time: Duration) {
         let mut metrics = raft.server_metrics();
         loop {
             let now = {
@@ -188,7 +193,7 @@ impl Keeper {
             }
             let changed = tokio::select! {
                 changed = metrics.changed() => changed,
-                never = self.tick(raft, leader, is_alone) => match never {},
+                never = self.tick(raft, leader, is_alone, idle_time) => match never {},
             };
             if changed.is_err() {
                 return;
@@ -198,7 +203,13 @@ impl Keeper {
 
     /// Drives a leader's heartbeats and the other replicas' election timers. A restarted leader does not resume leading
     /// unless it is alone and has lost nothing; otherwise openraft would restore it and no timer would tick.
-    async fn tick(&self, raft: &Instance, leader: Option<ReplicaId>, is_alone: bool) -> Infallible {
+    async fn tick(
+        &self,
+        raft: &Instance,
+        leader: Option<ReplicaId>,
+        is_alone: bool,
+        idle_time: Duration,
+    ) -> Infallible {
         let tick = |ticks| raft.runtime_config().tick(ticks);
         let leads = leader == Some(self.replica);
         if leader.is_some() && !leads {
@@ -212,7 +223,7 @@ impl Keeper {
             let mut pause = self.instances.ticks.heartbeat;
             loop {
                 self.instances.hand_over_to_sole().await;
-                tokio::time::sleep(pause.min(self.hibernate_after)).await;
+                tokio::time::sleep(pause.min(self.idle.usual)).await;
                 // On a slow disk each attempt holds up proposals.
                 pause = pause.saturating_mul(2);
             }
@@ -220,12 +231,12 @@ impl Keeper {
         let is_only_voter = (self.leadership.borrow().members.voters.iter()).eq([&self.replica]);
         tokio::select! {
             never = heartbeats::send(&self.instances, raft, is_only_voter), if !is_alone => never,
-            never = self.hibernate_when_idle() => never,
+            never = self.hibernate_when_idle(idle_time) => never,
         }
     }
 
-    /// Tries to hibernate each time that nothing was proposed for a while.
-    async fn hibernate_when_idle(&self) -> Infallible {
+    /// Tries to hibernate each time that nothing was proposed for `idle_time`.
+    async fn hibernate_when_idle(&self, idle_time: Duration) -> Infallible {
         if let GroupId::Log { .. } = self.instances.group() {
             // Hibernation needs a session with each follower's broker.
             let voters = self.leadership.borrow().members.voters.clone();
@@ -234,7 +245,7 @@ impl Keeper {
         }
         let mut end = self.shared.log.ends().end_index;
         loop {
-            tokio::time::sleep(self.hibernate_after).await;
+            tokio::time::sleep(idle_time).await;
             let now = self.shared.log.ends().end_index;
             if std::mem::replace(&mut end, now) == now {
                 self.instances.hibernate_as_leader().await;

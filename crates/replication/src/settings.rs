@@ -26,6 +26,8 @@ pub struct ReplicationSettings {
     pub slow_follower_timeout: Duration,
     /// A group hibernates after one to two times this long without a proposal.
     pub hibernate_after: Duration,
+    /// A group that has hibernated for less than this many times `hibernate_after` uses that longer time next.
+    pub regular_use_factor: u32,
 }
 
 /// Up to this many groups use the configured intervals. An idle instance costs about 50 µs of CPU per second at two
@@ -65,6 +67,7 @@ impl ReplicationSettings {
             in_sync_silence_max: Duration::from_secs(3),
             slow_follower_timeout: Duration::from_secs(30),
             hibernate_after: Self::HIBERNATE_AFTER_DEFAULT,
+            regular_use_factor: 12,
         }
     }
 }

@@ -209,6 +209,7 @@ impl Fleet {
                 let cores = Arc::new(Cores::here());
                 let groups = ReplicationSettings {
                     hibernate_after,
+                    regular_use_factor: 1,
                     ..ReplicationSettings::new(replica)
                 };
                 let groups =

@@ -30,6 +30,7 @@ pub(super) const PATIENT_TIMERS: [(&str, &str); 2] = [
 pub struct Cluster {
     initial: u32,
     flags: Vec<String>,
+    variables: Vec<(&'static str, &'static str)>,
     members: Vec<Member>,
     /// The profile that commands log in with.
     profile: Option<String>,
@@ -114,6 +115,7 @@ impl Cluster {
         let mut cluster = Self {
             initial: brokers,
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
+            variables: Vec::new(),
             members: Vec::new(),
             profile: None,
             home,
@@ -183,6 +185,11 @@ impl Cluster {
     /// From its next start on, a broker runs this `strand`; `None`: the one that is tested.
     pub fn run_as(&mut self, id: u32, binary: Option<&Path>) {
         self.member_mut(id).binary = binary.map(Path::to_path_buf);
+    }
+
+    /// From their next start on, all brokers have this environment variable.
+    pub fn set_variable(&mut self, name: &'static str, value: &'static str) {
+        self.variables.push((name, value));
     }
 
     /// Starts one broker for each rack, with these flags, and waits until all are ready.
@@ -464,6 +471,7 @@ impl Cluster {
             command.envs(PATIENT_TIMERS);
         }
         // Earlier releases ignore these variables, and would refuse the flags.
+        command.envs(self.variables.iter().copied());
         command.env("STRAND_AMQP", self.amqp(id));
         if !member.host.starts_with("127.") {
             command.env("STRAND_INSECURE", "true");

@@ -19,7 +19,8 @@ const FREED_MIN: usize = 128;
 /// An interval with less CPU time than this is quiet.
 const BUSY_MIN: Duration = Duration::from_millis(100);
 
-/// A load has ended after this many calm intervals in a row. By default its partitions have hibernated by then.
+/// A load has ended after this many calm intervals in a row. By default its partitions have hibernated by then, except
+/// those in regular use.
 const CALM_INTERVALS: u32 = 6;
 
 /// Work that is too light to be seen as a load counts as one once it has taken this much CPU time.

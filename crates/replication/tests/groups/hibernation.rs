@@ -14,6 +14,7 @@ use crate::trio::{Cluster, calm};
 pub(crate) fn hibernates_soon(settings: &mut ReplicationSettings) {
     calm(settings);
     settings.hibernate_after = Duration::from_millis(20);
+    settings.regular_use_factor = 1;
 }
 
 /// Three replicas that hibernate with this many batches of one record, and their leader.
@@ -99,6 +100,21 @@ async fn a_write_wakes_the_group_in_its_term_and_no_old_entry_is_sent_again() {
     assert_eq!(entries, 2 * 10);
     assert_eq!(cluster.group(leader).status().term, term);
     cluster.same_logs().await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_group_that_is_woken_soon_stays_awake_for_longer() {
+    let (cluster, leader) = hibernating_with(0, |settings| {
+        hibernates_soon(settings);
+        settings.regular_use_factor = 100_000;
+    })
+    .await;
+    cluster.produce(stamped(5, 0, 0, 1)).await;
+    let seen = record_requests(&cluster);
+    // Six in 100 ms: fifty times `hibernate_after`.
+    until(|| seen.lock().len() > 60).await;
+    assert!(!cluster.group(leader).hibernates());
     cluster.stop_all().await;
 }
 

@@ -1,0 +1,63 @@
+//! How long a group must be idle before it hibernates.
+//!
+//! Waking costs ten times as much as a write. With a fixed time, a broker that is slow to get round its partitions would wake
+//! one for every write, and so never recover. A group that is woken soon therefore waits longer the next time.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::settings::ReplicationSettings;
+
+#[derive(Clone, Copy)]
+pub(super) struct IdleTime {
+    pub(super) usual: Duration,
+    long: Duration,
+    /// An instance that starts before this gets the long time.
+    soon_until: Option<Instant>,
+}
+
+impl IdleTime {
+    pub(super) fn new(settings: &ReplicationSettings) -> Self {
+        Self {
+            usual: settings.hibernate_after,
+            long: settings.hibernate_after * settings.regular_use_factor,
+            soon_until: None,
+        }
+    }
+
+    /// The time for an instance that starts now.
+    pub(super) fn at(&self, now: Instant) -> Duration {
+        match self.soon_until {
+            Some(until) if now < until => self.long,
+            _ => self.usual,
+        }
+    }
+
+    /// Notes the end of an instance that had the time `had`. The long time shortens the hibernation after it, so that one says
+    /// nothing about the group's use.
+    pub(super) fn end(&mut self, had: Duration, now: Instant) {
+        self.soon_until = (had == self.usual).then(|| now + self.long);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::ReplicaId;
+
+    use super::*;
+
+    #[test]
+    fn only_a_short_hibernation_after_the_usual_time_lengthens_it() {
+        let mut idle = IdleTime::new(&ReplicationSettings::new(ReplicaId::new(0)));
+        let mut now = Instant::now();
+        let seconds = [0, 61, 59, 1, 1].map(|hibernated| {
+            now += Duration::from_secs(hibernated);
+            let time = idle.at(now);
+            now += time;
+            idle.end(time, now);
+            time.as_secs()
+        });
+        assert_eq!(seconds, [5, 5, 60, 5, 60]);
+    }
+}
