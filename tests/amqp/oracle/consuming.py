@@ -42,6 +42,8 @@ def lost_connection_returns_its_messages(play: Play) -> None:
     lost.call("basic.consume", queue="~q", consumer="c")
     lost.receive(2)
     lost.socket.close()
+    # Strandline returns the messages first, so that they keep their place, and may count the consumer a moment longer.
+    c.wait_for("~q", consumers=0)
     c.drain("~q", 2)
 
 
