@@ -295,7 +295,8 @@ pub(crate) static HIBERNATE_AFTER: Setting<Interval> = Setting {
     variable_too: None,
     help: "A partition that is not written to for this long, and up to twice as long, hibernates: it sends no heartbeats \
            of its own and frees most of its memory. It can be read meanwhile; the next write wakes it. A partition with \
-           several replicas that has hibernated for less than twelve times this long waits twelve times as long the next time.",
+           several replicas that has hibernated for less than twelve times this long waits twelve times as long the next time, \
+           but not twice in a row.",
 };
 
 pub(crate) static CATCH_UP_BYTES_PER_SECOND: Setting<Bytes> = Setting {
