@@ -2,6 +2,7 @@
 
 import time
 import unittest
+import urllib.request
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
@@ -32,7 +33,7 @@ class CutOff(unittest.TestCase):
         self.go_on_after(lambda old, others: [(other, old) for other in others])
 
     def go_on_after(self, cut):
-        """One broker leads the partition and coordinates the group, and is the clients' only address. The partition hibernates at once."""
+        """One broker leads the partition and coordinates the group, and is the clients' only address. The partition hibernates."""
         old = self.admin.describe_consumer_groups(["readers"])["readers"].result().coordinator.id
         others = [id for id in BROKERS if id != old]
         self.admin.create_topics([NewTopic("t", 1, replica_assignment=[[old, *others]])])["t"].result()
@@ -42,11 +43,22 @@ class CutOff(unittest.TestCase):
         self.addCleanup(consumer.close)
         self.produce(producer)
         self.commit(consumer, 1)
+        self.wait_for_hibernation(old)
         self.links.cut(cut(old, others))
         began = time.monotonic()
         self.produce(producer)
         self.commit(consumer, 2)
         print(f"went on after {time.monotonic() - began:.1f} s", end=" ")
+
+    def wait_for_hibernation(self, id):
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        deadline = time.monotonic() + WAIT_S
+        while True:
+            with direct.open(f"http://{self.cluster.http[id]}/metrics", timeout=WAIT_S) as response:
+                if b"strandline_hibernating_partitions 1" in response.read().splitlines():
+                    return
+            self.assertLess(time.monotonic(), deadline, "the partition does not hibernate")
+            time.sleep(0.01)
 
     def produce(self, producer):
         errors = []

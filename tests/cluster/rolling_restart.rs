@@ -44,7 +44,7 @@ fn upgrade_and_go_back(release: Release) {
         return;
     };
     let mut cluster = Cluster::plan(3, &[]);
-    cluster.set_variable("STRAND_HIBERNATE_AFTER", "1s");
+    cluster.set_variable("STRAND_HIBERNATE_AFTER", "500ms");
     for id in cluster.ids() {
         cluster.run_as(id, Some(&released));
         cluster.launch(id);
