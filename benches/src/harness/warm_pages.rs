@@ -41,9 +41,9 @@ impl WarmPages {
     /// Runs a pass, and meanwhile frees as much as is written to files.
     pub(crate) fn spend_on<T>(mut self, pass: impl FnOnce() -> Result<T>) -> Result<T> {
         let (blocks, dirtied_before) = (self.0.len(), dirtied_bytes()?);
+        let written_mib = || dirtied_bytes().map(|dirtied| (dirtied - dirtied_before) >> 20);
         let mut free = || -> Result<()> {
-            let written_mib = (dirtied_bytes()? - dirtied_before) >> 20;
-            let freed = (written_mib + AHEAD_MIB) / BLOCK_MIB;
+            let freed = (written_mib()? + AHEAD_MIB) / BLOCK_MIB;
             self.0.truncate(blocks.saturating_sub(freed as usize));
             Ok(())
         };
@@ -62,8 +62,7 @@ impl WarmPages {
             freed.map_err(|_| anyhow!("freeing pages panicked"))??;
             outcome
         });
-        let written_mib = (dirtied_bytes()? - dirtied_before) >> 20;
-        let warm_mib = blocks as u64 * BLOCK_MIB;
+        let (written_mib, warm_mib) = (written_mib()?, blocks as u64 * BLOCK_MIB);
         if written_mib > warm_mib {
             eprintln!("warning: the pass wrote {written_mib} MiB, but only {warm_mib} were warm");
         }
