@@ -12,18 +12,21 @@ use rpc::v1::{ProduceBatch, ProduceRequest};
 
 use super::Setup;
 use crate::broker::{Durability, connected};
-use crate::cluster::{BROKERS, Cluster, files_of};
+use crate::cluster::{BROKERS, Cluster, POLL_INTERVAL, files_of};
 use crate::harness::{Bound, Figure, Pass, Resident, Scratch, Spread};
-use crate::load::encoded_batch;
+use crate::load::{block_on, encoded_batch};
+use crate::wire::timed_page;
 
 const TOPIC: &str = "idle";
 const PARTITIONS: usize = 10_000;
-/// Idle time before measuring: three times the default `hibernate_after`.
+/// Brokers return free memory within this time after a load; no metric shows when.
 const SETTLES: Duration = Duration::from_secs(15);
 const WATCHED: Duration = Duration::from_secs(5);
 /// The number of partitions woken, one at a time.
 const WOKEN: usize = 100;
-const ELECTED_WITHIN: Duration = Duration::from_secs(120);
+const PARTITIONS_PER_REQUEST: usize = 200;
+/// A partition that was woken soon takes up to two minutes to hibernate again.
+const WAIT_MAX: Duration = Duration::from_secs(300);
 
 /// Average resource use per broker.
 struct Usage {
@@ -58,6 +61,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         .measure(|| timed(|| cluster.create_topic(TOPIC, partitions, Durability::Fsync)))?
         .seconds;
     note("rest", "created and in sync", created, "s", Bound::None);
+    await_hibernation(&cluster, partitions)?;
     thread::sleep(SETTLES);
     let (full, count) = (usage(&cluster)?, partitions as f64);
     let memory = (full.anonymous_mebibytes - empty.anonymous_mebibytes) * 1024.0 / count;
@@ -93,6 +97,9 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         "s",
         Bound::None,
     );
+    let written = elected + timed(|| write_all(cluster.address(0)?, partitions))?.seconds;
+    let what = "the same, until all are written again";
+    note("R13", what, written, "s", Bound::None);
     let started = timed(|| cluster.restart(1))?.seconds;
     note(
         "P10",
@@ -130,16 +137,7 @@ fn write_each(leader: SocketAddr, partitions: &[i32]) -> Result<Spread> {
     connected(leader, async |channel| {
         let (mut producer, mut taken) = (ProducerClient::new(channel), Vec::new());
         for partition in partitions {
-            let batch = ProduceBatch {
-                topic: TOPIC.to_owned(),
-                partition: Some(*partition),
-                payload: Some(Payload::Encoded(encoded_batch(1 << 10, 1)?)),
-                ..ProduceBatch::default()
-            };
-            let request = ProduceRequest {
-                batches: vec![batch],
-                ..ProduceRequest::default()
-            };
+            let request = request_for(&[*partition])?;
             let began = Instant::now();
             let results = producer.produce(request).await?.into_inner().results;
             taken.push(began.elapsed().as_secs_f64() * 1e3);
@@ -149,17 +147,56 @@ fn write_each(leader: SocketAddr, partitions: &[i32]) -> Result<Spread> {
     })
 }
 
+/// Writes a batch to every partition through one broker, and repeats a request until all of it is acknowledged.
+fn write_all(broker: SocketAddr, partitions: usize) -> Result<()> {
+    let all: Vec<_> = (0..).take(partitions).collect();
+    all.chunks(PARTITIONS_PER_REQUEST).try_for_each(|some| {
+        wait_for("acknowledgements", || {
+            connected(broker, async |channel| {
+                let mut producer = ProducerClient::new(channel);
+                let response = producer.produce(request_for(some)?).await?.into_inner();
+                Ok(response.results.iter().all(|one| one.error.is_none()))
+            })
+        })
+    })
+}
+
+fn request_for(partitions: &[i32]) -> Result<ProduceRequest> {
+    let encoded = encoded_batch(1 << 10, 1)?;
+    let batches = partitions.iter().map(|partition| ProduceBatch {
+        topic: TOPIC.to_owned(),
+        partition: Some(*partition),
+        payload: Some(Payload::Encoded(encoded.clone())),
+        ..ProduceBatch::default()
+    });
+    Ok(ProduceRequest {
+        batches: batches.collect(),
+        ..ProduceRequest::default()
+    })
+}
+
+fn await_hibernation(cluster: &Cluster, partitions: usize) -> Result<()> {
+    let wanted = format!("strandline_hibernating_partitions {partitions}");
+    cluster.running().try_for_each(|broker| {
+        wait_for(&wanted, || {
+            let (metrics, _) = block_on(timed_page(broker.http_address(), "/metrics"))?;
+            Ok(metrics.lines().any(|line| line == wanted))
+        })
+    })
+}
+
 fn await_successors(cluster: &Cluster, killed: usize) -> Result<()> {
+    wait_for("new leaders", || {
+        let leaders = cluster.leaders(TOPIC);
+        Ok(leaders.is_ok_and(|all| !all.contains(&killed)))
+    })
+}
+
+fn wait_for(what: &str, is_done: impl Fn() -> Result<bool>) -> Result<()> {
     let began = Instant::now();
-    while !cluster
-        .leaders(TOPIC)
-        .is_ok_and(|all| !all.contains(&killed))
-    {
-        ensure!(
-            began.elapsed() < ELECTED_WITHIN,
-            "no new leaders within {ELECTED_WITHIN:?}"
-        );
-        thread::sleep(Duration::from_millis(200));
+    while !is_done()? {
+        ensure!(began.elapsed() < WAIT_MAX, "no {what} within {WAIT_MAX:?}");
+        thread::sleep(POLL_INTERVAL);
     }
     Ok(())
 }
