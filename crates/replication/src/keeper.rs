@@ -65,7 +65,6 @@ pub(crate) struct Keeper {
     instances: Arc<Instances>,
     replica: ReplicaId,
     slow_follower_timeout: Duration,
-    idle: IdleTime,
     leadership: watch::Sender<Leadership>,
 }
 
@@ -83,7 +82,6 @@ impl Keeper {
             instances,
             replica: settings.replica,
             slow_follower_timeout: settings.slow_follower_timeout,
-            idle: IdleTime::new(settings),
             leadership: watch::Sender::new(leadership.unwrap_or_default()),
         }
     }
@@ -139,7 +137,7 @@ impl Keeper {
 
     /// Publishes leadership until Raft stops, then returns the reason.
     async fn follow_leadership(&self) -> Arc<str> {
-        let mut idle = self.idle;
+        let mut idle = IdleTime::new(&self.instances.pulses.settings);
         loop {
             let changed = self.instances.changed.notified();
             let raft = match self.instances.state() {
@@ -223,7 +221,7 @@ impl Keeper {
             let mut pause = self.instances.ticks.heartbeat;
             loop {
                 self.instances.hand_over_to_sole().await;
-                tokio::time::sleep(pause.min(self.idle.usual)).await;
+                tokio::time::sleep(pause.min(self.instances.pulses.settings.hibernate_after)).await;
                 // On a slow disk each attempt holds up proposals.
                 pause = pause.saturating_mul(2);
             }

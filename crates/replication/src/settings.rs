@@ -26,7 +26,8 @@ pub struct ReplicationSettings {
     pub slow_follower_timeout: Duration,
     /// A group hibernates after one to two times this long without a proposal.
     pub hibernate_after: Duration,
-    /// A group that has hibernated for less than this many times `hibernate_after` uses that longer time next.
+    /// A group that has hibernated for less than this many times `hibernate_after` uses that longer time next, but not
+    /// twice in a row.
     pub regular_use_factor: u32,
 }
 

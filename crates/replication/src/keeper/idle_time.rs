@@ -9,7 +9,6 @@ use tokio::time::Instant;
 
 use crate::settings::ReplicationSettings;
 
-#[derive(Clone, Copy)]
 pub(super) struct IdleTime {
     pub(super) usual: Duration,
     long: Duration,
