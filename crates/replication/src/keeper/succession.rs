@@ -2,14 +2,17 @@
 //! timeouts are stretched and the leader's broker is lost.
 //!
 //! Thousands of groups can lose their leader at once. So each broker limits concurrent elections, and a group's
-//! followers stand one after another to avoid split votes.
+//! followers stand one after another to avoid split votes. Waiting for that limit can undo their order, so a few votes
+//! are split all the same.
 
 use std::convert::Infallible;
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::OptionFuture;
+use futures_util::future::{FutureExt, OptionFuture};
 use model::{GroupId, ReplicaId};
+use openraft::async_runtime::watch::WatchReceiver;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -26,9 +29,17 @@ pub(super) async fn watch_leaders(
     replica: ReplicaId,
     mut leadership: watch::Receiver<Leadership>,
 ) -> Infallible {
+    let mut leader = None;
     loop {
-        let successor = Successor::of(instances, replica, &leadership.borrow_and_update());
-        let watched = OptionFuture::from(successor.map(|one| Box::pin(one.watch())));
+        let successor = {
+            let now = leadership.borrow_and_update();
+            let former = mem::replace(&mut leader, now.leader).filter(|_| instances.is_stretched());
+            (leader.or(former)).and_then(|of| Successor::of(instances, replica, of, &now))
+        };
+        let watched = OptionFuture::from(successor.map(|one| match leader {
+            Some(_) => one.watch().boxed(),
+            None => one.stand_again().boxed(),
+        }));
         tokio::select! {
             biased;
             // The caller holds the sender.
@@ -48,8 +59,12 @@ struct Successor<'a> {
 }
 
 impl<'a> Successor<'a> {
-    fn of(instances: &'a Arc<Instances>, replica: ReplicaId, now: &Leadership) -> Option<Self> {
-        let leader = now.leader?;
+    fn of(
+        instances: &'a Arc<Instances>,
+        replica: ReplicaId,
+        leader: ReplicaId,
+        now: &Leadership,
+    ) -> Option<Self> {
         let group @ GroupId::Log { .. } = instances.group() else {
             return None;
         };
@@ -89,11 +104,16 @@ impl<'a> Successor<'a> {
         }
     }
 
+    /// How long this replica leaves to the followers before it.
+    fn turn(&self) -> Duration {
+        self.instances.pulses.settings.election_timeout / 3 * self.rank
+    }
+
     /// How long until this replica stands, unless the leader is heard before.
     fn due_in(&self) -> Option<Duration> {
         let instances = self.instances;
         let timeout = instances.pulses.settings.election_timeout;
-        let turn = timeout / 3 * self.rank;
+        let turn = self.turn();
         let dormant = instances.dormant();
         let followed = dormant.as_ref().and_then(|now| now.followed());
         let silence = instances.leader_silence();
@@ -128,5 +148,18 @@ impl<'a> Successor<'a> {
         sleep(pause).await;
         drop(turn);
         sleep(pause).await;
+    }
+
+    /// Repeats this replica's undecided campaign to succeed a lost leader. Only once: the votes may just be slow, and
+    /// then need the stretched timeout.
+    async fn stand_again(self) -> Infallible {
+        sleep(self.instances.pulses.settings.election_timeout + self.turn()).await;
+        if self.leader.lost_for().is_some()
+            && let Some(raft) = self.instances.current()
+            && raft.server_metrics().borrow_watched().state.is_candidate()
+        {
+            let _ = raft.trigger().elect(true).await;
+        }
+        std::future::pending().await
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::{Offset, PartitionIndex, ReplicaId};
 use parking_lot::Mutex;
 use peers::RequestKind;
-use replication::{GroupStart, ProduceOutcome, ReplicationSettings};
+use replication::{ProduceOutcome, ReplicationSettings};
 
 use crate::harness::{TOPIC, read_all, small_segments, stamped, until};
 use crate::trio::{Cluster, calm};
@@ -251,35 +251,6 @@ async fn a_hibernating_leader_whose_disk_fails_hands_over() {
     assert!(seen.lock().contains(&(RequestKind::TransferLeader, 0)));
     cluster.crash(old).await;
     cluster.stop_all().await;
-}
-
-#[tokio::test]
-async fn among_many_groups_a_disconnected_leader_is_succeeded_before_the_stretched_timeout() {
-    for hibernates in [false, true] {
-        let change = if hibernates { hibernates_soon } else { calm };
-        let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), change).await;
-        let start = GroupStart::Found([0, 1, 2].map(ReplicaId::new).to_vec());
-        let mut groups = Vec::new();
-        for replica in 0..3 {
-            let replication = &cluster.process(replica).replication;
-            let (partition, settings) = (PartitionIndex::new(1), small_segments());
-            let opened =
-                replication.open_log_group(TOPIC, partition, settings, start.clone(), 10_000);
-            groups.push(opened.await.unwrap());
-        }
-        until(|| {
-            groups[0].serves()
-                && groups
-                    .iter()
-                    .all(|one| one.hears_leader() && one.hibernates() == hibernates)
-        })
-        .await;
-        cluster.cut_off(0);
-        until(|| groups[1..].iter().any(|one| one.serves())).await;
-        assert!(groups[0].hears_leader(), "its stretched timeout has passed");
-        drop(groups);
-        cluster.stop_all().await;
-    }
 }
 
 #[tokio::test]

@@ -33,4 +33,5 @@ mod shaken;
 mod slow_syncs;
 mod sole;
 mod states;
+mod succession;
 mod trio;

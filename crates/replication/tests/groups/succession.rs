@@ -1,0 +1,65 @@
+//! Elections among so many groups that their timeouts are stretched.
+
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use model::{GroupId, PartitionIndex, ReplicaId};
+use peers::RequestKind;
+use replication::{GroupStart, LogGroup};
+
+use crate::harness::{TOPIC, small_segments, until};
+use crate::hibernation::hibernates_soon;
+use crate::trio::{Cluster, calm};
+
+const PARTITION: PartitionIndex = PartitionIndex::new(1);
+
+/// The replicas of a group whose election timeout is stretched from 3 to 24 s. The first leads.
+async fn stretched(hibernates: bool) -> (Cluster, Vec<LogGroup>) {
+    let change = if hibernates { hibernates_soon } else { calm };
+    let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), change).await;
+    let start = GroupStart::Found([0, 1, 2].map(ReplicaId::new).to_vec());
+    let mut groups = Vec::new();
+    for replica in 0..3 {
+        let replication = &cluster.process(replica).replication;
+        let opened =
+            replication.open_log_group(TOPIC, PARTITION, small_segments(), start.clone(), 10_000);
+        groups.push(opened.await.unwrap());
+    }
+    let is_settled = |one: &LogGroup| one.hears_leader() && one.hibernates() == hibernates;
+    until(|| groups[0].serves() && groups.iter().all(is_settled)).await;
+    (cluster, groups)
+}
+
+#[tokio::test]
+async fn a_disconnected_leader_is_succeeded_before_the_stretched_timeout() {
+    for hibernates in [false, true] {
+        let (cluster, groups) = stretched(hibernates).await;
+        cluster.cut_off(0);
+        until(|| groups[1..].iter().any(|one| one.serves())).await;
+        assert!(groups[0].hears_leader(), "its stretched timeout has passed");
+        drop(groups);
+        cluster.stop_all().await;
+    }
+}
+
+#[tokio::test]
+async fn an_undecided_election_is_repeated_before_the_stretched_timeout() {
+    let (cluster, groups) = stretched(true).await;
+    let spoiled = Arc::new(OnceLock::new());
+    let first = spoiled.clone();
+    cluster.network.alter(move |_, _, request| {
+        if request.kind == RequestKind::Vote
+            && matches!(request.group, GroupId::Log { partition, .. } if partition == PARTITION)
+            && first.set(Instant::now()).is_ok()
+        {
+            request.head.clear();
+        }
+    });
+    cluster.cut_off(0);
+    until(|| groups[1..].iter().any(|one| one.serves())).await;
+    // openraft's own timer takes 8 to 16 s.
+    let waited = spoiled.get().unwrap().elapsed();
+    assert!(waited < Duration::from_millis(7_500), "{waited:?}");
+    drop(groups);
+    cluster.stop_all().await;
+}
