@@ -32,8 +32,8 @@ pub struct Network {
     alter: Mutex<Option<Alter>>,
     /// Replicas that handle appends serially and slowly.
     slow: Mutex<HashMap<ReplicaId, Arc<tokio::sync::Mutex<()>>>>,
-    /// Each response to an append takes a permit.
-    gate: Mutex<Option<Arc<Semaphore>>>,
+    /// Each response to this kind of request takes a permit.
+    gate: Mutex<Option<(RequestKind, Arc<Semaphore>)>>,
     registrations: Mutex<u64>,
 }
 
@@ -72,7 +72,14 @@ impl Network {
 
     /// Holds the responses to later appends back. Each added permit lets one through; closing loses them.
     pub fn hold_responses(&self) -> Arc<Semaphore> {
-        self.gate.lock().insert(Arc::new(Semaphore::new(0))).clone()
+        self.hold_responses_to(RequestKind::Append)
+    }
+
+    /// The same for any kind of request.
+    pub fn hold_responses_to(&self, kind: RequestKind) -> Arc<Semaphore> {
+        let gate = Arc::new(Semaphore::new(0));
+        *self.gate.lock() = Some((kind, gate.clone()));
+        gate
     }
 
     /// Restores all links.
@@ -147,7 +154,7 @@ impl Peers for ReplicaEndpoint {
             };
             let _ = sender.send(reply);
         });
-        let is_append = request.kind == RequestKind::Append;
+        let kind = request.kind;
         let mut undelivered = None;
         let is_lost = self.network.black_holes.lock().contains(&(from, to));
         match is_lost {
@@ -170,11 +177,11 @@ impl Peers for ReplicaEndpoint {
         let gate = self.network.gate.lock().clone();
         let turn = self.network.slow.lock().get(&to).cloned();
         let replied = async move {
-            if let Some(gate) = gate.filter(|_| is_append) {
+            if let Some((_, gate)) = gate.filter(|(held, _)| *held == kind) {
                 let permit = gate.acquire().await;
                 permit.map_err(|_| PeerCallError::Dropped { to })?.forget();
             }
-            if let Some(turn) = turn.filter(|_| is_append) {
+            if let Some(turn) = turn.filter(|_| kind == RequestKind::Append) {
                 let _turn = turn.lock().await;
                 tokio::time::sleep(SLOW).await;
             }

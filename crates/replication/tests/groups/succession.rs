@@ -1,9 +1,10 @@
 //! Elections among so many groups that their timeouts are stretched.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use model::{GroupId, PartitionIndex, ReplicaId};
+use parking_lot::Mutex;
 use peers::RequestKind;
 use replication::{GroupStart, LogGroup};
 
@@ -43,23 +44,35 @@ async fn a_disconnected_leader_is_succeeded_before_the_stretched_timeout() {
 }
 
 #[tokio::test]
-async fn an_undecided_election_is_repeated_before_the_stretched_timeout() {
+async fn a_split_vote_is_repeated_before_the_stretched_timeout() {
     let (cluster, groups) = stretched(true).await;
-    let spoiled = Arc::new(OnceLock::new());
-    let first = spoiled.clone();
-    cluster.network.alter(move |_, _, request| {
-        if request.kind == RequestKind::Vote
-            && matches!(request.group, GroupId::Log { partition, .. } if partition == PARTITION)
-            && first.set(Instant::now()).is_ok()
-        {
-            request.head.clear();
+    let (pre_votes, votes) = (Arc::new(Mutex::new(0)), Arc::new(Mutex::new(Vec::new())));
+    let (count, candidates) = (pre_votes.clone(), votes.clone());
+    cluster.network.alter(move |from, _, request| {
+        if !matches!(request.group, GroupId::Log { partition, .. } if partition == PARTITION) {
+            return;
+        }
+        *count.lock() += u32::from(request.kind == RequestKind::PreVote);
+        if request.kind == RequestKind::Vote {
+            let mut candidates = candidates.lock();
+            // Neither may hear of the other before it has voted for itself.
+            if !candidates.contains(&from) {
+                request.head.clear();
+            }
+            candidates.push(from);
         }
     });
+    let gate = cluster.network.hold_responses_to(RequestKind::PreVote);
     cluster.cut_off(0);
+    // When the first asks again, both have been granted a pre-vote.
+    until(|| *pre_votes.lock() >= 3).await;
+    let split = Instant::now();
+    gate.add_permits(1 << 20);
     until(|| groups[1..].iter().any(|one| one.serves())).await;
     // openraft's own timer takes 8 to 16 s.
-    let waited = spoiled.get().unwrap().elapsed();
-    assert!(waited < Duration::from_millis(7_500), "{waited:?}");
+    assert!(split.elapsed() < Duration::from_secs(8));
+    let votes = votes.lock().clone();
+    assert!(matches!(votes[..], [a, b, _] if a != b), "{votes:?}");
     drop(groups);
     cluster.stop_all().await;
 }
