@@ -64,12 +64,13 @@ async fn a_leader_whose_sync_fails_under_load_hands_over_all_the_same() {
     let asked = watch_for_a_handover(&cluster);
     let load = |count: u32| (0..count).map(|n| batch(&format!("{n}"), 1));
     let before = cluster.propose_all(leader, load(200)).await;
+    // The followers are a quorum, and could commit everything before the leader begins its sync.
+    let responses = cluster.network.hold_responses();
     cluster.members[&leader].disk.fail_next_sync(".log");
     // Appends are in flight while the disk fails, and more follow.
-    let mut behind = cluster.propose_all(leader, load(500)).await;
+    let behind = cluster.propose_all(leader, load(500)).await;
     until(|| cluster.group(leader).status().stopped.is_some()).await;
-    // The followers are a quorum, and may have committed all of those before the leader began its sync.
-    behind.extend(cluster.propose_all(leader, load(10)).await);
+    responses.add_permits(1 << 20);
     until(|| cluster.serving().is_some_and(|next| next != leader)).await;
     assert!(asked.load(Ordering::Relaxed), "the followers did not wait");
     let next = cluster.leader().await;
