@@ -49,6 +49,10 @@ impl ClusterState {
             Command::ChangeAccess(change) => self.change_access(change),
             Command::EnableQueues(command) => self.enable_queues(command),
             Command::PaceQueues => self.pace_queues(),
+            Command::RaiseFormat(_) => {
+                self.raised_format = self.raised_format.max(Some(command.least_version()));
+                Ok(CommandOutcome::unchanged(CommandReply::FormatRaised))
+            }
         };
         debug_assert_eq!(self.broken_after_command(), None, "after {command:?}");
         result

@@ -6,7 +6,7 @@ use model::BrokerId;
 use thiserror::Error;
 
 use crate::MetadataRefusal;
-use crate::format::{QUEUES_SINCE, SESSIONS_SINCE};
+use crate::format::{QUEUES_SINCE, SESSIONS_SINCE, TRANSACTIONS_SINCE};
 
 /// The version of the metadata's format that added the access state.
 const ACCESS_FORMAT: u8 = 8;
@@ -90,6 +90,7 @@ fn what_needs(format: &u8) -> &'static str {
         ACCESS_FORMAT => "users, tokens, rules, quotas and closing need",
         QUEUES_SINCE => "queues need",
         SESSIONS_SINCE => "the first sign-in with a password needs",
+        TRANSACTIONS_SINCE => "transactions need",
         _ => "the change needs",
     }
 }

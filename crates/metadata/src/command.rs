@@ -52,7 +52,13 @@ pub enum Command {
     EnableQueues(EnableQueues),
     /// Allows paced commands in the logs of queues, permanently.
     PaceQueues,
+    /// Keeps out, for good, the brokers that do not read this version, which is 12 or later.
+    RaiseFormat(RaisedFormat),
 }
+
+/// A version of the metadata's format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RaisedFormat(pub u8);
 
 /// See [`Command::EnableQueues`]. Once queues are enabled it changes nothing, whatever it holds.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! message   "SM"  kind  version  item          kind: 'C' command, 'A' answer, 'S' snapshot
-//!            2     1       1                   version: 6 to 11
+//!            2     1       1                   version: 6 to 12
 //!
 //! item      'n'  number (8)                    every number, id of a broker, replica, partition …;
 //!                                              signed ones in two's complement
@@ -23,7 +23,7 @@
 //! version skipped by one replica and applied by another would make them diverge. So each message is
 //! written in the oldest version that can express it, and a command of a newer one is proposed only once
 //! every broker reads it. Version 7 adds the configs of brokers, version 8 access control, version 9 queues,
-//! version 10 sessions, version 11 paced commands in the logs of queues.
+//! version 10 sessions, version 11 paced commands in the logs of queues, version 12 transactions.
 //!
 //! Counts are not trusted: a list is read item by item, each of at least one byte, so what is allocated is
 //! bounded by the input size. The format has no checksum; the storage layer adds one.
@@ -51,7 +51,7 @@ use stored::Encodable;
 use writer::ItemWriter;
 
 /// The newest version read.
-pub const FORMAT_VERSION: u8 = 11;
+pub const FORMAT_VERSION: u8 = 12;
 
 /// The version of the first release: every broker reads it, and no older one is written.
 pub const FORMAT_VERSION_RELEASED: u8 = 6;
@@ -70,6 +70,9 @@ pub const SESSIONS_SINCE: u8 = 10;
 
 /// The version that added paced commands in the logs of queues.
 pub const PACED_QUEUES_SINCE: u8 = 11;
+
+/// The version that added transactions, and [`Command::RaiseFormat`].
+pub const TRANSACTIONS_SINCE: u8 = 12;
 
 /// The oldest version read. It has no broker states or partition moves.
 pub const FORMAT_VERSION_OLDEST: u8 = 1;
@@ -92,6 +95,8 @@ impl Command {
             Self::FormClosedCluster(_) | Self::ChangeAccess(_) => ACCESS_SINCE,
             Self::EnableQueues(_) => QUEUES_SINCE,
             Self::PaceQueues => PACED_QUEUES_SINCE,
+            Self::RaiseFormat(version) if version.0 > TRANSACTIONS_SINCE => version.0,
+            Self::RaiseFormat(_) => TRANSACTIONS_SINCE,
             _ => FORMAT_VERSION_RELEASED,
         }
     }
@@ -129,8 +134,8 @@ impl Command {
 impl ClusterState {
     /// The format version that every broker must support. Never decreases: the log holds the commands that raised it.
     pub const fn least_version(&self) -> u8 {
-        if self.paces_queues {
-            return PACED_QUEUES_SINCE;
+        if let Some(version) = self.raised_format {
+            return version;
         }
         if let Some(AccessState { sessions, .. }) = &self.access
             && sessions.is_some()
@@ -163,6 +168,7 @@ impl ClusterState {
 /// Encodes the result of a command for its proposer.
 pub fn encode_answer(answer: &Result<CommandReply, MetadataRefusal>) -> Bytes {
     let version = match answer {
+        Ok(CommandReply::FormatRaised) => TRANSACTIONS_SINCE,
         Ok(CommandReply::QueuesPaced) => PACED_QUEUES_SINCE,
         Ok(CommandReply::BrokerConfigsUpdated) => BROKER_CONFIGS_SINCE,
         Ok(CommandReply::AccessChanged { .. }) | Err(MetadataRefusal::Access(_)) => ACCESS_SINCE,

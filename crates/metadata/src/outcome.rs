@@ -23,6 +23,8 @@ pub enum CommandReply {
     },
     LimitsSet,
     QueuesPaced,
+    /// The cluster has that format version or a later one.
+    FormatRaised,
     BrokerRegistered {
         replica: ReplicaId,
         /// The replica id of the disk that this one replaces.

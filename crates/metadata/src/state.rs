@@ -55,8 +55,8 @@ pub struct ClusterState {
     pub(crate) access: Option<AccessState>,
     /// Absent until queues are first used.
     pub(crate) queues: Option<EnabledQueues>,
-    /// Stored as the format's version.
-    pub(crate) paces_queues: bool,
+    /// The version that a feature outside the metadata needs. Stored as the format's version.
+    pub(crate) raised_format: Option<u8>,
 }
 
 impl ClusterState {

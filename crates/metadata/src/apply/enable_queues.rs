@@ -4,6 +4,7 @@ use model::name::QUEUE_LOGS_TOPIC;
 
 use super::create_topic::created;
 use crate::command::EnableQueues;
+use crate::format::PACED_QUEUES_SINCE;
 use crate::outcome::{CommandOutcome, CommandReply};
 use crate::refusal::MetadataRefusal;
 use crate::state::{ClusterState, EnabledQueues};
@@ -34,7 +35,7 @@ impl ClusterState {
         self.queues
             .as_ref()
             .ok_or(MetadataRefusal::QueuesMisplanned)?;
-        self.paces_queues = true;
+        self.raised_format = self.raised_format.max(Some(PACED_QUEUES_SINCE));
         Ok(CommandOutcome::unchanged(CommandReply::QueuesPaced))
     }
 

@@ -17,8 +17,8 @@ use crate::broker::{BrokerAdminState, BrokerRecord};
 use crate::command::{
     AcceptLoss, AcceptedDoubt, AddPartitions, AllocateProducerIds, CompleteMoves, CompletedMove,
     ConfirmRemoved, CreateTopicCommand, DrainBroker, EnableQueues, EndedDoubt, FormCluster,
-    NoteDoubts, PartitionReassignment, ReassignPartitions, RegisterBroker, ReportedDoubt,
-    TopicIdPartition, UpdateBrokerConfigs, UpdateTopicConfigs,
+    NoteDoubts, PartitionReassignment, RaisedFormat, ReassignPartitions, RegisterBroker,
+    ReportedDoubt, TopicIdPartition, UpdateBrokerConfigs, UpdateTopicConfigs,
 };
 use crate::doubt::Doubt;
 use crate::limits::ClusterLimits;
@@ -260,6 +260,19 @@ impl Encodable for Topic {
     }
 }
 
+impl Encodable for RaisedFormat {
+    fn write(&self, writer: &mut ItemWriter) {
+        writer.number(self.0.into());
+    }
+
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
+        let number = reader.number()?;
+        u8::try_from(number)
+            .map(Self)
+            .map_err(|_| reader.bad_number("format version", number))
+    }
+}
+
 fn state_fields(version: u8) -> usize {
     let added = [BROKER_CONFIGS_SINCE, ACCESS_SINCE, QUEUES_SINCE];
     7 + added.iter().filter(|since| version >= **since).count()
@@ -311,8 +324,12 @@ impl Encodable for ClusterState {
         let topics = read_ascending(reader, Topic::id)?;
         state.deleted_topics = Encodable::read(reader)?;
         state.next_producer = Encodable::read(reader)?;
-        state.paces_queues = reader.version() >= PACED_QUEUES_SINCE;
-        if reader.version() == SESSIONS_SINCE {
+        state.raised_format = Some(reader.version()).filter(|it| *it >= PACED_QUEUES_SINCE);
+        if reader.version() > PACED_QUEUES_SINCE {
+            state.broker_configs = Encodable::read(reader)?;
+            state.access = Encodable::read(reader)?;
+            state.queues = Encodable::read(reader)?;
+        } else if reader.version() == SESSIONS_SINCE {
             state.broker_configs = Encodable::read(reader)?;
             state.access = Some(Encodable::read(reader)?);
             state.queues = Encodable::read(reader)?;

@@ -62,7 +62,7 @@ variants! { Command
         6 UpdateTopicConfigs, 7 AddPartitions, 8 AllocateProducerIds, 9 ReassignPartitions,
         10 CompleteMoves, 11 ConfirmRemoved, 12 DrainBroker, 13 UndrainBroker, 14 DecommissionBroker,
         15 NoteDoubts, 16 AcceptLoss, 17 UpdateBrokerConfigs, 18 FormClosedCluster, 19 ChangeAccess,
-        20 EnableQueues
+        20 EnableQueues, 22 RaiseFormat
     }
     with {
         21 PaceQueues {}
@@ -89,6 +89,7 @@ variants! { CommandReply
         15 BrokerConfigsUpdated {}
         16 AccessChanged { added, removed }
         17 QueuesPaced {}
+        18 FormatRaised {}
     }
 }
 

@@ -4,7 +4,9 @@
 use std::sync::{Arc, Weak};
 
 use broker::Broker;
-use metadata::format::{FORMAT_VERSION_RELEASED, PACED_QUEUES_SINCE, QUEUES_SINCE, SESSIONS_SINCE};
+use metadata::format::{
+    FORMAT_VERSION_RELEASED, PACED_QUEUES_SINCE, QUEUES_SINCE, SESSIONS_SINCE, TRANSACTIONS_SINCE,
+};
 use peers::{Hello, PeerPolicy};
 
 /// The first metadata format that holds users and rules.
@@ -35,6 +37,7 @@ impl PeerPolicy for MetadataPeerPolicy {
                 QUEUES_SINCE => "its first queue, exchange or share group was declared",
                 PACED_QUEUES_SINCE => "a queue had to change a great many messages at once",
                 SESSIONS_SINCE => "a user first signed in with a password",
+                TRANSACTIONS_SINCE => "its first transactional producer started",
                 _ => "a throttle or a further Kafka listener was set",
             };
             return Err(format!(

@@ -31,6 +31,23 @@ fn enabling_creates_the_queue_logs_and_names_the_founders() {
 }
 
 #[test]
+fn a_raised_format_needs_no_queues_and_pacing_does_not_lower_it() {
+    let raise = Command::RaiseFormat(crate::command::RaisedFormat(12));
+    assert_eq!(
+        Command::decode(&raise.encode().unwrap()).as_ref(),
+        Ok(&raise)
+    );
+    for mut state in [cluster_of(1), enabled(3)] {
+        let answer = Ok(state.apply(&raise).unwrap().answer);
+        assert_eq!(decode_answer(&encode_answer(&answer)), Ok(answer));
+        let _ = state.apply(&Command::PaceQueues);
+        let bytes = state.encode_snapshot();
+        assert_eq!(bytes[3], 12);
+        assert_eq!(ClusterState::decode_snapshot(&bytes), Ok(state));
+    }
+}
+
+#[test]
 fn pacing_needs_queues_and_raises_the_format_of_every_later_snapshot() {
     let pace = Command::decode(&Command::PaceQueues.encode().unwrap()).unwrap();
     assert_eq!(pace.least_version(), 11);
