@@ -20,6 +20,7 @@ pub mod position;
 pub mod space;
 pub mod spelling;
 pub mod timestamp;
+pub mod transaction;
 pub mod vocabulary;
 
 pub use clock::{Clock, SystemClock};
@@ -32,3 +33,7 @@ pub use name::{NameError, TopicName};
 pub use position::{FilePosition, LogId, LogIndex, Offset, Term};
 pub use space::{DiskHeadroom, SpaceDebt, SpacePriority};
 pub use timestamp::{Timestamp, TimestampType};
+pub use transaction::{
+    AbortedRange, Isolation, ProducerIdAndEpoch, TransactionNumber, TransactionOutcome,
+    TransactionalId,
+};

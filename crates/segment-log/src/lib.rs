@@ -17,6 +17,7 @@ mod directory;
 pub mod disk;
 pub mod dump;
 pub mod error;
+mod fetched;
 mod file_part;
 mod flipped_bit;
 mod flusher;
@@ -47,12 +48,13 @@ pub use error::{
     AppendError, CheckpointError, OpenError, OpenLogError, PurgeError, REPAIR_ADVICE,
     ReadFromError, ReadLogError, SyncFailed, TruncateError, is_transient,
 };
+pub use fetched::FetchedBatches;
 pub use file_part::FilePart;
 pub use flusher::{FlushWork, OnFlushWork};
 pub use journal::{JournalDamaged, JournalError, KeyedJournal};
 pub use log::{
-    AppendedEnd, CHECKPOINT_BYTES_MAX, FetchedBatches, HeaderAt, Log, LogEnds, LogSettings,
-    OnDurable, SegmentDamage, SegmentInfo,
+    AppendedEnd, CHECKPOINT_BYTES_MAX, HeaderAt, Log, LogEnds, LogSettings, OnDurable,
+    SegmentDamage, SegmentInfo,
 };
 pub use repair::{AdoptError, FillError, Filled, LogRepair, MissingRange, RepairError};
 pub use space::{NoSpace, SpaceReservation};

@@ -6,6 +6,7 @@
 //! - `writer`: held while writing; never across a sync while appends may arrive.
 //! - `state`: in-memory positions; held briefly, never across I/O. Readers take only this lock.
 
+mod aborted;
 mod append;
 mod checkpoint;
 mod close_file;
@@ -39,7 +40,7 @@ use parking_lot::Mutex;
 
 use crate::directory::DirectoryContext;
 use crate::error::SyncFailed;
-use crate::file_part::FilePart;
+use crate::fetched::FetchedBatches;
 use crate::journal::JournalError;
 use crate::term_table::TermEnd;
 use state::LogMemoryState;
@@ -124,21 +125,8 @@ pub struct LogEnds {
 pub struct HeaderAt {
     pub index: LogIndex,
     pub header: BatchHeader,
-    /// The payload of an internal entry; `None` for record batches.
+    /// The payload of an internal entry or a marker; `None` for record batches.
     pub payload: Option<Bytes>,
-}
-
-/// Record batches as stored, internal entries left out.
-#[allow(missing_docs)]
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FetchedBatches {
-    /// Runs of whole, contiguous batches.
-    pub batches: Vec<Bytes>,
-    /// The file location of each run; `None` if it is only in memory.
-    pub files: Vec<Option<FilePart>>,
-    /// The offset for the next read.
-    pub next_offset: Offset,
-    pub bytes: usize,
 }
 
 /// Describes a segment, for retention and operators. Ends are exclusive.
@@ -151,7 +139,7 @@ pub struct SegmentInfo {
     pub end_index: LogIndex,
     /// The bytes of its batches.
     pub bytes: u64,
-    /// The largest timestamp of its records; `None` where it holds internal entries only.
+    /// The largest timestamp of its records; `None` where it holds control batches only.
     pub max_timestamp: Option<Timestamp>,
     /// Time of the first append. For the last segment after a restart: the first entry's timestamp, capped at the time
     /// the log was opened.

@@ -1,5 +1,6 @@
 //! One segment: a file of contiguous batches, and its metadata. Independent of the log and its readers.
 
+mod aborted;
 pub(crate) mod file;
 pub(crate) mod name;
 pub(crate) mod scan;
@@ -9,7 +10,7 @@ pub(crate) mod verified;
 
 use std::sync::Arc;
 
-use model::{Timestamp, batch::BatchHeader};
+use model::{AbortedRange, Timestamp, batch::Batch};
 
 pub(crate) use file::SegmentFile;
 pub(crate) use name::SegmentName;
@@ -33,23 +34,11 @@ pub(crate) struct SealedSegment {
 
 impl ActiveSegment {
     /// Accounts for a batch appended at the end, and returns its position.
-    pub(crate) fn record_append(
-        &mut self,
-        header: &BatchHeader,
-        now: Timestamp,
-        interval: u64,
-    ) -> u64 {
+    pub(crate) fn record_append(&mut self, batch: &Batch, now: Timestamp, interval: u64) -> u64 {
         let position = self.facts.bytes;
-        self.index.add_if_due(
-            IndexEntry {
-                index: self.facts.end_index,
-                offset: header.base_offset(),
-                position,
-                max_timestamp_before: self.facts.max_timestamp,
-            },
-            interval,
-        );
-        self.facts.count(header);
+        let aborted = AbortedRange::ended_by(batch);
+        self.index
+            .count(&mut self.facts, batch.header(), aborted, interval);
         self.facts.first_append = self.facts.first_append.or(Some(now));
         self.facts.last_append = Some(now);
         position

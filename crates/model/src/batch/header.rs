@@ -159,7 +159,7 @@ impl BatchHeader {
         self.attributes() & TRANSACTIONAL_BIT != 0
     }
 
-    /// Whether the batch is a control batch: an internal entry or, later, a transaction marker.
+    /// Whether the batch is a control batch: an internal entry or a transaction marker.
     pub fn is_control(&self) -> bool {
         self.attributes() & CONTROL_BIT != 0
     }
@@ -167,6 +167,11 @@ impl BatchHeader {
     /// Whether this is one of Raft's own entries: a control batch without records or offset.
     pub fn is_internal(&self) -> bool {
         self.is_control() && self.last_offset_delta() == -1
+    }
+
+    /// Whether this is a transaction marker: a control batch with an offset.
+    pub fn is_marker(&self) -> bool {
+        self.is_control() && self.last_offset_delta() >= 0
     }
 
     /// The attribute bits that are set but not supported.
@@ -211,6 +216,10 @@ impl BatchHeader {
 
     pub(super) fn set_codec(&mut self, codec: Codec) {
         self.set_attributes((self.attributes() & !CODEC_BITS) | i16::from(codec.number()));
+    }
+
+    pub(super) fn set_transactional(&mut self) {
+        self.set_attributes(self.attributes() | TRANSACTIONAL_BIT);
     }
 
     pub(super) fn set_control(&mut self) {

@@ -104,6 +104,14 @@ impl Records {
         })
     }
 
+    /// The record of a marker, which [`Records::of`] hides.
+    pub(super) fn of_marker(batch: &Batch, bytes_max: usize) -> Option<Record> {
+        Self::of(batch, bytes_max)
+            .ok()
+            .as_mut()
+            .and_then(Self::take)
+    }
+
     /// The decompressed size of the records that are not read yet, in bytes.
     pub fn bytes_left(&self) -> usize {
         self.block.len()

@@ -122,6 +122,12 @@ impl Batch {
         self.header.set_crc(self.computed_crc());
     }
 
+    /// Like [`Batch::set_producer`], for a batch that belongs to the producer's transaction.
+    pub fn set_transactional_producer(&mut self, stamp: ProducerStamp) {
+        self.header.set_transactional();
+        self.set_producer(stamp);
+    }
+
     /// The batch's bytes in two parts, for a vectored write.
     pub fn parts(&self) -> [&[u8]; 2] {
         [self.header.as_bytes(), &self.records]

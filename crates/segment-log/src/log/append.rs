@@ -207,7 +207,7 @@ impl LogInner {
             index: SparseIndex::default(),
             file: Arc::new(SegmentFile::new(&self.path, base, 0)),
         });
-        let position = active.record_append(&header, now, interval);
+        let position = active.record_append(&batch, now, interval);
         let total = batch.total_bytes() as u64;
         // Bytes written by this process need no verification while they stay in the page cache.
         active.file.verified.lock().add(position..position + total);

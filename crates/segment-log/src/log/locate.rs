@@ -40,7 +40,7 @@ pub(super) struct LocatedSegment {
     /// The sparse index entry, if the segment is active.
     active_entry: Option<Option<IndexEntry>>,
     pub(super) terms: Arc<TermTable>,
-    interval: u64,
+    pub(super) interval: u64,
     cuts: u64,
 }
 

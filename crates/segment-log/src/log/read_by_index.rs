@@ -106,7 +106,7 @@ fn headers_in_memory(
     let mut index = range.start;
     while index < range.end && found.len() < max {
         let Some(entry) = tail.get(index) else { break };
-        let payload = if entry.header.is_internal() {
+        let payload = if entry.header.is_control() {
             let Some(payload) = entry.payload() else {
                 break;
             };
@@ -157,15 +157,15 @@ impl LogInner {
             return Ok(Vec::new());
         };
         let mut found = Vec::new();
-        let mut internal = Vec::new();
+        let mut controls = Vec::new();
         let depth = ScanDepth::Checked(&at.segment.verified);
         let walked = self.walk(at, &opened, depth, |visited: ScannedBatch| {
             if visited.index >= range.end || found.len() >= max {
                 return ControlFlow::Break(());
             }
             if visited.index >= range.start {
-                if visited.header.is_internal() {
-                    internal.push((found.len(), visited.position));
+                if visited.header.is_control() {
+                    controls.push((found.len(), visited.position));
                 }
                 found.push(HeaderAt {
                     index: visited.index,
@@ -175,7 +175,7 @@ impl LogInner {
             }
             ControlFlow::Continue(())
         })?;
-        for (slot, position) in internal {
+        for (slot, position) in controls {
             if let Some(header) = found.get_mut(slot) {
                 header.payload = Some(self.payload(at, &opened, position, header)?);
             }
@@ -183,7 +183,7 @@ impl LogInner {
         self.at_least_one(at, found, &walked, range.start)
     }
 
-    /// An internal entry's payload, checked against its checksum.
+    /// A control batch's payload, checked against its checksum.
     fn payload(
         &self,
         at: &LocatedSegment,

@@ -109,6 +109,7 @@ fn add_unwritten(
         }
         fetched.batches.push(batch.to_bytes());
         fetched.files.push(None);
+        fetched.has_transactions |= header.is_transactional();
         fetched.bytes += batch.total_bytes();
         fetched.next_offset = header.end_offset();
     }
@@ -178,6 +179,7 @@ impl LogInner {
                     break;
                 }
                 window.check(&cursor, &header)?;
+                fetched.has_transactions |= header.is_transactional();
                 *run = Some(FetchRun {
                     start: run.as_ref().map_or(cursor.position, |run| run.start),
                     end: next.position,

@@ -39,7 +39,7 @@ impl Log {
                         if header.end_offset() > up_to {
                             return ControlFlow::Break(());
                         }
-                        let is_it = !header.is_internal()
+                        let is_it = !header.is_control()
                             && header.end_offset() > above
                             && header.max_timestamp() >= wanted;
                         if is_it {

@@ -107,9 +107,10 @@ impl LogInner {
                     break;
                 }
                 let range = cursor.position..next.position;
-                if total < BATCH_BYTES_MIN {
+                if total < BATCH_BYTES_MIN && !(header.is_marker() && gathered > 0) {
                     return None;
                 }
+                fetched.has_transactions |= header.is_transactional();
                 run = Some(SendRun {
                     start: run.map_or(range.start, |run| run.start),
                     end: range.end,

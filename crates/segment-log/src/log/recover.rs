@@ -26,9 +26,7 @@ use crate::planted::{self, Bug};
 use crate::recorded_ends::EndPosition;
 use crate::segment::file::read_index;
 use crate::segment::scan::{ScanCursor, ScanDepth, walk};
-use crate::segment::{
-    IndexEntry, SealedSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex,
-};
+use crate::segment::{SealedSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex};
 use crate::start_file::{START_FILE, StoredLogStart};
 use crate::tail_cache::TailCache;
 use crate::term_table::{TERM_FILE, TermTable};
@@ -363,15 +361,8 @@ impl<'a> Recovery<'a> {
             &self.terms,
             ScanDepth::Batches,
             |at| {
-                let entry = IndexEntry {
-                    index: at.index,
-                    offset: at.header.base_offset(),
-                    position: at.position,
-                    max_timestamp_before: facts.max_timestamp,
-                };
-                index.add_if_due(entry, interval);
+                index.count(&mut facts, &at.header, at.aborted(), interval);
                 first_time = first_time.or(Some(at.header.max_timestamp()));
-                facts.count(&at.header);
                 if facts.end_index == noted {
                     noted_position = Some(facts.bytes);
                 }

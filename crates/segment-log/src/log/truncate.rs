@@ -5,7 +5,7 @@ use std::io::{self, IoSlice};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use model::{FilePosition, LogId, LogIndex, Offset, Timestamp};
+use model::{FilePosition, LogId, LogIndex, Offset};
 
 use super::locate::{LocatedSegment, SeekTarget};
 use super::state::LogMemoryState;
@@ -16,17 +16,15 @@ use crate::error::{ReadLogError, SyncFailed, TruncateError};
 use crate::journal::JournalError;
 use crate::recorded_ends::EndPosition;
 use crate::segment::scan::ScanDepth;
-use crate::segment::{ActiveSegment, SegmentFile, SparseIndex};
+use crate::segment::{ActiveSegment, SegmentFile, SegmentSummary, SparseIndex};
 
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
 /// The truncation point within a segment, and the metadata of the remaining part.
 struct TruncationPoint {
     end: EndPosition,
-    position: u64,
-    max_timestamp: Option<Timestamp>,
-    /// The index of a sealed segment, which becomes active again.
-    reopened: Option<SparseIndex>,
+    facts: SegmentSummary,
+    index: SparseIndex,
     file: Option<Arc<dyn DiskFile>>,
 }
 
@@ -137,49 +135,51 @@ impl LogInner {
         end: LogIndex,
     ) -> Result<TruncationPoint, ReadLogError> {
         let base = at.facts.name;
-        let whole = TruncationPoint {
+        let mut cut = TruncationPoint {
             end: base.base(),
-            position: 0,
-            max_timestamp: None,
-            reopened: None,
+            facts: SegmentSummary {
+                first_append: at.facts.first_append,
+                last_append: at.facts.last_append,
+                ..SegmentSummary::empty(base)
+            },
+            index: SparseIndex::default(),
             file: None,
         };
         if base.base_index == end {
-            return Ok(whole);
+            return Ok(cut);
         }
         let Some(mut opened) = self.open(at, SeekTarget::Index(end))? else {
-            return Ok(whole);
+            return Ok(cut);
         };
-        // Scan from the start, to recompute the largest timestamp of the remaining entries.
+        // Scan from the start, to recompute the summary and the index of the remaining entries.
         opened.from = crate::segment::scan::ScanCursor {
             index: base.base_index,
             offset: base.base_offset,
             position: 0,
         };
-        let mut max_timestamp = None;
-        let walked = self.walk(at, &opened, ScanDepth::Headers, |visited| {
+        // A damaged header could hide an abort marker.
+        let depth = match at.facts.aborted_from {
+            Some(_) => ScanDepth::Checked(&at.segment.verified),
+            None => ScanDepth::Headers,
+        };
+        let walked = self.walk(at, &opened, depth, |visited| {
             if visited.index >= end {
                 return ControlFlow::Break(());
             }
-            if !visited.header.is_internal() {
-                max_timestamp = max_timestamp.max(Some(visited.header.max_timestamp()));
-            }
+            cut.index.count(
+                &mut cut.facts,
+                &visited.header,
+                visited.aborted(),
+                at.interval,
+            );
             ControlFlow::Continue(())
         })?;
         if walked.at.index < end {
             let reason = walked.bad.unwrap_or_else(|| "zeros".to_owned());
             return Err(self.damage(at, walked.at.position, reason));
         }
-        Ok(TruncationPoint {
-            end: EndPosition {
-                index: walked.at.index,
-                offset: walked.at.offset,
-            },
-            position: walked.at.position,
-            max_timestamp,
-            reopened: at.segment.index().map(Arc::unwrap_or_clone),
-            file: Some(opened.file),
-        })
+        (cut.end, cut.file) = (cut.facts.end(), Some(opened.file));
+        Ok(cut)
     }
 
     /// Removes whole segments, newest first, then zeroes the tail of the truncated one.
@@ -277,19 +277,15 @@ impl LogMemoryState {
             sealed.file.attach(file.clone());
             self.active = Some(ActiveSegment {
                 facts: sealed.facts,
-                index: cut.reopened.unwrap_or_default(),
+                index: SparseIndex::default(),
                 file: sealed.file,
             });
         }
         let active = self.active.as_mut()?;
-        active.index.truncate(cut.position);
-        active.facts.end_index = cut.end.index;
-        active.facts.end_offset = cut.end.offset;
-        active.facts.bytes = cut.position;
-        active.facts.max_timestamp = cut.max_timestamp;
-        active.file.set_written(cut.position);
-        active.file.verified.lock().forget_from(cut.position);
-        Some((active.file.clone(), file, cut.position))
+        (active.facts, active.index) = (cut.facts, cut.index);
+        active.file.set_written(cut.facts.bytes);
+        active.file.verified.lock().forget_from(cut.facts.bytes);
+        Some((active.file.clone(), file, cut.facts.bytes))
     }
 
     /// The id of the entry before `end`.

@@ -255,7 +255,7 @@ impl RebuildContext<'_> {
             if is_full && !is_there {
                 return self.roll(piece);
             }
-            self.write(build, &batch.parts(), std::slice::from_ref(batch.header()))?;
+            self.write(build, &batch.parts(), std::slice::from_ref(batch))?;
         }
         self.advance(piece)?;
         Ok(CopyOutcome::Copied)

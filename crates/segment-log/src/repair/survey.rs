@@ -42,7 +42,7 @@ pub(super) struct DamagedSegment {
     pub(super) end: Option<EndPosition>,
     /// Where its new file begins.
     pub(super) base: EndPosition,
-    pub(super) build: Option<RebuiltFile>,
+    pub(super) build: Option<Box<RebuiltFile>>,
     /// The first run that is not in the new file yet.
     pub(super) next_run: usize,
     /// Part of it is unreadable, or holds entries that cannot be identified.
@@ -119,7 +119,7 @@ impl DamagedSegment {
 
     /// The current end of its new file.
     pub(super) fn at(&self) -> EndPosition {
-        self.build.as_ref().map_or(self.base, RebuiltFile::at)
+        self.build.as_deref().map_or(self.base, RebuiltFile::at)
     }
 }
 

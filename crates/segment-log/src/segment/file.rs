@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 use super::scan::{ScanCursor, ScanDepth, walk};
 use super::verified::VerifiedRanges;
-use super::{IndexEntry, SegmentName, SegmentSummary, SparseIndex};
+use super::{SegmentName, SegmentSummary, SparseIndex};
 use crate::disk::{Disk, DiskFile, durable};
 use crate::error::is_transient;
 use crate::term_table::TermTable;
@@ -264,16 +264,10 @@ pub(crate) fn rebuild_index(
         terms,
         ScanDepth::Batches,
         |at| {
-            let entry = IndexEntry {
-                index: at.index,
-                offset: at.header.base_offset(),
-                position: at.position,
-                max_timestamp_before: counted.max_timestamp,
-            };
-            index.add_if_due(entry, interval);
-            counted.count(&at.header);
+            index.count(&mut counted, &at.header, at.aborted(), interval);
             ControlFlow::Continue(())
         },
     )?;
+    index.damaged_at = (counted.bytes < facts.bytes).then_some(counted.bytes);
     Ok(index)
 }

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use model::batch::{Batch, BatchHeader, HEADER_BYTES};
-use model::{FilePosition, LogIndex, Offset};
+use model::{AbortedRange, FilePosition, LogIndex, Offset};
 use parking_lot::Mutex;
 
 use super::verified::VerifiedRanges;
@@ -38,8 +38,14 @@ pub(crate) struct ScannedBatch {
     pub(crate) index: LogIndex,
     pub(crate) position: u64,
     pub(crate) header: BatchHeader,
-    /// The whole batch, if the scan read it.
+    /// The whole batch, if the scan read it. It reads every marker.
     pub(crate) batch: Option<Batch>,
+}
+
+impl ScannedBatch {
+    pub(crate) fn aborted(&self) -> Option<AbortedRange> {
+        AbortedRange::ended_by(self.batch.as_ref()?)
+    }
 }
 
 /// The outcome of a scan. `at` points after the last valid batch.
@@ -86,7 +92,7 @@ pub(crate) fn walk(
             ScanDepth::Batches => true,
         };
         let mut batch = None;
-        if reads_body {
+        if reads_body || header.is_marker() {
             match checked(window.get(file, at.position, total, limit)?) {
                 Ok(whole) => batch = Some(whole),
                 Err(bad) => return done(at, Some(bad)),

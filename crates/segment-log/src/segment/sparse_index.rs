@@ -9,14 +9,17 @@
 //!  67  per entry: u64 index, u64 offset, u64 position, u8 + i64 largest timestamp before
 //! ```
 //! in the frame of `small_file`, magic `SLi1`. Written when a segment is sealed; rebuilt when missing,
-//! stale or damaged.
+//! stale or damaged. A segment with aborted ranges has the magic `SLi2`, and those ranges at byte 67, before the entries.
 
-use model::{LogIndex, Offset, Timestamp};
+use model::batch::BatchHeader;
+use model::{AbortedRange, LogIndex, Offset, Timestamp};
 
+use super::aborted::AbortedIndex;
 use super::{SegmentName, SegmentSummary};
 use crate::small_file::{self, PayloadReader, SmallFileError};
 
 const MAGIC: [u8; 4] = *b"SLi1";
+const MAGIC_WITH_ABORTED: [u8; 4] = *b"SLi2";
 
 /// A batch's index, offset and position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,11 +35,37 @@ pub(crate) struct IndexEntry {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SparseIndex {
     entries: Vec<IndexEntry>,
+    pub(crate) aborted: AbortedIndex,
+    /// The position of the damage that ended its rebuilding. Later aborted ranges are unknown.
+    pub(crate) damaged_at: Option<u64>,
 }
 
 impl SparseIndex {
+    /// Accounts for the segment's next batch and the range that it aborts, here and in `facts`.
+    pub(crate) fn count(
+        &mut self,
+        facts: &mut SegmentSummary,
+        header: &BatchHeader,
+        aborted: Option<AbortedRange>,
+        interval: u64,
+    ) {
+        let entry = IndexEntry {
+            index: facts.end_index,
+            offset: header.base_offset(),
+            position: facts.bytes,
+            max_timestamp_before: facts.max_timestamp,
+        };
+        self.add_if_due(entry, interval);
+        facts.count(header);
+        if let Some(range) = aborted {
+            let first = range.first_offset;
+            facts.aborted_from = Some(facts.aborted_from.map_or(first, |from| from.min(first)));
+            self.aborted.push(range);
+        }
+    }
+
     /// Adds the entry if it is at least `interval` bytes after the last one.
-    pub(crate) fn add_if_due(&mut self, entry: IndexEntry, interval: u64) {
+    fn add_if_due(&mut self, entry: IndexEntry, interval: u64) {
         let due = self
             .entries
             .last()
@@ -70,11 +99,6 @@ impl SparseIndex {
         self.entries.get(behind.checked_sub(1)?).copied()
     }
 
-    /// Removes entries at `position` and later.
-    pub(crate) fn truncate(&mut self, position: u64) {
-        self.entries.retain(|entry| entry.position < position);
-    }
-
     pub(crate) fn encode(&self, facts: &SegmentSummary) -> Vec<u8> {
         let mut payload = Vec::with_capacity(64 + self.entries.len() * 33);
         let numbers = [
@@ -88,18 +112,34 @@ impl SparseIndex {
         put_time(&mut payload, facts.max_timestamp);
         put_time(&mut payload, facts.first_append);
         put_time(&mut payload, facts.last_append);
+        let mut magic = MAGIC;
+        if facts.aborted_from.is_some() {
+            magic = MAGIC_WITH_ABORTED;
+            self.aborted.encode(&mut payload);
+        }
         for entry in &self.entries {
             put(&mut payload, entry.index.get());
             put(&mut payload, entry.offset.get());
             put(&mut payload, entry.position);
             put_time(&mut payload, entry.max_timestamp_before);
         }
-        small_file::encode(MAGIC, &payload)
+        small_file::encode(magic, &payload)
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<(SegmentSummary, Self), SmallFileError> {
-        let mut fields = PayloadReader(small_file::decode(MAGIC, bytes)?);
-        let facts = take_facts(&mut fields).ok_or(SmallFileError::Malformed)?;
+        let has_aborted = bytes.starts_with(&MAGIC_WITH_ABORTED);
+        let magic = if has_aborted {
+            MAGIC_WITH_ABORTED
+        } else {
+            MAGIC
+        };
+        let mut fields = PayloadReader(small_file::decode(magic, bytes)?);
+        let mut facts = take_facts(&mut fields).ok_or(SmallFileError::Malformed)?;
+        let aborted = match has_aborted {
+            true => AbortedIndex::decode(&mut fields).ok_or(SmallFileError::Malformed)?,
+            false => AbortedIndex::default(),
+        };
+        facts.aborted_from = aborted.first_offset();
         let mut entries = Vec::new();
         while !fields.0.is_empty() {
             entries.push(take_entry(&mut fields).ok_or(SmallFileError::Malformed)?);
@@ -108,7 +148,12 @@ impl SparseIndex {
             a.position < b.position && a.index < b.index && a.offset <= b.offset
         });
         if sound {
-            Ok((facts, Self { entries }))
+            let index = Self {
+                entries,
+                aborted,
+                damaged_at: None,
+            };
+            Ok((facts, index))
         } else {
             Err(SmallFileError::Malformed)
         }
@@ -145,6 +190,7 @@ fn take_facts(fields: &mut PayloadReader<'_>) -> Option<SegmentSummary> {
         max_timestamp: take_time(fields)?,
         first_append: take_time(fields)?,
         last_append: take_time(fields)?,
+        aborted_from: None,
     })
 }
 
@@ -207,6 +253,7 @@ mod tests {
             max_timestamp: Some(Timestamp::from_millis(-2)),
             first_append: None,
             last_append: Some(Timestamp::from_millis(8)),
+            aborted_from: None,
         };
         let mut index = SparseIndex::default();
         index.add_if_due(entry(2, 0, None), 10);
@@ -226,6 +273,24 @@ mod tests {
             1, 0, 0, 0, 0, 0, 0, 0, 4,
         ];
         assert_eq!(bytes[12..], payload);
+
+        index.aborted.push(AbortedRange {
+            producer: model::ProducerId::new(7),
+            first_offset: Offset::new(8),
+            marker_offset: Offset::new(9),
+        });
+        let facts = SegmentSummary {
+            aborted_from: Some(Offset::new(8)),
+            ..facts
+        };
+        let bytes = index.encode(&facts);
+        let ranges = [1, 7, 8, 9].map(u64::to_be_bytes).concat();
+        assert_eq!(&bytes[..4], b"SLi2");
+        assert_eq!(
+            bytes[12..],
+            [&payload[..67], &ranges, &payload[67..]].concat()
+        );
+        assert_eq!(SparseIndex::decode(&bytes), Ok((facts, index)));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The metadata of a segment that is kept in memory, about 80 bytes.
+//! The metadata of a segment that is kept in memory, about 100 bytes.
 
 use model::{LogIndex, Offset, Timestamp, batch::BatchHeader};
 
@@ -12,11 +12,13 @@ pub(crate) struct SegmentSummary {
     pub(crate) end_index: LogIndex,
     /// The bytes of its batches; the file may be longer, with zeros.
     pub(crate) bytes: u64,
-    /// The largest timestamp of its records; `None` where it holds internal entries only.
+    /// The largest timestamp of its records; `None` where it holds control batches only.
     pub(crate) max_timestamp: Option<Timestamp>,
     /// When this process, or the one that sealed it, made the first append.
     pub(crate) first_append: Option<Timestamp>,
     pub(crate) last_append: Option<Timestamp>,
+    /// The lowest offset that its markers abort, which may lie in an earlier segment.
+    pub(crate) aborted_from: Option<Offset>,
 }
 
 impl SegmentSummary {
@@ -29,15 +31,16 @@ impl SegmentSummary {
             max_timestamp: None,
             first_append: None,
             last_append: None,
+            aborted_from: None,
         }
     }
 
     /// Accounts for an appended batch.
-    pub(crate) fn count(&mut self, header: &BatchHeader) {
+    pub(super) fn count(&mut self, header: &BatchHeader) {
         self.end_offset = header.end_offset();
         self.end_index = self.end_index.next();
         self.bytes += header.total_bytes() as u64;
-        if !header.is_internal() {
+        if !header.is_control() {
             self.max_timestamp = self.max_timestamp.max(Some(header.max_timestamp()));
         }
     }

@@ -3,6 +3,7 @@
 
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 
+mod aborted;
 mod append_journal;
 mod damage;
 mod disk_conformance;

@@ -2,8 +2,8 @@
 
 use std::io::{self, IoSlice};
 
-use model::FilePosition;
-use model::batch::BatchHeader;
+use model::batch::Batch;
+use model::{AbortedRange, FilePosition};
 
 use super::{COPY_BYTES, CopyOutcome, RebuildContext, RebuiltFile, SUFFIX};
 use crate::log::remove_if_there;
@@ -12,7 +12,7 @@ use crate::repair::runs::ValidRun;
 use crate::repair::survey::{SegmentCondition, SurveyedSegment, io_error};
 use crate::repair::tolerant_file::TolerantFile;
 use crate::segment::scan::ScanBuffer;
-use crate::segment::{IndexEntry, SegmentName, SegmentSummary, SparseIndex};
+use crate::segment::{SegmentName, SegmentSummary, SparseIndex};
 
 impl RebuildContext<'_> {
     /// Creates the new file if needed, and copies the old file's leading run.
@@ -32,12 +32,12 @@ impl RebuildContext<'_> {
         let created = remove_if_there(disk, &path).and_then(|()| disk.create(&path));
         let out = created.map_err(io_error(&path))?;
         damaged.next_run = 0;
-        damaged.build = Some(RebuiltFile {
+        damaged.build = Some(Box::new(RebuiltFile {
             path,
             out,
             facts: SegmentSummary::empty(name),
             index: SparseIndex::default(),
-        });
+        }));
         self.advance(piece)
     }
 
@@ -53,7 +53,7 @@ impl RebuildContext<'_> {
         let search = self.search(&file, name);
         let mut window = ScanBuffer::default();
         let mut position = run.start;
-        let (mut bytes, mut headers) = (Vec::new(), Vec::new());
+        let (mut bytes, mut batches) = (Vec::new(), Vec::new());
         let mut offset = run.offset;
         while position < run.end {
             let batch = search
@@ -65,15 +65,15 @@ impl RebuildContext<'_> {
             };
             position += batch.total_bytes() as u64;
             offset = batch.header().end_offset();
-            headers.push(*batch.header());
             bytes.extend(batch.parts().concat());
+            batches.push(batch);
             if bytes.len() >= COPY_BYTES {
-                self.write(build, &[&bytes], &headers)?;
+                self.write(build, &[&bytes], &batches)?;
                 bytes.clear();
-                headers.clear();
+                batches.clear();
             }
         }
-        self.write(build, &[&bytes], &headers)
+        self.write(build, &[&bytes], &batches)
     }
 
     /// Appends whole batches to the new file.
@@ -81,7 +81,7 @@ impl RebuildContext<'_> {
         &self,
         build: &mut RebuiltFile,
         parts: &[&[u8]],
-        headers: &[BatchHeader],
+        batches: &[Batch],
     ) -> Result<(), RepairError> {
         let bytes: usize = parts.iter().map(|part| part.len()).sum();
         let shared = self.shared;
@@ -96,15 +96,11 @@ impl RebuildContext<'_> {
                 build.out.write_at(at, &parts)
             });
         written.map_err(io_error(&build.path))?;
-        for header in headers {
-            let entry = IndexEntry {
-                index: build.facts.end_index,
-                offset: header.base_offset(),
-                position: build.facts.bytes,
-                max_timestamp_before: build.facts.max_timestamp,
-            };
-            build.index.add_if_due(entry, self.interval);
-            build.facts.count(header);
+        for batch in batches {
+            let aborted = AbortedRange::ended_by(batch);
+            build
+                .index
+                .count(&mut build.facts, batch.header(), aborted, self.interval);
         }
         Ok(())
     }

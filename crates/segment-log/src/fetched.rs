@@ -1,0 +1,77 @@
+//! The result of a read by offset, and the filter for readers that know no transactions.
+
+use std::mem;
+use std::ops::Range;
+
+use bytes::Bytes;
+use model::batch::BatchHeader;
+use model::{AbortedRange, Offset};
+
+use crate::file_part::FilePart;
+
+/// Record batches and markers as stored, internal entries left out.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FetchedBatches {
+    /// Runs of whole, contiguous batches.
+    pub batches: Vec<Bytes>,
+    /// The file location of each run; `None` if it is only in memory.
+    pub files: Vec<Option<FilePart>>,
+    /// The offset for the next read.
+    pub next_offset: Offset,
+    pub bytes: usize,
+    /// Whether any batch is transactional or a marker.
+    pub has_transactions: bool,
+    /// For a reader of committed records, what it must skip: see [`Log::aborted_ranges`](crate::Log::aborted_ranges).
+    pub aborted: Vec<AbortedRange>,
+}
+
+impl FetchedBatches {
+    /// Cuts out the markers and the batches in `aborted`. `next_offset` stays, even if no batch does.
+    pub fn retain_records(&mut self) {
+        if !self.has_transactions {
+            return;
+        }
+        let mut aborted = mem::take(&mut self.aborted);
+        aborted.sort_unstable_by_key(|range| (range.producer, range.marker_offset));
+        let runs = mem::take(&mut self.batches)
+            .into_iter()
+            .zip(mem::take(&mut self.files));
+        self.bytes = 0;
+        for (run, file) in runs {
+            let mut kept = 0..0;
+            while let Some(Ok(header)) = run.get(kept.end..).map(BatchHeader::parse) {
+                let next = run.len().min(kept.end + header.total_bytes());
+                if header.is_marker() || is_aborted(&header, &aborted) {
+                    self.push_part(&run, file.as_ref(), kept.clone());
+                    kept.start = next;
+                }
+                kept.end = next;
+            }
+            self.push_part(&run, file.as_ref(), kept);
+        }
+    }
+
+    fn push_part(&mut self, run: &Bytes, file: Option<&FilePart>, part: Range<usize>) {
+        if !part.is_empty() {
+            self.bytes += part.len();
+            self.files.push(file.map(|file| FilePart {
+                position: file.position + part.start as u64,
+                ..file.clone()
+            }));
+            self.batches.push(run.slice(part));
+        }
+    }
+}
+
+/// `aborted` is sorted by producer and marker.
+fn is_aborted(header: &BatchHeader, aborted: &[AbortedRange]) -> bool {
+    header.producer().is_some_and(|stamp| {
+        let offset = header.base_offset();
+        let next =
+            aborted.partition_point(|it| (it.producer, it.marker_offset) < (stamp.id, offset));
+        aborted
+            .get(next)
+            .is_some_and(|it| it.producer == stamp.id && it.first_offset <= offset)
+    })
+}

@@ -1,0 +1,108 @@
+//! Finds the aborted ranges that overlap a read. A missed one would make aborted records look committed, so every doubt
+//! is an error.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use model::{AbortedRange, Offset};
+
+use super::locate::{LocatedSegment, SeekTarget};
+use super::{Log, LogInner};
+use crate::error::{ReadFromError, ReadLogError};
+use crate::segment::SparseIndex;
+
+impl Log {
+    /// The aborted ranges that overlap `offsets`, which must lie below the last stable offset. Blocks.
+    pub fn aborted_ranges(
+        &self,
+        offsets: Range<Offset>,
+    ) -> Result<Vec<AbortedRange>, ReadFromError> {
+        'again: loop {
+            let (mut found, sealed) = self.locate_aborted(&offsets)?;
+            for at in sealed {
+                let index = self.inner.whole_index(&at).map(Some);
+                match self.inner.unless_cut(&at, index)? {
+                    Some(index) => found.extend(index.aborted.overlapping(&offsets)),
+                    None => continue 'again,
+                }
+            }
+            return Ok(by_first_offset(found));
+        }
+    }
+
+    /// Like [`Log::aborted_ranges`], but `None` where that would block or fail.
+    pub fn cached_aborted_ranges(&self, offsets: Range<Offset>) -> Option<Vec<AbortedRange>> {
+        let (mut found, sealed) = self.locate_aborted(&offsets).ok()?;
+        for at in sealed {
+            let index = at.is_open().then(|| at.segment.index())??;
+            if index.damaged_at.is_some() {
+                return None;
+            }
+            found.extend(index.aborted.overlapping(&offsets));
+        }
+        Some(by_first_offset(found))
+    }
+
+    /// The active segment's ranges, and the sealed segments that may have more.
+    fn locate_aborted(
+        &self,
+        offsets: &Range<Offset>,
+    ) -> Result<(Vec<AbortedRange>, Vec<LocatedSegment>), ReadFromError> {
+        let state = self.inner.state.lock();
+        let (wanted, log_start) = (offsets.start, state.offset_after_start());
+        if wanted < log_start {
+            return Err(ReadFromError::BelowLogStart { wanted, log_start });
+        }
+        let passed = state
+            .sealed
+            .partition_point(|it| it.facts.end_offset <= wanted);
+        let sealed = (state.sealed.range(passed..))
+            .filter(|it| it.facts.aborted_from.is_some_and(|from| from < offsets.end))
+            .filter_map(|it| {
+                state.locate(SeekTarget::Index(it.facts.name.base_index), Offset::ZERO)
+            });
+        let active = state
+            .active
+            .iter()
+            .flat_map(|it| it.index.aborted.overlapping(offsets));
+        Ok((active.collect(), sealed.collect()))
+    }
+}
+
+/// Some of Kafka's clients rely on this order.
+fn by_first_offset(mut ranges: Vec<AbortedRange>) -> Vec<AbortedRange> {
+    ranges.sort_unstable_by_key(|range| range.first_offset);
+    ranges
+}
+
+impl LogInner {
+    /// A sealed segment's index, unless damage has cut it short.
+    fn whole_index(&self, at: &LocatedSegment) -> Result<Arc<SparseIndex>, ReadLogError> {
+        self.shared.used(&at.segment);
+        // The file of a segment that was just sealed may not exist yet.
+        let index = match at.segment.index() {
+            Some(index) => index,
+            None => {
+                let opened =
+                    at.segment
+                        .open_sealed(&*self.shared.disk, &at.facts, &at.terms, at.interval);
+                let (open, is_new) = opened.map_err(|source| ReadLogError::Io {
+                    file: at.segment.path.clone(),
+                    source: Arc::new(source),
+                })?;
+                if is_new {
+                    self.shared.opened(&at.segment);
+                }
+                open.index
+            }
+        };
+        match index.damaged_at {
+            Some(byte) => Err(self.damage(
+                at,
+                byte,
+                "its transaction markers cannot be read".to_owned(),
+            )),
+            None => Ok(index),
+        }
+    }
+}
