@@ -1,4 +1,4 @@
-"""Kafka Streams, at least once: a count through a repartition topic, whose state comes back from its changelog topic."""
+"""Kafka Streams: a count through a repartition topic, whose state comes back from its changelog topic."""
 
 import collections
 import tempfile
@@ -12,6 +12,8 @@ from broker import Broker
 
 
 class KafkaStreams(unittest.TestCase):
+    guarantee = "at_least_once"
+
     def test_counts_go_on_after_a_restart_without_local_state(self):
         require_installed()
         self.address = self.enterContext(Broker()).kafka
@@ -39,7 +41,8 @@ class KafkaStreams(unittest.TestCase):
             producer.produce("words", word, partition=number % 2)
         self.assertEqual(producer.flush(WAIT_S), 0)
         self.written.update(words)
-        with tempfile.TemporaryDirectory(prefix="strandline-streams-") as state, Jvm("WordCount", self.address, state) as streams:
+        state = self.enterContext(tempfile.TemporaryDirectory(prefix="strandline-streams-"))
+        with Jvm("WordCount", self.address, state, self.guarantee) as streams:
             streams.wait_until(f"the counts are {dict(self.written)}", self.has_counted_all)
             streams.send("stop")
             streams.finish()
@@ -52,3 +55,7 @@ class KafkaStreams(unittest.TestCase):
             self.assertLessEqual(count, self.written[word], f"{word} was counted twice")
             self.counted[word] = count
         return self.counted == self.written
+
+
+class KafkaStreamsExactlyOnce(KafkaStreams):
+    guarantee = "exactly_once_v2"

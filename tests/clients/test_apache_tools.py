@@ -146,7 +146,7 @@ class KafkaTools(unittest.TestCase):
         tools.succeed("kafka-cluster cluster-id", r"^Cluster ID: \S+$")
         tools.eventually("kafka-cluster list-endpoints", r"(?:^[012] 127\.0\.0\.1 \d+ .*\n){3}")
         tools.succeed("kafka-broker-api-versions", r"Produce\(0\): 0 to \d+ \[usable: \d+\]")
-        tools.succeed("kafka-features describe", r"\A\Z")
+        tools.succeed("kafka-features describe", r"transaction\.version .* FinalizedVersionLevel: 2")
 
     def test_the_performance_tools_run(self):
         self.create("measured")
@@ -154,6 +154,13 @@ class KafkaTools(unittest.TestCase):
         self.tools.succeed(producer, "^500 records sent")
         self.tools.succeed("kafka-consumer-perf-test --topic measured --num-records 500 --timeout 120000", ", 500, ")
 
+    def test_transactions_are_listed_and_described(self):
+        self.create("paid")
+        producer = "kafka-producer-perf-test --topic paid --num-records 50 --record-size 100 --throughput -1 --transactional-id payer"
+        self.tools.succeed(producer, "^50 records sent")
+        self.tools.eventually("kafka-transactions list", r"^payer \d \d+ CompleteCommit")
+        self.tools.succeed("kafka-transactions describe --transactional-id payer", " CompleteCommit 60000 ")
+        self.tools.succeed("kafka-transactions find-hanging --topic paid", r"\ATopic .*\n\Z")
+
     def test_tools_for_what_is_not_there_fail_and_say_so(self):
-        self.tools.fail("kafka-transactions list", "(?i)list_?transactions")
         self.tools.fail("kafka-metadata-quorum describe --status", "does not support DESCRIBE_QUORUM")

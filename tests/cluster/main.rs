@@ -27,4 +27,5 @@ mod queues;
 mod released;
 mod rolling_restart;
 mod security;
+mod transactions;
 mod waits;

@@ -41,6 +41,10 @@ const ARROWS: &[(&str, &[&str])] = &[
         &["broker", "replication", "metadata", "queues", "topology"],
     ),
     (
+        "transaction-service",
+        &["broker", "replication", "metadata", "groups"],
+    ),
+    (
         "salvage",
         &[
             "replication",
@@ -82,7 +86,13 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     (
         "kafka-listener",
-        &["broker", "queue-service", "kafka-wire", "tls"],
+        &[
+            "broker",
+            "queue-service",
+            "transaction-service",
+            "kafka-wire",
+            "tls",
+        ],
     ),
     (
         "server",
@@ -98,6 +108,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "replication",
             "broker",
             "queue-service",
+            "transaction-service",
             "grpc-admin",
             "grpc-api",
             "kafka-listener",

@@ -134,6 +134,7 @@ fn read(rounds: usize) -> Result<Figure> {
 fn validate(rounds: usize) -> Result<Figure> {
     let bytes = encoded_batch(BATCH_BYTES, 655)?;
     let limits = ProduceLimits {
+        allows_transactional: false,
         batch_bytes_max: 1 << 20,
         timestamp_type: TimestampType::CreateTime,
         timestamp_before_max: None,

@@ -43,6 +43,7 @@ pub struct Broker {
     pub(crate) auto_creation: tokio::sync::Mutex<()>,
     pub(crate) placing: PendingPlacements,
     pub(crate) coordinators: CoordinatorShards,
+    pub(crate) markers_due: tokio::sync::Notify,
     /// Set when the start begins.
     pub(crate) services: OnceLock<RegisteredServices>,
     pub(crate) meters: Arc<BrokerMeters>,

@@ -5,6 +5,7 @@ mod api;
 mod coordinator;
 mod machine;
 mod positions;
+mod transactions;
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use crate::{Broker, StartingBroker, StateGroupFounding, StateGroupId, StateGroup
 use machine::CoordinatorMachine;
 
 pub use positions::CoordinatedGroups;
+pub use transactions::NextTransactions;
 
 /// The coordinators' state groups. Group names hash into this list, so its length must never change.
 const COORDINATORS: [StateGroupId; 3] = [
@@ -75,10 +77,9 @@ impl CoordinatorShards {
 
     /// The coordinator that a group's name hashes to.
     fn of(&self, group: &GroupName) -> &CoordinatorShard {
-        let count = NonZeroU32::new(COORDINATORS.len() as u32).unwrap_or(NonZeroU32::MIN);
-        let number = partition_for_key(group.as_str().as_bytes(), count).get();
+        let number = coordinator_number(group);
         let [first, ..] = &self.0;
-        self.0.get(number as usize).unwrap_or(first)
+        self.0.get(number).unwrap_or(first)
     }
 }
 
@@ -102,6 +103,11 @@ impl CoordinatorShard {
     pub(crate) fn group_id(&self) -> GroupId {
         GroupId::State(self.id.number)
     }
+}
+
+fn coordinator_number(group: &GroupName) -> usize {
+    let count = NonZeroU32::new(COORDINATORS.len() as u32).unwrap_or(NonZeroU32::MIN);
+    partition_for_key(group.as_str().as_bytes(), count).get() as usize
 }
 
 /// Registers the coordinators' state groups.

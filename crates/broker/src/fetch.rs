@@ -17,7 +17,7 @@ pub use wait::PartitionReader;
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::{BrokerId, Offset, PartitionIndex, TopicId, TopicName};
+use model::{AbortedRange, BrokerId, Offset, PartitionIndex, TopicId, TopicName};
 use tokio::sync::OwnedSemaphorePermit;
 
 use replication::{FilePart, GroupEnds};
@@ -86,8 +86,12 @@ pub struct FetchedPartition {
     pub bytes: u64,
     /// The offset for the next fetch.
     pub next_offset: Offset,
-    /// The end of the readable records (exclusive). Without transactions this is also the last stable offset.
+    /// The end of the readable records (exclusive).
     pub high_watermark: Offset,
+    /// Where reads of committed records end (exclusive).
+    pub last_stable: Offset,
+    /// What a client that gets markers and reads committed records must skip.
+    pub aborted: Vec<AbortedRange>,
     /// The first offset there is.
     pub log_start: Offset,
     /// The follower that the client should read from instead; there are no records then.
@@ -99,6 +103,7 @@ impl FetchedPartition {
         GroupEnds {
             log_start: self.log_start,
             high_watermark: self.high_watermark,
+            last_stable: self.last_stable,
         }
     }
 }

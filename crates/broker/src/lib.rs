@@ -65,7 +65,7 @@ pub use cluster::{
     ReplicaMoveState, TopicHealth, TopicOutline,
 };
 pub use cluster_gossip::{BrokerAddress, BrokerLoad, ClusterGossip, LeaderView, NoGossip};
-pub use coordinators::CoordinatedGroups;
+pub use coordinators::{CoordinatedGroups, NextTransactions};
 pub use error::{
     At, ChangeError, CommitError, DeleteOffsetError, DeleteRecordsError, Explain, FetchError,
     GroupError, InitProducerError, ListOffsetsError, MissingTopicError, NotJoined, PartitionError,
@@ -87,6 +87,7 @@ pub use list_offsets::{FoundOffset, OffsetAt, OffsetQuery};
 pub use partitions::{LocalPartition, Located};
 pub use produce::{
     CommittedBatch, Destination, OwnSlot, ProduceResult, ProduceResults, ProduceSession,
+    TransactionTicket,
 };
 pub use readiness::{NotReady, NotReadyReason, Readiness};
 pub use security::{

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use boxed::boxed;
 use futures_util::future::join_all;
-use model::{Offset, PartitionIndex, Term, Timestamp, TopicName};
+use model::{Isolation, Offset, PartitionIndex, Term, Timestamp, TopicName};
 use replication::ReadIndexError;
 
 use crate::partitions::LocalPartition;
@@ -20,6 +20,7 @@ pub struct OffsetQuery {
     pub topic: TopicName,
     pub partition: PartitionIndex,
     pub at: OffsetAt,
+    pub isolation: Isolation,
 }
 
 /// The offset to find. A quorum confirms the leadership first.
@@ -27,7 +28,7 @@ pub struct OffsetQuery {
 pub enum OffsetAt {
     /// The log start.
     Earliest,
-    /// The high watermark.
+    /// The high watermark, or for a reader of committed records the last stable offset.
     Latest,
     /// The first record with this timestamp or a later one.
     Timestamp(Timestamp),
@@ -67,7 +68,7 @@ impl Broker {
         query: &OffsetQuery,
     ) -> Result<Option<FoundOffset>, ListOffsetsError> {
         let partition = self.locate(&query.topic, query.partition).await?.partition;
-        let found = self.find_offset(partition.clone(), query.at).await?;
+        let found = self.find_offset(partition.clone(), query).await?;
         Ok(found.map(|found| FoundOffset {
             leader_epoch: partition.group.log().term_of(found.offset),
             ..found
@@ -77,9 +78,10 @@ impl Broker {
     async fn find_offset(
         &self,
         partition: Arc<LocalPartition>,
-        at: OffsetAt,
+        &OffsetQuery { at, isolation, .. }: &OffsetQuery,
     ) -> Result<Option<FoundOffset>, ListOffsetsError> {
         let latest = latest(&partition).await?;
+        let latest = latest.min(partition.group.ends().end_for(isolation));
         let found = |offset| {
             Some(FoundOffset {
                 offset,
@@ -92,7 +94,7 @@ impl Broker {
             OffsetAt::Earliest => Ok(found(partition.group.status().log_start)),
             OffsetAt::Latest => Ok(found(latest)),
             OffsetAt::RecordFrom(wanted) => {
-                let found = record_from::first_from(partition, wanted).await;
+                let found = record_from::first_from(partition, wanted, isolation).await;
                 found.map_err(|error| self.repair_on_damage(&topic, index, error).into())
             }
             OffsetAt::Timestamp(_) | OffsetAt::LargestTimestamp => {
@@ -100,6 +102,10 @@ impl Broker {
                     OffsetAt::Timestamp(wanted) => by_time::first_at(partition, wanted).await,
                     _ => by_time::newest(partition).await,
                 };
+                let is_visible = |it: &FoundOffset| {
+                    isolation == Isolation::ReadUncommitted || it.offset < latest
+                };
+                let found = found.map(|found| found.filter(is_visible));
                 found.map_err(|error| match error {
                     ListOffsetsError::Read(error) => {
                         self.repair_on_damage(&topic, index, error).into()

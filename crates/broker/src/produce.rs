@@ -11,7 +11,8 @@ mod slots;
 #[cfg(test)]
 mod tests;
 
-use model::{Durability, Offset, PartitionIndex, Timestamp, TopicId, TopicName};
+use groups::TransactionError;
+use model::{Durability, Offset, PartitionIndex, Timestamp, TopicId, TopicName, TransactionNumber};
 
 pub use session::{OwnSlot, ProduceResults, ProduceSession};
 
@@ -28,7 +29,12 @@ pub struct Destination<'a> {
     pub partition: PartitionIndex,
     /// Only if its first record gets this offset.
     pub offset: Option<Offset>,
+    /// Needed by a transactional batch.
+    pub transaction: Option<&'a TransactionTicket>,
 }
+
+/// The coordinator's verdict on a transactional batch: the transaction that it may open, or `None` if that is open.
+pub type TransactionTicket = Result<Option<TransactionNumber>, TransactionError>;
 
 /// The result of one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]

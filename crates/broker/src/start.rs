@@ -67,6 +67,7 @@ impl StartingBroker {
             auto_creation: tokio::sync::Mutex::default(),
             placing: PendingPlacements::default(),
             coordinators: CoordinatorShards::default(),
+            markers_due: tokio::sync::Notify::new(),
             services: OnceLock::new(),
             meters: Arc::new(BrokerMeters::new()),
             security: Arc::new(security),

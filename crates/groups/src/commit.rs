@@ -1,7 +1,5 @@
 //! Commits offsets.
 
-use std::collections::BTreeSet;
-
 use model::{GroupName, MemberId, Offset};
 
 use super::classic::ClassicPhase;
@@ -9,6 +7,7 @@ use super::classic::join::check_instance;
 use super::group::{GroupProtocol, GroupRecord};
 use super::membership::unknown_member;
 use super::offsets::{COMMIT_METADATA_BYTES_MAX, OffsetAndMetadata};
+use super::pending_offsets::OffsetUpdates;
 use super::request::{CoordinatorRequest, DecisionContext};
 use super::round::{CoordinatorRound, NamedPartition};
 use super::share::check_not_share;
@@ -61,56 +60,71 @@ impl CoordinatorRequest for CommitOffsets {
         &mut self,
         context: &mut DecisionContext<'_, '_>,
     ) -> Option<Result<Self::Answer, GroupError>> {
-        Some(self.commit(context.round))
+        let mut updates = OffsetUpdates::new();
+        let results = self.collect(context.round, &mut updates, false);
+        context
+            .round
+            .supersede_pending(&self.group, &|of, _| updates.contains_key(of));
+        context.round.update_offsets(&self.group, updates);
+        Some(results)
     }
 }
 
 impl CommitOffsets {
-    fn commit(
+    /// Checks the offsets, reserves their memory and adds the accepted ones to `updates`.
+    pub(crate) fn collect(
         &self,
         round: &mut CoordinatorRound<'_>,
+        updates: &mut OffsetUpdates,
+        is_pending: bool,
     ) -> Result<Vec<Result<(), CommitError>>, GroupError> {
         check_not_share(round, &self.group)?;
-        self.check_committer(round.group(&self.group))?;
+        self.check_committer(round.group(&self.group), is_pending)?;
         round.check_capacity(&self.group, 0)?;
-        let (mut results, mut committed) = (Vec::new(), Vec::new());
-        let mut deleted = BTreeSet::new();
-        for (named, new) in &self.offsets {
-            let checked = self.check(round, named, new);
-            results.push(checked.and_then(|partition| {
-                let Some(offset) = new.offset else {
-                    deleted.insert(partition);
-                    return Ok(());
-                };
-                let kept = OffsetAndMetadata {
-                    offset,
-                    leader_epoch: new.leader_epoch,
-                    metadata: new.metadata.clone(),
-                    at: round.time,
-                };
-                let (stored, is_first) = (round.stored(&self.group), committed.is_empty());
-                let reserved = (round.offset_budget).reserve(stored, (&partition, &kept), is_first);
+        let (stored, mut is_first) = (round.stored(&self.group), true);
+        let results = self.offsets.iter().map(|(named, new)| {
+            let id = self.check(round, named, new)?;
+            let kept = new.offset.map(|offset| OffsetAndMetadata {
+                offset,
+                leader_epoch: new.leader_epoch,
+                metadata: new.metadata.clone(),
+                at: round.time,
+            });
+            let (topic, partition) = named.clone();
+            let budget = &mut round.offset_budget;
+            if is_pending && let Err(limit) = budget.reserve_pending(kept.as_ref()) {
+                return Err(CommitError::TooManyPending {
+                    topic,
+                    partition,
+                    limit,
+                });
+            }
+            if let Some(kept) = &kept {
+                let reserved = budget.reserve(stored, (&id, kept), is_first);
                 reserved.map_err(|limit| CommitError::OverBudget {
-                    topic: named.0.clone(),
-                    partition: named.1,
+                    topic,
+                    partition,
                     limit,
                 })?;
-                committed.push((partition, kept));
-                Ok(())
-            }));
-        }
-        round.forget(&self.group, deleted);
-        if !committed.is_empty() {
-            round.commit(&self.group, committed);
-        }
-        Ok(results)
+                is_first = false;
+            }
+            updates.insert(id, kept);
+            Ok(())
+        });
+        Ok(results.collect())
     }
 
-    fn check_committer(&self, group: Option<&GroupRecord>) -> Result<(), GroupError> {
+    fn check_committer(
+        &self,
+        group: Option<&GroupRecord>,
+        is_pending: bool,
+    ) -> Result<(), GroupError> {
         let name = || self.group.clone();
         let Some(by) = &self.by else {
             return match group {
-                Some(group) if !group.is_empty() => Err(GroupError::HasMembers { group: name() }),
+                Some(group) if !group.is_empty() && !is_pending => {
+                    Err(GroupError::HasMembers { group: name() })
+                }
                 _ => Ok(()),
             };
         };
@@ -128,7 +142,8 @@ impl CommitOffsets {
         };
         let current = current.ok_or_else(unknown)?;
         let is_classic = group.classic.members.contains_key(&by.member);
-        if is_classic && group.classic.phase == ClassicPhase::Completing && by.epoch == current {
+        let is_completing = is_classic && group.classic.phase == ClassicPhase::Completing;
+        if is_completing && by.epoch == current && !is_pending {
             return Err(GroupError::RebalanceInProgress { group: name() });
         }
         // With `must_own` an older member epoch is valid: ownership is checked per partition.

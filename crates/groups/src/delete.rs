@@ -43,12 +43,16 @@ impl CoordinatorRequest for DeleteGroup {
 
 /// Deletes expired offsets and those of deleted topics. An offset does not expire while members subscribe to its topic;
 /// otherwise it expires `retention` after its commit, or after the group became empty if that is later. An empty
-/// group is deleted with its last offset. Share groups do not expire, as in Kafka.
+/// group is deleted with its last offset. Share groups and groups with pending offsets do not expire, as in Kafka.
 pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Duration) {
+    round.expire_ended_offsets();
     for (name, kept) in &round.state.groups {
         if round.is_full() {
             // The rest can wait for the next pass.
             return;
+        }
+        if round.state.unstable(name).next().is_some() {
+            continue;
         }
         let old = old_offsets(round, kept, retention);
         let group = &kept.group;

@@ -64,6 +64,7 @@ impl CoordinatorRequest for DeleteOffsets {
             Ok(())
         };
         let decided = self.partitions.iter().map(decide).collect();
+        round.supersede_pending(&self.group, &|of, _| gone.contains(of));
         round.forget(&self.group, gone);
         Some(Ok(decided))
     }

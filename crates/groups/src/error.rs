@@ -167,6 +167,14 @@ pub enum CommitError {
         partition: PartitionIndex,
         bytes: usize,
     },
+    #[error(
+        "the offset of partition {partition} of topic `{topic}` is refused: open transactions would hold more than {limit} bytes of offsets at the group's coordinator; commit less metadata, or end transactions sooner"
+    )]
+    TooManyPending {
+        topic: TopicName,
+        partition: PartitionIndex,
+        limit: u64,
+    },
     /// The offset would take the coordinator's committed offsets above `limit` bytes.
     #[error(
         "the offset of partition {partition} of topic `{topic}` is not committed: the group's coordinator would hold more than {limit} bytes of offsets, its share of offsets_memory_max; delete unused groups, commit less metadata or raise that setting"

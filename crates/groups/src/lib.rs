@@ -1,4 +1,4 @@
-//! Consumer groups: membership, partition assignment and committed offsets.
+//! Consumer groups: membership, partition assignment and committed offsets. Their coordinators also decide transactions.
 //!
 //! A group's name hashes to one of a few coordinators. Each coordinator's groups are a replicated state, and the broker
 //! that leads it decides:
@@ -10,6 +10,7 @@
 //!                              ├─ classic     the group leader assigns
 //!                              ├─ mixed       both protocols in one group
 //!                              ├─ share       members of share groups (KIP-932)
+//!                              ├─ transactions, pending_offsets
 //!                              └─ commit, committed, describe, delete, delete_offsets
 //! ```
 //! Requests are decided purely: state, request and time in, changes and responses out. Only the tenure reads a clock.
@@ -31,6 +32,7 @@ mod mixed;
 mod offset_budget;
 mod offsets;
 mod partition_id;
+mod pending_offsets;
 mod positions;
 mod request;
 mod round;
@@ -40,9 +42,8 @@ mod state;
 mod tenure;
 #[cfg(test)]
 mod tests;
+mod transactions;
 mod work;
-
-use partition_id::PartitionId;
 
 pub use assign::ServerAssignor;
 pub use classic::join::{JoinClassicGroup, JoinedGeneration};
@@ -59,6 +60,10 @@ pub use group::{GroupProtocol, GroupState};
 pub use machine::GroupsMachine;
 pub use membership::{GroupHeartbeat, JoinGroup, LeaveGroup, MemberAssignment};
 pub use offsets::{COMMIT_METADATA_BYTES_MAX, OFFSETS_MEMORY_DEFAULT, OffsetAndMetadata};
+pub use partition_id::PartitionId;
+pub use pending_offsets::{
+    CommitPendingOffsets, EndPendingOffsets, FetchStableOffsets, PENDING_COMMIT_TIME_MAX,
+};
 pub use positions::{CommitPosition, GroupPositions};
 pub use request::{CoordinatorRequest, DecisionContext};
 pub use round::NamedPartition;
@@ -66,4 +71,8 @@ pub use sessions::{HEARTBEAT_INTERVAL, MemberSessions, SESSION_TIMEOUT, TICK};
 pub use share::{LeaveShareGroup, RequireEmptyShareGroup};
 pub use share::{ShareHeartbeat, ShareMembership};
 pub use tenure::{CoordinatorTenure, DecidedRound, ROUND_REQUESTS_MAX, RoundInputs};
+pub use transactions::{
+    EndOrigin, Participant, TransactionAction, TransactionError, TransactionGrant,
+    TransactionPhase, TransactionRecord, TransactionRequest,
+};
 pub use work::{CoordinatorWork, coordinator_work};

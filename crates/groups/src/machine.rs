@@ -4,6 +4,9 @@
 //! u8  the format version, 1; then the entry or the whole state, in postcard (https://postcard.jamesmunns.com)
 //! ```
 //!
+//! A snapshot with transactional ids or pending offsets has version 2, and those two maps after the state. Metadata
+//! format 12 keeps it and their entries from older brokers.
+//!
 //! postcard encodes fields and variants by position. To change a stored type, ship the reader one release before the
 //! writer: in a rolling upgrade, a replica of the older release stops at an entry that it cannot read.
 
@@ -13,8 +16,10 @@ use serde::de::DeserializeOwned;
 
 use super::describe::{GroupOverview, listing};
 use super::state::{CoordinatorChange, CoordinatorEntry, CoordinatorState};
+use super::transactions::TransactionPhase;
 
 const VERSION: u8 = 1;
+const VERSION_WITH_TRANSACTIONS: u8 = 2;
 
 /// The result of an entry that was applied.
 pub(crate) const APPLIED: &[u8] = &[1];
@@ -55,9 +60,26 @@ impl GroupsMachine {
         }))
     }
 
-    /// Whether an entry does nothing but delete groups or offsets.
+    /// Like [`GroupsMachine::apply`], in a log that has lost entries: a later version than the state's is no conflict.
+    pub fn apply_after_loss(&mut self, command: &[u8]) -> Result<(), String> {
+        let entry: CoordinatorEntry = decode(command)?;
+        self.groups.version = self.groups.version.max(entry.version);
+        self.groups.apply(entry);
+        Ok(())
+    }
+
+    /// Whether an entry does nothing but delete, or decide transactions: a timeout must pass on a full disk.
     pub fn only_deletes(command: &[u8]) -> bool {
-        decode(command).is_ok_and(|entry: CoordinatorEntry| entry.changes.iter().all(is_deletion))
+        let frees = |change: &CoordinatorChange| match change {
+            CoordinatorChange::Transaction { record, .. } => record
+                .as_ref()
+                .is_none_or(|it| matches!(it.phase, TransactionPhase::Ending(..))),
+            CoordinatorChange::Pending { offsets, .. } => {
+                offsets.as_ref().is_none_or(|it| it.bytes() == 0)
+            }
+            other => is_deletion(other),
+        };
+        decode(command).is_ok_and(|entry: CoordinatorEntry| entry.changes.iter().all(frees))
     }
 
     /// Whether any change of an entry is a deletion.
@@ -67,13 +89,29 @@ impl GroupsMachine {
 
     /// Encodes the whole state.
     pub fn snapshot(&self) -> Bytes {
+        let (state, records) = (&self.groups, self.transactions());
+        let encoded = match records.is_empty() && state.pending.is_empty() {
+            true => encode(state),
+            false => encode_as(VERSION_WITH_TRANSACTIONS, &(state, records, &state.pending)),
+        };
         // Encoding the in-memory state cannot fail.
-        encode(&self.groups).unwrap_or_default()
+        encoded.unwrap_or_default()
     }
 
     /// Replaces the state. Fails if the snapshot cannot be read.
     pub fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
-        self.groups = decode(snapshot)?;
+        // postcard writes a map like a list of pairs.
+        let (state, records, pending) = match snapshot.first() {
+            Some(&VERSION) => (decode(snapshot)?, Vec::new(), Vec::new()),
+            _ => decode_as(VERSION_WITH_TRANSACTIONS, snapshot)?,
+        };
+        self.groups = state;
+        for (id, record) in records {
+            self.groups.transactions.put(id, Some(record));
+        }
+        for (key, offsets) in pending {
+            self.groups.put_pending(key, Some(offsets));
+        }
         Ok(())
     }
 }
@@ -85,20 +123,28 @@ fn is_deletion(change: &CoordinatorChange) -> bool {
 
 /// Encodes an entry or a snapshot with its format version.
 pub(crate) fn encode(value: &impl Serialize) -> Result<Bytes, String> {
-    let written = postcard::to_extend(value, vec![VERSION]);
+    encode_as(VERSION, value)
+}
+
+fn encode_as(version: u8, value: &impl Serialize) -> Result<Bytes, String> {
+    let written = postcard::to_extend(value, vec![version]);
     written.map(Bytes::from).map_err(|error| error.to_string())
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+    decode_as(VERSION, bytes)
+}
+
+fn decode_as<T: DeserializeOwned>(known: u8, bytes: &[u8]) -> Result<T, String> {
     let wrong = |what: &str| format!("what is stored of consumer groups cannot be read: {what}");
     match bytes.split_first() {
-        Some((&VERSION, body)) => match postcard::take_from_bytes(body) {
+        Some((version, body)) if *version == known => match postcard::take_from_bytes(body) {
             Ok((value, [])) => Ok(value),
             Ok(_) => Err(wrong("it has trailing bytes")),
             Err(error) => Err(wrong(&error.to_string())),
         },
         Some((version, _)) => Err(wrong(&format!(
-            "it has version {version}, and this broker reads version {VERSION}: upgrade it"
+            "it has version {version}, and this broker reads version {known}: upgrade it"
         ))),
         None => Err(wrong("it is empty")),
     }

@@ -8,10 +8,14 @@ use super::state::{CoordinatorState, StoredGroup};
 /// Groups without offsets cannot use the last part of this many.
 const RESERVED_PART: u64 = 8;
 
+/// Pending offsets may take this much beside the limit. One transaction's must fit an entry.
+const PENDING_BYTES_MAX: u64 = 12 << 20;
+
 /// The budget during one round. What the round frees counts from the next one on.
 pub(crate) struct OffsetBudget {
     limit: u64,
     used: u64,
+    pending: u64,
     /// How many offsets the round has refused.
     pub(crate) refused: u64,
 }
@@ -21,8 +25,19 @@ impl OffsetBudget {
         Self {
             limit,
             used: state.offset_bytes,
+            pending: state.pending_bytes,
             refused: 0,
         }
+    }
+
+    /// Reserves a pending offset. Fails with the limit in bytes.
+    pub(crate) fn reserve_pending(&mut self, new: Option<&OffsetAndMetadata>) -> Result<(), u64> {
+        let pending = self.pending + OffsetAndMetadata::bytes_of(new);
+        if pending > PENDING_BYTES_MAX {
+            return Err(PENDING_BYTES_MAX);
+        }
+        self.pending = pending;
+        Ok(())
     }
 
     /// Reserves what `new` adds to the group as stored. `is_first` is true until the request has had an offset

@@ -35,6 +35,11 @@ impl OffsetAndMetadata {
     pub(crate) fn bytes(&self) -> u64 {
         OFFSET_BYTES + self.metadata.len() as u64
     }
+
+    /// The same, of a pending offset or deletion.
+    pub(crate) fn bytes_of(pending: Option<&Self>) -> u64 {
+        pending.map_or(OFFSET_BYTES, Self::bytes)
+    }
 }
 
 impl GroupsMachine {

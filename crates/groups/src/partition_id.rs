@@ -4,8 +4,9 @@ use model::{PartitionIndex, TopicId};
 use serde::{Deserialize, Serialize};
 
 /// A partition by topic id, so that a recreated topic does not inherit committed offsets.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct PartitionId {
-    pub(crate) topic: TopicId,
-    pub(crate) partition: PartitionIndex,
+pub struct PartitionId {
+    pub topic: TopicId,
+    pub partition: PartitionIndex,
 }

@@ -15,6 +15,11 @@ pub trait CoordinatorRequest: Send + 'static {
     /// Whether the request only reads, and so needs a quorum to confirm the leadership.
     const IS_READ: bool = false;
 
+    /// Whether this answer needs that confirmation if its round writes nothing.
+    fn needs_quorum(&self, _answer: &Self::Answer) -> bool {
+        false
+    }
+
     /// The group whose changes wake this request.
     fn group(&self) -> &GroupName;
 

@@ -10,7 +10,9 @@ use super::PartitionId;
 use super::group::GroupRecord;
 use super::offset_budget::OffsetBudget;
 use super::offsets::OffsetAndMetadata;
+use super::pending_offsets::{GroupAndProducer, OffsetUpdates, PendingOffsets};
 use super::state::{CoordinatorChange, CoordinatorState, StoredGroup, changes};
+use super::transactions::RoundTransactions;
 use crate::GroupError;
 
 /// How many bytes are written in one round, about. A group that is touched last may add all of its own.
@@ -31,6 +33,9 @@ pub(crate) struct CoordinatorRound<'a> {
     /// Whether a broker runs the first release, which cannot coordinate a group with members of both protocols.
     pub(crate) is_first_release: &'a dyn Fn(BrokerId) -> bool,
     pub(crate) offset_budget: OffsetBudget,
+    pub(crate) transactions: RoundTransactions,
+    /// The pending offsets that have changed; `None` deletes them.
+    pub(crate) pending: BTreeMap<GroupAndProducer, Option<PendingOffsets>>,
     touched: BTreeMap<GroupName, TouchedGroup>,
     /// Changes other than those in `touched`, in order.
     changes: Vec<CoordinatorChange>,
@@ -76,6 +81,8 @@ impl<'a> CoordinatorRound<'a> {
             time,
             is_first_release,
             offset_budget: OffsetBudget::of(state, offset_bytes_max),
+            transactions: RoundTransactions::default(),
+            pending: BTreeMap::new(),
             touched: BTreeMap::new(),
             changes: Vec::new(),
             bytes: 0,
@@ -207,12 +214,17 @@ impl<'a> CoordinatorRound<'a> {
         self.bytes >= ROUND_BYTES_MAX
     }
 
-    /// Records committed offsets.
-    pub(crate) fn commit(
-        &mut self,
-        name: &GroupName,
-        offsets: Vec<(PartitionId, OffsetAndMetadata)>,
-    ) {
+    /// Commits and deletes offsets.
+    pub(crate) fn update_offsets(&mut self, name: &GroupName, updates: OffsetUpdates) {
+        let deleted = updates.iter().filter(|(_, new)| new.is_none());
+        self.forget(name, deleted.map(|(of, _)| *of).collect());
+        let offsets: Vec<_> = updates
+            .into_iter()
+            .filter_map(|(of, new)| Some((of, new?)))
+            .collect();
+        if offsets.is_empty() {
+            return;
+        }
         let metadata = offsets.iter().map(|(_, one)| one.metadata.len());
         self.add_bytes(
             metadata.sum::<usize>() + offsets.len() * size_of::<(PartitionId, OffsetAndMetadata)>(),
@@ -235,6 +247,7 @@ impl<'a> CoordinatorRound<'a> {
 
     /// Deletes a group with all that it has committed.
     pub(crate) fn remove(&mut self, name: &GroupName) {
+        self.supersede_pending(name, &|_, _| true);
         self.touched.insert(name.clone(), TouchedGroup::default());
         self.changes
             .push(CoordinatorChange::Remove { name: name.clone() });
@@ -290,6 +303,13 @@ impl<'a> CoordinatorRound<'a> {
             changed: BTreeSet::new(),
             refused_offsets: self.offset_budget.refused,
         };
+        decided
+            .changes
+            .extend(self.transactions.changes(&self.state.transactions));
+        let pending = self.pending.into_iter();
+        decided
+            .changes
+            .extend(pending.map(|(key, offsets)| CoordinatorChange::Pending { key, offsets }));
         for (name, TouchedGroup { before, now, .. }) in self.touched {
             debug_assert_eq!(now.broken_invariant(), None, "{name}: {now:?}");
             if let Some(change) = changes(&name, &before, &now) {

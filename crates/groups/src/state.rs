@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::PartitionId;
 use super::group::GroupRecord;
 use super::offsets::{GROUP_WITH_OFFSETS_BYTES, OffsetAndMetadata};
+use super::pending_offsets::{GroupAndProducer, PendingOffsets};
+use super::transactions::TransactionTable;
 
 pub(crate) use change::{CoordinatorChange, CoordinatorEntry, changes};
 
@@ -25,6 +27,13 @@ pub(crate) struct CoordinatorState {
     /// The sum of [`StoredGroup::offset_bytes`].
     #[serde(skip)]
     pub(crate) offset_bytes: u64,
+    /// This and `pending` follow the other fields in a snapshot of version 2.
+    #[serde(skip)]
+    pub(crate) transactions: TransactionTable,
+    #[serde(skip)]
+    pub(crate) pending: BTreeMap<GroupAndProducer, PendingOffsets>,
+    #[serde(skip)]
+    pub(crate) pending_bytes: u64,
 }
 
 /// The stored fields of [`CoordinatorState`], in the same order.
@@ -42,6 +51,7 @@ impl From<CoordinatorSnapshot> for CoordinatorState {
             metadata: stored.metadata,
             offset_bytes: stored.groups.values().map(StoredGroup::offset_bytes).sum(),
             groups: stored.groups,
+            ..Self::default()
         }
     }
 }
@@ -103,6 +113,8 @@ impl CoordinatorState {
                     self.offset_bytes += kept.base_bytes();
                 }
             }
+            CoordinatorChange::Transaction { id, record } => self.transactions.put(id, record),
+            CoordinatorChange::Pending { key, offsets } => self.put_pending(key, offsets),
             CoordinatorChange::Remove { name } => {
                 let gone = self.groups.remove(&name);
                 self.offset_bytes -= gone.map_or(0, |kept| kept.offset_bytes());

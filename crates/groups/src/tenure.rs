@@ -99,6 +99,8 @@ pub struct CoordinatorTenure {
     /// When parked requests are next checked.
     next_check: Instant,
     next_expiry: Instant,
+    /// Whether a transaction may time out.
+    has_transactions: bool,
 }
 
 impl CoordinatorTenure {
@@ -114,6 +116,7 @@ impl CoordinatorTenure {
             pending_targets: BTreeSet::new(),
             known_version: None,
             next_check: now,
+            has_transactions: false,
             next_expiry: now + EXPIRY_INTERVAL,
         }
     }
@@ -170,6 +173,7 @@ impl CoordinatorTenure {
                 };
         }
         self.sessions.expire(&mut round);
+        round.expire_transactions();
         let mut work = self.wake(now);
         work.append(&mut self.waiting);
         let mut work = work.into_iter();
@@ -180,6 +184,17 @@ impl CoordinatorTenure {
             self.decide_request(one, &mut round);
         }
         self.waiting = work.collect();
+        // The next transaction begins in the round that ends the last.
+        for id in std::mem::take(&mut round.transactions.completed) {
+            for one in self.parked.remove(id.coordinator_key()).unwrap_or_default() {
+                match round.is_full() {
+                    true => self.waiting.push(one),
+                    false => self.decide_request(one, &mut round),
+                }
+            }
+        }
+        self.has_transactions =
+            !state.transactions.ongoing.is_empty() || !round.transactions.is_empty();
         self.notice_topics(&mut round);
         // Compute targets in this round, so that parked joins and heartbeats get their new assignments at once.
         self.pending_targets
@@ -240,9 +255,9 @@ impl CoordinatorTenure {
         has_more || !self.changed.is_empty() || !self.waiting.is_empty()
     }
 
-    /// Whether sessions or parked requests need a round every [`TICK`].
+    /// Whether sessions, transactions or parked requests need a round every [`TICK`].
     pub fn needs_ticks(&self) -> bool {
-        self.sessions.has_timers() || !self.parked.is_empty()
+        self.sessions.has_timers() || self.has_transactions || !self.parked.is_empty()
     }
 
     /// When a round must expire old offsets.

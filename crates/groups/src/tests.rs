@@ -9,3 +9,4 @@ mod mixed;
 mod share;
 mod stage;
 mod storm;
+mod transactions;

@@ -66,7 +66,7 @@ impl<R: CoordinatorRequest> CoordinatorWork for PendingGroupRequest<R> {
     }
 
     fn is_read(&self) -> bool {
-        R::IS_READ
+        R::IS_READ || matches!(&self.answer, Some(Ok(answer)) if self.request.needs_quorum(answer))
     }
 
     fn ask_again_at(&self) -> Option<Instant> {

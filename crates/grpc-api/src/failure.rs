@@ -98,7 +98,11 @@ pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
             ProduceRefusal::LogMovedOn { expected, actual } => said(Reason::LogMovedOn)
                 .with("expected", expected)
                 .with("actual", actual),
+            ProduceRefusal::TransactionEnded { .. }
+            | ProduceRefusal::TransactionOpen { .. }
+            | ProduceRefusal::TooManyTransactions { .. } => said(Reason::TransactionalBatch),
         },
+        ProduceBatchError::Transaction(_) => said(Reason::TransactionalBatch),
         ProduceBatchError::InternalTopic => said(Reason::InvalidTopicName),
         ProduceBatchError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)
@@ -242,7 +246,12 @@ pub(crate) fn commit(error: &CommitError) -> v1::Error {
             said.with("bytes", bytes)
                 .with("limit", COMMIT_METADATA_BYTES_MAX)
         }
-        CommitError::OverBudget {
+        CommitError::TooManyPending {
+            topic,
+            partition,
+            limit,
+        }
+        | CommitError::OverBudget {
             topic,
             partition,
             limit,

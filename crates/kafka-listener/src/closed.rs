@@ -79,6 +79,9 @@ pub(crate) enum KafkaCloseReason {
         partition: i32,
         code: i16,
     },
+    /// An old client's EndTxn may have been delayed. A live client sends it again.
+    #[error(transparent)]
+    StaleEnd(transaction_service::TransactionError),
     #[error("a response cannot be written: {0}")]
     Response(#[from] WriteError),
 }
@@ -105,6 +108,7 @@ impl KafkaCloseReason {
             Self::TooLargeBeforeLogin { .. }
                 | Self::LoginFailed(_)
                 | Self::NoSession(_)
+                | Self::StaleEnd(_)
                 | Self::SaslMechanism { .. }
                 | Self::SaslState { .. }
         )

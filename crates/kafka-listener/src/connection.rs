@@ -20,7 +20,7 @@ use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
 use crate::frames::{KafkaFrame, KafkaFrameKind, KafkaFrameReader};
 use crate::handlers::produce::ProduceResponseIndex;
-use crate::handlers::{KafkaHandlerState, answer, api_versions};
+use crate::handlers::{ConnectionTransactions, KafkaHandlerState, answer, api_versions};
 use crate::listener::{KafkaClientInfo, KafkaProtocolListener};
 use crate::login::KafkaLogin;
 use crate::reply::KafkaReply;
@@ -84,7 +84,8 @@ impl KafkaConnection {
         login: KafkaLogin,
     ) -> Self {
         let (session, results) = listener.broker.produce_session();
-        let reader = listener.broker.partition_reader();
+        let reader = listener.broker.partition_reader().with_markers();
+        let transactions = ConnectionTransactions::new(&listener.broker);
         let share_sessions = listener.share_sessions.clone();
         Self {
             listener,
@@ -95,6 +96,7 @@ impl KafkaConnection {
                     session,
                     reader,
                     fetch_session: None,
+                    transactions,
                     login,
                     share_sessions,
                 },

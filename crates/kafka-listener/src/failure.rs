@@ -13,6 +13,7 @@ use broker::{
 use kafka_wire::ErrorCode;
 use model::batch::{BatchError, HeaderError, InvalidBatch};
 use queue_service::{QueueError, TopologyErrorKind};
+use transaction_service::TransactionError;
 
 pub(crate) use metadata_refusal::access;
 
@@ -51,11 +52,44 @@ pub(crate) const fn produce(failed: &At<ProduceBatchError>) -> ErrorCode {
         ProduceBatchError::Refused(ProduceRefusal::Fenced { .. }) => {
             ErrorCode::InvalidProducerEpoch
         }
+        ProduceBatchError::Refused(
+            ProduceRefusal::TransactionEnded { .. } | ProduceRefusal::TransactionOpen { .. },
+        ) => ErrorCode::InvalidTxnState,
+        ProduceBatchError::Refused(ProduceRefusal::TooManyTransactions { .. }) => {
+            ErrorCode::PolicyViolation
+        }
+        // Producers do not expect a coordinator's codes here.
+        ProduceBatchError::Transaction(reason) if reason.is_transient() => {
+            ErrorCode::NotEnoughReplicas
+        }
+        ProduceBatchError::Transaction(reason) => transaction(reason, false),
         // Kafka clients cannot set an expected offset.
         ProduceBatchError::Refused(ProduceRefusal::LogMovedOn { .. }) => ErrorCode::InvalidRequest,
         ProduceBatchError::InternalTopic => ErrorCode::InvalidTopicException,
         ProduceBatchError::NoSpace { .. } => ErrorCode::KafkaStorageError,
         ProduceBatchError::OutcomeUnknown => ErrorCode::NotEnoughReplicasAfterAppend,
+    }
+}
+
+/// `knows_fenced`: whether the request's version has `ProducerFenced`.
+pub(crate) const fn transaction(error: &TransactionError, knows_fenced: bool) -> ErrorCode {
+    match error {
+        TransactionError::NotCoordinator(_) => ErrorCode::NotCoordinator,
+        TransactionError::Unavailable(..)
+        | TransactionError::NeedsProducerId(_)
+        | TransactionError::StaleConnection(_) => ErrorCode::CoordinatorNotAvailable,
+        TransactionError::StillEnding(_) => ErrorCode::ConcurrentTransactions,
+        TransactionError::UnknownProducer(_) => ErrorCode::InvalidProducerIdMapping,
+        TransactionError::Fenced(_) if knows_fenced => ErrorCode::ProducerFenced,
+        TransactionError::Fenced(_) => ErrorCode::InvalidProducerEpoch,
+        TransactionError::NotOngoing(_) | TransactionError::NotAdded(_) => {
+            ErrorCode::InvalidTxnState
+        }
+        TransactionError::UnknownPartition(_) => ErrorCode::UnknownTopicOrPartition,
+        TransactionError::Timeout { .. } => ErrorCode::InvalidTransactionTimeout,
+        TransactionError::TooManyIds { .. } | TransactionError::TooManyParticipants { .. } => {
+            ErrorCode::PolicyViolation
+        }
     }
 }
 
@@ -201,7 +235,9 @@ pub(crate) const fn commit(error: &CommitError) -> ErrorCode {
             ErrorCode::StaleMemberEpoch
         }
         CommitError::MetadataTooLarge { .. } => ErrorCode::OffsetMetadataTooLarge,
-        CommitError::OverBudget { .. } => ErrorCode::InvalidCommitOffsetSize,
+        CommitError::OverBudget { .. } | CommitError::TooManyPending { .. } => {
+            ErrorCode::InvalidCommitOffsetSize
+        }
     }
 }
 

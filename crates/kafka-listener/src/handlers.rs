@@ -29,8 +29,10 @@ mod describe_cluster;
 mod describe_configs;
 mod describe_groups;
 mod describe_log_dirs;
+mod describe_producers;
 mod describe_share_group_offsets;
 mod describe_topic_partitions;
+mod describe_transactions;
 mod describe_user_scram_credentials;
 mod elect_leaders;
 mod fetch;
@@ -46,6 +48,7 @@ mod list_config_resources;
 mod list_groups;
 mod list_offsets;
 mod list_partition_reassignments;
+mod list_transactions;
 mod metadata;
 mod offset_commit;
 mod offset_delete;
@@ -59,6 +62,9 @@ mod share_group_describe;
 mod share_group_heartbeat;
 mod share_member;
 mod sync_group;
+mod transactions;
+mod txn_offset_commit;
+mod write_txn_markers;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -74,6 +80,7 @@ use crate::login::KafkaLogin;
 use crate::reply::KafkaReply;
 use crate::rights;
 use crate::share_sessions::ShareSessions;
+pub(crate) use transactions::ConnectionTransactions;
 
 pub(crate) trait KafkaHandler: ApiRequest {
     /// Handles the request. Errors are codes in the response.
@@ -90,6 +97,7 @@ pub(crate) struct KafkaHandlerState {
     pub(crate) session: ProduceSession<produce::ProduceResponseIndex>,
     pub(crate) reader: PartitionReader,
     pub(crate) fetch_session: Option<Box<fetch::FetchSession>>,
+    pub(crate) transactions: ConnectionTransactions,
     pub(crate) login: KafkaLogin,
     /// Those of all connections.
     pub(crate) share_sessions: Arc<ShareSessions>,
@@ -242,7 +250,10 @@ macro_rules! handled {
             state: &mut KafkaHandlerState,
         ) -> Result<KafkaReply, KafkaCloseReason> {
             match api {
-                Api::Produce => produce::submit(body, call, &mut state.session).await,
+                Api::Produce => produce::submit(body, call, state).await,
+                Api::AddPartitionsToTxn => Box::pin(state.transactions.add_partitions(read(body, call.version)?, call)).await,
+                Api::AddOffsetsToTxn => Box::pin(state.transactions.add_offsets(read(body, call.version)?, call)).await,
+                Api::EndTxn => Box::pin(state.transactions.end(read(body, call.version)?, call)).await,
                 Api::JoinGroup | Api::SyncGroup if call.oversized.is_some() => refuse_oversized(api, call),
                 Api::Fetch => fetch::answer(read(body, call.version)?, call, &mut state.reader, &mut state.fetch_session).await,
                 Api::ShareFetch => Box::pin(share_fetch::answer(read(body, call.version)?, call, &state.share_sessions)).await,
@@ -283,6 +294,11 @@ handled! {
     DeleteRecords: delete_records::DeleteRecordsRequest;
     InitProducerId: init_producer_id::InitProducerIdRequest;
     OffsetForLeaderEpoch: offset_for_leader_epoch::OffsetForLeaderEpochRequest;
+    WriteTxnMarkers: write_txn_markers::WriteTxnMarkersRequest;
+    TxnOffsetCommit: txn_offset_commit::TxnOffsetCommitRequest;
+    DescribeProducers: describe_producers::DescribeProducersRequest;
+    DescribeTransactions: describe_transactions::DescribeTransactionsRequest;
+    ListTransactions: list_transactions::ListTransactionsRequest;
     DescribeConfigs: describe_configs::DescribeConfigsRequest;
     AlterConfigs: alter_configs::AlterConfigsRequest;
     AlterReplicaLogDirs: alter_replica_log_dirs::AlterReplicaLogDirsRequest;

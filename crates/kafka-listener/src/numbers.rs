@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use kafka_wire::ErrorCode;
-use model::{BrokerId, Offset, PartitionIndex, Term, TopicName};
+use model::{
+    BrokerId, Isolation, Offset, PartitionIndex, ProducerId, ProducerIdAndEpoch, Term, TopicName,
+};
 
 /// `None` if negative.
 pub(crate) fn partition(index: i32) -> Option<PartitionIndex> {
@@ -38,6 +40,28 @@ pub(crate) fn wire_broker(broker: Option<BrokerId>) -> i32 {
 /// A broker, unless the number is negative.
 pub(crate) fn broker(number: i32) -> Option<BrokerId> {
     u32::try_from(number).ok().map(BrokerId::new)
+}
+
+/// A producer, unless its id is negative.
+pub(crate) fn producer(id: i64, epoch: i16) -> Result<ProducerIdAndEpoch, ErrorCode> {
+    let id = u64::try_from(id).map_err(|_| ErrorCode::InvalidProducerIdMapping)?;
+    Ok(ProducerIdAndEpoch {
+        id: ProducerId::new(id),
+        epoch,
+    })
+}
+
+/// Producer ids never exceed `i64::MAX`.
+pub(crate) fn wire_producer(id: ProducerId) -> i64 {
+    i64::try_from(id.get()).unwrap_or(i64::MAX)
+}
+
+/// An unknown level counts as the stricter one.
+pub(crate) fn isolation(level: i8) -> Isolation {
+    match level {
+        0 => Isolation::ReadUncommitted,
+        _ => Isolation::ReadCommitted,
+    }
 }
 
 pub(crate) fn topic(name: &str) -> Result<TopicName, ErrorCode> {

@@ -11,7 +11,7 @@ use std::fmt::Display;
 use broker::{AccessDenied, TopicDetails};
 use kafka_wire::{Api, ErrorCode};
 use model::access::{Operation, Resource, ResourceType};
-use model::{GroupName, TopicId, TopicName};
+use model::{GroupName, TopicId, TopicName, TransactionalId};
 
 use crate::call::KafkaRequestContext;
 use crate::numbers;
@@ -58,6 +58,14 @@ pub(crate) const fn rule(api: Api) -> KafkaRule {
         | Api::DeleteRecords
         | Api::InitProducerId
         | Api::OffsetForLeaderEpoch
+        | Api::AddPartitionsToTxn
+        | Api::AddOffsetsToTxn
+        | Api::EndTxn
+        | Api::WriteTxnMarkers
+        | Api::TxnOffsetCommit
+        | Api::DescribeProducers
+        | Api::DescribeTransactions
+        | Api::ListTransactions
         | Api::DescribeAcls
         | Api::CreateAcls
         | Api::DeleteAcls
@@ -224,6 +232,16 @@ pub(crate) fn group(
     })?;
     check(call, operation, Resource::group(name))?;
     Ok(group)
+}
+
+/// Checks a right on a transactional id and parses it.
+pub(crate) fn transactional_id(
+    call: &KafkaRequestContext,
+    operation: Operation,
+    id: &str,
+) -> Result<TransactionalId, KafkaRefusal> {
+    check(call, operation, Resource::transactional_id(id))?;
+    TransactionalId::new(id).map_err(|error| KafkaRefusal::new(ErrorCode::InvalidRequest, error))
 }
 
 /// Whether a list may show this topic. Not audited.

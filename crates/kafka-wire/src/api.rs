@@ -12,7 +12,7 @@ pub trait ApiRequest: Wire {
     /// The response type.
     type Response: Wire;
 
-    /// Sets the response's `throttle_time_ms` (KIP-219). SASL's responses have none.
+    /// Sets the response's `throttle_time_ms` (KIP-219). A few responses have none.
     fn set_throttle_time(response: &mut Self::Response, milliseconds: i32);
 }
 
@@ -30,6 +30,9 @@ macro_rules! set_throttle_time {
         fn set_throttle_time(_: &mut Self::Response, _: i32) {}
     };
     (SaslAuthenticate) => {
+        fn set_throttle_time(_: &mut Self::Response, _: i32) {}
+    };
+    (WriteTxnMarkers) => {
         fn set_throttle_time(_: &mut Self::Response, _: i32) {}
     };
     ($Name:ident) => {
@@ -125,6 +128,11 @@ apis! {
     DeleteRecords = 21, delete_records::{DeleteRecordsRequest, DeleteRecordsResponse}, 0..=2, flexible from 2;
     InitProducerId = 22, init_producer_id::{InitProducerIdRequest, InitProducerIdResponse}, 0..=5, flexible from 2;
     OffsetForLeaderEpoch = 23, offset_for_leader_epoch::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse}, 2..=4, flexible from 4;
+    AddPartitionsToTxn = 24, add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse}, 0..=3, flexible from 3;
+    AddOffsetsToTxn = 25, add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse}, 0..=4, flexible from 3;
+    EndTxn = 26, end_txn::{EndTxnRequest, EndTxnResponse}, 0..=5, flexible from 3;
+    WriteTxnMarkers = 27, write_txn_markers::{WriteTxnMarkersRequest, WriteTxnMarkersResponse}, 1..=1, flexible from 1;
+    TxnOffsetCommit = 28, txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse}, 0..=5, flexible from 3;
     DescribeAcls = 29, describe_acls::{DescribeAclsRequest, DescribeAclsResponse}, 0..=3, flexible from 2;
     CreateAcls = 30, create_acls::{CreateAclsRequest, CreateAclsResponse}, 0..=3, flexible from 2;
     DeleteAcls = 31, delete_acls::{DeleteAclsRequest, DeleteAclsResponse}, 0..=3, flexible from 2;
@@ -145,6 +153,9 @@ apis! {
     DescribeUserScramCredentials = 50, describe_user_scram_credentials::{DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse}, 0..=0, flexible from 0;
     AlterUserScramCredentials = 51, alter_user_scram_credentials::{AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse}, 0..=0, flexible from 0;
     DescribeCluster = 60, describe_cluster::{DescribeClusterRequest, DescribeClusterResponse}, 0..=2, flexible from 0;
+    DescribeProducers = 61, describe_producers::{DescribeProducersRequest, DescribeProducersResponse}, 0..=0, flexible from 0;
+    DescribeTransactions = 65, describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse}, 0..=0, flexible from 0;
+    ListTransactions = 66, list_transactions::{ListTransactionsRequest, ListTransactionsResponse}, 0..=1, flexible from 0;
     ConsumerGroupHeartbeat = 68, consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse}, 0..=1, flexible from 0;
     ConsumerGroupDescribe = 69, consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse}, 0..=1, flexible from 0;
     ListConfigResources = 74, list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse}, 0..=1, flexible from 0;

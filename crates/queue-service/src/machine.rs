@@ -1,5 +1,7 @@
 //! The queue engine and the topology as Raft groups replicate them.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use model::batch::BatchHeader;
 use model::{Offset, SpaceDebt};
@@ -18,14 +20,13 @@ const FORWARDING_BYTES: u64 = 512;
 pub(crate) struct QueueMachine(pub(crate) QueueEngine);
 
 impl AttachedMachine for QueueMachine {
-    fn batch(&mut self, header: &BatchHeader) {
-        let offsets = header.base_offset()..header.end_offset();
-        self.0.batch(header.crc(), offsets);
+    fn batch(&mut self, header: &BatchHeader, stable: Range<Offset>) {
+        self.0.batch(header.crc(), stable);
     }
 
-    fn command(&mut self, command: &[u8], high_watermark: Offset) -> Result<Bytes, String> {
+    fn command(&mut self, command: &[u8], last_stable: Offset) -> Result<Bytes, String> {
         let command = QueueCommand::decode(command).map_err(|error| error.to_string())?;
-        Ok(self.0.apply(&command, high_watermark).encode())
+        Ok(self.0.apply(&command, last_stable).encode())
     }
 
     fn log_start(&mut self, wanted: Offset) -> Offset {

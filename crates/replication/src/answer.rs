@@ -4,7 +4,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::{Offset, ProducerId, ReplicaId, Term};
 use thiserror::Error;
 
-use crate::producers::{Verdict, producer_id};
+use crate::producers::{OPEN_TRANSACTIONS_MAX, Verdict, producer_id};
 
 /// The outcome of a produced batch.
 #[allow(missing_docs)]
@@ -60,6 +60,16 @@ pub enum ProduceRefusal {
     /// The batch would not get its expected offset.
     #[error("the batch was to be written at offset {expected}, the log ends at {actual}")]
     LogMovedOn { expected: Offset, actual: Offset },
+    #[error("the transaction of producer {producer} has ended; abort it and begin another")]
+    TransactionEnded { producer: ProducerId },
+    #[error(
+        "producer {producer} has a transaction open, and the batch is not part of it; end that first"
+    )]
+    TransactionOpen { producer: ProducerId },
+    #[error(
+        "producer {producer} cannot open a transaction in a partition that has {OPEN_TRANSACTIONS_MAX} open; try again when some have ended"
+    )]
+    TooManyTransactions { producer: ProducerId },
 }
 
 /// Receives the outcomes of produced batches. Called on a Raft task, so it must be quick and must not block.
@@ -69,7 +79,7 @@ pub trait AnswerSink: Send + Sync + 'static {
 }
 
 /// The payload of an answer entry: `u8 kind`, then `u64 offset` (1), `u64 producer, i32 expected, i32 found` (2–4), or
-/// `u64 expected, u64 actual` (5).
+/// `u64 expected, u64 actual` (5). Kinds 6–8 are like 2–4, with zeros after the producer.
 pub(crate) fn encode(verdict: &Verdict) -> Bytes {
     let mut bytes = BytesMut::new();
     match verdict {
@@ -100,6 +110,9 @@ fn encode_refusal(refusal: &ProduceRefusal, bytes: &mut BytesMut) {
             current_epoch,
             found,
         } => (4, producer, i32::from(*current_epoch), i32::from(*found)),
+        ProduceRefusal::TransactionEnded { producer } => (6, producer, 0, 0),
+        ProduceRefusal::TransactionOpen { producer } => (7, producer, 0, 0),
+        ProduceRefusal::TooManyTransactions { producer } => (8, producer, 0, 0),
         ProduceRefusal::LogMovedOn { expected, actual } => {
             bytes.put_u8(5);
             bytes.put_u64(expected.get());
@@ -146,6 +159,9 @@ pub(crate) fn decode(mut payload: &[u8]) -> Option<ProduceOutcome> {
             current_epoch: i16::try_from(expected).ok()?,
             found: i16::try_from(found).ok()?,
         },
+        6 => ProduceRefusal::TransactionEnded { producer },
+        7 => ProduceRefusal::TransactionOpen { producer },
+        8 => ProduceRefusal::TooManyTransactions { producer },
         _ => return None,
     }))
 }
@@ -159,6 +175,9 @@ mod tests {
         let producer = ProducerId::new(9);
         let (expected, found) = (5, 6);
         let refusals = [
+            ProduceRefusal::TransactionEnded { producer },
+            ProduceRefusal::TransactionOpen { producer },
+            ProduceRefusal::TooManyTransactions { producer },
             ProduceRefusal::OutOfOrderSequence {
                 producer,
                 expected,

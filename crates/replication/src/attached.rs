@@ -1,6 +1,7 @@
 //! A state machine that is attached to a partition and replicated in the partition's own log.
 
 use std::any::Any;
+use std::ops::Range;
 
 use bytes::Bytes;
 use model::batch::BatchHeader;
@@ -9,15 +10,16 @@ use model::{Offset, SpaceDebt};
 /// A pure state machine beside a partition's records. A partition gets one at its first command, and from then on the
 /// machine sees every committed batch, command and log start, in log order, on every replica.
 pub trait AttachedMachine: Any + Send + Sync {
-    /// A batch of records was committed.
-    fn batch(&mut self, header: &BatchHeader);
+    /// A batch of records or a marker was committed. `stable` is its offsets, or while a transaction is open, an empty
+    /// range at the last stable offset.
+    fn batch(&mut self, header: &BatchHeader, stable: Range<Offset>);
 
     /// Applies a command, which is never empty, and returns its result. Must not panic on any input.
     ///
     /// # Errors
     /// The bytes cannot be decoded, regardless of the state. Such a command is not written. If a newer version wrote
     /// it, the replica stops before it.
-    fn command(&mut self, command: &[u8], high_watermark: Offset) -> Result<Bytes, String>;
+    fn command(&mut self, command: &[u8], last_stable: Offset) -> Result<Bytes, String>;
 
     /// Returns how far the log start may advance towards `wanted`. `wanted` is the same on every replica, at most the
     /// high watermark, and may be below an earlier one.

@@ -103,7 +103,7 @@ fn partition() -> Machine {
 struct LastCommand(Bytes);
 
 impl AttachedMachine for LastCommand {
-    fn batch(&mut self, _header: &BatchHeader) {}
+    fn batch(&mut self, _header: &BatchHeader, _stable: std::ops::Range<Offset>) {}
 
     fn command(&mut self, command: &[u8], _high_watermark: Offset) -> Result<Bytes, String> {
         self.restore(command).map(|()| Bytes::new())

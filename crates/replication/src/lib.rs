@@ -55,6 +55,8 @@ pub use log_group::{Admission, LogGroup, PendingCommand};
 pub use members::{Follower, GroupStart, Members, Reconfigured};
 pub use peers::PEER_FORMAT;
 pub use peers::wakes::deferring_wakes;
+pub use producers::ProducerOverview;
+pub use raft::proposal::AppendConditions;
 pub use recovery::repair::OtherReplicas;
 pub use replication::Replication;
 pub use service::{

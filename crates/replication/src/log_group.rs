@@ -2,13 +2,14 @@
 
 mod commands;
 mod follower_reads;
+mod transactions;
 
 use std::ops::Deref;
 use std::sync::Arc;
 
 use boxed::boxed;
 use model::batch::Batch;
-use model::{Offset, ReplicaId, SpacePriority, Term, Timestamp};
+use model::{Isolation, Offset, ReplicaId, SpacePriority, Term, Timestamp};
 use segment_log::planted::{self, Bug};
 use segment_log::{FetchedBatches, Log, ReadFromError, ReadLogError, SegmentInfo};
 use tokio::runtime::Handle;
@@ -19,7 +20,7 @@ use crate::byte_budget::ByteShare;
 use crate::error::{ProposeError, ReadIndexError};
 use crate::group::{RaftGroup, unanswered};
 use crate::group_handle::GroupHandle;
-use crate::raft::proposal::{ApplyResult, LogStartChange, Proposal};
+use crate::raft::proposal::{AppendConditions, ApplyResult, LogStartChange, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::status::GroupEnds;
 
@@ -56,7 +57,7 @@ impl Admission<'_> {
     pub async fn propose(
         self,
         batch: Batch,
-        expected: Option<Offset>,
+        conditions: AppendConditions,
         priority: SpacePriority,
         sink: &Arc<dyn AnswerSink>,
         tag: u64,
@@ -71,7 +72,7 @@ impl Admission<'_> {
         };
         let proposal = Proposal::Batch {
             batch,
-            expected,
+            conditions,
             space,
         };
 
@@ -114,8 +115,12 @@ impl LogGroup {
         tag: u64,
     ) -> Result<(), ProposeError> {
         let admitted = self.admit(batch.total_bytes() as u64).await?;
+        let conditions = AppendConditions {
+            offset: expected,
+            transaction: None,
+        };
         admitted
-            .propose(batch, expected, SpacePriority::Producing, sink, tag)
+            .propose(batch, conditions, SpacePriority::Producing, sink, tag)
             .await
     }
 
@@ -215,6 +220,16 @@ impl LogGroup {
     /// # Errors
     /// [`ReadFromError`]: below the group's log start, above the log end, or the disk.
     pub fn read(&self, from: Offset, max_bytes: usize) -> Result<FetchedBatches, ReadFromError> {
+        self.read_as(Isolation::ReadUncommitted, from, max_bytes)
+    }
+
+    /// Like [`LogGroup::read`]. A read of committed records ends at the last stable offset, and lists the aborted ranges.
+    pub fn read_as(
+        &self,
+        isolation: Isolation,
+        from: Offset,
+        max_bytes: usize,
+    ) -> Result<FetchedBatches, ReadFromError> {
         let ends = self.ends();
         if from < ends.log_start {
             return Err(ReadFromError::BelowLogStart {
@@ -223,7 +238,7 @@ impl LogGroup {
             });
         }
         let log = self.log();
-        let mut up_to = ends.high_watermark;
+        let mut up_to = ends.end_for(isolation);
         if planted::has(Bug::ReadUncommitted) {
             up_to = log.ends().end_offset;
         }
@@ -231,18 +246,31 @@ impl LogGroup {
             // Entries of the failed sync may be lost at a restart.
             up_to = up_to.min(log.ends().durable_offset);
         }
-        log.read_from(from, up_to, max_bytes)
+        let mut read = log.read_from(from, up_to, max_bytes)?;
+        if read.has_transactions && isolation == Isolation::ReadCommitted {
+            read.aborted = log.aborted_ranges(from..read.next_offset)?;
+        }
+        Ok(read)
     }
 
-    /// Like [`LogGroup::read`], for a caller that has the kernel send the bytes from the files. Succeeds only if it
+    /// Like [`LogGroup::read_as`], for a caller that has the kernel send the bytes from the files. Succeeds only if it
     /// needs to read nothing but headers; see [`Log::read_to_send`]. Does not block.
-    pub fn read_to_send(&self, from: Offset, max_bytes: usize) -> Option<FetchedBatches> {
+    pub fn read_to_send(
+        &self,
+        isolation: Isolation,
+        from: Offset,
+        max_bytes: usize,
+    ) -> Option<FetchedBatches> {
         let ends = self.ends();
         let log = self.log();
         if from < ends.log_start || log.failed().is_some() {
             return None;
         }
-        log.read_to_send(from, ends.high_watermark, max_bytes)
+        let mut read = log.read_to_send(from, ends.end_for(isolation), max_bytes)?;
+        if read.has_transactions && isolation == Isolation::ReadCommitted {
+            read.aborted = log.cached_aborted_ranges(from..read.next_offset)?;
+        }
+        Some(read)
     }
 
     /// Whether a read from here is served from memory, and need not be moved to a blocking thread.
@@ -279,7 +307,7 @@ impl LogGroup {
             for mut run in fetched.batches {
                 while let Ok(batch) = Batch::split_off(&mut run) {
                     let header = batch.header();
-                    if header.max_timestamp() >= wanted {
+                    if header.max_timestamp() >= wanted && !header.is_marker() {
                         return Ok(Some((header.base_offset(), header.max_timestamp())));
                     }
                 }
@@ -298,7 +326,7 @@ impl LogGroup {
         &self.group.home
     }
 
-    /// The log start and the high watermark.
+    /// The log start, the last stable offset and the high watermark.
     pub fn ends(&self) -> GroupEnds {
         *self.group.shared.ends.borrow()
     }

@@ -189,6 +189,19 @@ impl PartitionReplay {
         self.applied.machine.first_offset()
     }
 
+    /// The first offset of the oldest open transaction, or else the end.
+    pub fn last_stable(&self) -> Offset {
+        self.applied.readable().last_stable
+    }
+
+    /// Whether a producer that is still known has used transactions.
+    pub fn has_transactions(&self) -> bool {
+        self.applied
+            .machine
+            .producers()
+            .is_some_and(|it| it.has_transactions())
+    }
+
     /// The bytes of a checkpoint of the current state.
     pub fn checkpoint(&self) -> Bytes {
         Bytes::clone(&self.applied.freeze())

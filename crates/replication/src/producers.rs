@@ -4,13 +4,17 @@
 //! its last batch, never from client timestamps. The leader maps time to an offset, and proposes to expire the
 //! producers below it.
 
-use std::collections::{BTreeMap, VecDeque};
+mod transactions;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Buf, BufMut, BytesMut};
 use model::batch::{BatchHeader, ProducerStamp};
-use model::{Offset, ProducerId};
+use model::{Offset, ProducerId, TransactionNumber};
 
 use crate::answer::ProduceRefusal;
+pub(crate) use transactions::OPEN_TRANSACTIONS_MAX;
+pub use transactions::ProducerOverview;
 
 /// How many of a producer's last batches can be retried: as many as Kafka clients keep in flight.
 const BATCHES_REMEMBERED: usize = 5;
@@ -33,26 +37,45 @@ struct RecentBatch {
     base_offset: Offset,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct TrackedProducer {
     epoch: i16,
-    /// Oldest first; never empty. The recent batches are preceded by the producer's first one, at most `BEHIND_MAX`
-    /// back: earlier sequences were never written.
+    /// Oldest first; empty if the epoch has only markers. The recent batches are preceded by the producer's first one, at
+    /// most `BEHIND_MAX` back: earlier sequences were never written.
     batches: VecDeque<RecentBatch>,
+    /// The first offset of its open transaction.
+    open_from: Option<Offset>,
+    /// Its last transaction with a marker here.
+    ended: Option<TransactionNumber>,
+    last_marker: Option<Offset>,
 }
 
 impl TrackedProducer {
-    /// Base offset of its last batch.
+    /// Base offset of its last batch or marker.
     fn last_offset(&self) -> Offset {
-        self.batches
-            .back()
-            .map_or(Offset::ZERO, |last| last.base_offset)
+        let last_batch = self.batches.back().map(|last| last.base_offset);
+        last_batch.max(self.last_marker).unwrap_or_default()
+    }
+
+    fn is_idle_from(&self, offset: Offset) -> bool {
+        self.open_from.is_none() && self.last_offset() < offset
+    }
+
+    fn enter_epoch(&mut self, epoch: i16) {
+        if epoch != self.epoch {
+            self.epoch = epoch;
+            self.batches.clear();
+        }
     }
 }
 
 /// The producers of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Producers(BTreeMap<u64, TrackedProducer>);
+pub(crate) struct Producers {
+    tracked: BTreeMap<u64, TrackedProducer>,
+    /// The `open_from` of all that have one.
+    open: BTreeSet<Offset>,
+}
 
 impl Producers {
     /// Decides whether to append the batch. One without a producer id is always appended.
@@ -60,7 +83,7 @@ impl Producers {
         let Some(stamp) = header.producer() else {
             return Verdict::Append;
         };
-        let Some(producer) = self.0.get(&stamp.id.get()) else {
+        let Some(producer) = self.tracked.get(&stamp.id.get()) else {
             return Verdict::Append;
         };
         if stamp.epoch < producer.epoch {
@@ -109,16 +132,11 @@ impl Producers {
         let Some(stamp) = header.producer() else {
             return 0;
         };
-        let producer = self
-            .0
-            .entry(stamp.id.get())
-            .or_insert_with(|| TrackedProducer {
-                epoch: stamp.epoch,
-                batches: VecDeque::new(),
-            });
-        if stamp.epoch != producer.epoch {
-            producer.epoch = stamp.epoch;
-            producer.batches.clear();
+        let producer = self.tracked.entry(stamp.id.get()).or_default();
+        producer.enter_epoch(stamp.epoch);
+        if header.is_transactional() && producer.open_from.is_none() {
+            producer.open_from = Some(header.base_offset());
+            self.open.insert(header.base_offset());
         }
         producer.batches.push_back(RecentBatch {
             first_sequence: stamp.base_sequence,
@@ -135,41 +153,45 @@ impl Producers {
         {
             first.first_sequence = next.wrapping_sub(BEHIND_MAX) & i32::MAX;
         }
-        let known = self.0.len();
-        if known > PRODUCERS_MAX {
-            self.evict_idle();
-        }
-        known - self.0.len()
+        self.evict_idle()
     }
 
-    /// Removes producers whose last batch is below `below`.
+    /// Removes producers whose last batch is below `below`, unless they have a transaction open.
     pub(crate) fn expire(&mut self, below: Offset) {
-        self.0.retain(|_, producer| producer.last_offset() >= below);
+        self.tracked
+            .retain(|_, producer| !producer.is_idle_from(below));
     }
 
     /// Whether [`Producers::expire`] would remove any producer.
     pub(crate) fn any_below(&self, below: Offset) -> bool {
-        self.0
+        self.tracked
             .values()
-            .any(|producer| producer.last_offset() < below)
+            .any(|producer| producer.is_idle_from(below))
     }
 
-    fn evict_idle(&mut self) {
+    /// Enforces [`PRODUCERS_MAX`], and returns how many that evicts.
+    fn evict_idle(&mut self) -> usize {
+        let known = self.tracked.len();
+        if known <= PRODUCERS_MAX {
+            return 0;
+        }
         let mut by_age: Vec<_> = self
-            .0
+            .tracked
             .iter()
+            .filter(|(_, p)| p.open_from.is_none())
             .map(|(id, p)| (p.last_offset(), *id))
             .collect();
         by_age.sort_unstable();
         for (_, id) in by_age.into_iter().take(PRODUCERS_MAX / 10) {
-            self.0.remove(&id);
+            self.tracked.remove(&id);
         }
+        known - self.tracked.len()
     }
 
     /// `u32 producers, each: u64 id, i16 epoch, u8 batches, each: i32 first, i32 last, u64 offset`.
     pub(crate) fn encode(&self, bytes: &mut BytesMut) {
-        bytes.put_u32(u32::try_from(self.0.len()).unwrap_or(u32::MAX));
-        for (id, producer) in &self.0 {
+        bytes.put_u32(u32::try_from(self.tracked.len()).unwrap_or(u32::MAX));
+        for (id, producer) in &self.tracked {
             bytes.put_u64(*id);
             bytes.put_i16(producer.epoch);
             bytes.put_u8(u8::try_from(producer.batches.len()).unwrap_or(u8::MAX));
@@ -195,12 +217,17 @@ impl Producers {
                     base_offset: Offset::new(bytes.try_get_u64().ok()?),
                 });
             }
-            if batches.is_empty() {
-                return None;
-            }
-            producers.insert(id, TrackedProducer { epoch, batches });
+            let producer = TrackedProducer {
+                epoch,
+                batches,
+                ..TrackedProducer::default()
+            };
+            producers.insert(id, producer);
         }
-        Some(Self(producers))
+        Some(Self {
+            tracked: producers,
+            open: BTreeSet::new(),
+        })
     }
 }
 

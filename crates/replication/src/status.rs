@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{Offset, ReplicaId, Term};
+use model::{Isolation, Offset, ReplicaId, Term};
 
 /// A log group's ends as clients may see them; they never go back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -11,6 +11,18 @@ pub struct GroupEnds {
     pub log_start: Offset,
     /// End offset of the committed records (exclusive).
     pub high_watermark: Offset,
+    /// The first offset of the oldest open transaction, or else the high watermark. At least the log start.
+    pub last_stable: Offset,
+}
+
+impl GroupEnds {
+    /// Where reads end (exclusive).
+    pub const fn end_for(&self, isolation: Isolation) -> Offset {
+        match isolation {
+            Isolation::ReadUncommitted => self.high_watermark,
+            Isolation::ReadCommitted => self.last_stable,
+        }
+    }
 }
 
 /// A group at one moment.

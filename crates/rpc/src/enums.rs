@@ -1,7 +1,7 @@
 //! The enums that the API and the model share, one to one.
 
 use model::batch::Codec;
-use model::{Acks, Durability};
+use model::{Acks, Durability, Isolation};
 
 use crate::InvalidField;
 use crate::v1;
@@ -52,6 +52,15 @@ impl From<v1::Acks> for Acks {
         match acks {
             v1::Acks::Quorum => Self::Quorum,
             v1::Acks::None => Self::None,
+        }
+    }
+}
+
+impl From<v1::IsolationLevel> for Isolation {
+    fn from(level: v1::IsolationLevel) -> Self {
+        match level {
+            v1::IsolationLevel::ReadUncommitted => Self::ReadUncommitted,
+            v1::IsolationLevel::ReadCommitted => Self::ReadCommitted,
         }
     }
 }

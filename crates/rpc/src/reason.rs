@@ -163,7 +163,7 @@ reasons! {
     UnknownCodec = "UNKNOWN_CODEC": InvalidArgument, Refused, Never;
     /// A batch is marked as a control batch: only brokers write those.
     ControlBatch = "CONTROL_BATCH": InvalidArgument, Refused, Never;
-    /// A batch is transactional; transactions are not supported yet.
+    /// A batch is transactional, which needs Kafka's protocol, or its producer has a transaction open there.
     TransactionalBatch = "TRANSACTIONAL_BATCH": InvalidArgument, Refused, Never;
     /// A batch has unknown attribute bits.
     UnknownAttributes = "UNKNOWN_ATTRIBUTES": InvalidArgument, Refused, Never;

@@ -14,6 +14,9 @@ use crate::queue_engine::SalvageEngine;
 use crate::report::{RepairLoss, RepairLossKind};
 use crate::state_group::SurveyedGroup;
 
+const LOST_MARKERS: &str = "; a transaction whose marker was among them may stay open, or be read with the wrong outcome: \
+                            run `kafka-transactions find-hanging`";
+
 /// A partition as a repair leaves it.
 pub(crate) struct SalvagedPartition {
     pub(crate) topic: TopicId,
@@ -25,6 +28,7 @@ pub(crate) struct SalvagedPartition {
     /// The highest queue number that its commands name.
     pub(crate) last_queue: u64,
     pub(crate) has_lists: bool,
+    has_transactions: bool,
     /// The lost offsets that clients could still have read.
     lost_records: Vec<Range<Offset>>,
     /// Lost entries without records, which no checkpoint covers. `None` if the state before the log start is lost too.
@@ -51,6 +55,7 @@ impl SalvagedPartition {
             queues: Vec::new(),
             last_queue: 0,
             has_lists: false,
+            has_transactions: false,
             lost_records: Vec::new(),
             lost_changes: Some(0),
             lost_messages: Vec::new(),
@@ -60,6 +65,7 @@ impl SalvagedPartition {
         let is_made_up = partition.replace_lost_snapshot(replica)?;
         let mut replay = partition.replay()?;
         partition.members = replay.members();
+        partition.has_transactions = replay.has_transactions();
         let lost = partition
             .group
             .log
@@ -140,8 +146,9 @@ impl SalvagedPartition {
         let (index, fence) = log.append_segment(repair_fence(), None);
         let applied = replay.apply(index, &fence);
         applied.map_err(|error| OfflineRepairError::undecodable(log.path(), error))?;
+        let end = replay.last_stable();
         if let Some(machine) = replay.attached::<SalvageEngine>() {
-            self.lost_messages = machine.drop_lost(&lost, (index, log.end_offset()));
+            self.lost_messages = machine.drop_lost(&lost, (index, end));
             // With all commands, the replay drops what the broker dropped.
             if self.lost_changes != Some(0) {
                 self.dropped_messages = machine.dropped();
@@ -185,6 +192,7 @@ impl SalvagedPartition {
                 "; they held messages of {}, settled or not",
                 self.lists(topology)
             ),
+            false if self.has_transactions => LOST_MARKERS.to_owned(),
             false => String::new(),
         };
         let records = self.lost_records.iter();

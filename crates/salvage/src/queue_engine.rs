@@ -55,12 +55,11 @@ impl Default for SalvageEngine {
 }
 
 impl AttachedMachine for SalvageEngine {
-    fn batch(&mut self, header: &BatchHeader) {
+    fn batch(&mut self, header: &BatchHeader, stable: Range<Offset>) {
         self.is_batch_lost = header.record_count() == 0;
         if !self.is_batch_lost {
-            let offsets = header.base_offset()..header.end_offset();
-            self.engine.batch(header.crc(), offsets.clone());
-            self.unclaimed = Some(offsets);
+            self.engine.batch(header.crc(), stable.clone());
+            self.unclaimed = Some(stable);
         }
     }
 

@@ -43,6 +43,8 @@ pub use queue::storage::{QueueStorage, WantedStorage, WindowStart};
 pub use queue::{ConnectionOwner, DeadLetterTarget, QueueDeclaration, QueueDefinition};
 pub use route::RouteStep;
 pub use route::publication::Publication;
-pub use share_group::{SHARE_GROUP_CONFIGS, ShareGroupConfig, share_group_start};
+pub use share_group::{
+    SHARE_GROUP_CONFIGS, ShareGroupConfig, share_group_isolation, share_group_start,
+};
 pub use state::Topology;
 pub use state::rehearsal::TopologyRehearsal;

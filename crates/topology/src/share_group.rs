@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::TopicName;
+use model::{Isolation, TopicName};
 use queues::{DeadLetterPolicy, QueueSettings};
 
 use crate::{DeadLetterTarget, QueueDefinition, TopologyError, WindowStart};
@@ -42,7 +42,7 @@ const DELIVERY_LIMIT: ShareGroupConfig = ShareGroupConfig {
 const ISOLATION: ShareGroupConfig = ShareGroupConfig {
     name: "share.isolation.level",
     default: Some("read_uncommitted"),
-    doc: "read_uncommitted or read_committed. Both read the same records, because topics hold no transactions.",
+    doc: "read_uncommitted or read_committed. Both wait for open transactions; only the first delivers aborted records.",
 };
 const LOCKS_MAX: ShareGroupConfig = ShareGroupConfig {
     name: "share.partition.max.record.locks",
@@ -72,6 +72,14 @@ const VALUE_BYTES_MAX: usize = 255;
 /// Where a group with these configs starts in a topic.
 pub fn share_group_start(configs: &BTreeMap<String, String>) -> WindowStart {
     parse_reset(OFFSET_RESET.value_in(configs)).unwrap_or(WindowStart::Latest)
+}
+
+/// Whether a group with these configs gets aborted records.
+pub fn share_group_isolation(configs: &BTreeMap<String, String>) -> Isolation {
+    match ISOLATION.value_in(configs) {
+        "read_committed" => Isolation::ReadCommitted,
+        _ => Isolation::ReadUncommitted,
+    }
 }
 
 impl ShareGroupConfig {

@@ -7,8 +7,6 @@ from apache.comparison import ABSENT, Difference
 UNSUPPORTED = "UnsupportedVersionException"
 INVALID_CONFIG = "InvalidConfigurationException"
 INVALID_REQUEST = "InvalidRequestException"
-# As a shell pattern, which reads a plain bracket as the start of a set.
-EMPTY_LIST = "[[]]"
 
 
 def absent_apis(*names: str) -> dict[str, str]:
@@ -18,12 +16,6 @@ def absent_apis(*names: str) -> dict[str, str]:
 # Each key is a phrase from "Where it differs from Kafka" in proto/KAFKA.md. Its value maps the calls that show the difference to
 # Strandline's response. Calls and responses are shell patterns.
 KNOWN: dict[str, dict[str, str]] = {
-    "no transactions": {
-        "transactions: list": UNSUPPORTED,
-        "transactions: describe unknown": UNSUPPORTED,
-        "transactions: begin": "KafkaException",
-        **absent_apis("*Txn*", "*Transactions"),
-    },
     "no compaction": {"delete records of a compacted topic": "starts at 1"},
     "no GSSAPI (Kerberos) or delegation tokens": {"describe delegation tokens": UNSUPPORTED, **absent_apis("*DelegationToken")},
     "no `ip` quotas": {"quotas: set one of an address": INVALID_REQUEST},
@@ -31,15 +23,18 @@ KNOWN: dict[str, dict[str, str]] = {
     "no streams groups": {"describe streams group": UNSUPPORTED, **absent_apis("StreamsGroup*")},
     "no share coordinator": absent_apis("*ShareGroupState*"),
     "no KRaft quorum": {
-        "features": EMPTY_LIST,
+        "features": "[[]transaction.version]",
         "update unknown feature": UNSUPPORTED,
         "describe metadata quorum": UNSUPPORTED,
         "unregister unknown broker": UNSUPPORTED,
         **absent_apis("DescribeQuorum", "*RaftVoter", "Unregister*", "UpdateFeatures"),
     },
     "no `__consumer_offsets`": {"internal topics": "[[]__strandline_queues]"},
-    "`DescribeProducers` is not supported": {"describe producers": UNSUPPORTED, **absent_apis("DescribeProducers")},
     "newest version of some requests": {
+        "api versions/AddPartitionsToTxn": "0 to 3",
+        "api versions/ListTransactions": "0 to 1",
+        "api versions/TxnOffsetCommit": "0 to 5",
+        "api versions/WriteTxnMarkers": "1 to 1",
         "api versions/AlterPartitionReassignments": "0 to 0",
         "api versions/ApiVersions": "0 to 4",
         "api versions/DeleteGroups": "0 to 2",

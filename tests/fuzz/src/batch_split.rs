@@ -28,6 +28,7 @@ pub fn run(data: &[u8]) {
 /// A validated batch has as many records as offsets, and no flag that clients may not set.
 fn check_validation(batch: &Batch) {
     let limits = ProduceLimits {
+        allows_transactional: false,
         batch_bytes_max: 1 << 20,
         timestamp_type: TimestampType::CreateTime,
         timestamp_before_max: None,

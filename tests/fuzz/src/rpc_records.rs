@@ -38,6 +38,7 @@ fn check_batch(batch: v1::ProduceBatch) {
         return;
     };
     let limits = ProduceLimits {
+        allows_transactional: false,
         batch_bytes_max: BYTES_MAX as u64,
         timestamp_type: TimestampType::CreateTime,
         timestamp_before_max: None,

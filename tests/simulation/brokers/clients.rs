@@ -302,6 +302,7 @@ impl Client {
 /// The end of a partition, as a quorum confirms.
 async fn latest(broker: &broker::Broker, partition: u32) -> Option<u64> {
     let query = OffsetQuery {
+        isolation: model::Isolation::default(),
         topic: topic(),
         partition: PartitionIndex::new(partition),
         at: OffsetAt::Latest,

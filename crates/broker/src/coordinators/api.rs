@@ -206,7 +206,7 @@ impl Broker {
     }
 
     /// Queues a request, waiting up to `COORDINATOR_WAIT_MAX` for an election that can succeed.
-    async fn call_coordinator<R: CoordinatorRequest>(
+    pub(super) async fn call_coordinator<R: CoordinatorRequest>(
         &self,
         request: R,
     ) -> Result<R::Answer, GroupError> {

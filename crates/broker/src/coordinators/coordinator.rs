@@ -174,6 +174,12 @@ impl<'a> ActiveCoordinator<'a> {
             let began = Instant::now();
             let outcome = self.commit_round(decided).await;
             self.tenure.finish_round(&outcome, began.elapsed());
+            if self
+                .group
+                .read(|it| it.0.ending_transactions().next().is_some())
+            {
+                self.broker.markers_due.notify_one();
+            }
             if let Err(reason) = outcome {
                 if !is_without_effect(&reason) {
                     return reason;

@@ -1,5 +1,6 @@
 //! Why a batch is not acknowledged.
 
+use groups::TransactionError;
 use model::batch::InvalidBatch;
 use model::{PartitionIndex, TopicName};
 use replication::ProduceRefusal;
@@ -21,6 +22,8 @@ pub enum ProduceBatchError {
     },
     /// The log refuses the batch: its sequence number, producer epoch or expected offset does not fit.
     Refused(ProduceRefusal),
+    /// Its transaction's coordinator has refused, or not answered.
+    Transaction(TransactionError),
     /// The topic holds the messages of queues.
     InternalTopic,
     /// The leader's disk is full, or too many followers' are. Sizes are in bytes, without the space that is kept back.
@@ -50,6 +53,9 @@ impl Explain for ProduceBatchError {
             Self::Refused(refusal) => format!(
                 "a batch for partition {partition} of topic `{topic}` is refused: {refusal}"
             ),
+            Self::Transaction(reason) => {
+                format!("a batch for partition {partition} of topic `{topic}` is refused: {reason}")
+            }
             Self::InternalTopic => format!(
                 "topic `{topic}` holds the messages of queues and cannot be produced to; publish to a queue instead"
             ),

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use boxed::boxed;
 use bytes::Bytes;
-use model::Offset;
 use model::batch::BatchHeader;
+use model::{Isolation, Offset};
 
-use super::read::{FetchDelivery, read_all};
-use super::{FetchPermit, PartitionFetch};
+use super::read::{FetchDelivery, ReaderView, read_all};
+use super::{FetchPermit, FetchedPartition, PartitionFetch};
 use crate::partitions::LocalPartition;
 use crate::{Broker, FetchError};
 
@@ -21,7 +21,9 @@ const READ_BYTES: Range<u64> = 16 << 10..4 << 20;
 pub struct CoveringBatches {
     pub batches: Vec<Bytes>,
     pub bytes: u64,
-    /// They hold every wanted offset below this one.
+    /// The offsets of the batches, with adjoining ones merged.
+    pub held: Vec<Range<Offset>>,
+    /// The wanted offsets below this one are in the batches, or are markers or aborted.
     pub end_offset: Offset,
 }
 
@@ -33,15 +35,19 @@ impl Broker {
         &self,
         partition: &Arc<LocalPartition>,
         ranges: &[Range<Offset>],
+        isolation: Isolation,
         bytes_max: u64,
         is_first: bool,
     ) -> Result<CoveringBatches, FetchError> {
         let mut covering = CoveringBatches::default();
         let mut read_bytes = READ_BYTES.start;
         'reads: while let Some(from) = next_wanted(ranges, covering.end_offset) {
-            let runs = self.read_runs(partition, from, read_bytes).await?;
+            let read = self
+                .read_runs(partition, from, isolation, read_bytes)
+                .await?;
             read_bytes = (2 * read_bytes).min(READ_BYTES.end);
-            for (header, batch) in runs.into_iter().flat_map(split_batches) {
+            for (header, batch) in read.batches.into_iter().flat_map(split_batches) {
+                covering.end_offset = covering.end_offset.max(header.base_offset());
                 let wanted = next_wanted(ranges, covering.end_offset);
                 if wanted.is_none_or(|wanted| wanted >= header.end_offset()) {
                     read_bytes = READ_BYTES.start;
@@ -53,7 +59,16 @@ impl Broker {
                 }
                 (covering.bytes, covering.end_offset) = (bytes, header.end_offset());
                 covering.batches.push(batch);
+                match covering.held.last_mut() {
+                    Some(last) if last.end == header.base_offset() => {
+                        last.end = header.end_offset()
+                    }
+                    _ => covering
+                        .held
+                        .push(header.base_offset()..header.end_offset()),
+                }
             }
+            covering.end_offset = covering.end_offset.max(read.next_offset);
             if covering.end_offset <= from {
                 break;
             }
@@ -78,8 +93,9 @@ impl Broker {
         &self,
         partition: &Arc<LocalPartition>,
         offset: Offset,
+        isolation: Isolation,
         bytes_max: u64,
-    ) -> Result<Vec<Bytes>, FetchError> {
+    ) -> Result<FetchedPartition, FetchError> {
         let wanted = [PartitionFetch {
             topic: partition.topic.clone(),
             id: None,
@@ -88,9 +104,13 @@ impl Broker {
             bytes_max: None,
         }];
         let found = [Ok(partition.clone())];
-        let mut read = read_all(&wanted, &found, bytes_max, FetchDelivery::InMemory, false).await;
+        let view = ReaderView {
+            isolation,
+            ..ReaderView::default()
+        };
+        let mut read = read_all(&wanted, &found, bytes_max, FetchDelivery::InMemory, view).await;
         match read.partitions.pop().transpose() {
-            Ok(read) => Ok(read.unwrap_or_default().batches),
+            Ok(read) => Ok(read.unwrap_or_default()),
             Err(at) => Err(self.repair_on_damage(&at.topic, at.partition, at.error)),
         }
     }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::PartitionFetch;
 use super::handles::FoundPartition;
-use super::read::ReadPass;
+use super::read::{ReadPass, ReaderView};
 use super::wait::is_cut_off;
 use crate::Broker;
 use crate::partitions::LocalPartition;
@@ -161,11 +161,13 @@ impl FollowedPartitions {
         keys: &[u64],
         found: &[FoundPartition],
         read: &ReadPass,
-        is_near: bool,
+        ReaderView {
+            is_near, isolation, ..
+        }: ReaderView,
     ) {
         for ((key, found), read) in keys.iter().zip(found).zip(&read.partitions) {
             if let (Some(one), Ok(partition), Ok(read)) = (self.all.get_mut(key), found, read)
-                && one.wanted.offset == read.high_watermark
+                && one.wanted.offset == read.ends().end_for(isolation)
             {
                 let watch = self
                     .changed

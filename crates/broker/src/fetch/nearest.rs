@@ -53,6 +53,7 @@ impl RackReferrals {
                 *read = FetchedPartition {
                     next_offset: wanted.offset,
                     high_watermark: read.high_watermark,
+                    last_stable: read.last_stable,
                     log_start: read.log_start,
                     nearer,
                     ..FetchedPartition::default()

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::Offset;
+use model::{Isolation, Offset};
 use replication::process::blocking;
 use replication::{FetchedBatches, GroupEnds, ReadFromError, ReadLogError};
 
@@ -18,6 +18,8 @@ pub(super) struct ReadPass {
     /// For each partition, whether it was read as a current follower.
     pub(super) follows: Vec<bool>,
     pub(super) bytes: u64,
+    /// Whether a partition has advanced without any bytes, past markers or aborted batches.
+    pub(super) has_skipped: bool,
 }
 
 impl ReadPass {
@@ -43,6 +45,16 @@ pub(super) enum FetchDelivery {
     FromFiles,
 }
 
+/// What a client sees of a partition.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ReaderView {
+    /// Whether it is in this broker's rack.
+    pub(super) is_near: bool,
+    pub(super) isolation: Isolation,
+    /// Whether it skips markers and aborted batches itself.
+    pub(super) gets_markers: bool,
+}
+
 /// Reads in the order given, at most `bytes_max` but for the first batch. What may have to come from the disk is read
 /// on a blocking thread. Followers serve only a client that `is_near`.
 pub(super) async fn read_all(
@@ -50,23 +62,27 @@ pub(super) async fn read_all(
     found: &[FoundPartition],
     bytes_max: u64,
     delivery: FetchDelivery,
-    is_near: bool,
+    view: ReaderView,
 ) -> ReadPass {
-    let mut all = ReadPass::default();
+    // What is filtered out counts against the limit too.
+    let (mut all, mut left) = (ReadPass::default(), bytes_max);
     for (wanted, found) in wanted.iter().zip(found) {
         let limits = PartitionReadLimits {
-            left: bytes_max.saturating_sub(all.bytes),
+            left: &mut left,
             is_first: all.bytes == 0,
         };
-        let follows = is_near
+        let follows = view.is_near
             && found
                 .as_ref()
                 .is_ok_and(|it| it.group.is_current_follower());
         all.follows.push(follows);
         let read = match found {
-            Ok(partition) => read_one(partition, wanted, limits, delivery, follows).await,
+            Ok(partition) => read_one(partition, wanted, limits, delivery, view, follows).await,
             Err(error) => Err(error.clone()),
         };
+        all.has_skipped |= read
+            .as_ref()
+            .is_ok_and(|it| it.bytes == 0 && it.next_offset > wanted.offset);
         all.bytes += read.as_ref().map_or(0, |read| read.bytes);
         let read = read.map_err(|error| At::new(&wanted.topic, wanted.partition, error));
         all.partitions.push(read);
@@ -75,9 +91,8 @@ pub(super) async fn read_all(
 }
 
 /// The request's remaining byte limit.
-#[derive(Clone, Copy)]
-struct PartitionReadLimits {
-    left: u64,
+struct PartitionReadLimits<'a> {
+    left: &'a mut u64,
     /// Only the very first batch may exceed it.
     is_first: bool,
 }
@@ -85,8 +100,9 @@ struct PartitionReadLimits {
 async fn read_one(
     partition: &Arc<LocalPartition>,
     wanted: &PartitionFetch,
-    limits: PartitionReadLimits,
+    limits: PartitionReadLimits<'_>,
     delivery: FetchDelivery,
+    view: ReaderView,
     follows: bool,
 ) -> Result<FetchedPartition, FetchError> {
     match follows {
@@ -94,53 +110,63 @@ async fn read_one(
         false => partition.check_serves()?,
     }
     // Taken before the read: a fetch that waits for more continues as soon as the ends differ from these.
-    let ends = partition.group.ends();
-    if limits.left == 0 && !limits.is_first {
+    let (mut ends, isolation) = (partition.group.ends(), view.isolation);
+    if *limits.left == 0 && !limits.is_first {
         return Ok(served(ends, wanted.offset, None));
     }
-    let bytes_max = limits.left.min(wanted.bytes_max.unwrap_or(u64::MAX));
+    let bytes_max = wanted.bytes_max.unwrap_or(u64::MAX).min(*limits.left);
     let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
     let (group, from) = (&partition.group, wanted.offset);
     // At the end there is nothing to read.
-    let is_at_end = from >= ends.high_watermark;
+    let is_at_end = from >= ends.end_for(isolation);
     let sent = match delivery {
-        FetchDelivery::FromFiles => group.read_to_send(from, bytes_max),
-        FetchDelivery::InMemory => None,
+        FetchDelivery::FromFiles if view.gets_markers => {
+            group.read_to_send(isolation, from, bytes_max)
+        }
+        _ => None,
     };
     let read = match sent {
         Some(sent) => Ok(sent),
-        None if is_at_end || group.is_hot(from) => group.read(from, bytes_max),
+        None if is_at_end || group.is_hot(from) => group.read_as(isolation, from, bytes_max),
         None => {
             let cold = partition.clone();
-            let read = blocking(move || cold.group.read(from, bytes_max)).await;
+            let read = blocking(move || cold.group.read_as(isolation, from, bytes_max)).await;
             read.map_err(|_| PartitionError::ShuttingDown)?
         }
     };
-    let read = read.map_err(|error| match read_error(error) {
+    let mut read = read.map_err(|error| match read_error(error) {
         error @ FetchError::Damaged { .. } => error,
         _ if follows => partition.not_leader(partition.group.leader().0).into(),
         error => error,
     })?;
-    let is_fit = limits.is_first || read.bytes as u64 <= limits.left;
-    Ok(served(ends, from, Some(read).filter(|_| is_fit)))
+    if !limits.is_first && read.bytes as u64 > *limits.left {
+        return Ok(served(ends, from, None));
+    }
+    *limits.left = limits.left.saturating_sub(read.bytes as u64);
+    // The ends must cover what was read, which may have been committed after they were taken.
+    if read.bytes > 0 && read.next_offset > ends.end_for(isolation) {
+        ends.high_watermark = ends.high_watermark.max(read.next_offset);
+        ends.last_stable = group.ends().last_stable.min(ends.high_watermark);
+    }
+    if !view.gets_markers {
+        read.retain_records();
+    }
+    Ok(served(ends, from, Some(read)))
 }
 
-/// The answer for a partition. Its ends cover what was read, which may have been committed after they were taken.
 fn served(ends: GroupEnds, from: Offset, read: Option<FetchedBatches>) -> FetchedPartition {
-    let mut high_watermark = ends.high_watermark;
     let read = read.unwrap_or(FetchedBatches {
         next_offset: from,
         ..FetchedBatches::default()
     });
-    if read.bytes > 0 {
-        high_watermark = high_watermark.max(read.next_offset);
-    }
     FetchedPartition {
         bytes: read.bytes as u64,
         batches: read.batches,
         files: read.files,
         next_offset: read.next_offset,
-        high_watermark,
+        high_watermark: ends.high_watermark,
+        last_stable: ends.last_stable,
+        aborted: read.aborted,
         log_start: ends.log_start,
         nearer: None,
     }

@@ -4,14 +4,14 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{BrokerId, PartitionIndex, Term, TopicName};
+use model::{BrokerId, Isolation, PartitionIndex, Term, TopicName};
 use replication::ChangedPartitions;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::confirm::confirm;
 use super::handles::{FoundPartition, TopicHandles};
 use super::nearest::RackReferrals;
-use super::read::{FetchDelivery, ReadPass, read_all};
+use super::read::{FetchDelivery, ReadPass, ReaderView, read_all};
 use super::{FetchOutput, FetchParams, FollowedPartitions, PartitionFetch};
 use crate::Broker;
 use crate::partitions::LocalPartition;
@@ -26,8 +26,7 @@ pub struct PartitionReader {
     /// What [`PartitionReader::fetch_followed`] reads.
     pub followed: FollowedPartitions,
     is_browsing: bool,
-    /// Whether the client is in this broker's rack.
-    is_near: bool,
+    view: ReaderView,
     referrals: Option<Box<RackReferrals>>,
 }
 
@@ -39,7 +38,7 @@ impl Broker {
             followed: FollowedPartitions::new(self),
             broker: self.clone(),
             is_browsing: false,
-            is_near: false,
+            view: ReaderView::default(),
             referrals: None,
         }
     }
@@ -60,15 +59,27 @@ impl PartitionReader {
         }
     }
 
+    /// For a client that skips markers and aborted batches itself, as Kafka's do. Others get neither.
+    #[must_use]
+    pub fn with_markers(mut self) -> Self {
+        self.view.gets_markers = true;
+        self
+    }
+
+    /// Sets which records of transactions the following reads return.
+    pub fn set_isolation(&mut self, isolation: Isolation) {
+        self.view.isolation = isolation;
+    }
+
     /// Names the client's rack, or none if empty. The followers of a broker in that rack serve it too.
     pub fn set_rack(&mut self, rack: &str) {
-        self.is_near = self.broker.is_in_rack(rack);
+        self.view.is_near = self.broker.is_in_rack(rack);
     }
 
     /// Like [`PartitionReader::set_rack`]; a leader elsewhere also refers the client to a follower in that rack.
     pub fn refer_to_rack(&mut self, rack: &str) {
         self.set_rack(rack);
-        match self.is_near || rack.is_empty() {
+        match self.view.is_near || rack.is_empty() {
             true => self.referrals = None,
             false => rack.clone_into(&mut self.referrals.get_or_insert_default().rack),
         }
@@ -140,18 +151,18 @@ impl PartitionReader {
             }
             let found = self.handles.find(broker, &wanted).await;
             let began = Instant::now();
-            let mut read = read_all(&wanted, &found, bytes_max, delivery, self.is_near).await;
+            let mut read = read_all(&wanted, &found, bytes_max, delivery, self.view).await;
             let has_referred = self
                 .referrals
                 .as_mut()
                 .is_some_and(|it| it.refer(broker, &wanted, &found, &mut read));
             let is_enough = read.bytes >= bytes_min || read.has_errors() || broker.is_stopping();
-            if is_enough || has_referred || wait_max.is_zero() {
+            if is_enough || read.has_skipped || has_referred || wait_max.is_zero() {
                 break (found, read, began);
             }
             let more = async {
                 tokio::select! {
-                    () = any_changes(&found, &read, self.is_near) => {}
+                    () = any_changes(&found, &read, self.view.is_near) => {}
                     () = self.followed.changed(), if keys.is_some() => {}
                     () = self.handles.outdated() => {}
                     () = broker.wait_for_shutdown() => {}
@@ -171,7 +182,7 @@ impl PartitionReader {
         }
         broker.count(&wanted, &found, &read, self.is_browsing);
         if let Some(keys) = keys {
-            self.followed.park(keys, &found, &read, self.is_near);
+            self.followed.park(keys, &found, &read, self.view);
         }
         let answer = broker.answer(read, delivery).await;
         broker.meters.fetch_seconds.record(began.elapsed());

@@ -15,7 +15,7 @@ use crate::partitions::LocalPartition;
 use crate::{ListOffsetsError, PartitionError};
 
 /// How much is read at a time where the first batch does not hold the record.
-const CHUNK_BYTES: usize = 1 << 20;
+pub(super) const CHUNK_BYTES: usize = 1 << 20;
 
 type TimestampLookup = Result<Option<FoundOffset>, ListOffsetsError>;
 
@@ -49,10 +49,11 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
         let mut from = segment.base_offset.max(ends.log_start);
         let end = segment.end_offset.min(ends.high_watermark);
         while from < end {
-            let read = partition
+            let mut read = partition
                 .group
                 .read(from, CHUNK_BYTES)
                 .map_err(read_error)?;
+            read.retain_records();
             for mut run in read.batches {
                 while let Ok(batch) = Batch::split_off(&mut run) {
                     largest = largest.max(Some(batch.header().max_timestamp()));
@@ -105,7 +106,7 @@ fn first_in_run(mut run: Bytes, wanted: Timestamp, log_start: Offset) -> Timesta
         let Ok(batch) = Batch::split_off(&mut run) else {
             return Ok(None);
         };
-        if batch.header().max_timestamp() < wanted {
+        if batch.header().max_timestamp() < wanted || batch.header().is_marker() {
             continue;
         }
         let found = first_in_batch(&batch, wanted, log_start);

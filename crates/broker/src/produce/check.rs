@@ -13,6 +13,7 @@ use crate::{Broker, PartitionError, ProduceBatchError};
 pub(super) async fn check(
     batch: &mut Batch,
     config: &TopicConfig,
+    allows_transactional: bool,
     broker: &Broker,
 ) -> Result<Option<Timestamp>, ProduceBatchError> {
     let now = broker.clock.now();
@@ -22,6 +23,7 @@ pub(super) async fn check(
         timestamp_type: config.timestamp_type,
         timestamp_before_max: config.timestamp_before_max,
         timestamp_after_max: config.timestamp_after_max,
+        allows_transactional,
     };
     validate_produced(batch, &limits, now).map_err(invalid)?;
     let keeps_time = config.timestamp_type == TimestampType::CreateTime;

@@ -141,6 +141,7 @@ fn is_retryable(error: &ProduceBatchError) -> bool {
         | ProduceBatchError::NotCreated { .. }
         | ProduceBatchError::NoSpace { .. }
         | ProduceBatchError::OutcomeUnknown => true,
+        ProduceBatchError::Transaction(error) => error.is_transient(),
         ProduceBatchError::Invalid { .. }
         | ProduceBatchError::InternalTopic
         | ProduceBatchError::Refused(_) => false,

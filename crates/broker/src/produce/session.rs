@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::batch::Batch;
 use model::{Acks, PartitionIndex, SpacePriority, TopicName};
-use replication::AnswerSink;
+use replication::{AnswerSink, AppendConditions};
 use tokio::runtime::Handle;
 use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
@@ -102,6 +102,7 @@ impl<L: Send + 'static> ProduceSession<L> {
             id: None,
             partition,
             offset: None,
+            transaction: None,
         };
         self.submit_to(to, batch, acks, tag).await;
     }
@@ -194,7 +195,15 @@ impl<L> SubmissionGuard<'_, L> {
             return Err(ProduceBatchError::InternalTopic);
         }
         let config = topic.topic.config();
-        let append_time = check(&mut batch, config, broker).await?;
+        let append_time = check(&mut batch, config, to.transaction.is_some(), broker).await?;
+        let conditions = AppendConditions {
+            offset: to.offset,
+            transaction: to
+                .transaction
+                .cloned()
+                .unwrap_or(Ok(None))
+                .map_err(ProduceBatchError::Transaction)?,
+        };
         let bytes = batch.total_bytes() as u64;
         let refused = |error| match broker.is_stopping() {
             true => PartitionError::ShuttingDown.into(),
@@ -226,7 +235,7 @@ impl<L> SubmissionGuard<'_, L> {
         self.partition = Some(partition.clone());
         let tag = self.position.as_tag();
         let proposed = admission
-            .propose(batch, to.offset, priority, sink, tag)
+            .propose(batch, conditions, priority, sink, tag)
             .await;
         proposed.map_err(refused)
     }

@@ -85,8 +85,8 @@ fn is_expired(segment: &SegmentInfo, config: &TopicConfig, now: Timestamp) -> bo
     };
     match youngest(segment) {
         Some(youngest) => youngest.plus(retention) < now,
-        // Without a timestamp, delete it only if it has just internal entries.
-        None => segment.end_offset == segment.base_offset,
+        // Without a timestamp, delete it only if it has just internal entries and markers.
+        None => segment.max_timestamp.is_none(),
     }
 }
 

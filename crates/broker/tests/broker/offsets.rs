@@ -12,6 +12,7 @@ async fn at(
     at: OffsetAt,
 ) -> Result<Option<FoundOffset>, At<ListOffsetsError>> {
     let query = OffsetQuery {
+        isolation: model::Isolation::default(),
         topic: name(topic),
         partition: PartitionIndex::new(0),
         at,

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{GroupName, MemberId, Timestamp, TopicId};
+use model::{GroupName, MemberId, Timestamp, TopicId, TransactionalId};
 use serde::{Deserialize, Serialize};
 
 use super::super::PartitionId;
@@ -12,8 +12,9 @@ use super::super::assign::ServerAssignor;
 use super::super::classic::{ClassicGroup, ClassicMember};
 use super::super::consumer::ConsumerMember;
 use super::super::group::GroupRecord;
-use super::super::machine::{GroupsMachine, encode};
 use super::super::offsets::OffsetAndMetadata;
+use super::super::pending_offsets::{GroupAndProducer, PendingOffsets};
+use super::super::transactions::TransactionRecord;
 
 /// The changes of one round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,24 +27,7 @@ pub(crate) struct CoordinatorEntry {
     pub(crate) changes: Vec<CoordinatorChange>,
 }
 
-impl GroupsMachine {
-    /// Like [`GroupsMachine::apply`], in a log that has lost entries: a later version than the state's is no conflict.
-    pub fn apply_after_loss(&mut self, command: &[u8]) -> Result<(), String> {
-        let entry = command
-            .get(1..)
-            .map(postcard::from_bytes::<CoordinatorEntry>);
-        if let Some(Ok(entry)) = entry
-            && entry.version > self.groups().version
-        {
-            let mut state = self.groups().clone();
-            state.version = entry.version;
-            self.restore(&encode(&state)?)?;
-        }
-        self.apply(command).map(drop)
-    }
-}
-
-/// A change of one group.
+/// A change of one group or transactional id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum CoordinatorChange {
     /// Updates the group's epoch, members or assignments.
@@ -60,6 +44,16 @@ pub(crate) enum CoordinatorChange {
     },
     /// Deletes the group and its offsets.
     Remove { name: GroupName },
+    /// Stores or deletes an id's record. Within one transaction it lists only the new participants.
+    Transaction {
+        id: TransactionalId,
+        record: Option<TransactionRecord>,
+    },
+    /// Replaces or deletes a producer's pending offsets.
+    Pending {
+        key: GroupAndProducer,
+        offsets: Option<PendingOffsets>,
+    },
 }
 
 /// The difference between two states of a group, usually one member.

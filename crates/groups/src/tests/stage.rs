@@ -26,7 +26,7 @@ use crate::GroupError;
 
 pub(super) struct Stage {
     pub(super) cluster: ClusterState,
-    machine: GroupsMachine,
+    pub(super) machine: GroupsMachine,
     /// Has read every entry, as a follower does.
     follower: GroupsMachine,
     sessions: MemberSessions,
@@ -168,6 +168,7 @@ impl Stage {
             aim(&mut round);
         }
         self.sessions.expire(&mut round);
+        round.expire_transactions();
         let mut context = DecisionContext {
             round: &mut round,
             sessions: &mut self.sessions,

@@ -98,7 +98,7 @@ pub(super) fn bytes_max(
 pub(crate) fn list_offsets(
     request: &v1::ListOffsetsRequest,
 ) -> Result<Vec<OffsetQuery>, v1::Error> {
-    v1::IsolationLevel::read("isolation", request.isolation)?;
+    let isolation = v1::IsolationLevel::read("isolation", request.isolation)?.into();
     if request.queries.is_empty() {
         return Err(InvalidField::missing("queries", "at least one query").into());
     }
@@ -120,6 +120,7 @@ pub(crate) fn list_offsets(
             topic: TopicName::new(&query.topic)?,
             partition: rpc::partition("partition", query.partition).map_err(within)?,
             at,
+            isolation,
         })
     };
     request.queries.iter().enumerate().map(one).collect()

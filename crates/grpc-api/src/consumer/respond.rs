@@ -187,7 +187,7 @@ fn ends(asked: &RequestedPosition, fetched: &FetchedPartition) -> v1::FetchResul
         next_offset: wire_offset(asked.offset),
         high_watermark: wire_offset(fetched.high_watermark),
         log_start: wire_offset(fetched.log_start),
-        last_stable_offset: wire_offset(fetched.high_watermark),
+        last_stable_offset: wire_offset(fetched.last_stable),
         ..v1::FetchResult::default()
     }
 }

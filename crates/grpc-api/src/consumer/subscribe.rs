@@ -141,12 +141,14 @@ impl SubscriptionTask {
             }
             reading.partitions = partitions(&start.partitions)?.0;
         }
+        let isolation = start.isolation().into();
         let (is_browsing, rack) = (start.is_browsing, start.client_rack.clone());
         if let Some(relay) = self.relay(start, &reading) {
             return relay.run(requests, sender).await;
         }
         let mut reader = self.broker.partition_reader().browsing(is_browsing);
         reader.set_rack(&rack);
+        reader.set_isolation(isolation);
         follow(&mut reader.followed, mem::take(&mut reading.partitions));
         loop {
             reading.drop_left(&mut reader.followed);
@@ -359,15 +361,14 @@ impl SubscriptionCursor {
         self.credit = self.credit.saturating_sub(used_bytes);
         let mut to_send = Vec::new();
         for (key, result) in keys.into_iter().zip(read.results) {
-            let has_records = !result.records.is_empty() || !result.batches.is_empty();
+            let next = Offset::new(u64::try_from(result.next_offset).unwrap_or_default());
+            // Also without records, past markers: a client that reads to the end must learn that it is there.
+            let has_moved = followed.get(key).is_some_and(|it| it.offset < next);
             match result.error {
-                None => followed.seek(
-                    key,
-                    Offset::new(u64::try_from(result.next_offset).unwrap_or_default()),
-                ),
+                None => followed.seek(key, next),
                 Some(_) => drop(followed.remove(key)),
             }
-            if has_records || result.error.is_some() {
+            if has_moved || result.error.is_some() {
                 to_send.push(result);
             }
         }

@@ -84,6 +84,7 @@ impl Submitter {
                 continue;
             }
             let to = Destination {
+                transaction: None,
                 topic: &topic,
                 id: None,
                 partition,

@@ -41,6 +41,7 @@ pub(super) async fn answer(
     let wait_max = Duration::from_millis(numbers::non_negative(request.max_wait_ms).into());
     let would_wait = request.min_bytes > 0 && !call.may_wait;
     reader.refer_to_rack(&request.rack_id);
+    reader.set_isolation(numbers::isolation(request.isolation_level));
     let entered = FetchSession::enter(session, &request, call, &mut reader.followed);
     let mut response = FetchResponse::default();
     let mut parts = FetchResponseParts::new(call, &request.rack_id);

@@ -1,4 +1,4 @@
-//! Finds a group's coordinator.
+//! Finds the coordinator of a group or a transactional id.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
 };
-use model::access::{Operation, Resource};
+use model::access::Operation;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
@@ -49,21 +49,7 @@ impl KafkaHandler for FindCoordinatorRequest {
 }
 
 fn find(key: &str, key_type: i8, call: &KafkaRequestContext) -> Coordinator {
-    let found = match key_type {
-        OF_GROUPS => of_group(key, call),
-        OF_TRANSACTIONS => {
-            match rights::check(call, Operation::Describe, Resource::transactional_id(key)) {
-                Ok(()) => Err(no_transactions(call.version)),
-                Err(refusal) => Err(refusal.into()),
-            }
-        }
-        _ => {
-            call.caller.nothing_to_check();
-            let reason = "only consumer groups have coordinators here";
-            Err((ErrorCode::InvalidRequest, reason.to_owned()))
-        }
-    };
-    match found {
+    match node_of(key, key_type, call) {
         Ok(node) => Coordinator {
             key: key.to_owned(),
             node_id: node.id,
@@ -82,23 +68,28 @@ fn find(key: &str, key_type: i8, call: &KafkaRequestContext) -> Coordinator {
     }
 }
 
-fn of_group(name: &str, call: &KafkaRequestContext) -> Result<Node, (ErrorCode, String)> {
-    let group = rights::group(call, Operation::Describe, name)?;
-    let coordinator = call.broker.coordinator_of(&group);
+fn node_of(
+    key: &str,
+    key_type: i8,
+    call: &KafkaRequestContext,
+) -> Result<Node, (ErrorCode, String)> {
+    let (what, key) = match key_type {
+        OF_GROUPS => ("group", rights::group(call, Operation::Describe, key)?),
+        OF_TRANSACTIONS => {
+            let id = rights::transactional_id(call, Operation::Describe, key)?;
+            ("transactional id", id.coordinator_key().clone())
+        }
+        _ => {
+            call.caller.nothing_to_check();
+            let reason = "only groups and transactional ids have coordinators here";
+            return Err((ErrorCode::InvalidRequest, reason.to_owned()));
+        }
+    };
+    let coordinator = call.broker.coordinator_of(&key);
     let mut nodes = nodes::all(call).into_iter();
     let found = nodes.find(|node| Some(node.id) == coordinator.map(|id| id.get().cast_signed()));
     found.ok_or_else(|| {
-        let reason = format!("group `{group}` has no coordinator at the moment; try again");
+        let reason = format!("{what} `{key}` has no coordinator at the moment; try again");
         (ErrorCode::CoordinatorNotAvailable, reason)
     })
-}
-
-/// An error that makes clients fail at once. Old clients retry on every other code.
-fn no_transactions(version: i16) -> (ErrorCode, String) {
-    let code = match version >= SEVERAL_SINCE {
-        true => ErrorCode::UnsupportedVersion,
-        false => ErrorCode::TransactionalIdAuthorizationFailed,
-    };
-    let reason = "Strandline has no transactions yet: leave transactional.id unset; an idempotent producer works";
-    (code, reason.to_owned())
 }

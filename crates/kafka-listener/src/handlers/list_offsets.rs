@@ -8,7 +8,7 @@ use kafka_wire::messages::list_offsets::{
     ListOffsetsTopicResponse,
 };
 use model::access::Operation;
-use model::{Timestamp, TopicName};
+use model::{Isolation, Timestamp, TopicName};
 
 use super::KafkaHandler;
 use super::fetch::check_epoch;
@@ -25,10 +25,14 @@ const LATEST_TIERED: i64 = -5;
 impl KafkaHandler for ListOffsetsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ListOffsetsResponse {
         rights::allow_empty(call, &self.topics);
+        let isolation = numbers::isolation(self.isolation_level);
         let topics = self.topics.into_iter().map(|topic| async move {
             let name = rights::topic(call, Operation::Describe, &topic.name);
             let name = name.map_err(|refusal| refusal.code);
-            let partitions = topic.partitions.iter().map(|asked| one(&name, asked, call));
+            let partitions = topic
+                .partitions
+                .iter()
+                .map(|asked| one(&name, asked, isolation, call));
             let partitions = join_all(partitions).await;
             ListOffsetsTopicResponse {
                 name: topic.name,
@@ -45,13 +49,14 @@ impl KafkaHandler for ListOffsetsRequest {
 async fn one(
     topic: &Result<TopicName, ErrorCode>,
     asked: &ListOffsetsPartition,
+    isolation: Isolation,
     call: &KafkaRequestContext,
 ) -> ListOffsetsPartitionResponse {
     let mut answer = ListOffsetsPartitionResponse {
         partition_index: asked.partition_index,
         ..ListOffsetsPartitionResponse::default()
     };
-    match find(topic, asked, call).await {
+    match find(topic, asked, isolation, call).await {
         Ok(Some(found)) => {
             answer.offset = numbers::wire_offset(found.offset);
             answer.timestamp = found.timestamp.map_or(-1, Timestamp::as_millis);
@@ -67,6 +72,7 @@ async fn one(
 async fn find(
     topic: &Result<TopicName, ErrorCode>,
     asked: &ListOffsetsPartition,
+    isolation: Isolation,
     call: &KafkaRequestContext,
 ) -> Result<Option<FoundOffset>, ErrorCode> {
     let topic = topic.clone()?;
@@ -89,6 +95,7 @@ async fn find(
         topic,
         partition,
         at,
+        isolation,
     };
     let found = call.broker.list_offsets(vec![query]).await.pop();
     let found = found.unwrap_or(Ok(None));

@@ -1,6 +1,6 @@
 //! Commits a group's offsets.
 
-use broker::{CommitOffsets, Committer, GroupError, NamedPartition, NewOffset};
+use broker::{CommitError, CommitOffsets, Committer, GroupError, NamedPartition, NewOffset};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitResponse,
@@ -17,6 +17,9 @@ use crate::{failure, numbers, rights};
 const IDS_SINCE: i16 = 10;
 
 type CheckedOffsetCommit = Result<(NamedPartition, NewOffset), ErrorCode>;
+
+/// A result for each offset that was passed on, or a code for all.
+type CommitResults = Result<Vec<Result<(), CommitError>>, ErrorCode>;
 
 impl KafkaHandler for OffsetCommitRequest {
     async fn handle(self, call: &KafkaRequestContext) -> OffsetCommitResponse {
@@ -37,16 +40,11 @@ impl KafkaHandler for OffsetCommitRequest {
             })
             .collect();
         let offsets: Vec<_> = wanted.iter().flatten().cloned().collect();
-        let mut committed = match group {
+        let committed = match group {
             Ok(group) if !offsets.is_empty() => commit(group, &self, offsets, call).await,
             _ => Ok(Vec::new()),
-        }
-        .map(Vec::into_iter);
-        let mut codes = wanted.iter().map(|wanted| match (wanted, &mut committed) {
-            (Err(code), _) => *code,
-            (Ok(_), Err(code)) => *code,
-            (Ok(_), Ok(committed)) => committed.next().unwrap_or(ErrorCode::UnknownServerError),
-        });
+        };
+        let mut codes = codes(&wanted, committed);
         let mut partition = |asked: &OffsetCommitRequestPartition| OffsetCommitResponsePartition {
             partition_index: asked.partition_index,
             error_code: codes.next().unwrap_or(ErrorCode::UnknownServerError).into(),
@@ -63,7 +61,39 @@ impl KafkaHandler for OffsetCommitRequest {
     }
 }
 
-fn wanted(topic: TopicName, asked: &OffsetCommitRequestPartition) -> CheckedOffsetCommit {
+/// The code of each offset of a request.
+pub(super) fn codes(
+    wanted: &[CheckedOffsetCommit],
+    committed: CommitResults,
+) -> impl Iterator<Item = ErrorCode> {
+    let mut committed = committed.map(Vec::into_iter);
+    wanted
+        .iter()
+        .map(move |wanted| match (wanted, &mut committed) {
+            (Err(code), _) => *code,
+            (Ok(_), Err(code)) => *code,
+            (Ok(_), Ok(committed)) => match committed.next() {
+                Some(Ok(())) => ErrorCode::None,
+                Some(Err(error)) => failure::commit(&error),
+                None => ErrorCode::UnknownServerError,
+            },
+        })
+}
+
+/// `None` for a consumer with manual assignment, or an admin tool.
+pub(super) fn committer(member: &str, instance: Option<String>, epoch: i32) -> Option<Committer> {
+    Some(Committer {
+        member: MemberId::new(member).ok()?,
+        instance,
+        epoch: u32::try_from(epoch).ok()?,
+        must_own: false,
+    })
+}
+
+pub(super) fn wanted(
+    topic: TopicName,
+    asked: &OffsetCommitRequestPartition,
+) -> CheckedOffsetCommit {
     let partition = numbers::partition(asked.partition_index);
     let named = (topic, partition.ok_or(ErrorCode::UnknownTopicOrPartition)?);
     let new = NewOffset {
@@ -75,35 +105,24 @@ fn wanted(topic: TopicName, asked: &OffsetCommitRequestPartition) -> CheckedOffs
     Ok((named, new))
 }
 
-/// A code for each offset, or one for all.
 async fn commit(
     group: GroupName,
     asked: &OffsetCommitRequest,
     offsets: Vec<(NamedPartition, NewOffset)>,
     call: &KafkaRequestContext,
-) -> Result<Vec<ErrorCode>, ErrorCode> {
-    let epoch = u32::try_from(asked.generation_id_or_member_epoch);
-    let by = match (MemberId::new(&asked.member_id), epoch) {
-        (Ok(member), Ok(epoch)) => Some(Committer {
-            member,
-            instance: asked.group_instance_id.clone(),
-            epoch,
-            must_own: false,
-        }),
-        // A consumer with manual assignment, or an admin tool.
-        _ => None,
-    };
+) -> CommitResults {
+    let by = committer(
+        &asked.member_id,
+        asked.group_instance_id.clone(),
+        asked.generation_id_or_member_epoch,
+    );
     let committed = call
         .broker
         .commit_offsets(CommitOffsets { group, by, offsets })
         .await;
-    let committed = committed.map_err(|error| match error {
+    committed.map_err(|error| match error {
         // Kafka's code for a non-member's commit to an active group.
         GroupError::HasMembers { .. } => ErrorCode::UnknownMemberId,
         error => failure::group(&error),
-    })?;
-    let code = |result: Result<(), _>| {
-        result.map_or_else(|error| failure::commit(&error), |()| ErrorCode::None)
-    };
-    Ok(committed.into_iter().map(code).collect())
+    })
 }

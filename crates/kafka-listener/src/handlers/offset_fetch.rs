@@ -41,7 +41,7 @@ impl KafkaHandler for OffsetFetchRequest {
             if !seen.insert(group.group_id.clone()) {
                 continue;
             }
-            groups.push(of_group(group, call).await);
+            groups.push(of_group(group, self.require_stable, call).await);
         }
         OffsetFetchResponse {
             groups,
@@ -52,6 +52,7 @@ impl KafkaHandler for OffsetFetchRequest {
 
 async fn of_group(
     group: OffsetFetchRequestGroup,
+    requires_stable: bool,
     call: &KafkaRequestContext,
 ) -> OffsetFetchResponseGroup {
     let group_name = match rights::group(call, Operation::Describe, &group.group_id) {
@@ -83,7 +84,7 @@ async fn of_group(
         None
     };
     let asked = (group.topics).map(|asked| asked.into_iter().filter_map(&mut named).collect());
-    let found = find(group_name, asked, call).await;
+    let found = find(group_name, asked, requires_stable, call).await;
     let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
     for (name, partitions) in found.unwrap_or_default() {
         let id = numbers::topic(&name)
@@ -111,7 +112,7 @@ async fn one(request: OffsetFetchRequest, call: &KafkaRequestContext) -> OffsetF
         topics.into_iter().map(pair).collect::<OffsetFetchTopics>()
     });
     let found = match rights::group(call, Operation::Describe, &request.group_id) {
-        Ok(group) => find(group, asked.clone(), call).await,
+        Ok(group) => find(group, asked.clone(), request.require_stable, call).await,
         Err(refusal) => Err(refusal.code),
     };
     let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
@@ -143,6 +144,7 @@ async fn one(request: OffsetFetchRequest, call: &KafkaRequestContext) -> OffsetF
 async fn find(
     group: GroupName,
     mut asked: Option<OffsetFetchTopics>,
+    requires_stable: bool,
     call: &KafkaRequestContext,
 ) -> Result<OffsetsByTopic, ErrorCode> {
     let asks_for_all = asked.is_none();
@@ -165,9 +167,17 @@ async fn find(
         topics.iter().flat_map(named_partitions).collect()
     });
     let request = FetchOffsets { group, partitions };
-    let committed = call.broker.committed_offsets(request).await;
-    for ((topic, partition), kept) in committed.map_err(|error| failure::group(&error))? {
-        let shown = show(((topic.clone(), partition), kept));
+    let committed = call.broker.stable_offsets(request).await;
+    let (committed, unstable) = committed.map_err(|error| failure::group(&error))?;
+    for ((topic, partition), kept) in committed {
+        let named = (topic.clone(), partition);
+        let shown = match requires_stable && unstable.contains(&named) {
+            true => blank(
+                numbers::wire_partition(partition),
+                ErrorCode::UnstableOffsetCommit,
+            ),
+            false => show((named, kept)),
+        };
         let of_topic = found.entry(topic.to_string()).or_default();
         of_topic.insert(shown.partition_index, shown);
     }

@@ -1,11 +1,13 @@
 //! Submits record batches unchanged and assembles the response from their results.
 
+mod tickets;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{
     At, Broker, Destination, PartitionError, ProduceBatchError, ProduceResult, ProduceResults,
-    ProduceSession,
 };
 use bytes::Bytes;
 use kafka_wire::messages::produce::{
@@ -18,6 +20,7 @@ use model::batch::{Batch, Codec, InvalidBatch};
 use model::{Acks, Timestamp, TopicId, TopicName};
 use tokio::time::{Instant, timeout_at};
 
+use super::KafkaHandlerState;
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
 use crate::reply::KafkaReply;
@@ -56,12 +59,25 @@ pub(crate) struct PendingProduceResponse {
 pub(super) async fn submit(
     body: WireReader,
     call: &KafkaRequestContext,
-    session: &mut ProduceSession<ProduceResponseIndex>,
+    state: &mut KafkaHandlerState,
 ) -> Result<KafkaReply, KafkaCloseReason> {
     let bytes = body.left();
     let request: ProduceRequest = super::read(body, call.version)?;
     let names = check_topics(&request, call);
     charge(&request, &names, call.oversized.unwrap_or(bytes), call);
+    let tickets = match request.transactional_id {
+        Some(_) => {
+            Box::pin(tickets::of(
+                &request,
+                &names,
+                call,
+                &mut state.transactions.tickets,
+            ))
+            .await
+        }
+        None => BTreeMap::new(),
+    };
+    let session = &mut state.session;
     session.set_caller(call.caller.clone(), &call.client_id);
     let is_valid = (-1..=1).contains(&request.acks);
     let timeout = Duration::from_millis(numbers::non_negative(request.timeout_ms).into());
@@ -89,11 +105,14 @@ pub(super) async fn submit(
                 Ok(name) => destination(name, id, data, bytes, call.version),
             };
             match checked {
-                Ok((to, batch)) => {
+                Ok((mut to, batch)) => {
                     // Overwritten if a result arrives in time.
                     answer.error_code = ErrorCode::RequestTimedOut.into();
                     let position = (produced.response.responses.len(), answers.len());
                     produced.waiting += 1;
+                    if let Some(found) = tickets.get(&position) {
+                        (to.id, to.transaction) = (found.topic.or(id), Some(&found.ticket));
+                    }
                     session.submit_to(to, batch, Acks::Quorum, position).await;
                 }
                 Err(refusal) => {
@@ -205,6 +224,7 @@ fn destination(
         id,
         partition,
         offset: None,
+        transaction: None,
     };
     Ok((to, batch))
 }

@@ -175,6 +175,7 @@ async fn acquire(
     }
     let bytes_max = u64::from(numbers::non_negative(request.max_bytes));
     let params = AcquireParams {
+        group: member.key.0.clone(),
         owner: member.owner,
         partitions,
         records_max: numbers::non_negative(request.max_records).min(RECORDS_MAX),

@@ -5,9 +5,7 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, TopicPartitions,
 };
-use kafka_wire::messages::find_coordinator::FindCoordinatorRequest;
 use kafka_wire::messages::heartbeat::HeartbeatRequest;
-use kafka_wire::messages::init_producer_id::InitProducerIdRequest;
 use kafka_wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
 use kafka_wire::messages::leave_group::{LeaveGroupRequest, MemberIdentity};
 use kafka_wire::messages::metadata::MetadataRequest;
@@ -182,32 +180,6 @@ async fn a_consumer_protocol_member_receives_and_releases_partitions() {
     assert_eq!(fenced.error_code, i16::from(ErrorCode::FencedMemberEpoch));
     let gone = client.ask(&beat("b", -1, None), 1).await;
     assert_eq!((gone.error_code, gone.member_epoch), (0, -1));
-}
-
-#[tokio::test]
-async fn a_transactional_producer_is_rejected_at_once() {
-    let stage = Stage::open().await;
-    let mut client = stage.client().await;
-    let find = FindCoordinatorRequest {
-        key: "tx".to_owned(),
-        key_type: 1,
-        coordinator_keys: vec!["tx".to_owned()],
-    };
-    let new = client.ask(&find, 4).await.coordinators.remove(0);
-    assert_eq!(new.error_code, i16::from(ErrorCode::UnsupportedVersion));
-    assert!(new.error_message.unwrap().contains("no transactions"));
-    let old = client.ask(&find, 2).await;
-    assert_eq!(
-        old.error_code,
-        i16::from(ErrorCode::TransactionalIdAuthorizationFailed)
-    );
-    let begin = InitProducerIdRequest {
-        transactional_id: Some("tx".to_owned()),
-        ..InitProducerIdRequest::default()
-    };
-    assert_ne!(client.ask(&begin, 4).await.error_code, 0);
-    let plain = client.ask(&InitProducerIdRequest::default(), 4).await;
-    assert!(plain.error_code == 0 && plain.producer_id >= 0);
 }
 
 #[tokio::test]

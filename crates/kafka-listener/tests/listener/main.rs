@@ -21,5 +21,6 @@ mod share_groups;
 mod stage;
 mod throttling;
 mod topics;
+mod transactions;
 mod users;
 mod waiting_joins;

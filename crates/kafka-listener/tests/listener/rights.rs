@@ -31,10 +31,16 @@ const MISSING: Names = Names {
     group: "group-b",
 };
 
-/// A closed cluster with a topic, and a group that has committed an offset of it.
+/// A closed cluster with a topic, a transactional id, and a group that has committed an offset of it.
 async fn closed() -> Stage {
     let stage = Stage::open().await;
-    commit(&stage, &existing(&stage).await).await;
+    let names = existing(&stage).await;
+    commit(&stage, &names).await;
+    stage
+        .client()
+        .await
+        .ask(&names.init_transactions(), 5)
+        .await;
     change(&stage, AccessChange::SetClosed(true)).await;
     stage
 }

@@ -227,3 +227,29 @@ async fn unknown_topics_and_partitions_fail_alone() {
         [partition, (0, 1), partition, topic, topic, topic]
     );
 }
+
+#[tokio::test]
+async fn members_wait_for_open_transactions_and_never_get_markers() {
+    for (level, expected) in [
+        ("read_committed", &[0, 3][..]),
+        ("read_uncommitted", &[0, 1, 3]),
+    ] {
+        let (stage, mut a, _) = two_members(1).await;
+        assert_eq!(
+            set_config(&mut a.client, "share.isolation.level", level).await,
+            0
+        );
+        let mut producer = crate::transactions::Producer::start(&stage, "payer", false).await;
+        for commits in [false, true] {
+            producer.send("job").await;
+            producer.end(commits).await;
+        }
+        producer.send("open").await;
+        let offsets = Vec::from_iter(a.fetch(10).await.into_iter().map(|(offset, _)| offset));
+        assert_eq!(offsets, expected);
+        for offset in offsets {
+            assert_eq!(a.acknowledge(&[(offset, offset, &[ACCEPT])]).await, 0);
+        }
+        assert_eq!(admin::offsets(&mut a.client).await, [(5, 0)]);
+    }
+}

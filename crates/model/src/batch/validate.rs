@@ -18,6 +18,8 @@ pub struct ProduceLimits {
     pub timestamp_before_max: Option<Duration>,
     /// How far a timestamp may be in the future; `None` for no limit.
     pub timestamp_after_max: Option<Duration>,
+    /// Whether the batch came with a transactional id.
+    pub allows_transactional: bool,
 }
 
 /// Why a produced batch is refused. Nothing of it is written.
@@ -32,7 +34,7 @@ pub enum InvalidBatch {
     TooLarge { bytes: u64, limit: u64 },
     #[error("the batch is marked as a control batch; clients cannot write those")]
     Control,
-    #[error("the batch belongs to a transaction; transactions are not supported yet")]
+    #[error("the batch belongs to a transaction, but lacks a transactional id or a producer id")]
     Transactional,
     #[error("the batch has the unknown attribute bits {bits:#06x}")]
     UnknownAttributes { bits: i16 },
@@ -83,7 +85,7 @@ pub fn validate_produced(
     }
     // Check the CRC first, so that corruption in transit is not reported as a client error.
     batch.check_crc()?;
-    check_attributes(batch)?;
+    check_attributes(batch, limits)?;
     let header = batch.header();
     let (records, offsets) = (
         header.record_count(),
@@ -105,12 +107,12 @@ pub fn validate_produced(
     check_timestamps(batch, limits, now)
 }
 
-fn check_attributes(batch: &Batch) -> Result<(), InvalidBatch> {
+fn check_attributes(batch: &Batch, limits: &ProduceLimits) -> Result<(), InvalidBatch> {
     let header = batch.header();
     if header.is_control() {
         return Err(InvalidBatch::Control);
     }
-    if header.is_transactional() {
+    if header.is_transactional() && !limits.allows_transactional {
         return Err(InvalidBatch::Transactional);
     }
     let bits = header.unknown_attributes();

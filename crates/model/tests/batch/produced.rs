@@ -16,6 +16,7 @@ use crate::craft::{
 /// The limits of a topic that has none.
 pub(crate) fn no_limits() -> ProduceLimits {
     ProduceLimits {
+        allows_transactional: false,
         batch_bytes_max: u64::MAX,
         timestamp_type: TimestampType::CreateTime,
         timestamp_before_max: None,

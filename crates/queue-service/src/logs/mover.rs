@@ -232,7 +232,11 @@ async fn copy_all(
     loop {
         let runs = (led.served).engine(|engine| engine.live_records(offsets.clone(), RECORDS_MAX));
         let runs = runs.unwrap_or_default();
-        let records = led.served.read_records(runs.clone(), BATCH_BYTES_MAX);
+        let records = led.served.read_records(
+            runs.clone(),
+            model::Isolation::ReadUncommitted,
+            BATCH_BYTES_MAX,
+        );
         let records = records.await?.unwrap_or_default();
         let from = leading(runs, records.len() as u32);
         let Some(&(last, count)) = from.last() else {
@@ -245,7 +249,7 @@ async fn copy_all(
         let mut bodies = 0;
         let mut builder = BatchBuilder::new(Codec::None);
         for record in &records {
-            let record = record.as_ref().ok_or_else(|| {
+            let record = record.as_ref().map_err(|_| {
                 LeaderFault::Refused("a message's record cannot be decoded".to_owned())
             })?;
             let (key, value) = (record.key.as_deref(), record.value.as_deref());
@@ -309,6 +313,7 @@ mod tests {
         let ends = GroupEnds {
             log_start: Offset::ZERO,
             high_watermark: Offset::new(live.len() as u64 * 1000),
+            ..GroupEnds::default()
         };
         let first = (1..).zip(live).find(|(_, live)| **live > 0);
         let floor = first.map(|(end, live)| Offset::new(end * 1000 - live));

@@ -130,6 +130,14 @@ pub(super) enum LeaderReply {
     /// The offset that was asked for, or that of the next fetch.
     Offset(Offset),
     Done,
+    /// Like `Leased`, where some held offsets are markers or aborted. Only brokers with transactions get it.
+    LeasedWithGaps {
+        covered: u32,
+        ids: Vec<MessageId>,
+        unreadable: Vec<LeaseRun>,
+        lease_left: Option<Duration>,
+        absent: Vec<LeaseRun>,
+    },
 }
 
 /// A reply and its records.

@@ -4,16 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{OffsetAt, OffsetQuery};
+use model::Isolation::{ReadCommitted, ReadUncommitted};
 use model::Offset;
 use model::batch::Record;
 use queues::{
-    ConsumerNumber, LeaseRun, LocatedRun, MessageId, MessageRun, QueueNumber, QueueSessionId,
+    ConsumerNumber, LeaseRun, LocatedRun, MessageId, MessageRun, QueueNumber, QueueOperation,
+    QueueSessionId,
 };
 use tokio::time::{Instant, sleep};
 
 use super::leader::{ServedLog, time_between};
 use super::protocol::{LeaderAnswer, LeaderFault, LeaderReply, LeaderResult};
-use super::reader::READ_RECORDS_MAX;
+use super::reader::{MissingRecord, READ_RECORDS_MAX, RecordAtOffset};
 use super::round::push_run;
 use super::session::event_weight;
 use super::{LogPoint, changed};
@@ -32,6 +34,9 @@ const WAITER_PAUSE_MAX: Duration = Duration::from_millis(250);
 
 /// How often a read looks again for records that the mover or the log start has moved.
 const RELOCATIONS_MAX: usize = 4;
+
+/// How far the search for the last batch goes back.
+const TRAILING_MARKERS_MAX: usize = 100;
 
 impl ServedLog {
     pub(super) async fn poll(
@@ -161,7 +166,7 @@ impl ServedLog {
                 located = locate();
             }
             let offsets = located.iter().flatten().map(offsets_of).collect();
-            if let Some(records) = self.read_records(offsets, bytes_max).await? {
+            if let Some(records) = self.read_records(offsets, ReadCommitted, bytes_max).await? {
                 let lease_left = self.lease_left(queue, &located, records.len());
                 return Ok(leased(&runs, &located, records, lease_left));
             }
@@ -191,7 +196,7 @@ impl ServedLog {
     pub(super) async fn dead(
         self,
         queue: QueueNumber,
-        from: MessageId,
+        mut from: MessageId,
         count: u32,
         bytes_max: usize,
     ) -> LeaderResult {
@@ -204,19 +209,36 @@ impl ServedLog {
             });
             return Ok(reply.into());
         }
+        // Only a share group may have been given an aborted record.
+        let is_shared = self.service.topology(|it| {
+            it.queue_by_number(queue)
+                .is_some_and(|it| it.declared.share_group.is_some())
+        });
+        let isolation = if is_shared {
+            ReadUncommitted
+        } else {
+            ReadCommitted
+        };
         for _ in 0..RELOCATIONS_MAX {
             let dead = self.engine(|engine| engine.dead(queue, from, count.min(READ_RECORDS_MAX)));
             let dead = dead.unwrap_or_default();
             let offsets = dead.iter().map(|run| offsets_of(&run.located)).collect();
-            let Some(read) = self.read_records(offsets, bytes_max).await? else {
+            let Some(read) = self.read_records(offsets, isolation, bytes_max).await? else {
                 continue;
             };
             let messages = dead.iter().flat_map(|run| {
                 (0..u64::from(run.located.messages.count)).map(move |index| (run, index))
             });
-            let (mut deaths, mut records) = (Vec::new(), Vec::new());
+            let (mut deaths, mut records, mut absent) = (Vec::new(), Vec::new(), Vec::new());
             for ((run, index), record) in messages.zip(read) {
                 let id = MessageId(run.located.messages.first.0 + index);
+                if matches!(record, Err(MissingRecord::Absent)) {
+                    absent.push(MessageRun {
+                        first: id,
+                        count: 1,
+                    });
+                    continue;
+                }
                 deaths.push((id, run.reason, run.failures, run.died_at));
                 records.push(record.unwrap_or(Record {
                     offset: run.located.offset.plus(index),
@@ -225,6 +247,17 @@ impl ServedLog {
                     value: None,
                     headers: Vec::new(),
                 }));
+            }
+            // Their leases ended before any read found that they are no messages.
+            if let Some(last) = absent.last() {
+                from = MessageId(last.first.0 + 1);
+                let remove = QueueOperation::RemoveDead(Some(absent));
+                self.service
+                    .queue_link(&self.id)
+                    .submit_as_is(queue, remove);
+                if deaths.is_empty() {
+                    continue;
+                }
             }
             let reply = LeaderReply::Dead(deaths);
             return Ok(LeaderAnswer { reply, records });
@@ -241,17 +274,31 @@ impl ServedLog {
         let look = || {
             let ends = self.ends();
             let from = from.max(ends.log_start);
-            (from, ends.high_watermark.since(from))
+            (from, ends.last_stable.since(from))
         };
         let is_ready = |found: &(Offset, u64)| found.1 > 0;
         let (from, count) = self.wait_until(wait, None, look, is_ready).await?;
         let count = u32::try_from(count).unwrap_or(u32::MAX);
-        let read = self.read_records(vec![(from, count)], bytes_max).await?;
+        let read = self
+            .read_records(vec![(from, count)], ReadCommitted, bytes_max)
+            .await?;
         let read = read.ok_or_else(keeps_moving)?;
         Ok(LeaderAnswer {
             reply: LeaderReply::Offset(from.plus(read.len() as u64)),
             records: read.into_iter().flatten().collect(),
         })
+    }
+
+    /// The base offset of the last batch before `end` that is no marker.
+    async fn batch_before(&self, mut end: Offset) -> Option<Offset> {
+        for _ in 0..TRAILING_MARKERS_MAX {
+            let header = self.read_header(end.previous()?).await?;
+            end = header.base_offset();
+            if !header.is_marker() {
+                break;
+            }
+        }
+        Some(end)
     }
 
     pub(super) async fn offset(self, at: LogPoint) -> LeaderResult {
@@ -260,18 +307,16 @@ impl ServedLog {
         let found = match at {
             LogPoint::Start => Some(ends.log_start),
             LogPoint::End => None,
-            LogPoint::LastBatch => match ends.high_watermark.previous() {
-                Some(last) => {
-                    let header = self.read_header(last).await;
-                    header.map(|header| header.base_offset().max(ends.log_start))
-                }
-                None => None,
-            },
+            LogPoint::LastBatch => {
+                let last = self.batch_before(ends.last_stable).await;
+                last.map(|base| base.max(ends.log_start))
+            }
             LogPoint::Time(time) => {
                 let query = OffsetQuery {
                     topic: self.id.topic.clone(),
                     partition: self.id.partition,
                     at: OffsetAt::Timestamp(time),
+                    isolation: ReadCommitted,
                 };
                 let found = self.service.broker.list_offsets(vec![query]).await.pop();
                 let found = found.transpose();
@@ -279,7 +324,7 @@ impl ServedLog {
                 found.flatten().map(|found| found.offset)
             }
         };
-        Ok(LeaderReply::Offset(found.unwrap_or(ends.high_watermark)).into())
+        Ok(LeaderReply::Offset(found.unwrap_or(ends.last_stable)).into())
     }
 }
 
@@ -294,14 +339,14 @@ fn waiter_pause(waiters: usize) -> Option<Duration> {
 fn leased(
     runs: &[LeaseRun],
     located: &[Vec<LocatedRun>],
-    read: Vec<Option<Record>>,
+    read: Vec<RecordAtOffset>,
     lease_left: Option<Duration>,
 ) -> LeaderAnswer {
     let (mut ids, mut records) = (
         Vec::with_capacity(read.len()),
         Vec::with_capacity(read.len()),
     );
-    let mut unreadable = Vec::new();
+    let (mut unreadable, mut absent) = (Vec::new(), Vec::new());
     let mut read = read.into_iter();
     let mut covered = 0;
     'runs: for (run, located) in runs.iter().zip(located) {
@@ -311,16 +356,20 @@ fn leased(
         });
         for id in held {
             match read.next() {
-                Some(Some(record)) => {
+                Some(Ok(record)) => {
                     ids.push(id);
                     records.push(record);
                 }
-                Some(None) => {
+                Some(Err(missing)) => {
                     let messages = MessageRun {
                         first: id,
                         count: 1,
                     };
-                    push_run(&mut unreadable, LeaseRun { messages, ..*run });
+                    let list = match missing {
+                        MissingRecord::Unreadable => &mut unreadable,
+                        MissingRecord::Absent => &mut absent,
+                    };
+                    push_run(list, LeaseRun { messages, ..*run });
                 }
                 None => {
                     covered += (id.0 - run.messages.first.0) as u32;
@@ -330,11 +379,20 @@ fn leased(
         }
         covered += run.messages.count;
     }
-    let reply = LeaderReply::Leased {
-        covered,
-        ids,
-        unreadable,
-        lease_left,
+    let reply = match absent.is_empty() {
+        true => LeaderReply::Leased {
+            covered,
+            ids,
+            unreadable,
+            lease_left,
+        },
+        false => LeaderReply::LeasedWithGaps {
+            covered,
+            ids,
+            unreadable,
+            lease_left,
+            absent,
+        },
     };
     LeaderAnswer { reply, records }
 }

@@ -1,12 +1,13 @@
 //! Reads records by offset at the leader. Reading the disk and decompressing happen on a blocking thread.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::PartitionError;
 use bytes::{Bytes, BytesMut};
-use model::Offset;
 use model::batch::{Batch, BatchHeader, Codec, Record};
+use model::{Isolation, Offset};
 use replication::ReadFromError;
 use replication::process::{blocking, spawn};
 
@@ -34,20 +35,33 @@ enum ReadEffort {
     Decompress,
 }
 
+/// Why an offset gives no record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MissingRecord {
+    /// It is a marker, or aborted.
+    Absent,
+    /// It cannot be decoded or transferred.
+    Unreadable,
+}
+
+pub(super) type RecordAtOffset = Result<Record, MissingRecord>;
+
 enum ReadHalt {
     Needs(ReadEffort),
     Log(ReadFromError),
 }
 
 impl ServedLog {
-    /// Reads the leading offsets of these runs: at least one, and about `bytes_max` of keys, values and headers. A record
-    /// that cannot be decoded or transferred is `None`. So is the whole result if the first is below the log start.
+    /// Reads the leading offsets of these runs: at least one, and about `bytes_max` of keys, values and headers. `None` if
+    /// the first is below the log start.
     pub(super) async fn read_records(
         &self,
         runs: Vec<(Offset, u32)>,
+        isolation: Isolation,
         bytes_max: usize,
-    ) -> Result<Option<Vec<Option<Record>>>, LeaderFault> {
-        let mut read = OffsetReader::new(self, ReadEffort::Memory).read(&runs, bytes_max);
+    ) -> Result<Option<Vec<RecordAtOffset>>, LeaderFault> {
+        let mut read =
+            OffsetReader::new(self, isolation, ReadEffort::Memory).read(&runs, bytes_max);
         loop {
             let effort = match read {
                 Ok(records) => return Ok(Some(records)),
@@ -75,7 +89,7 @@ impl ServedLog {
                 };
                 blocking(move || {
                     let _turn = turn;
-                    OffsetReader::new(&served, effort).read(&runs, bytes_max)
+                    OffsetReader::new(&served, isolation, effort).read(&runs, bytes_max)
                 })
                 .await
             });
@@ -103,21 +117,26 @@ impl ServedLog {
 
 struct OffsetReader<'a> {
     served: &'a ServedLog,
+    isolation: Isolation,
     effort: ReadEffort,
     cursor: Option<MarkedCursor>,
     /// What the last log read returned beyond the cursor's batch.
     ahead: VecDeque<Batch>,
+    /// The offsets for which `ahead` has all records.
+    ahead_offsets: Range<Offset>,
     ahead_bytes: usize,
     opened_bytes: usize,
 }
 
 impl<'a> OffsetReader<'a> {
-    fn new(served: &'a ServedLog, effort: ReadEffort) -> Self {
+    fn new(served: &'a ServedLog, isolation: Isolation, effort: ReadEffort) -> Self {
         Self {
             served,
+            isolation,
             effort,
             cursor: None,
             ahead: VecDeque::new(),
+            ahead_offsets: Range::default(),
             ahead_bytes: 1,
             opened_bytes: 0,
         }
@@ -127,12 +146,12 @@ impl<'a> OffsetReader<'a> {
         mut self,
         runs: &[(Offset, u32)],
         bytes_max: usize,
-    ) -> Result<Vec<Option<Record>>, ReadHalt> {
+    ) -> Result<Vec<RecordAtOffset>, ReadHalt> {
         let offsets = runs
             .iter()
             .flat_map(|&(first, count)| (0..count).map(move |index| first.plus(index.into())));
         let mut records = Vec::new();
-        let (mut payload, mut total) = (0, 0);
+        let (mut payload, mut total, mut has_warned) = (0, 0, false);
         for offset in offsets.take(READ_RECORDS_MAX as usize) {
             if !(self.cursor.as_ref()).is_some_and(|cursor| cursor.holds(offset)) {
                 if self.opened_bytes >= OPENED_BYTES_MAX || (payload > 0 && payload >= bytes_max) {
@@ -145,18 +164,21 @@ impl<'a> OffsetReader<'a> {
                     Err(_) => break,
                 }
             }
-            let record = (self.cursor.as_mut()).and_then(|cursor| cursor.record(offset));
-            let sized = record.map(|record| {
+            let Some(cursor) = &mut self.cursor else {
+                records.push(Err(MissingRecord::Absent));
+                continue;
+            };
+            let sized = cursor.record(offset).map(|record| {
                 let bytes = payload_bytes(&record.key, &record.value, &record.headers);
                 (bytes, bytes + overhead_bytes(&record.headers), record)
             });
             let Some((bytes, stored, record)) = sized.filter(|it| it.1 <= TRANSFER_BYTES_MAX)
             else {
-                if records.iter().all(Option::is_some) {
+                if !std::mem::replace(&mut has_warned, true) {
                     let log = &self.served.id;
                     tracing::warn!(topic = %log.topic, partition = %log.partition, %offset, "a record is malformed or too large for a queue, skipping it");
                 }
-                records.push(None);
+                records.push(Err(MissingRecord::Unreadable));
                 continue;
             };
             if !records.is_empty()
@@ -165,7 +187,7 @@ impl<'a> OffsetReader<'a> {
                 break;
             }
             (payload, total) = (payload + bytes, total + stored);
-            records.push(Some(record));
+            records.push(Ok(record));
         }
         // Slices would keep whole batches alive, or fault their pages in on a core.
         if self.effort > ReadEffort::Memory || total < self.opened_bytes / 2 {
@@ -174,7 +196,7 @@ impl<'a> OffsetReader<'a> {
         Ok(records)
     }
 
-    /// A cursor for the batch that holds an offset; `None` if the log has no such record.
+    /// A cursor for the batch that holds an offset; `None` for a marker or an aborted batch.
     fn open(&mut self, offset: Offset) -> Result<Option<MarkedCursor>, ReadHalt> {
         let (cache, log) = (
             &self.served.service.queue_logs.batches,
@@ -197,7 +219,9 @@ impl<'a> OffsetReader<'a> {
                     batch = Batch::parse(batch.to_bytes()).unwrap_or(batch);
                 }
                 let marked = Arc::new(MarkedBatch::new(&batch));
-                if is_long || is_compressed {
+                let may_be_aborted = batch.header().is_transactional()
+                    && self.isolation == Isolation::ReadUncommitted;
+                if (is_long || is_compressed) && !may_be_aborted {
                     cache.insert(log, marked.clone());
                 }
                 marked
@@ -208,21 +232,28 @@ impl<'a> OffsetReader<'a> {
     }
 
     fn batch_at(&mut self, offset: Offset) -> Result<Option<Batch>, ReadHalt> {
-        if let Some(batch) = self.take_ahead(offset) {
-            return Ok(Some(batch));
+        if self.ahead_offsets.contains(&offset) {
+            return Ok(self.take_ahead(offset));
+        }
+        if offset < self.ahead_offsets.start && !self.ahead.is_empty() {
+            self.ahead_bytes = 1;
         }
         let group = &self.served.partition.group;
         if self.effort == ReadEffort::Memory && !group.is_hot(offset) {
             return Err(ReadHalt::Needs(ReadEffort::Disk));
         }
-        let read = group.read(offset, self.ahead_bytes);
-        let read = read.map_err(ReadHalt::Log)?;
+        let read = group.read_as(self.isolation, offset, self.ahead_bytes);
+        let mut read = read.map_err(ReadHalt::Log)?;
         if read.bytes == 0 {
             // Not readable yet, or no longer after a failed sync. That must not count as a malformed record.
             let (wanted, end) = (offset, read.next_offset);
             return Err(ReadHalt::Log(ReadFromError::AboveEnd { wanted, end }));
         }
         self.ahead_bytes = (self.ahead_bytes * 4).clamp(AHEAD_BYTES_MIN, AHEAD_BYTES_MAX);
+        let stored_bytes = read.bytes;
+        read.retain_records();
+        self.opened_bytes += stored_bytes - read.bytes;
+        self.ahead_offsets = offset..read.next_offset;
         self.ahead.clear();
         for mut run in read.batches {
             (self.ahead).extend(std::iter::from_fn(|| Batch::split_off(&mut run).ok()));
@@ -234,15 +265,13 @@ impl<'a> OffsetReader<'a> {
         let is_passed = |batch: &mut Batch| batch.header().end_offset() <= offset;
         while self.ahead.pop_front_if(is_passed).is_some() {}
         let found = (self.ahead).pop_front_if(|batch| batch.header().base_offset() <= offset);
-        if found.is_none() && !self.ahead.is_empty() {
-            self.ahead_bytes = 1;
-        }
+        self.ahead_offsets.start = found.as_ref().map_or(offset, |it| it.header().end_offset());
         found
     }
 }
 
 /// Moves the records' bytes into one buffer of their own.
-fn copy_out(records: &mut [Option<Record>], payload: usize) {
+fn copy_out(records: &mut [RecordAtOffset], payload: usize) {
     let mut buffer = BytesMut::with_capacity(payload);
     let mut copy = |bytes: &mut Bytes| {
         buffer.extend_from_slice(bytes);

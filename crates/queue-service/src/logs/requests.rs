@@ -60,6 +60,7 @@ pub struct DeadLetter {
 
 impl QueueService {
     /// Reads the leading messages of `runs`, about `bytes_max` of them. A record that cannot be decoded is rejected.
+    /// An offset without a record is accepted.
     pub(crate) async fn read_leased(
         self: &Arc<Self>,
         log: &QueueLogId,
@@ -73,12 +74,23 @@ impl QueueService {
             bytes_max,
         };
         let answer = ask_about(self, log, Some(queue), request).await?;
-        let LeaderReply::Leased {
+        if let LeaderReply::LeasedWithGaps { absent, .. } = &answer.reply {
+            let accept = QueueOperation::Settle(absent.clone(), Settlement::Accept);
+            self.queue_link(log).submit_as_is(queue, accept);
+        }
+        let (LeaderReply::Leased {
             covered,
             ids,
             unreadable,
             lease_left,
-        } = answer.reply
+        }
+        | LeaderReply::LeasedWithGaps {
+            covered,
+            ids,
+            unreadable,
+            lease_left,
+            ..
+        }) = answer.reply
         else {
             return Err(malformed());
         };

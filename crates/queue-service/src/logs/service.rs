@@ -230,6 +230,7 @@ async fn append(served: ServedLog, batch: Batch, priority: SpacePriority) -> Lea
         id: Some(served.id.id),
         partition: served.id.partition,
         offset: None,
+        transaction: None,
     };
     let (mut session, mut results) = served.service.broker.produce_session::<()>();
     session.set_priority(priority);
@@ -252,6 +253,7 @@ async fn append(served: ServedLog, batch: Batch, priority: SpacePriority) -> Lea
         } => LeaderFault::TooLarge { bytes, limit },
         ProduceBatchError::Invalid { .. }
         | ProduceBatchError::Refused(_)
+        | ProduceBatchError::Transaction(_)
         | ProduceBatchError::InternalTopic => LeaderFault::Refused(reason),
         ProduceBatchError::Partition(_) | ProduceBatchError::NotCreated { .. } => {
             LeaderFault::Unavailable(reason)

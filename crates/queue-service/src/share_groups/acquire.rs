@@ -9,10 +9,10 @@ use boxed::boxed;
 use broker::{FetchError, FetchPermit, LocalPartition, PartitionError};
 use bytes::Bytes;
 use futures_util::future::{join_all, select_all};
-use model::{Offset, PartitionIndex};
+use model::{GroupName, Isolation, Offset, PartitionIndex};
 use queues::{HandedRun, LeaseClaim, LeaseRun, MessageId, MessageRun, OwnerTag, Settlement};
 use tokio::time::{Instant, sleep_until, timeout};
-use topology::QueueDefinition;
+use topology::{QueueDefinition, share_group_isolation};
 
 use crate::{QueueError, QueueService};
 
@@ -30,6 +30,8 @@ pub struct SharePartition {
 /// What to acquire, and how long to wait.
 #[derive(Clone, Debug)]
 pub struct AcquireParams {
+    /// The member's group.
+    pub group: GroupName,
     /// The member.
     pub owner: OwnerTag,
     /// Served in this order until a limit is reached.
@@ -83,47 +85,62 @@ impl AcquiredBatches {
         (mem::take(&mut self.runs), mem::take(&mut self.batches))
     }
 
-    /// Reads the batches, returns the records that do not fit, and gives the bytes read.
-    async fn read(&mut self, bytes_max: u64, is_first: bool) -> Result<u64, FetchError> {
+    /// Reads the batches, returns the records that do not fit, accepts the offsets without a record, and gives the bytes read.
+    async fn read(
+        &mut self,
+        isolation: Isolation,
+        bytes_max: u64,
+        is_first: bool,
+    ) -> Result<u64, FetchError> {
         let ranges: Vec<_> = self.runs.iter().map(offsets).collect();
-        let reading =
-            (self.service)
-                .broker
-                .read_covering(&self.local, &ranges, bytes_max, is_first);
+        let reading = (self.service).broker.read_covering(
+            &self.local,
+            &ranges,
+            isolation,
+            bytes_max,
+            is_first,
+        );
         let read = reading.await?;
         self.batches = read.batches;
-        self.return_from(read.end_offset);
+        let covered = Offset::ZERO..read.end_offset;
+        self.settle_outside(&[covered], Settlement::Unsent);
+        self.settle_outside(&read.held, Settlement::Accept);
         Ok(read.bytes)
     }
 
-    fn return_from(&mut self, offset: Offset) {
-        let mut unsent = Vec::new();
-        self.runs.retain_mut(|run| {
-            let MessageRun { first, count } = run.messages;
-            let before = offset.get().saturating_sub(first.0);
-            let kept = u32::try_from(before).map_or(count, |before| before.min(count));
-            if kept < count {
-                unsent.push(LeaseRun {
-                    messages: MessageRun {
-                        first: MessageId(first.0 + u64::from(kept)),
-                        count: count - kept,
-                    },
-                    claim: LeaseClaim::Serial(run.serial),
-                });
+    /// Keeps the records in the ascending, disjoint ranges, and settles the others.
+    fn settle_outside(&mut self, kept: &[Range<Offset>], settlement: Settlement) {
+        let mut others = Vec::new();
+        for run in mem::take(&mut self.runs) {
+            let (Range { mut start, end }, claim) = (offsets(&run), LeaseClaim::Serial(run.serial));
+            while start < end {
+                let next = kept.get(kept.partition_point(|range| range.end <= start));
+                let (is_kept, until) = match next {
+                    Some(next) if next.start <= start => (true, next.end.min(end)),
+                    Some(next) => (false, next.start.min(end)),
+                    None => (false, end),
+                };
+                let messages = MessageRun {
+                    first: MessageId(start.get()),
+                    count: until.since(start) as u32,
+                };
+                match is_kept {
+                    true => self.runs.push(HandedRun { messages, ..run }),
+                    false => others.push(LeaseRun { messages, claim }),
+                }
+                start = until;
             }
-            run.messages.count = kept;
-            kept > 0
-        });
-        if !unsent.is_empty() {
+        }
+        if !others.is_empty() {
             let SharePartition { queue, partition } = &self.from;
-            drop((self.service).settle_runs(queue, *partition, unsent, Settlement::Unsent));
+            drop((self.service).settle_runs(queue, *partition, others, settlement));
         }
     }
 }
 
 impl Drop for AcquiredBatches {
     fn drop(&mut self) {
-        self.return_from(Offset::ZERO);
+        self.settle_outside(&[], Settlement::Unsent);
     }
 }
 
@@ -191,13 +208,15 @@ impl QueueService {
                 .min(self.broker.settings().fetch_bytes_max),
             0,
         );
+        let configs = self.topology(|it| it.share_group_configs(request.group.as_str()));
+        let isolation = share_group_isolation(&configs);
         for outcome in &mut partitions {
             let Ok(Some(acquired)) = outcome else {
                 continue;
             };
-            let read = acquired.read(bytes_max.saturating_sub(bytes), bytes == 0);
+            let read = acquired.read(isolation, bytes_max.saturating_sub(bytes), bytes == 0);
             match read.await {
-                // Retention overtook the lease. The next take starts at the log start.
+                // No offset had a record, or retention overtook the lease. The next take starts further on.
                 Ok(0) | Err(FetchError::BelowLogStart { .. }) => *outcome = Ok(None),
                 Ok(more) => bytes += more,
                 Err(error) => *outcome = Err(AcquireError::Read(error)),

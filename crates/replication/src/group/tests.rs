@@ -135,7 +135,7 @@ async fn what_was_to_be_proposed_in_an_earlier_term_is_refused_and_not_written()
         };
         let proposal = Proposal::Batch {
             batch,
-            expected: None,
+            conditions: crate::AppendConditions::default(),
             space: space.unwrap(),
         };
         group.write(expected, proposal, proposer).await;

@@ -65,7 +65,7 @@ impl FollowerSpace {
 
 /// The log does not store priorities, so this is the highest that such entries usually have.
 fn priority_of(shared: &GroupShared, entries: &[Batch]) -> SpacePriority {
-    let is_command = |batch: &Batch| batch.header().is_internal();
+    let is_command = |batch: &Batch| batch.header().is_control();
     let is_small = |batch: &Batch| batch.total_bytes() <= SMALL_ENTRY_BYTES;
     let is_busy = || shared.commands().is_busy.load(Ordering::Relaxed);
     match entries.iter().all(is_command) {

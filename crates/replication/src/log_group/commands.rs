@@ -69,7 +69,7 @@ impl LogGroup {
         if let Some(batch) = batch {
             before.push(Proposal::Batch {
                 batch,
-                expected: None,
+                conditions: crate::AppendConditions::default(),
                 space: log.reserve_as(priority, batch_bytes)?,
             });
         }

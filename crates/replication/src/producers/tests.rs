@@ -136,14 +136,14 @@ fn the_silent_are_forgotten_by_where_they_stand_in_the_log_and_by_number() {
     assert!(!producers.any_below(Offset::new(10)));
     assert!(producers.any_below(Offset::new(11)));
     producers.expire(Offset::new(20));
-    assert_eq!(producers.0.keys().copied().collect::<Vec<_>>(), [2]);
+    assert_eq!(producers.tracked.keys().copied().collect::<Vec<_>>(), [2]);
     let mut forgotten = 0;
     for id in 0..PRODUCERS_MAX as u64 + 1 {
         forgotten += producers.record(&batch(100 + id, 0, 0, 1, 1000 + id));
     }
     assert_eq!(forgotten, PRODUCERS_MAX / 10);
-    assert!(producers.0.len() <= PRODUCERS_MAX);
-    assert!(!producers.0.contains_key(&2));
+    assert!(producers.tracked.len() <= PRODUCERS_MAX);
+    assert!(!producers.tracked.contains_key(&2));
 }
 
 #[test]

@@ -94,6 +94,7 @@ impl DecidedEntries {
             drop(promised);
             on_durable(outcome);
         });
+        let has_marker = batches.iter().any(|batch| batch.header().is_marker());
         let appended = match new_segment_at(shared, &batches) {
             Some(at) => {
                 let (log, rest) = (&shared.log, batches.split_off(at));
@@ -105,7 +106,10 @@ impl DecidedEntries {
                 log.append_in_new_segment(base, rest, on_durable)
             }
             // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
-            None if changes_members => shared.log.append_synced(first, batches, on_durable),
+            // So are markers: their coordinator sends them no second time.
+            None if changes_members || has_marker => {
+                shared.log.append_synced(first, batches, on_durable)
+            }
             None if is_transient => shared.log.append_unsynced(first, batches, on_durable),
             None => shared.log.append(first, batches, on_durable),
         };

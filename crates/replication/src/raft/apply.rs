@@ -4,17 +4,18 @@ use std::io;
 use std::sync::{Arc, LazyLock};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use model::Offset;
-use model::batch::BatchHeader;
 use model::batch::control::{self, ControlKind};
+use model::batch::{BatchHeader, TransactionMarker};
 use segment_log::REPAIR_ADVICE;
 
 use super::checkpoint::AppliedPosition;
+use super::entry::marker_in;
 use super::machine::Machine;
 use super::payload::Whole;
 use super::proposal::{ApplyResult, LogStartChange, Proposal, Stored};
 use super::types::{Payload, RaftLogEntry, StoredMembership};
 use crate::answer::{self, ProduceOutcome};
+use crate::status::GroupEnds;
 
 /// A checkpoint's bytes. An attached machine is encoded at the first access, which must be on a blocking thread.
 pub(crate) type FrozenState = Arc<LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>>;
@@ -67,7 +68,10 @@ impl Applied {
                 ApplyResult::Nothing
             }
             Payload::Normal(Proposal::Stored(Stored::Header(header))) => {
-                self.batch(header, evicted)?
+                self.batch(header, None, evicted)?
+            }
+            Payload::Normal(Proposal::Stored(Stored::Marker(batch))) => {
+                self.batch(batch.header(), Some(marker_in(batch)?), evicted)?
             }
             Payload::Normal(Proposal::Stored(Stored::Internal(kind, payload))) => {
                 self.internal(*kind, payload)?
@@ -81,7 +85,8 @@ impl Applied {
                     let (kind, payload) = control::decode(batch).map_err(io::Error::other)?;
                     self.internal(kind, &payload)?
                 } else {
-                    self.batch(batch.header(), evicted)?
+                    // A whole entry is validated.
+                    self.batch(batch.header(), TransactionMarker::decode(batch), evicted)?
                 }
             }
             Payload::Normal(unstored) => {
@@ -93,11 +98,16 @@ impl Applied {
         Ok(answer)
     }
 
-    fn batch(&mut self, header: &BatchHeader, evicted: &mut usize) -> io::Result<ApplyResult> {
+    fn batch(
+        &mut self,
+        header: &BatchHeader,
+        marker: Option<TransactionMarker>,
+        evicted: &mut usize,
+    ) -> io::Result<ApplyResult> {
         let unstamped = || io::Error::other("a stored batch has no term");
         let term = header.term().ok_or_else(unstamped)?;
         self.position.high_watermark = header.end_offset();
-        *evicted += self.machine.batch(header);
+        *evicted += self.machine.batch(header, marker);
         Ok(ApplyResult::Produced(ProduceOutcome::Appended {
             base_offset: header.base_offset(),
             records: u32::try_from(header.end_offset().since(header.base_offset()))
@@ -157,8 +167,15 @@ impl Applied {
         Ok(())
     }
 
-    /// The log start and the high watermark.
-    pub(crate) fn readable(&self) -> (Offset, Offset) {
-        (self.machine.first_offset(), self.position.high_watermark)
+    pub(crate) fn readable(&self) -> GroupEnds {
+        let (log_start, high_watermark) =
+            (self.machine.first_offset(), self.position.high_watermark);
+        let producers = self.machine.producers();
+        let last_stable = producers.map_or(high_watermark, |it| it.last_stable(high_watermark));
+        GroupEnds {
+            log_start,
+            last_stable: last_stable.max(log_start),
+            high_watermark,
+        }
     }
 }

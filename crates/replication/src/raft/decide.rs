@@ -10,10 +10,10 @@ use model::{Offset, Term, Timestamp};
 use segment_log::planted::{self, Bug};
 use segment_log::{HeaderAt, SpaceReservation};
 
-use super::entry::internal_batch;
+use super::entry::{control_batch, marker_in};
 use super::membership;
 use super::payload::Whole;
-use super::proposal::{LogStartChange, Proposal};
+use super::proposal::{AppendConditions, LogStartChange, Proposal};
 use super::types::Payload;
 use crate::answer::{self, ProduceRefusal};
 use crate::producers::{Producers, Verdict};
@@ -51,14 +51,29 @@ pub(crate) fn decide(
         }
         Payload::Normal(Proposal::Batch {
             mut batch,
-            expected,
+            conditions,
             space: promised,
         }) => {
             space = Some(promised);
-            match judge(tail, &batch, expected, position) {
+            match judge(tail, &batch, conditions, position) {
                 Verdict::Append => {
                     batch.stamp(position.offset, position.term);
                     tail.record(batch.header());
+                    batch
+                }
+                verdict => internal(ControlKind::Answer, &answer::encode(&verdict)),
+            }
+        }
+        Payload::Normal(Proposal::Marker {
+            mut marker,
+            space: promised,
+        }) => {
+            space = Some(promised);
+            match tail.judge_marker(&mut marker) {
+                Verdict::Append => {
+                    let mut batch = marker.encode(now());
+                    batch.stamp(position.offset, position.term);
+                    tail.record_marker(&marker, position.offset);
                     batch
                 }
                 verdict => internal(ControlKind::Answer, &answer::encode(&verdict)),
@@ -88,17 +103,18 @@ pub(crate) fn decide(
     Ok(PreparedEntry { batch, space })
 }
 
-/// A duplicate is reported as such, regardless of `expected`.
+/// A duplicate is reported as such, regardless of the conditions.
 fn judge(
     tail: &Producers,
     batch: &Batch,
-    expected: Option<Offset>,
+    conditions: AppendConditions,
     position: EntryPosition,
 ) -> Verdict {
     if planted::has(Bug::AppendDuplicates) {
         return Verdict::Append;
     }
-    match (tail.judge(batch.header()), expected) {
+    let verdict = tail.judge_in(batch.header(), conditions.transaction);
+    match (verdict, conditions.offset) {
         (Verdict::Append, Some(expected)) if expected != position.offset => {
             Verdict::Refuse(ProduceRefusal::LogMovedOn {
                 expected,
@@ -111,7 +127,7 @@ fn judge(
 
 /// Updates `tail` with an entry that is already in the log.
 pub(crate) fn record(tail: &mut Producers, at: &HeaderAt) -> io::Result<()> {
-    match internal_batch(at)? {
+    match control_batch(at)? {
         Some(batch) => record_batch(tail, &batch),
         None => {
             tail.record(&at.header);
@@ -121,6 +137,10 @@ pub(crate) fn record(tail: &mut Producers, at: &HeaderAt) -> io::Result<()> {
 }
 
 fn record_batch(tail: &mut Producers, batch: &Batch) -> io::Result<()> {
+    if batch.header().is_marker() {
+        tail.record_marker(&marker_in(batch)?, batch.header().base_offset());
+        return Ok(());
+    }
     if !batch.header().is_internal() {
         tail.record(batch.header());
         return Ok(());

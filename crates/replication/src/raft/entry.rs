@@ -5,7 +5,7 @@ use std::io;
 use bytes::BytesMut;
 use model::LogIndex;
 use model::batch::control::{self, ControlKind};
-use model::batch::{Batch, BatchHeader};
+use model::batch::{Batch, BatchHeader, TransactionMarker};
 use openraft::entry::RaftPayload;
 use segment_log::HeaderAt;
 
@@ -14,22 +14,22 @@ use super::payload::Whole;
 use super::proposal::{Proposal, Stored};
 use super::types::{Payload, RaftLogEntry, RaftLogId, to_raft};
 
-/// An entry of which the header was read, and the payload if it is an internal one.
+/// An entry of which the header was read, and the payload if it is a control batch.
 ///
 /// # Errors
 /// An internal entry of a kind, or with a payload, that this version does not know.
 pub(crate) fn from_header(at: HeaderAt) -> io::Result<RaftLogEntry> {
-    let payload = match internal_batch(&at)? {
+    let payload = match control_batch(&at)? {
         None => Payload::Normal(Proposal::Stored(Stored::Header(at.header))),
-        Some(batch) => internal(&batch)?,
+        Some(batch) => control_payload(&batch)?,
     };
     entry(at.index, &at.header, payload)
 }
 
 /// Like [`from_header`], of a batch in memory.
 pub(crate) fn to_apply(index: LogIndex, batch: &Batch) -> io::Result<RaftLogEntry> {
-    let payload = match batch.header().is_internal() {
-        true => internal(batch)?,
+    let payload = match batch.header().is_control() {
+        true => control_payload(batch)?,
         false => Payload::Normal(Proposal::Stored(Stored::Header(*batch.header()))),
     };
     entry(index, batch.header(), payload)
@@ -38,15 +38,15 @@ pub(crate) fn to_apply(index: LogIndex, batch: &Batch) -> io::Result<RaftLogEntr
 /// Like [`from_header`], with the entry's body.
 pub(crate) fn from_batch(index: LogIndex, batch: Batch) -> io::Result<RaftLogEntry> {
     let header = *batch.header();
-    let members = match header.is_internal() {
-        true => internal(&batch)?.get_membership(),
+    let members = match header.is_control() {
+        true => control_payload(&batch)?.get_membership(),
         false => None,
     };
     entry(index, &header, Payload::Whole(Whole { batch, members }))
 }
 
-/// The internal entry that was read with its header; `None` of a record batch.
-pub(crate) fn internal_batch(at: &HeaderAt) -> io::Result<Option<Batch>> {
+/// The internal entry or marker that was read with its header; `None` of a record batch.
+pub(crate) fn control_batch(at: &HeaderAt) -> io::Result<Option<Batch>> {
     let Some(payload) = &at.payload else {
         return Ok(None);
     };
@@ -59,7 +59,7 @@ pub(crate) fn internal_batch(at: &HeaderAt) -> io::Result<Option<Batch>> {
 
 /// The entry's id, if it is a membership change.
 pub(crate) fn change_of_members(at: &HeaderAt) -> io::Result<Option<RaftLogId>> {
-    let Some(batch) = internal_batch(at)? else {
+    let Some(batch) = control_batch(at)?.filter(|it| it.header().is_internal()) else {
         return Ok(None);
     };
     let (kind, _) = control::decode(&batch).map_err(io::Error::other)?;
@@ -67,7 +67,17 @@ pub(crate) fn change_of_members(at: &HeaderAt) -> io::Result<Option<RaftLogId>> 
     changes.then(|| log_id(at.index, &at.header)).transpose()
 }
 
-fn internal(batch: &Batch) -> io::Result<Payload> {
+pub(crate) fn marker_in(batch: &Batch) -> io::Result<TransactionMarker> {
+    TransactionMarker::decode(batch).ok_or_else(|| io::Error::other("malformed transaction marker"))
+}
+
+fn control_payload(batch: &Batch) -> io::Result<Payload> {
+    if batch.header().is_marker() {
+        marker_in(batch)?;
+        return Ok(Payload::Normal(Proposal::Stored(Stored::Marker(
+            batch.clone(),
+        ))));
+    }
     let (kind, payload) = control::decode(batch).map_err(io::Error::other)?;
     Ok(match kind {
         ControlKind::Blank => Payload::Blank,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use model::batch::BatchHeader;
+use model::batch::{BatchHeader, TransactionMarker};
 use model::{Offset, SpaceDebt};
 use parking_lot::RwLock;
 
@@ -14,6 +14,9 @@ use crate::state_group::StateMachine;
 
 /// Precedes the state of an attached machine.
 const ATTACHED: u8 = 1;
+
+/// Begins the section with the producers' transactions.
+const TRANSACTIONS: u8 = 1;
 
 /// The part of a group's state that differs between the kinds.
 pub(crate) enum Machine {
@@ -58,18 +61,27 @@ impl Machine {
         self.attached().map(AttachedMachine::debt)
     }
 
-    /// A batch of records was committed. Returns how many producers that evicted.
-    pub(crate) fn batch(&mut self, header: &BatchHeader) -> usize {
+    /// A batch of records or a marker was committed. Returns how many producers that evicted.
+    pub(crate) fn batch(
+        &mut self,
+        header: &BatchHeader,
+        marker: Option<TransactionMarker>,
+    ) -> usize {
         let Self::Partition {
             state, attached, ..
         } = self
         else {
             return 0;
         };
+        let evicted = match marker {
+            Some(marker) => state.producers.record_marker(&marker, header.base_offset()),
+            None => state.producers.record(header),
+        };
         if let Some(attached) = attached {
-            attached.batch(header);
+            let end = state.producers.last_stable(header.end_offset());
+            attached.batch(header, header.base_offset().min(end)..end);
         }
-        state.producers.record(header)
+        evicted
     }
 
     /// A log start was committed, with the high watermark there; returns the log start now in force.
@@ -96,7 +108,9 @@ impl Machine {
     ) -> Result<Bytes, String> {
         match self {
             Self::Partition {
-                factory, attached, ..
+                state,
+                factory,
+                attached,
             } => {
                 let attached = match attached {
                     Some(attached) => attached,
@@ -104,7 +118,9 @@ impl Machine {
                 };
                 match command {
                     [] => Ok(Bytes::new()),
-                    command => attached.command(command, high_watermark),
+                    command => {
+                        attached.command(command, state.producers.last_stable(high_watermark))
+                    }
                 }
             }
             Self::Commands(machine) => machine.apply(command),
@@ -112,10 +128,10 @@ impl Machine {
     }
 
     /// The producers as of the last committed entry.
-    pub(crate) fn producers(&self) -> Producers {
+    pub(crate) fn producers(&self) -> Option<&Producers> {
         match self {
-            Self::Partition { state, .. } => state.producers.clone(),
-            Self::Commands(_) => Producers::default(),
+            Self::Partition { state, .. } => Some(&state.producers),
+            Self::Commands(_) => None,
         }
     }
 
@@ -192,9 +208,9 @@ impl Machine {
     }
 }
 
-/// A partition: `u64 log start`, then the producers, then the manifest of settled segments: `u32 count`, 0 until there
-/// are any. What was written before there was a manifest ends where it would begin. With an attached machine, `u8 1`
-/// and that machine's bytes follow, which older versions refuse.
+/// A partition: `u64 log start`, then the producers, then `u32 count` sections, each a `u8 kind` and its bytes. The oldest
+/// form ends before the count. With an attached machine, `u8 1` and that machine's bytes follow. Older versions refuse
+/// what they do not know.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PartitionMachine {
     log_start: Offset,
@@ -205,7 +221,12 @@ impl PartitionMachine {
     fn encode(&self, bytes: &mut BytesMut) {
         bytes.put_u64(self.log_start.get());
         self.producers.encode(bytes);
-        bytes.put_u32(0);
+        let has_transactions = self.producers.has_transactions();
+        bytes.put_u32(has_transactions.into());
+        if has_transactions {
+            bytes.put_u8(TRANSACTIONS);
+            self.producers.encode_transactions(bytes);
+        }
     }
 
     /// Also returns the bytes of the attached machine, if there is one.
@@ -216,11 +237,24 @@ impl PartitionMachine {
                 producers: Producers::decode(bytes)?,
             })
         };
-        let restored = decode(&mut bytes).ok_or("malformed producer state")?;
+        let malformed = "malformed producer state";
+        let mut restored = decode(&mut bytes).ok_or(malformed)?;
         match bytes {
-            [] | [0, 0, 0, 0] => Ok((restored, None)),
-            [0, 0, 0, 0, ATTACHED, attached @ ..] => Ok((restored, Some(attached))),
-            _ => Err("it has settled segments, which this version cannot read".to_owned()),
+            [] => {}
+            [0, 0, 0, 0, rest @ ..] => bytes = rest,
+            [0, 0, 0, 1, TRANSACTIONS, rest @ ..] => {
+                bytes = rest;
+                restored
+                    .producers
+                    .decode_transactions(&mut bytes)
+                    .ok_or(malformed)?;
+            }
+            _ => return Err("it has sections that this version cannot read".to_owned()),
+        }
+        match bytes {
+            [] => Ok((restored, None)),
+            [ATTACHED, attached @ ..] => Ok((restored, Some(attached))),
+            _ => Err(malformed.to_owned()),
         }
     }
 }
@@ -261,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_reads_back_with_and_without_a_manifest_and_no_cut_of_it_panics() {
+    fn a_partition_reads_back_with_and_without_a_count_of_sections_and_no_cut_of_it_panics() {
         let partition = PartitionMachine {
             log_start: Offset::new(7),
             producers: Producers::default(),
@@ -279,7 +313,7 @@ mod tests {
         let refused = Machine::partition().restore(&with_machine).unwrap_err();
         assert!(refused.contains("no state machine"), "{refused}");
         bytes[15] = 1;
-        let settled = PartitionMachine::decode(&bytes).unwrap_err();
-        assert!(settled.contains("settled segments"), "{settled}");
+        let newer = PartitionMachine::decode(&bytes).unwrap_err();
+        assert!(newer.contains("sections"), "{newer}");
     }
 }

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use model::Offset;
 use model::batch::control::ControlKind;
-use model::batch::{Batch, BatchHeader};
+use model::batch::{Batch, BatchHeader, TransactionMarker};
+use model::{Offset, TransactionNumber};
 use peers::wakes::SMALL_BYTES_MAX;
 use segment_log::SpaceReservation;
 
@@ -18,9 +18,13 @@ pub(crate) enum Proposal {
     Batch {
         /// Validated.
         batch: Batch,
-        /// Refused, if its first record would get another offset.
-        expected: Option<Offset>,
+        conditions: AppendConditions,
         /// Its disk space, held until it is written.
+        space: SpaceReservation,
+    },
+    /// A transaction's marker. The log store completes it, or finds it a duplicate.
+    Marker {
+        marker: TransactionMarker,
         space: SpaceReservation,
     },
     /// A new log start.
@@ -34,6 +38,15 @@ pub(crate) enum Proposal {
     },
     /// Read back from a log without its body.
     Stored(Stored),
+}
+
+/// What a batch is checked against in log order. It is not stored.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct AppendConditions {
+    /// The batch is refused if its first record would get another offset.
+    pub offset: Option<Offset>,
+    /// The transaction that the batch may open, as its coordinator has named it.
+    pub transaction: Option<TransactionNumber>,
 }
 
 /// A change of the log start, as its entry holds it: `u64 offset, u64 offset`.
@@ -50,6 +63,8 @@ pub(crate) struct LogStartChange {
 pub(crate) enum Stored {
     /// A record batch's header.
     Header(BatchHeader),
+    /// A transaction marker's batch.
+    Marker(Batch),
     /// An internal entry's kind and payload.
     Internal(ControlKind, Bytes),
 }
@@ -94,6 +109,8 @@ impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Batch { batch, .. } => write!(f, "batch of {} bytes", batch.total_bytes()),
+            Self::Marker { marker, .. } => write!(f, "marker of producer {}", marker.producer.id),
+            Self::Stored(Stored::Marker(_)) => f.write_str("stored marker"),
             Self::LogStart(start) => write!(f, "log start {}", start.to),
             Self::Command { command, .. } => write!(f, "command of {} bytes", command.len()),
             Self::Stored(Stored::Header(header)) => write!(f, "stored at {}", header.base_offset()),

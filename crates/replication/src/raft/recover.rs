@@ -60,7 +60,11 @@ pub(crate) fn recover(
             .purged_below(snapshot.position.high_watermark);
     }
     // The checks above guarantee the other ordering invariants.
-    let (log_start, high_watermark) = applied.readable();
+    let crate::GroupEnds {
+        log_start,
+        high_watermark,
+        ..
+    } = applied.readable();
     if log_start > high_watermark {
         return Err(contents(format!(
             "its log start {log_start} lies above its high watermark {high_watermark}"

@@ -149,7 +149,7 @@ impl GroupShared {
         pace: Arc<CatchUpLimiter>,
         newcomer: Newcomer,
     ) -> Result<Self, PersistFailure> {
-        let (log_start, high_watermark) = applied.readable();
+        let ends = applied.readable();
         let term = applied.position.last.map_or(0, |last| *last.leader_id);
         let mut committed = votes.votes.committed(&votes.key)?;
         if !planted::has(Bug::TrustCommitted) {
@@ -188,10 +188,7 @@ impl GroupShared {
             pace,
             moves_in_term: Arc::new(AtomicU64::new(u64::MAX)),
             waiting: Arc::default(),
-            ends: watch::Sender::new(GroupEnds {
-                log_start,
-                high_watermark,
-            }),
+            ends: watch::Sender::new(ends),
             watches: ChangeWatches::default(),
             term: AtomicU64::new(term),
             term_moved: Notify::new(),
@@ -209,7 +206,7 @@ impl GroupShared {
         let (mut tail, from, behind) = {
             let applied = self.applied.read();
             let position = &applied.position;
-            let producers = applied.machine.producers();
+            let producers = applied.machine.producers().cloned().unwrap_or_default();
             (producers, position.next(), position.high_watermark)
         };
         if planted::has(Bug::ForgetProducersOfTheTail) {
@@ -242,7 +239,7 @@ impl GroupShared {
 
     /// Publishes the applied state. Internal entries do not notify the watchers of `ends`.
     pub(crate) fn publish(&self) {
-        let ((log_start, high_watermark), last, debt) = {
+        let (now, last, debt) = {
             let applied = self.applied.read();
             (
                 applied.readable(),
@@ -251,10 +248,6 @@ impl GroupShared {
             )
         };
         self.record_debt(debt);
-        let now = GroupEnds {
-            log_start,
-            high_watermark,
-        };
         let (mut trimmed, mut has_moved) = (false, false);
         self.ends.send_if_modified(|ends| {
             trimmed = ends.log_start != now.log_start;

@@ -27,7 +27,7 @@ pub(crate) struct Claims {
 }
 
 impl AttachedMachine for Claims {
-    fn batch(&mut self, header: &BatchHeader) {
+    fn batch(&mut self, header: &BatchHeader, _stable: std::ops::Range<Offset>) {
         self.unclaimed = header.crc().into();
     }
 

@@ -215,9 +215,8 @@ impl Stage {
 struct StrictEngine(QueueEngine);
 
 impl AttachedMachine for StrictEngine {
-    fn batch(&mut self, header: &BatchHeader) {
-        self.0
-            .batch(header.crc(), header.base_offset()..header.end_offset());
+    fn batch(&mut self, header: &BatchHeader, stable: std::ops::Range<Offset>) {
+        self.0.batch(header.crc(), stable);
     }
 
     fn command(&mut self, command: &[u8], high_watermark: Offset) -> Result<Bytes, String> {

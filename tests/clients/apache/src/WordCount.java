@@ -8,7 +8,7 @@ import org.apache.kafka.streams.kstream.Materialized;
 
 /**
  * Counts the values of the topic `words` into the topic `counts` with Kafka Streams, until a line comes on standard input.
- * The arguments are the broker's address and the directory for local state.
+ * The arguments are the broker's address, the directory for local state and the processing guarantee.
  */
 public final class WordCount {
     public static void main(String[] arguments) throws Exception {
@@ -16,6 +16,7 @@ public final class WordCount {
         settings.put("application.id", "word-count");
         settings.put("bootstrap.servers", arguments[0]);
         settings.put("state.dir", arguments[1]);
+        settings.put("processing.guarantee", arguments[2]);
         settings.put("commit.interval.ms", "200");
         settings.put("default.key.serde", Serdes.StringSerde.class);
         settings.put("default.value.serde", Serdes.StringSerde.class);

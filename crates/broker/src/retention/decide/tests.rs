@@ -267,3 +267,14 @@ fn what_is_decided_is_safe_and_final() {
         assert_eq!(decide(&log, &config, facts).log_start, decision.log_start);
     }
 }
+
+#[test]
+fn a_segment_of_markers_whose_index_was_rebuilt_does_not_stop_retention() {
+    let markers = SegmentInfo {
+        max_timestamp: None,
+        last_append: None,
+        ..segment(0, 1, 0)
+    };
+    let log = [markers, segment(1, 1, 0)];
+    assert_eq!(decide(&log, &one_hour(), at(9 * HOUR, 20)), starts_at(20));
+}

@@ -105,6 +105,7 @@ async fn a_leader_that_is_cut_off_tells_no_offset() {
     let early = OffsetAt::Timestamp(Timestamp::from_millis(0));
     let all = [OffsetAt::Earliest, OffsetAt::Latest, early];
     let query = |at| OffsetQuery {
+        isolation: model::Isolation::default(),
         topic: name("t"),
         partition: partition(0),
         at,

@@ -41,6 +41,8 @@ impl DumpRow {
                 |_| "unknown".to_owned(),
                 |(kind, _)| format!("{kind:?}").to_lowercase(),
             )
+        } else if let Some(marker) = model::batch::TransactionMarker::decode(&dumped.batch) {
+            format!("{:?}", marker.outcome).to_lowercase()
         } else {
             "records".to_owned()
         };

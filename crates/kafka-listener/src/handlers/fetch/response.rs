@@ -2,7 +2,7 @@
 
 use broker::FetchedPartition;
 use kafka_wire::messages::fetch::{
-    FetchResponse, FetchTopic, FetchableTopicResponse, PartitionData,
+    AbortedTransaction, FetchResponse, FetchTopic, FetchableTopicResponse, PartitionData,
 };
 use kafka_wire::{ChunkedBytes, ErrorCode};
 use model::BrokerId;
@@ -89,12 +89,15 @@ impl<'a> FetchResponseParts<'a> {
 }
 
 fn data(partition_index: i32, read: FetchedPartition) -> PartitionData {
-    let high_watermark = numbers::wire_offset(read.high_watermark);
+    let aborted = read.aborted.iter().map(|range| AbortedTransaction {
+        producer_id: numbers::wire_producer(range.producer),
+        first_offset: numbers::wire_offset(range.first_offset),
+    });
     PartitionData {
         partition_index,
-        high_watermark,
-        // There are no transactions yet.
-        last_stable_offset: high_watermark,
+        high_watermark: numbers::wire_offset(read.high_watermark),
+        last_stable_offset: numbers::wire_offset(read.last_stable),
+        aborted_transactions: Some(aborted.collect()),
         log_start_offset: numbers::wire_offset(read.log_start),
         preferred_read_replica: numbers::wire_broker(read.nearer),
         records: Some(ChunkedBytes(read.batches)),

@@ -51,8 +51,8 @@ struct SessionPartition {
     /// Without its partitions.
     topic: Arc<FetchTopic>,
     asked: FetchPartition,
-    /// The log start and the high watermark that the client has.
-    sent: Option<(Offset, Offset)>,
+    /// The log start, last stable offset and high watermark that the client knows.
+    sent: Option<[Offset; 3]>,
 }
 
 impl FetchSession {
@@ -214,7 +214,7 @@ impl FetchSession {
             let ends = outcome
                 .as_ref()
                 .ok()
-                .map(|it| (it.log_start, it.high_watermark));
+                .map(|it| [it.log_start, it.last_stable, it.high_watermark]);
             let are_known = mem::replace(&mut one.sent, ends) == ends;
             match &outcome {
                 Ok(read) if read.bytes == 0 && are_known && read.nearer.is_none() => continue,

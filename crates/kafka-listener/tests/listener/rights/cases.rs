@@ -10,6 +10,7 @@ use kafka_wire::messages::describe_cluster::DescribeClusterRequest;
 use kafka_wire::messages::init_producer_id::InitProducerIdRequest;
 use kafka_wire::messages::list_config_resources::ListConfigResourcesRequest;
 use kafka_wire::messages::list_groups::ListGroupsRequest;
+use kafka_wire::messages::list_transactions::ListTransactionsRequest;
 use kafka_wire::messages::sasl_authenticate::SaslAuthenticateRequest;
 use kafka_wire::messages::sasl_handshake::SaslHandshakeRequest;
 use kafka_wire::{Api, ApiRequest};
@@ -49,12 +50,12 @@ pub(super) fn cases() -> Vec<Case> {
         ),
         case(Names::metadata_by_id, &[(Describe, Topic)]).since(10),
         case(Names::delete_topics_by_id, &[(Delete, Topic)]).since(6),
-        // Older versions get the same code when the broker says that it has no transactions.
+        case(Names::init_transactions, &[(Write, TransactionalId)]),
         case(
             |names| names.find_coordinator(1),
             &[(Describe, TransactionalId)],
         )
-        .since(4),
+        .since(1),
         case(
             |names| names.describe_configs(BROKER_CONFIGS),
             &[(DescribeConfigs, Cluster)],
@@ -99,6 +100,14 @@ fn of_api(api: Api) -> Case {
         Api::DescribeCluster => case(|_| DescribeClusterRequest::default(), &[]),
         Api::Produce => case(Names::produce, &[(Write, Topic)]),
         Api::InitProducerId => case(|_| InitProducerIdRequest::default(), &[(Write, Topic)]).sign(" error_code: 31,"),
+        Api::AddPartitionsToTxn => case(Names::add_partitions, &[(Write, TransactionalId), (Write, Topic)]),
+        Api::AddOffsetsToTxn => case(Names::add_offsets, &[(Write, TransactionalId), (Read, Group)]),
+        Api::TxnOffsetCommit => case(Names::txn_offset_commit, &[(Write, TransactionalId), (Read, Group), (Read, Topic)]),
+        Api::EndTxn => case(Names::end_txn, &[(Write, TransactionalId)]),
+        Api::WriteTxnMarkers => case(Names::write_markers, &[(Alter, Cluster)]),
+        Api::DescribeProducers => case(Names::describe_producers, &[(Read, Topic)]),
+        Api::DescribeTransactions => case(Names::describe_transactions, &[(Describe, TransactionalId)]),
+        Api::ListTransactions => case(|_| ListTransactionsRequest::default(), &[(Describe, TransactionalId)]).sign(" transaction_states: []"),
         Api::Fetch => case(Names::fetch, &[(Read, Topic)]),
         Api::ListOffsets => case(Names::list_offsets, &[(Describe, Topic)]),
         Api::OffsetForLeaderEpoch => case(Names::offset_for_leader_epoch, &[(Describe, Topic)]),

@@ -4,6 +4,7 @@ mod cluster;
 mod groups;
 mod share_groups;
 mod topics;
+mod transactions;
 
 /// Kinds of resources with configs.
 pub(super) const TOPIC_CONFIGS: i8 = 2;

@@ -1,6 +1,7 @@
 //! Windows and streams: queues over a topic's records.
 
-use broker_fixture::{PATIENCE, START, batch, name, numbered, start};
+use broker_fixture::{PATIENCE, START, TransactionalProducer, batch, name, numbered, start};
+use model::TransactionOutcome::{Abort, Commit};
 use model::batch::{Batch, BatchBuilder, Codec};
 use queue_service::{DeathReason, QueueError, StreamStart};
 use segment_log::disk::SimulatedDisk;
@@ -31,6 +32,88 @@ async fn a_window_delivers_produced_and_published_records_and_leaves_them_in_the
     assert!(queue.consume(3000).await == sent);
     assert_eq!(queue.consume(1).await, ["after0"]);
     assert!(node.values("t").await[..3000] == sent);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn windows_and_streams_deliver_only_committed_records() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let stream = TestQueue::declare(&node.queues, "s", &[("x-queue-type", "stream".into())]).await;
+    let topic = stream.queue.topic().unwrap().0.as_str();
+    let arguments = [
+        ("x-strandline-topic", topic.into()),
+        ("x-strandline-dead-letters", "keep".into()),
+    ];
+    let window = TestQueue::declare(&node.queues, "q", &arguments).await;
+    let brokers = [&node.broker];
+    let mut producer = TransactionalProducer::start(&brokers, "payer").await;
+    producer.send(&brokers, topic, &["aborted"; 20]).await;
+    node.produce(topic, batch(&["plain"])).await.unwrap();
+    assert_eq!(window.counts().await.ready, 0);
+    producer.end(&brokers, Abort).await;
+    producer.send(&brokers, topic, &["committed"]).await;
+    producer.end(&brokers, Commit).await;
+    assert_eq!(window.consume(2).await, ["plain", "committed"]);
+    assert_eq!(window.counts().await.dead, 0);
+    let mut cursor = node
+        .queues
+        .read_stream(&stream.queue, StreamStart::First)
+        .await
+        .unwrap();
+    for expected in ["plain", "committed"] {
+        let records = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
+        assert_eq!(text(&records.unwrap()[0].1), expected);
+    }
+    let mut cursor = node
+        .queues
+        .read_stream(&stream.queue, StreamStart::Last)
+        .await
+        .unwrap();
+    let last = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
+    assert_eq!(text(&last.unwrap()[0].1), "committed");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn aborted_records_whose_leases_end_unread_are_no_dead_letters() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let arguments = [
+        ("x-strandline-topic", "t".into()),
+        ("x-strandline-dead-letters", "keep".into()),
+        ("x-strandline-attempts", super::number(1)),
+    ];
+    let window = TestQueue::declare(&node.queues, "q", &arguments).await;
+    node.produce("t", batch(&["plain"])).await.unwrap();
+    let brokers = [&node.broker];
+    let mut producer = TransactionalProducer::start(&brokers, "payer").await;
+    producer.send(&brokers, "t", &["aborted"]).await;
+    producer.end(&brokers, Abort).await;
+    window.reaches((3, 0, 0)).await;
+    let terms = queue_service::ConsumerTerms {
+        limit: 3,
+        priority: 0,
+        is_exclusive: false,
+        is_pulling: false,
+        lease: super::SHORT_LEASE,
+    };
+    let mut stalled = node
+        .queues
+        .subscribe_queue(&window.queue, terms)
+        .await
+        .unwrap();
+    stalled.next(1, 1).await.unwrap();
+    window.reaches((0, 0, 3)).await;
+    let dead = node
+        .queues
+        .dead_letters(&window.queue, None, 10, 1 << 20)
+        .await;
+    assert_eq!(
+        Vec::from_iter(dead.unwrap().iter().map(|it| text(&it.record))),
+        ["plain"]
+    );
+    window.reaches((0, 0, 1)).await;
+    drop(stalled);
     node.stop().await;
 }
 

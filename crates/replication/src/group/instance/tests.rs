@@ -48,7 +48,7 @@ async fn a_successor_waits_for_space_where_the_disk_is_full() {
     disk.set_capacity(0);
     let proposal = Proposal::Batch {
         batch,
-        expected: None,
+        conditions: crate::AppendConditions::default(),
         space: space.unwrap(),
     };
     propose(&group, proposal).await;

@@ -110,7 +110,7 @@ impl Store {
                     log_id: id(term, index),
                     payload: Payload::Normal(Proposal::Batch {
                         batch,
-                        expected: None,
+                        conditions: crate::AppendConditions::default(),
                         space,
                     }),
                 }

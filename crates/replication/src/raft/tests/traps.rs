@@ -219,7 +219,10 @@ async fn a_snapshot_from_before_what_is_applied_is_refused() {
     let refused = store.shared.install_snapshot(older).unwrap_err();
     assert!(refused.to_string().contains("before"), "{refused}");
     assert_eq!(store.machine.applied_state().await.unwrap(), applied);
-    assert_eq!(store.shared.applied.read().readable().1.get(), 6);
+    assert_eq!(
+        store.shared.applied.read().readable().high_watermark.get(),
+        6
+    );
 }
 
 #[tokio::test]

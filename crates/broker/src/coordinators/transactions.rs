@@ -1,0 +1,135 @@
+//! What the coordinators that this broker leads do for transactions. `transaction-service` has the rest.
+
+use std::collections::BTreeSet;
+
+use boxed::boxed;
+use groups::{
+    CommitPendingOffsets, EndPendingOffsets, FetchStableOffsets, GroupsMachine, TransactionAction,
+    TransactionError, TransactionGrant, TransactionRecord, TransactionRequest,
+};
+use model::{ProducerId, TransactionNumber, TransactionalId};
+use tokio::sync::Notify;
+
+use super::coordinator::confirm;
+use super::{COORDINATORS, coordinator_number};
+use crate::{
+    Broker, ChangeError, CommitError, CommittedOffset, FetchOffsets, GroupError, NamedPartition,
+};
+
+/// A moment by the coordinators' own count, which no clock can skew.
+#[derive(Clone, Copy, Debug)]
+pub struct NextTransactions([TransactionNumber; COORDINATORS.len()]);
+
+impl NextTransactions {
+    /// The id's transactions with a lower number had begun by then.
+    pub fn of(&self, id: &TransactionalId) -> TransactionNumber {
+        self.0[coordinator_number(id.coordinator_key())]
+    }
+}
+
+impl Broker {
+    /// This moment, as far as the local replicas have applied.
+    pub fn next_transactions(&self) -> NextTransactions {
+        NextTransactions(self.coordinators.0.each_ref().map(
+            |coordinator| match coordinator.group() {
+                Some(group) => group.read(|it| it.0.next_transaction()),
+                None => TransactionNumber(0),
+            },
+        ))
+    }
+
+    /// Decides an action, if this broker coordinates the id. The cluster must have the format of transactions.
+    #[boxed]
+    pub async fn decide_transaction(
+        &self,
+        id: &TransactionalId,
+        action: TransactionAction,
+        spare: Option<ProducerId>,
+    ) -> Result<TransactionGrant, TransactionError> {
+        let request = TransactionRequest::new(id.clone(), action, spare);
+        self.call_coordinator(request)
+            .await
+            .map_err(|error| match error {
+                GroupError::Unavailable { reason, .. } => {
+                    TransactionError::Unavailable(id.clone(), reason.to_string())
+                }
+                _ => TransactionError::NotCoordinator(id.clone()),
+            })?
+    }
+
+    /// Adds offsets to a transaction: one result for each, or `None` if it has ended.
+    #[boxed]
+    pub async fn commit_pending_offsets(
+        &self,
+        request: CommitPendingOffsets,
+    ) -> Result<Option<Vec<Result<(), CommitError>>>, GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// Commits or drops a transaction's offsets.
+    #[boxed]
+    pub async fn end_pending_offsets(&self, request: EndPendingOffsets) -> Result<(), GroupError> {
+        self.call_coordinator(request).await
+    }
+
+    /// Like [`Broker::committed_offsets`], and also names all of the group's partitions with pending offsets.
+    #[boxed]
+    pub async fn stable_offsets(
+        &self,
+        request: FetchOffsets,
+    ) -> Result<(Vec<CommittedOffset>, BTreeSet<NamedPartition>), GroupError> {
+        self.call_coordinator(FetchStableOffsets(request)).await
+    }
+
+    /// An id's record, confirmed by a quorum.
+    #[boxed]
+    pub async fn describe_transaction(
+        &self,
+        id: &TransactionalId,
+    ) -> Result<Option<TransactionRecord>, TransactionError> {
+        match self.coordinators.of(id.coordinator_key()).group() {
+            Some(group) if group.serves() && confirm(self, group).await.is_ok() => {
+                Ok(group.read(|it| it.0.transactions().get(id).cloned()))
+            }
+            _ => Err(TransactionError::NotCoordinator(id.clone())),
+        }
+    }
+
+    /// The ids that this broker coordinates. Fails while any coordinator is unknown: no broker would list its ids.
+    #[boxed]
+    pub async fn list_transactions(
+        &self,
+    ) -> Result<Vec<(TransactionalId, TransactionRecord)>, ChangeError> {
+        let (mut all, here) = (Vec::new(), self.settings.identity.broker);
+        let unknown = || ChangeError::NotLeader { leader: None };
+        for (coordinator, leader) in self.coordinators.iter().zip(self.coordinators()) {
+            if leader.ok_or_else(unknown)? == here {
+                let group = coordinator
+                    .group()
+                    .filter(|it| it.serves())
+                    .ok_or_else(unknown)?;
+                confirm(self, group).await?;
+                all.extend(group.read(|it| it.0.transactions().clone()));
+            }
+        }
+        Ok(all)
+    }
+
+    /// Visits the coordinators that this broker leads, if its metadata has all topics that they know of.
+    pub fn visit_led_coordinators(&self, visit: &mut dyn FnMut(&GroupsMachine)) {
+        let metadata = self.metadata.applied_index().get();
+        let groups = self.coordinators.iter().filter_map(|it| it.group());
+        for group in groups.filter(|group| group.serves()) {
+            group.read(|machine| {
+                if machine.0.metadata_index() <= metadata {
+                    visit(&machine.0);
+                }
+            });
+        }
+    }
+
+    /// Wakes one task after each round of a coordinator that has markers to send.
+    pub fn markers_due(&self) -> &Notify {
+        &self.markers_due
+    }
+}

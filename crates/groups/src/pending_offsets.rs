@@ -1,0 +1,238 @@
+//! Offsets that are committed within a transaction. They are pending until the group gets its marker.
+//!
+//! A group follows the same rule as a partition: it remembers the number of each producer's last transaction, and
+//! refuses offsets that come after their marker.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use model::{GroupName, ProducerId, Timestamp, TransactionNumber, TransactionOutcome};
+use serde::{Deserialize, Serialize};
+
+use crate::round::CoordinatorRound;
+use crate::state::{CoordinatorChange, CoordinatorState};
+use crate::{
+    CommitError, CommitOffsets, CommittedOffset, CoordinatorRequest, DecisionContext, FetchOffsets,
+    GroupError, NamedPartition, OffsetAndMetadata, PartitionId,
+};
+
+/// The most time from asking for a transaction's number to its [`CommitPendingOffsets`]. The caller must give up then.
+pub const PENDING_COMMIT_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// How long a marker is remembered. No offsets can follow it by that much.
+const ENDED_RETENTION: Duration = Duration::from_secs(2 * 60);
+
+pub(crate) type GroupAndProducer = (GroupName, ProducerId);
+
+/// `None` deletes the committed offset.
+pub(crate) type OffsetUpdates = BTreeMap<PartitionId, Option<OffsetAndMetadata>>;
+
+/// The same, each with the state version at which it was sent.
+type SentOffsets = BTreeMap<PartitionId, (u64, Option<OffsetAndMetadata>)>;
+
+fn keys_of(group: &GroupName) -> RangeInclusive<GroupAndProducer> {
+    let key = |id| (group.clone(), ProducerId::new(id));
+    key(0)..=key(u64::MAX)
+}
+
+/// A producer's last transaction in a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PendingOffsets {
+    number: TransactionNumber,
+    /// When its marker came.
+    ended: Option<Timestamp>,
+    offsets: SentOffsets,
+}
+
+impl PendingOffsets {
+    pub(crate) fn bytes(&self) -> u64 {
+        self.offsets
+            .values()
+            .map(|(_, it)| OffsetAndMetadata::bytes_of(it.as_ref()))
+            .sum()
+    }
+}
+
+impl CoordinatorState {
+    pub(crate) fn put_pending(&mut self, key: GroupAndProducer, new: Option<PendingOffsets>) {
+        self.pending_bytes += new.as_ref().map_or(0, PendingOffsets::bytes);
+        let old = match new {
+            Some(new) => self.pending.insert(key, new),
+            None => self.pending.remove(&key),
+        };
+        self.pending_bytes -= old.map_or(0, |old| old.bytes());
+    }
+
+    /// The partitions for which a group has offsets pending.
+    pub(crate) fn unstable(&self, group: &GroupName) -> impl Iterator<Item = &PartitionId> {
+        self.pending
+            .range(keys_of(group))
+            .flat_map(|(_, it)| it.offsets.keys())
+    }
+}
+
+impl CoordinatorRound<'_> {
+    /// What a transaction has pending; `None` if it has ended.
+    fn pending_of(&self, key: &GroupAndProducer, number: TransactionNumber) -> Option<SentOffsets> {
+        match self.last_pending(key).filter(|last| last.number >= number) {
+            Some(last) => {
+                (last.number == number && last.ended.is_none()).then(|| last.offsets.clone())
+            }
+            None => Some(SentOffsets::new()),
+        }
+    }
+
+    fn put_pending(&mut self, key: GroupAndProducer, new: Option<PendingOffsets>) {
+        let bytes = new.as_ref().map_or(0, PendingOffsets::bytes) as usize;
+        self.add_bytes(bytes + key.0.as_str().len() + size_of::<CoordinatorChange>());
+        self.pending.insert(key, new);
+    }
+
+    fn last_pending(&self, key: &GroupAndProducer) -> Option<&PendingOffsets> {
+        let stored = || self.state.pending.get(key);
+        self.pending.get(key).map_or_else(stored, Option::as_ref)
+    }
+
+    /// Drops a group's pending offsets, by partition and the version at which they were sent. Markers follow their
+    /// transaction's response, and must not undo what was committed or deleted since.
+    pub(crate) fn supersede_pending(
+        &mut self,
+        group: &GroupName,
+        is_old: &dyn Fn(&PartitionId, u64) -> bool,
+    ) {
+        let stored = self.state.pending.range(keys_of(group)).map(|(key, _)| key);
+        let keys = stored.chain(self.pending.range(keys_of(group)).map(|(key, _)| key));
+        let affected = keys.filter_map(|key| {
+            let last = self.last_pending(key)?;
+            last.offsets
+                .iter()
+                .any(|(of, (sent, _))| is_old(of, *sent))
+                .then(|| (key.clone(), last.clone()))
+        });
+        for (key, mut last) in BTreeMap::from_iter(affected) {
+            last.offsets.retain(|of, (sent, _)| !is_old(of, *sent));
+            self.put_pending(key, Some(last));
+        }
+    }
+
+    /// Forgets old markers. Must precede the round's requests.
+    pub(crate) fn expire_ended_offsets(&mut self) {
+        for (key, last) in &self.state.pending {
+            if !self.is_full()
+                && last
+                    .ended
+                    .is_some_and(|at| at.plus(ENDED_RETENTION) <= self.time)
+            {
+                self.put_pending(key.clone(), None);
+            }
+        }
+    }
+}
+
+/// Adds offsets to a transaction that has the group as a participant.
+#[allow(missing_docs)]
+#[derive(Clone, Debug)]
+pub struct CommitPendingOffsets {
+    /// Without a member it is accepted even if the group has members, as in Kafka.
+    pub commit: CommitOffsets,
+    pub producer: ProducerId,
+    pub number: TransactionNumber,
+}
+
+impl CoordinatorRequest for CommitPendingOffsets {
+    /// In the order of the offsets; `None` if the transaction has ended.
+    type Answer = Option<Vec<Result<(), CommitError>>>;
+
+    fn group(&self) -> &GroupName {
+        &self.commit.group
+    }
+
+    fn decide(
+        &mut self,
+        context: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<Self::Answer, GroupError>> {
+        let (round, number) = (&mut *context.round, self.number);
+        let key = (self.group().clone(), self.producer);
+        let Some(mut offsets) = round.pending_of(&key, number) else {
+            return Some(Ok(None));
+        };
+        let (mut updates, version) = (OffsetUpdates::new(), round.state.version);
+        let results = self.commit.collect(round, &mut updates, true);
+        if !updates.is_empty() {
+            offsets.extend(updates.into_iter().map(|(of, new)| (of, (version, new))));
+            round.put_pending(
+                key,
+                Some(PendingOffsets {
+                    number,
+                    ended: None,
+                    offsets,
+                }),
+            );
+        }
+        Some(results.map(Some))
+    }
+}
+
+/// A group's marker: commits or drops a transaction's offsets.
+#[allow(missing_docs)]
+#[derive(Clone, Debug)]
+pub struct EndPendingOffsets {
+    pub group: GroupName,
+    pub producer: ProducerId,
+    pub number: TransactionNumber,
+    pub outcome: TransactionOutcome,
+}
+
+impl CoordinatorRequest for EndPendingOffsets {
+    type Answer = ();
+
+    fn group(&self) -> &GroupName {
+        &self.group
+    }
+
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
+        let (round, number) = (&mut *context.round, self.number);
+        let key = (self.group.clone(), self.producer);
+        if let Some(offsets) = round.pending_of(&key, number) {
+            if self.outcome == TransactionOutcome::Commit {
+                round.supersede_pending(&self.group, &|of, sent| {
+                    offsets.get(of).is_some_and(|(own, _)| sent < *own)
+                });
+                let updates = offsets.into_iter().map(|(of, (_, new))| (of, new));
+                round.update_offsets(&self.group, updates.collect());
+            }
+            let ended = PendingOffsets {
+                number,
+                ended: Some(round.time),
+                offsets: SentOffsets::new(),
+            };
+            round.put_pending(key, Some(ended));
+        }
+        Some(Ok(()))
+    }
+}
+
+/// Like [`FetchOffsets`], and also names all partitions whose offsets a transaction may still change.
+#[derive(Clone, Debug)]
+pub struct FetchStableOffsets(pub FetchOffsets);
+
+impl CoordinatorRequest for FetchStableOffsets {
+    type Answer = (Vec<CommittedOffset>, BTreeSet<NamedPartition>);
+    const IS_READ: bool = true;
+
+    fn group(&self) -> &GroupName {
+        &self.0.group
+    }
+
+    fn decide(
+        &mut self,
+        context: &mut DecisionContext<'_, '_>,
+    ) -> Option<Result<Self::Answer, GroupError>> {
+        let unstable = context.round.state.unstable(&self.0.group);
+        let unstable = unstable
+            .filter_map(|of| context.round.named_partition(of))
+            .collect();
+        Some(self.0.decide(context)?.map(|offsets| (offsets, unstable)))
+    }
+}

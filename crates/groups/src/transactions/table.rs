@@ -1,0 +1,83 @@
+//! The replicated records of a coordinator's transactional ids, and the indexes that follow from them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::sync::Arc;
+
+use model::{Timestamp, TransactionNumber, TransactionalId};
+
+use super::{Participant, TransactionPhase, TransactionRecord};
+use crate::GroupsMachine;
+
+type IdsByTime = BTreeSet<(Timestamp, TransactionalId)>;
+
+/// Each id is in one of the three indexes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TransactionTable {
+    pub(crate) records: BTreeMap<TransactionalId, TransactionRecord>,
+    /// By deadline. That follows from the stored start, so elections do not postpone it.
+    pub(crate) ongoing: IdsByTime,
+    ending: IdsByTime,
+    pub(super) unused: IdsByTime,
+    pub(super) participant_bytes: usize,
+}
+
+impl TransactionTable {
+    /// Stores or deletes a record. One that continues a transaction lists only its new participants.
+    pub(crate) fn put(&mut self, id: TransactionalId, mut new: Option<TransactionRecord>) {
+        let bytes = |record: &TransactionRecord| {
+            record
+                .participants
+                .iter()
+                .map(Participant::bytes)
+                .sum::<usize>()
+        };
+        self.participant_bytes += new.as_ref().map_or(0, bytes);
+        if let Some(old) = self.records.remove(&id) {
+            let (index, time) = self.index_of(&old);
+            index.remove(&(time, id.clone()));
+            match new.as_mut().filter(|new| new.continues(&old)) {
+                Some(new) => {
+                    let added = mem::replace(&mut new.participants, old.participants);
+                    Arc::make_mut(&mut new.participants).extend(added.iter().cloned());
+                }
+                None => self.participant_bytes -= bytes(&old),
+            }
+        }
+        if let Some(new) = new {
+            let (index, time) = self.index_of(&new);
+            index.insert((time, id.clone()));
+            self.records.insert(id, new);
+        }
+    }
+
+    fn index_of(&mut self, record: &TransactionRecord) -> (&mut IdsByTime, Timestamp) {
+        match record.phase {
+            TransactionPhase::Ongoing => (&mut self.ongoing, record.since.plus(record.timeout)),
+            TransactionPhase::Ending(..) => (&mut self.ending, record.since),
+            TransactionPhase::Empty | TransactionPhase::Ended(_) => {
+                (&mut self.unused, record.since)
+            }
+        }
+    }
+}
+
+impl GroupsMachine {
+    /// Every transaction that has begun has a lower number.
+    pub fn next_transaction(&self) -> TransactionNumber {
+        TransactionNumber(self.groups().version)
+    }
+
+    /// Every transactional id.
+    pub fn transactions(&self) -> &BTreeMap<TransactionalId, TransactionRecord> {
+        &self.groups().transactions.records
+    }
+
+    /// The transactions whose markers are due, oldest first.
+    pub fn ending_transactions(
+        &self,
+    ) -> impl Iterator<Item = (&TransactionalId, &TransactionRecord)> {
+        let ending = self.groups().transactions.ending.iter();
+        ending.filter_map(|(_, id)| self.transactions().get_key_value(id))
+    }
+}

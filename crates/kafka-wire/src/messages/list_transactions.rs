@@ -1,0 +1,24 @@
+//! Lists the transactional ids that a broker coordinates.
+
+use crate::message::messages;
+
+messages! {
+    struct ListTransactionsRequest {
+        state_filters: Vec<String>,
+        producer_id_filters: Vec<i64>,
+        duration_filter: i64 [1..] = -1,
+    }
+
+    struct ListTransactionsResponse {
+        throttle_time_ms: i32,
+        error_code: i16,
+        unknown_state_filters: Vec<String>,
+        transaction_states: Vec<ListedTransaction>,
+    }
+
+    struct ListedTransaction {
+        transactional_id: String,
+        producer_id: i64,
+        transaction_state: String,
+    }
+}

@@ -1,0 +1,60 @@
+//! Writes transaction markers, and reads the committed state of producers.
+
+use boxed::boxed;
+use model::batch::TransactionMarker;
+use model::{ProducerId, SpacePriority};
+use tokio::sync::oneshot;
+
+use super::LogGroup;
+use crate::error::ProposeError;
+use crate::group::unanswered;
+use crate::producers::{ProducerOverview, Producers};
+use crate::raft::proposal::Proposal;
+use crate::raft::responder::{Proposer, WriteOutcome};
+
+impl LogGroup {
+    /// Returns once the marker, or an earlier copy of it, is on a quorum's disks.
+    #[boxed]
+    pub async fn write_marker(&self, marker: TransactionMarker) -> Result<(), ProposeError> {
+        // Without this, a log that is slower than the caller's timeout would never be seen to succeed.
+        let ended = self.producer(marker.producer.id).and_then(|it| it.ended);
+        if marker.number.is_some() && marker.number <= ended {
+            return Ok(());
+        }
+        let size = TransactionMarker::BYTES as u64;
+        let (term, bytes) = self.group.admit(size).await?;
+        let space = self.log().reserve_as(SpacePriority::Consuming, size)?;
+        let (answer, answered) = oneshot::channel();
+        let proposer = Proposer::Caller { answer, bytes };
+        self.group
+            .write(term, Proposal::Marker { marker, space }, proposer)
+            .await;
+        match answered.await.map_err(unanswered)? {
+            WriteOutcome::Applied(_) => Ok(()),
+            WriteOutcome::NotLeader(leader) => Err(ProposeError::NotLeader { leader }),
+            WriteOutcome::NoQuorum => Err(ProposeError::NoQuorum),
+            WriteOutcome::Unknown => Err(ProposeError::Unknown),
+        }
+    }
+
+    /// A producer as of the last applied entry.
+    pub fn producer(&self, id: ProducerId) -> Option<ProducerOverview> {
+        self.group
+            .shared
+            .applied
+            .read()
+            .machine
+            .producers()?
+            .overview(id)
+    }
+
+    /// All producers as of the last applied entry, by id.
+    pub fn producers(&self) -> Vec<ProducerOverview> {
+        let applied = self.group.shared.applied.read();
+        applied
+            .machine
+            .producers()
+            .map(Producers::overviews)
+            .unwrap_or_default()
+    }
+}

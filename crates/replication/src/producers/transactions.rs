@@ -1,0 +1,156 @@
+//! The transactions of a partition's producers.
+//!
+//! A batch opens one only with the number that its coordinator has named. The coordinator names it once this partition's
+//! membership is committed, so a marker with that number will come. If the marker is first, the batch is refused;
+//! otherwise the marker ends it. So no transaction hangs, however long a batch or a marker is delayed.
+
+use bytes::{Buf, BufMut, BytesMut};
+use model::batch::{BatchHeader, TransactionMarker};
+use model::{Offset, ProducerId, ProducerIdAndEpoch, TransactionNumber};
+
+use super::{PRODUCERS_MAX, Producers, TrackedProducer, Verdict};
+use crate::answer::ProduceRefusal;
+
+/// Their producers cannot be evicted.
+pub(crate) const OPEN_TRANSACTIONS_MAX: usize = PRODUCERS_MAX / 2;
+
+/// What a partition knows of a producer.
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProducerOverview {
+    pub producer: ProducerIdAndEpoch,
+    /// `None` if it has written no record in this epoch.
+    pub last_sequence: Option<i32>,
+    /// The base offset of its last batch or marker.
+    pub last_offset: Offset,
+    /// The first offset of its open transaction.
+    pub open_from: Option<Offset>,
+    /// Its last transaction with a marker here.
+    pub ended: Option<TransactionNumber>,
+}
+
+impl Producers {
+    /// Like [`Producers::judge`], and checks the batch against its producer's transaction.
+    pub(crate) fn judge_in(
+        &self,
+        header: &BatchHeader,
+        number: Option<TransactionNumber>,
+    ) -> Verdict {
+        let verdict = self.judge(header);
+        let is_unaffected = self.open.is_empty() && !header.is_transactional();
+        if is_unaffected || verdict != Verdict::Append {
+            return verdict;
+        }
+        let Some(stamp) = header.producer() else {
+            return verdict;
+        };
+        let (producer, known) = (stamp.id, self.tracked.get(&stamp.id.get()));
+        let open_in = known.and_then(|it| it.open_from.map(|_| it.epoch));
+        let is_current = number > known.and_then(|it| it.ended);
+        Verdict::Refuse(match open_in {
+            Some(epoch) if epoch != stamp.epoch || !header.is_transactional() => {
+                ProduceRefusal::TransactionOpen { producer }
+            }
+            Some(_) if is_current || number.is_none() => return verdict,
+            None if !header.is_transactional() => return verdict,
+            None if is_current && self.open.len() < OPEN_TRANSACTIONS_MAX => return verdict,
+            None if is_current => ProduceRefusal::TooManyTransactions { producer },
+            _ => ProduceRefusal::TransactionEnded { producer },
+        })
+    }
+
+    /// Decides whether to append the marker, and sets its first offset.
+    pub(crate) fn judge_marker(&self, marker: &mut TransactionMarker) -> Verdict {
+        let known = self.overview(marker.producer.id);
+        marker.first_offset = known.and_then(|it| it.open_from);
+        let is_new = match marker.number {
+            Some(_) => marker.number > known.and_then(|it| it.ended),
+            None => {
+                known.is_some_and(|it| it.open_from.is_some() && it.producer == marker.producer)
+            }
+        };
+        match is_new {
+            true => Verdict::Append,
+            false => Verdict::Duplicate {
+                base_offset: known.map_or(Offset::ZERO, |it| it.last_offset),
+            },
+        }
+    }
+
+    /// Records a marker that is in the log at `offset`. Returns the number of evicted producers.
+    pub(crate) fn record_marker(&mut self, marker: &TransactionMarker, offset: Offset) -> usize {
+        let producer = self.tracked.entry(marker.producer.id.get()).or_default();
+        producer.enter_epoch(producer.epoch.max(marker.producer.epoch));
+        producer.ended = producer.ended.max(marker.number);
+        producer.last_marker = Some(offset);
+        if let Some(first) = producer.open_from.take() {
+            self.open.remove(&first);
+        }
+        self.evict_idle()
+    }
+
+    /// The first offset of the oldest open transaction, or else the high watermark.
+    pub(crate) fn last_stable(&self, high_watermark: Offset) -> Offset {
+        self.open.first().copied().unwrap_or(high_watermark)
+    }
+
+    pub(crate) fn overview(&self, id: ProducerId) -> Option<ProducerOverview> {
+        let known = self.tracked.get(&id.get())?;
+        Some(ProducerOverview {
+            producer: ProducerIdAndEpoch {
+                id,
+                epoch: known.epoch,
+            },
+            last_sequence: known.batches.back().map(|last| last.last_sequence),
+            last_offset: known.last_offset(),
+            open_from: known.open_from,
+            ended: known.ended,
+        })
+    }
+
+    pub(crate) fn overviews(&self) -> Vec<ProducerOverview> {
+        let ids = self.tracked.keys().copied().map(ProducerId::new);
+        ids.filter_map(|id| self.overview(id)).collect()
+    }
+
+    pub(crate) fn has_transactions(&self) -> bool {
+        self.transactional().next().is_some()
+    }
+
+    fn transactional(&self) -> impl Iterator<Item = (&u64, &TrackedProducer)> {
+        self.tracked
+            .iter()
+            .filter(|(_, it)| it.open_from.or(it.last_marker).is_some())
+    }
+
+    /// `u32 producers, each: u64 id, i64 first open offset, i64 last ended number, i64 last marker's offset`; -1: none.
+    pub(crate) fn encode_transactions(&self, bytes: &mut BytesMut) {
+        bytes.put_u32(u32::try_from(self.transactional().count()).unwrap_or(u32::MAX));
+        for (id, producer) in self.transactional() {
+            bytes.put_u64(*id);
+            bytes.put_u64(producer.open_from.map_or(u64::MAX, Offset::get));
+            bytes.put_u64(producer.ended.map_or(u64::MAX, |number| number.0));
+            bytes.put_u64(producer.last_marker.map_or(u64::MAX, Offset::get));
+        }
+    }
+
+    /// Adds what [`Producers::encode_transactions`] wrote to the decoded producers.
+    pub(crate) fn decode_transactions(&mut self, bytes: &mut &[u8]) -> Option<()> {
+        for _ in 0..bytes.try_get_u32().ok()? {
+            let producer = self.tracked.get_mut(&bytes.try_get_u64().ok()?)?;
+            let mut optional = || Some(u64::try_from(bytes.try_get_i64().ok()?).ok());
+            producer.open_from = optional()?.map(Offset::new);
+            producer.ended = optional()?.map(TransactionNumber);
+            producer.last_marker = optional()?.map(Offset::new);
+        }
+        self.open = self
+            .tracked
+            .values()
+            .filter_map(|it| it.open_from)
+            .collect();
+        Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,176 @@
+use model::batch::{BatchBuilder, Codec, ProducerStamp};
+use model::{Term, Timestamp, TransactionOutcome};
+
+use super::*;
+
+const PRODUCER: ProducerId = ProducerId::new(1);
+const ENDED: Verdict = Verdict::Refuse(ProduceRefusal::TransactionEnded { producer: PRODUCER });
+const OPEN: Verdict = Verdict::Refuse(ProduceRefusal::TransactionOpen { producer: PRODUCER });
+
+#[derive(Default)]
+struct Partition {
+    producers: Producers,
+    end: Offset,
+}
+
+/// A producer's id, epoch and sequence.
+type Stamp = (u64, i16, i32);
+
+impl Partition {
+    fn offer(
+        &mut self,
+        (id, epoch, base_sequence): Stamp,
+        is_plain: bool,
+        number: Option<u64>,
+    ) -> Verdict {
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.push(Timestamp::default(), None, None, &[]);
+        let mut batch = builder.build().unwrap();
+        let stamp = ProducerStamp {
+            id: ProducerId::new(id),
+            epoch,
+            base_sequence,
+        };
+        match is_plain {
+            true => batch.set_producer(stamp),
+            false => batch.set_transactional_producer(stamp),
+        }
+        batch.stamp(self.end, Term::ZERO);
+        let verdict = self
+            .producers
+            .judge_in(batch.header(), number.map(TransactionNumber));
+        if verdict == Verdict::Append {
+            self.producers.record(batch.header());
+            self.end = self.end.next();
+        }
+        verdict
+    }
+
+    fn write(&mut self, stamp: Stamp, number: Option<u64>) -> Verdict {
+        self.offer(stamp, false, number)
+    }
+
+    /// Whether the marker is appended.
+    fn mark(&mut self, id: u64, epoch: i16, number: Option<u64>) -> bool {
+        let mut marker = TransactionMarker {
+            producer: ProducerIdAndEpoch {
+                id: ProducerId::new(id),
+                epoch,
+            },
+            outcome: TransactionOutcome::Abort,
+            number: number.map(TransactionNumber),
+            first_offset: None,
+        };
+        let is_new = self.producers.judge_marker(&mut marker) == Verdict::Append;
+        if is_new {
+            self.producers.record_marker(&marker, self.end);
+            self.end = self.end.next();
+        }
+        is_new
+    }
+
+    fn last_stable(&self) -> u64 {
+        self.producers.last_stable(self.end).get()
+    }
+}
+
+#[test]
+fn the_oldest_open_transaction_holds_the_last_stable_offset() {
+    let mut partition = Partition::default();
+    partition.write((1, 0, 0), Some(5));
+    partition.write((2, 0, 0), Some(5));
+    assert_eq!(partition.write((1, 0, 1), None), Verdict::Append);
+    assert_eq!(partition.last_stable(), 0);
+    partition.mark(1, 0, Some(5));
+    assert_eq!(partition.last_stable(), 1);
+    partition.mark(2, 0, Some(5));
+    assert_eq!(partition.last_stable(), 5);
+}
+
+#[test]
+fn a_batch_that_its_marker_has_overtaken_opens_nothing_and_joins_no_later_transaction() {
+    let mut partition = Partition::default();
+    assert_eq!(partition.write((1, 0, 0), None), ENDED);
+    assert!(partition.mark(1, 0, Some(5)));
+    assert_eq!(partition.write((1, 0, 0), Some(5)), ENDED);
+    assert_eq!(partition.write((1, 0, 0), Some(6)), Verdict::Append);
+    assert_eq!(partition.write((1, 0, 1), Some(5)), ENDED);
+}
+
+#[test]
+fn a_repeated_marker_does_not_end_the_next_transaction() {
+    let mut partition = Partition::default();
+    partition.mark(1, 0, Some(5));
+    partition.write((1, 0, 0), Some(6));
+    assert!(!partition.mark(1, 0, Some(5)));
+    assert_eq!(partition.last_stable(), 1);
+}
+
+#[test]
+fn an_open_transaction_excludes_plain_batches_and_other_epochs_and_its_marker_fences() {
+    let mut partition = Partition::default();
+    partition.write((1, 0, 0), Some(5));
+    assert_eq!(partition.offer((1, 0, 1), true, None), OPEN);
+    assert_eq!(partition.write((1, 1, 0), Some(6)), OPEN);
+    partition.mark(1, 1, Some(5));
+    let late = partition.write((1, 0, 1), None);
+    assert!(matches!(
+        late,
+        Verdict::Refuse(ProduceRefusal::Fenced { .. })
+    ));
+    assert_eq!(partition.write((1, 1, 0), Some(6)), Verdict::Append);
+}
+
+#[test]
+fn an_operators_marker_needs_an_open_transaction_of_its_epoch() {
+    let mut partition = Partition::default();
+    assert!(!partition.mark(1, 0, None));
+    partition.write((1, 0, 0), Some(5));
+    assert!(!partition.mark(1, 1, None));
+    assert!(partition.mark(1, 0, None));
+    assert_eq!(partition.last_stable(), 2);
+}
+
+#[test]
+fn open_transactions_are_limited_and_neither_evicted_nor_expired() {
+    let mut partition = Partition::default();
+    let limit = OPEN_TRANSACTIONS_MAX as u64;
+    for id in 0..limit {
+        assert_eq!(partition.write((id, 0, 0), Some(1)), Verdict::Append);
+    }
+    let refusal = ProduceRefusal::TooManyTransactions {
+        producer: ProducerId::new(limit),
+    };
+    assert_eq!(
+        partition.write((limit, 0, 0), Some(1)),
+        Verdict::Refuse(refusal)
+    );
+    for id in limit..3 * limit {
+        partition.mark(id, 0, Some(1));
+    }
+    assert!(partition.producers.tracked.len() <= PRODUCERS_MAX);
+    partition.producers.expire(partition.end);
+    assert!(partition.producers.tracked.keys().copied().eq(0..limit));
+    assert!(!partition.producers.any_below(partition.end));
+}
+
+#[test]
+fn golden_bytes_read_back_and_no_cut_of_them_does() {
+    let mut partition = Partition::default();
+    partition.mark(1, 0, Some(5));
+    partition.write((2, 0, 0), Some(6));
+    partition.offer((3, 0, 0), true, None);
+    let (mut plain, mut bytes) = (BytesMut::new(), BytesMut::new());
+    partition.producers.encode(&mut plain);
+    partition.producers.encode_transactions(&mut bytes);
+    let numbers = [1, -1, 5, 0, 2, 1, -1, -1].map(i64::to_be_bytes).concat();
+    assert_eq!(bytes, [&[0, 0, 0, 2][..], &numbers].concat());
+    let decode = |mut bytes: &[u8]| {
+        let mut producers = Producers::decode(&mut &plain[..])?;
+        producers
+            .decode_transactions(&mut bytes)
+            .map(|()| producers)
+    };
+    assert_eq!(decode(&bytes), Some(partition.producers));
+    assert!((0..bytes.len()).all(|cut| decode(&bytes[..cut]).is_none()));
+}

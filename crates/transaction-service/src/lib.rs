@@ -1,0 +1,35 @@
+//! Transactions, for every protocol: what passes between a coordinator and its participants.
+//!
+//! ```text
+//! producer ──init, add, end──▶ coordinator ──markers──▶ partitions and groups
+//!     └──────batches, offsets──────────────────────────▶ which first ask the coordinator for the transaction's number
+//! ```
+//! The service stores nothing. `groups` decides for the coordinators and groups, and `replication` for the partitions.
+
+mod actions;
+mod calls;
+mod markers;
+mod partitions;
+mod tickets;
+
+use std::sync::Arc;
+
+use broker::StartingBroker;
+
+pub use actions::{Enlistment, PendingCommitError, commit_offsets, coordinate};
+pub use groups::{
+    EndOrigin, Participant, PartitionId, TransactionAction, TransactionError, TransactionGrant,
+    TransactionPhase, TransactionRecord,
+};
+pub use partitions::{abort_in_partition, describe_producers, partition_id};
+pub use tickets::{BatchTicket, TicketRequest, TicketSession};
+
+/// Adds the service to a starting broker.
+pub fn register(starting: &mut StartingBroker) {
+    let broker = starting.broker().clone();
+    starting.add_peer_calls(
+        calls::FORMATS,
+        Arc::new(calls::TransactionPeerService::new(&broker)),
+    );
+    starting.add_task(Box::pin(markers::run(broker)));
+}
