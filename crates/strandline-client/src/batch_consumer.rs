@@ -231,6 +231,7 @@ impl BatchConsumer {
                 positions,
                 share,
                 self.client.rack.as_deref(),
+                self.client.isolation,
             );
             self.streams.insert(source, stream);
         }

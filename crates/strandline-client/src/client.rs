@@ -41,6 +41,7 @@ pub struct Client {
     settings: Arc<ClientSettings>,
     retried: watch::Sender<Option<CallError>>,
     pub(crate) rack: Option<Arc<str>>,
+    pub(crate) isolation: v1::IsolationLevel,
 }
 
 impl Client {
@@ -107,7 +108,17 @@ impl Client {
             settings,
             retried: watch::Sender::new(None),
             rack: None,
+            isolation: v1::IsolationLevel::ReadUncommitted,
         })
+    }
+
+    /// A handle whose consumers wait for open transactions and skip aborted ones. Its latest offsets are the last stable ones.
+    #[must_use]
+    pub fn read_committed(&self) -> Self {
+        Self {
+            isolation: v1::IsolationLevel::ReadCommitted,
+            ..self.clone()
+        }
     }
 
     /// A handle whose consumers read from a replica on a broker with this `--rack`, where one is in sync.

@@ -70,6 +70,9 @@ pub(crate) struct ConsumeArgs {
     /// Read from replicas in this rack, where one is in sync [default: from the leaders]
     #[arg(long, value_name = "NAME")]
     rack: Option<String>,
+    /// Wait for open transactions, and skip aborted ones
+    #[arg(long)]
+    read_committed: bool,
     /// Record format [default: value, or json with --json]
     #[arg(long, value_enum, ignore_case = true)]
     format: Option<RecordFormat>,
@@ -96,10 +99,14 @@ impl ConsumeArgs {
 }
 
 pub(crate) async fn run(args: ConsumeArgs, session: &CliSession) -> Result<(), CliError> {
+    let mut client = session
+        .client
+        .in_rack(args.rack.as_deref().unwrap_or_default());
+    if args.read_committed {
+        client = client.read_committed();
+    }
     let session = &CliSession {
-        client: session
-            .client
-            .in_rack(args.rack.as_deref().unwrap_or_default()),
+        client,
         profile: session.profile.clone(),
         format: session.format,
     };

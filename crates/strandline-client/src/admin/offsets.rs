@@ -87,7 +87,7 @@ impl Admin {
         });
         let request = v1::ListOffsetsRequest {
             queries: queries.collect(),
-            isolation: v1::IsolationLevel::ReadUncommitted.into(),
+            isolation: self.client.isolation.into(),
         };
         let answer = self
             .client

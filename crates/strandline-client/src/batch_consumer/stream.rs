@@ -45,6 +45,7 @@ impl SubscribeStream {
         positions: Vec<(TopicPartition, Offset)>,
         share: i64,
         rack: Option<&str>,
+        isolation: v1::IsolationLevel,
     ) -> Self {
         let share = share.max(1);
         let partitions = positions.iter().map(|(of, offset)| v1::FetchPartition {
@@ -57,7 +58,7 @@ impl SubscribeStream {
             partitions: partitions.collect(),
             credit_bytes: share,
             format: v1::RecordFormat::Encoded.into(),
-            isolation: v1::IsolationLevel::ReadUncommitted.into(),
+            isolation: isolation.into(),
             is_browsing: false,
             client_rack: rack.unwrap_or_default().to_owned(),
         };
