@@ -5,7 +5,6 @@ use boxed::boxed;
 use model::{BrokerId, GroupId, PartitionIndex, Term, TopicName};
 use replication::TermEnd;
 
-use crate::list_offsets::latest;
 use crate::partitions::LocalPartition;
 use crate::{At, Broker, ListOffsetsError};
 
@@ -84,7 +83,7 @@ impl Broker {
         let at = |error: ListOffsetsError| At::new(topic, partition, error);
         let located = self.locate(topic, partition).await;
         let local = located.map_err(|error| at(error.into()))?.partition;
-        let end = latest(&local).await.map_err(at)?;
+        let end = local.latest().await.map_err(|error| at(error.into()))?;
         // No record has term 0, but it is Kafka's first epoch, and Go clients commit it for "unknown". With its true end
         // they would detect a truncation and rewind to the log start.
         if epoch == Term::ZERO {

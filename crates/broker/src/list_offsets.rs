@@ -8,7 +8,6 @@ use std::sync::Arc;
 use boxed::boxed;
 use futures_util::future::join_all;
 use model::{Isolation, Offset, PartitionIndex, Term, Timestamp, TopicName};
-use replication::ReadIndexError;
 
 use crate::partitions::LocalPartition;
 use crate::{At, Broker, ListOffsetsError};
@@ -80,7 +79,7 @@ impl Broker {
         partition: Arc<LocalPartition>,
         &OffsetQuery { at, isolation, .. }: &OffsetQuery,
     ) -> Result<Option<FoundOffset>, ListOffsetsError> {
-        let latest = latest(&partition).await?;
+        let latest = partition.latest().await?;
         let latest = latest.min(partition.group.ends().end_for(isolation));
         let found = |offset| {
             Some(FoundOffset {
@@ -114,17 +113,5 @@ impl Broker {
                 })
             }
         }
-    }
-}
-
-/// The high watermark, confirmed by a quorum: no older than any that a leader reported before.
-pub(crate) async fn latest(partition: &LocalPartition) -> Result<Offset, ListOffsetsError> {
-    let status = partition.serving()?;
-    match partition.group.latest().await {
-        // The group has stopped, so no more records are written and this replica has them all.
-        Err(ReadIndexError::Stopped { .. }) if status.stopped.is_some() => {
-            Ok(status.high_watermark)
-        }
-        latest => Ok(latest.map_err(|error| partition.unconfirmed(error))?),
     }
 }

@@ -47,7 +47,7 @@ impl Participant {
     }
 }
 
-/// How far an id's last transaction has come.
+/// The state of an id's last transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TransactionPhase {
     /// Its producer has begun none.

@@ -53,7 +53,7 @@ use crate::status::GroupStatus;
 pub(crate) use dormant::{Dormant, DormantPeer};
 pub(crate) use instance::{Instance, InstanceState, Instances};
 pub(crate) use newcomer::{Newcomer, SettledReplicas, forget_newcomer, mark_newcomer};
-pub(crate) use propose::{COMMAND_ENTRY_BYTES, command_result};
+pub(crate) use propose::{COMMAND_ENTRY_BYTES, apply_result, command_result};
 
 /// How long a batch waits for a newly elected leader to serve.
 const TAKE_OVER_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -378,11 +378,6 @@ impl RaftGroup {
 /// Clamps the term to what a batch header can hold.
 fn term_of(leadership: &Leadership) -> Term {
     Term::new(leadership.term).unwrap_or(Term::MAX)
-}
-
-/// A dropped response channel means an unknown outcome.
-pub(crate) fn unanswered(_: oneshot::error::RecvError) -> ProposeError {
-    ProposeError::Unknown
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use boxed::boxed;
-use model::batch::Batch;
+use model::batch::{Batch, BatchHeader};
 use model::{Isolation, Offset, ReplicaId, SpacePriority, Term, Timestamp};
 use segment_log::planted::{self, Bug};
 use segment_log::{FetchedBatches, Log, ReadFromError, ReadLogError, SegmentInfo};
@@ -18,10 +18,10 @@ use tokio::sync::{oneshot, watch};
 use crate::answer::AnswerSink;
 use crate::byte_budget::ByteShare;
 use crate::error::{ProposeError, ReadIndexError};
-use crate::group::{RaftGroup, unanswered};
+use crate::group::{RaftGroup, apply_result};
 use crate::group_handle::GroupHandle;
 use crate::raft::proposal::{AppendConditions, ApplyResult, LogStartChange, Proposal};
-use crate::raft::responder::{Proposer, WriteOutcome};
+use crate::raft::responder::Proposer;
 use crate::status::GroupEnds;
 
 pub use commands::PendingCommand;
@@ -144,11 +144,9 @@ impl LogGroup {
         };
         let proposal = Proposal::LogStart(start);
         self.group.write(term, proposal, proposer).await;
-        match answered.await.map_err(unanswered)? {
-            WriteOutcome::Applied(ApplyResult::LogStart(now)) => Ok(now),
-            WriteOutcome::NotLeader(leader) => Err(ProposeError::NotLeader { leader }),
-            WriteOutcome::NoQuorum => Err(ProposeError::NoQuorum),
-            WriteOutcome::Applied(_) | WriteOutcome::Unknown => Err(ProposeError::Unknown),
+        match apply_result(answered.await)? {
+            ApplyResult::LogStart(now) => Ok(now),
+            _ => Err(ProposeError::Unknown),
         }
     }
 
@@ -253,6 +251,23 @@ impl LogGroup {
         Ok(read)
     }
 
+    /// Like [`LogGroup::read_as`], without markers and aborted batches. It may advance without returning any bytes.
+    pub fn read_records(
+        &self,
+        isolation: Isolation,
+        from: Offset,
+        max_bytes: usize,
+    ) -> Result<FetchedBatches, ReadFromError> {
+        let mut read = self.read_as(isolation, from, max_bytes)?;
+        read.retain_records();
+        Ok(read)
+    }
+
+    /// The header of the batch or marker that holds an offset, if it can be read. Blocks like [`LogGroup::read`].
+    pub fn header_at(&self, offset: Offset) -> Option<BatchHeader> {
+        BatchHeader::parse(self.read(offset, 1).ok()?.batches.first()?).ok()
+    }
+
     /// Like [`LogGroup::read_as`], for a caller that has the kernel send the bytes from the files. Succeeds only if it
     /// needs to read nothing but headers; see [`Log::read_to_send`]. Does not block.
     pub fn read_to_send(
@@ -295,8 +310,8 @@ impl LogGroup {
         // The log tracks its start per segment, so scan batches from the group's log start.
         let mut from = ends.log_start;
         loop {
-            let fetched = match self.read(from, SEARCH_BYTES) {
-                Ok(fetched) if fetched.bytes > 0 => fetched,
+            let fetched = match self.read_records(Isolation::ReadUncommitted, from, SEARCH_BYTES) {
+                Ok(fetched) if fetched.next_offset > from => fetched,
                 Ok(_) | Err(ReadFromError::AboveEnd { .. }) => return Ok(None),
                 Err(ReadFromError::BelowLogStart { log_start, .. }) => {
                     from = log_start;
@@ -307,7 +322,7 @@ impl LogGroup {
             for mut run in fetched.batches {
                 while let Ok(batch) = Batch::split_off(&mut run) {
                     let header = batch.header();
-                    if header.max_timestamp() >= wanted && !header.is_marker() {
+                    if header.max_timestamp() >= wanted {
                         return Ok(Some((header.base_offset(), header.max_timestamp())));
                     }
                 }

@@ -37,6 +37,9 @@ pub async fn coordinate(
     id: &TransactionalId,
     action: TransactionAction,
 ) -> Result<TransactionGrant, TransactionError> {
+    if !action.may_need_producer_id() {
+        return broker.decide_transaction(id, action, None).await;
+    }
     match broker.decide_transaction(id, action.clone(), None).await {
         Err(TransactionError::NeedsProducerId(_)) => {}
         answer => return answer,

@@ -26,7 +26,7 @@ pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) enum TransactionCall {
     /// Its reply is the result of [`coordinate`].
     Act(TransactionalId, TransactionAction),
-    /// Its reply is the list of the participants that now have the marker.
+    /// Its reply has a result for each participant, in the same order.
     Mark(TransactionDecision, Vec<Participant>),
 }
 

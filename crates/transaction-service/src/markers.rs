@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::Broker;
+use broker::{At, Broker, PartitionError};
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
@@ -26,6 +26,12 @@ const ATTEMPTS_BEFORE_WARNING: u64 = 25;
 
 /// Bounds a call's size, and the partitions that it wakes at once.
 const MARKERS_PER_CALL_MAX: usize = 2_000;
+
+/// Leaves time for the reply.
+const WRITE_TIMEOUT: Duration = Duration::from_millis(CALL_TIMEOUT.as_millis() as u64 / 2);
+
+/// The error is a reason for the log.
+type MarkerResult = Result<(), String>;
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct TransactionDecision {
@@ -79,13 +85,17 @@ async fn finish(
 ) -> TransactionalId {
     let (mut left, mut backoff) = (Arc::unwrap_or_clone(participants), BACKOFF_MIN);
     for attempt in 1.. {
-        send(broker, decision, &mut left).await;
-        let complete = TransactionAction::Complete(decision.number);
-        if left.is_empty() && broker.decide_transaction(&id, complete, None).await.is_ok() {
+        let ending = async {
+            send(broker, decision, &mut left).await?;
+            let complete = TransactionAction::Complete(decision.number);
+            let completed = broker.decide_transaction(&id, complete, None).await;
+            completed.map_err(|error| error.to_string())
+        };
+        let Err(reason) = ending.await else {
             break;
-        }
+        };
         if attempt == ATTEMPTS_BEFORE_WARNING {
-            tracing::warn!(transactional_id = %id, missing = left.len(), first = ?left.first(), "a transaction's markers are not all written, retrying");
+            tracing::warn!(transactional_id = %id, missing = left.len(), first = ?left.first(), %reason, "a transaction's markers are not all written, retrying");
         }
         sleep(backoff).await;
         backoff = BACKOFF_MAX.min(2 * backoff);
@@ -101,18 +111,21 @@ async fn finish(
     id
 }
 
-/// Calls the participants' leaders, and removes those that have their marker or are deleted.
-async fn send(broker: &Broker, decision: TransactionDecision, left: &mut BTreeSet<Participant>) {
+/// Calls the participants' leaders, and removes those that have their marker or are deleted. Fails with the reason of the
+/// first that is left.
+async fn send(
+    broker: &Broker,
+    decision: TransactionDecision,
+    left: &mut BTreeSet<Participant>,
+) -> MarkerResult {
     let mut by_leader = BTreeMap::<Option<BrokerId>, Vec<Participant>>::new();
     left.retain(|participant| {
         let leader = match participant {
             Participant::Group(group) => broker.coordinator_of(group),
-            Participant::Partition(of) => {
-                match broker.state(|it| Some(it.topic(of.topic)?.name().clone())) {
-                    Some(topic) => broker.leader_of(&topic, of.partition),
-                    None => return false,
-                }
-            }
+            Participant::Partition(of) => match broker.topic_of_id(of.topic) {
+                Some(topic) => broker.leader_of(&topic, of.partition),
+                None => return false,
+            },
         };
         by_leader
             .entry(leader)
@@ -120,43 +133,42 @@ async fn send(broker: &Broker, decision: TransactionDecision, left: &mut BTreeSe
             .push(participant.clone());
         true
     });
-    let calls = by_leader
-        .into_iter()
-        .map(|(leader, participants)| async move {
-            let mut marked = Vec::new();
-            for part in participants.chunks(MARKERS_PER_CALL_MAX) {
-                match call(
-                    broker,
-                    leader,
-                    TransactionCall::Mark(decision, part.to_vec()),
-                )
-                .await
-                {
-                    Ok(mut more) => marked.append(&mut more),
-                    Err(_) => break,
+    let calls = by_leader.iter().map(|(leader, participants)| async move {
+        let mut results = Vec::<(&Participant, MarkerResult)>::new();
+        for part in participants.chunks(MARKERS_PER_CALL_MAX) {
+            let mark = TransactionCall::Mark(decision, part.to_vec());
+            match call::<Vec<_>>(broker, *leader, mark).await {
+                Ok(more) => results.extend(part.iter().zip(more)),
+                Err(reason) => {
+                    results.extend(part.first().map(|first| (first, Err(reason))));
+                    break;
                 }
             }
-            marked
-        });
-    for marked in join_all(calls).await.iter().flatten() {
-        left.remove::<Participant>(marked);
+        }
+        results
+    });
+    let mut results = BTreeMap::from_iter(join_all(calls).await.into_iter().flatten());
+    left.retain(|participant| results.get(participant) != Some(&Ok(())));
+    match left.first() {
+        Some(first) => (results.remove(first)).unwrap_or_else(|| Err("no response".to_owned())),
+        None => Ok(()),
     }
 }
 
-/// Writes the markers of the participants that this broker leads, and returns those.
+/// Writes the markers of the participants that this broker leads.
 pub(crate) async fn write_here(
     broker: &Broker,
     decision: TransactionDecision,
     to: Vec<Participant>,
-) -> Vec<Participant> {
-    let writes = to.into_iter().map(|participant| async move {
-        let written = timeout(CALL_TIMEOUT / 2, write(broker, decision, &participant)).await;
-        written.ok().flatten().map(|()| participant)
+) -> Vec<MarkerResult> {
+    let writes = to.iter().map(|participant| async move {
+        let written = timeout(WRITE_TIMEOUT, write(broker, decision, participant)).await;
+        written.unwrap_or_else(|_| Err(format!("not committed within {WRITE_TIMEOUT:?}")))
     });
-    join_all(writes).await.into_iter().flatten().collect()
+    join_all(writes).await
 }
 
-async fn write(broker: &Broker, decision: TransactionDecision, to: &Participant) -> Option<()> {
+async fn write(broker: &Broker, decision: TransactionDecision, to: &Participant) -> MarkerResult {
     let TransactionDecision {
         producer,
         number,
@@ -170,21 +182,24 @@ async fn write(broker: &Broker, decision: TransactionDecision, to: &Participant)
                 number,
                 outcome,
             };
-            broker.end_pending_offsets(request).await.ok()
+            let ended = broker.end_pending_offsets(request).await;
+            ended.map_err(|error| error.to_string())
         }
         Participant::Partition(of) => {
-            let located = broker
-                .locate(&broker.topic_of_id(of.topic)?, of.partition)
-                .await
-                .ok()?;
-            located.check_id(Some(of.topic)).ok()?;
+            let topic = broker.topic_of_id(of.topic);
+            let topic = topic.ok_or("its leader does not know the topic")?;
+            let explain = |error: PartitionError| At::new(&topic, of.partition, error).to_string();
+            let located = broker.locate(&topic, of.partition).await.map_err(explain)?;
+            located.check_id(Some(of.topic)).map_err(explain)?;
             let marker = TransactionMarker {
                 producer,
                 outcome,
                 number: Some(number),
                 first_offset: None,
             };
-            located.partition.group.write_marker(marker).await.ok()
+            let written = located.partition.group.write_marker(marker).await;
+            written
+                .map_err(|error| format!("partition {} of topic `{topic}`: {error}", of.partition))
         }
     }
 }

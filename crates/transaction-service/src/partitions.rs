@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use boxed::boxed;
-use broker::{Broker, LocalPartition, PartitionError};
-use model::batch::{BatchHeader, TransactionMarker};
+use broker::{Broker, LocalPartition, PartitionError, ProduceBatchError};
+use model::batch::TransactionMarker;
 use model::{PartitionIndex, ProducerIdAndEpoch, Timestamp, TopicName, TransactionOutcome};
 use replication::ProducerOverview;
 use replication::process::blocking;
@@ -34,14 +34,7 @@ pub async fn describe_producers(
 ) -> Result<Vec<(ProducerOverview, Option<Timestamp>)>, PartitionError> {
     let led = confirmed(broker, topic, partition).await?;
     let described = blocking(move || {
-        let time_at = |offset| {
-            let read = led.group.read(offset, 1).ok()?;
-            Some(
-                BatchHeader::parse(read.batches.first()?)
-                    .ok()?
-                    .max_timestamp(),
-            )
-        };
+        let time_at = |offset| Some(led.group.header_at(offset)?.max_timestamp());
         led.group
             .producers()
             .into_iter()
@@ -59,7 +52,7 @@ pub async fn abort_in_partition(
     topic: &TopicName,
     partition: PartitionIndex,
     producer: ProducerIdAndEpoch,
-) -> Result<bool, PartitionError> {
+) -> Result<bool, ProduceBatchError> {
     let led = confirmed(broker, topic, partition).await?;
     let open = led
         .group
@@ -76,7 +69,9 @@ pub async fn abort_in_partition(
     };
     let written = led.group.write_marker(marker).await;
     tracing::warn!(%topic, %partition, producer = %producer.id, outcome = ?written, "an operator aborts a transaction in one partition");
-    written.map(|()| true).map_err(|_| PartitionError::NoQuorum)
+    written
+        .map(|()| true)
+        .map_err(|error| led.not_proposed(error))
 }
 
 async fn confirmed(
@@ -85,10 +80,6 @@ async fn confirmed(
     partition: PartitionIndex,
 ) -> Result<Arc<LocalPartition>, PartitionError> {
     let led = broker.locate(topic, partition).await?.partition;
-    led.check_serves()?;
-    led.group
-        .latest()
-        .await
-        .map_err(|error| led.unconfirmed(error))?;
+    led.latest().await?;
     Ok(led)
 }

@@ -38,7 +38,7 @@ impl Broker {
         ))
     }
 
-    /// Decides an action, if this broker coordinates the id. The cluster must have the format of transactions.
+    /// Decides an action, if this broker coordinates the id. With `spare`, the cluster must have the format of transactions.
     #[boxed]
     pub async fn decide_transaction(
         &self,

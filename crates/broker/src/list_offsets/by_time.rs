@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use model::Isolation::ReadUncommitted;
 use model::batch::{Batch, Records};
 use model::limits::DECOMPRESSED_BYTES_MAX;
 use model::{Offset, Timestamp, TimestampType};
@@ -15,7 +16,7 @@ use crate::partitions::LocalPartition;
 use crate::{ListOffsetsError, PartitionError};
 
 /// How much is read at a time where the first batch does not hold the record.
-pub(super) const CHUNK_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 type TimestampLookup = Result<Option<FoundOffset>, ListOffsetsError>;
 
@@ -49,11 +50,10 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
         let mut from = segment.base_offset.max(ends.log_start);
         let end = segment.end_offset.min(ends.high_watermark);
         while from < end {
-            let mut read = partition
+            let read = partition
                 .group
-                .read(from, CHUNK_BYTES)
-                .map_err(read_error)?;
-            read.retain_records();
+                .read_records(ReadUncommitted, from, CHUNK_BYTES);
+            let read = read.map_err(read_error)?;
             for mut run in read.batches {
                 while let Ok(batch) = Batch::split_off(&mut run) {
                     largest = largest.max(Some(batch.header().max_timestamp()));
@@ -79,7 +79,10 @@ fn look_up(partition: &LocalPartition, wanted: Timestamp) -> TimestampLookup {
     // One batch, as a rule. More only where the record in it was deleted, or its header lies about its times.
     let mut bytes_max = 1;
     loop {
-        let read = match partition.group.read(from, bytes_max) {
+        let read = match partition
+            .group
+            .read_records(ReadUncommitted, from, bytes_max)
+        {
             Err(ReadFromError::BelowLogStart { log_start: now, .. }) if now > from => {
                 // The batch was deleted meanwhile: continue at the new log start.
                 (from, log_start) = (now, now);
@@ -106,7 +109,7 @@ fn first_in_run(mut run: Bytes, wanted: Timestamp, log_start: Offset) -> Timesta
         let Ok(batch) = Batch::split_off(&mut run) else {
             return Ok(None);
         };
-        if batch.header().max_timestamp() < wanted || batch.header().is_marker() {
+        if batch.header().max_timestamp() < wanted {
             continue;
         }
         let found = first_in_batch(&batch, wanted, log_start);

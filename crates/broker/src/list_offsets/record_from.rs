@@ -1,58 +1,69 @@
-//! Finds the first record at or after an offset, to learn its age. Decodes only the batch header.
+//! Finds the first record at or after an offset, past markers and aborted batches. Decodes only batch headers.
 
 use std::sync::Arc;
 
-use model::batch::Batch;
+use boxed::boxed;
+use model::batch::BatchHeader;
 use model::{Isolation, Offset};
 use replication::ReadFromError;
 use replication::process::blocking;
 
 use super::FoundOffset;
-use super::by_time::CHUNK_BYTES;
 use crate::fetch::read_error;
 use crate::partitions::LocalPartition;
 use crate::{FetchError, PartitionError};
 
-type RecordLookup = Result<Option<FoundOffset>, FetchError>;
+/// The limits of one search's reads. One byte gives the first batch, which is usually the answer.
+const READ_BYTES: [usize; 6] = [1, 1 << 10, 32 << 10, 1 << 20, 4 << 20, 16 << 20];
 
-/// The first committed record with the offset `wanted` or a later one, with the first timestamp of its batch.
+/// The first committed record with the offset `from` or a later one, with the first timestamp of its batch.
 pub(super) async fn first_from(
     partition: Arc<LocalPartition>,
-    wanted: Offset,
+    mut from: Offset,
     isolation: Isolation,
-) -> RecordLookup {
-    if partition.group.is_hot(wanted) {
-        return look_up(&partition, wanted, isolation);
+) -> Result<Option<FoundOffset>, FetchError> {
+    loop {
+        let (offset, header) = partition.pass_gap(isolation, from).await?;
+        if header.is_some() || offset == from {
+            return Ok(header.map(|header| FoundOffset {
+                offset,
+                timestamp: Some(header.base_timestamp()),
+                leader_epoch: None,
+            }));
+        }
+        from = offset;
     }
-    let looked_up = blocking(move || look_up(&partition, wanted, isolation)).await;
-    looked_up.unwrap_or(Err(PartitionError::ShuttingDown.into()))
 }
 
-fn look_up(partition: &LocalPartition, wanted: Offset, isolation: Isolation) -> RecordLookup {
-    // A limit of one byte returns the first batch.
-    let (mut from, mut bytes_max) = (wanted, 1);
-    loop {
-        let mut read = match partition.group.read_as(isolation, from, bytes_max) {
-            Err(ReadFromError::BelowLogStart { log_start, .. }) if log_start > from => {
-                from = log_start;
-                continue;
-            }
-            Err(ReadFromError::AboveEnd { .. }) => return Ok(None),
-            read => read.map_err(read_error)?,
-        };
-        read.retain_records();
-        if read.bytes == 0 && read.next_offset > from {
-            (from, bytes_max) = (read.next_offset, CHUNK_BYTES.min(bytes_max * 32));
-            continue;
+impl LocalPartition {
+    /// Passes the offsets without a record from `from` on, for about 20 MiB at most. Returns the offset that it has
+    /// reached, and the header of the batch there if that ended the search.
+    #[boxed]
+    pub async fn pass_gap(
+        self: &Arc<Self>,
+        isolation: Isolation,
+        mut from: Offset,
+    ) -> Result<(Offset, Option<BatchHeader>), FetchError> {
+        for bytes_max in READ_BYTES {
+            let partition = self.clone();
+            let read = move || partition.group.read_records(isolation, from, bytes_max);
+            let read = match bytes_max == 1 && self.group.is_hot(from) {
+                true => read(),
+                false => (blocking(read).await).map_err(|_| PartitionError::ShuttingDown)?,
+            };
+            from = match read {
+                Ok(read) => match read.batches.first().map(|run| BatchHeader::parse(run)) {
+                    Some(Ok(header)) => return Ok((header.base_offset().max(from), Some(header))),
+                    _ if read.next_offset > from => read.next_offset,
+                    _ => break,
+                },
+                Err(ReadFromError::BelowLogStart { log_start, .. }) if log_start > from => {
+                    log_start
+                }
+                Err(ReadFromError::AboveEnd { .. }) => break,
+                Err(error) => return Err(read_error(error)),
+            };
         }
-        let first = read
-            .batches
-            .into_iter()
-            .find_map(|mut run| Batch::split_off(&mut run).ok());
-        return Ok(first.map(|batch| FoundOffset {
-            offset: batch.header().base_offset().max(from),
-            timestamp: Some(batch.header().base_timestamp()),
-            leader_epoch: None,
-        }));
+        Ok((from, None))
     }
 }

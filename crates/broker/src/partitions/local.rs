@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use boxed::boxed;
 use metadata::TopicConfig;
 use metrics::Counter;
 use model::{Durability, Offset, PartitionIndex, ReplicaId, TopicName};
@@ -112,6 +113,19 @@ impl LocalPartition {
     pub(crate) fn serving(&self) -> Result<GroupStatus, PartitionError> {
         self.check_serves()?;
         Ok(self.group.status())
+    }
+
+    /// The high watermark, confirmed by a quorum: no older than any that a leader reported before.
+    #[boxed]
+    pub async fn latest(&self) -> Result<Offset, PartitionError> {
+        let status = self.serving()?;
+        match self.group.latest().await {
+            // The group has stopped, so no more records are written and this replica has them all.
+            Err(ReadIndexError::Stopped { .. }) if status.stopped.is_some() => {
+                Ok(status.high_watermark)
+            }
+            latest => latest.map_err(|error| self.unconfirmed(error)),
+        }
     }
 
     pub(crate) fn moving_problem(&self) -> Option<String> {

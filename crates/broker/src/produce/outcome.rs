@@ -48,19 +48,21 @@ pub(super) fn weaker(one: Durability, other: Durability) -> Durability {
     }
 }
 
-/// The error for a failed proposal.
-pub(super) fn not_proposed(partition: &LocalPartition, error: ProposeError) -> ProduceBatchError {
-    match error {
-        ProposeError::NotLeader { leader } => partition.not_leader(leader).into(),
-        // A batch waits while too much is uncommitted; this error means that nothing committed during that wait.
-        ProposeError::NoQuorum | ProposeError::TooManyUncommitted { .. } => {
-            PartitionError::NoQuorum.into()
+impl LocalPartition {
+    /// The error for a batch or marker whose proposal has failed.
+    pub fn not_proposed(&self, error: ProposeError) -> ProduceBatchError {
+        match error {
+            ProposeError::NotLeader { leader } => self.not_leader(leader).into(),
+            // A batch waits while too much is uncommitted; this error means that nothing committed during that wait.
+            ProposeError::NoQuorum | ProposeError::TooManyUncommitted { .. } => {
+                PartitionError::NoQuorum.into()
+            }
+            ProposeError::NoSpace(full) => ProduceBatchError::NoSpace {
+                needed: full.needed,
+                free: full.free.saturating_sub(full.kept_back),
+            },
+            ProposeError::Stopped { reason } => self.stopped(&reason).into(),
+            ProposeError::Unknown => ProduceBatchError::OutcomeUnknown,
         }
-        ProposeError::NoSpace(full) => ProduceBatchError::NoSpace {
-            needed: full.needed,
-            free: full.free.saturating_sub(full.kept_back),
-        },
-        ProposeError::Stopped { reason } => partition.stopped(&reason).into(),
-        ProposeError::Unknown => ProduceBatchError::OutcomeUnknown,
     }
 }

@@ -13,7 +13,7 @@ use super::auto_create::TopicCreator;
 use super::check::check;
 use super::core_affinity::CoreAffinity;
 use super::last_topic::LastTopic;
-use super::outcome::{not_proposed, weaker};
+use super::outcome::weaker;
 use super::refused::BatchSequence;
 use super::slots::{Proposed, ResultSlots, SlotPosition};
 use super::{Destination, ProduceResult};
@@ -207,7 +207,7 @@ impl<L> SubmissionGuard<'_, L> {
         let bytes = batch.total_bytes() as u64;
         let refused = |error| match broker.is_stopping() {
             true => PartitionError::ShuttingDown.into(),
-            false => not_proposed(&partition, error),
+            false => partition.not_proposed(error),
         };
         if let Some((_, free)) = broker.short_follower(&partition.group, priority, bytes, false)
             && partition.group.serves()

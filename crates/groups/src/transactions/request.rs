@@ -36,6 +36,13 @@ pub enum TransactionAction {
     Complete(TransactionNumber),
 }
 
+impl TransactionAction {
+    /// Whether it can fail with [`TransactionError::NeedsProducerId`].
+    pub const fn may_need_producer_id(&self) -> bool {
+        matches!(self, Self::Init { .. } | Self::End(..))
+    }
+}
+
 /// What keeps a delayed request from ending the next transaction (KAFKA-17754).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EndOrigin {

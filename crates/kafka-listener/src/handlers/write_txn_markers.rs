@@ -1,5 +1,6 @@
 //! Lets an operator abort a transaction in single partitions. Brokers send their markers over the peer port.
 
+use broker::At;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::add_partitions_to_txn::{TxnPartitionResult, TxnTopicResult};
 use kafka_wire::messages::write_txn_markers::{
@@ -56,7 +57,7 @@ async fn abort(
     let topic = numbers::topic(topic)?;
     let partition = numbers::partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let aborted = abort_in_partition(&call.broker, &topic, partition, producer).await;
-    if !aborted.map_err(|error| failure::partition(&error))? {
+    if !aborted.map_err(|error| failure::produce(&At::new(&topic, partition, error)))? {
         return Err(ErrorCode::InvalidProducerEpoch);
     }
     call.caller.audit(format_args!(

@@ -101,17 +101,11 @@ impl ServedLog {
     /// The header of the batch that holds an offset, if it can be read.
     pub(super) async fn read_header(&self, offset: Offset) -> Option<BatchHeader> {
         if self.partition.group.is_hot(offset) {
-            return self.read_header_now(offset);
+            return self.partition.group.header_at(offset);
         }
-        let served = self.clone();
-        let header = blocking(move || served.read_header_now(offset)).await;
+        let partition = self.partition.clone();
+        let header = blocking(move || partition.group.header_at(offset)).await;
         header.ok().flatten()
-    }
-
-    /// Blocks unless the offset is hot.
-    pub(super) fn read_header_now(&self, offset: Offset) -> Option<BatchHeader> {
-        let read = self.partition.group.read(offset, 1).ok()?;
-        BatchHeader::parse(read.batches.first()?).ok()
     }
 }
 

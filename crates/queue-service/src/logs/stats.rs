@@ -47,7 +47,7 @@ impl QueueService {
                 };
                 if let Some(oldest) = oldest_of_window(&counts) {
                     let time = if led.served.partition.group.is_hot(oldest) {
-                        (led.served.read_header_now(oldest)).map(|it| it.base_timestamp())
+                        (led.served.partition.group.header_at(oldest)).map(|it| it.base_timestamp())
                     } else {
                         cold.push((number, oldest));
                         led.window_times.lock().get(&number).map(|(_, time)| *time)

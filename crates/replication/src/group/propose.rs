@@ -9,7 +9,7 @@ use model::ReplicaId;
 use peers::{PeerCallError, PeerRequest, RequestKind};
 use tokio::sync::oneshot;
 
-use super::{RaftGroup, unanswered};
+use super::RaftGroup;
 use crate::error::ProposeError;
 use crate::raft::proposal::{ApplyResult, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
@@ -78,14 +78,22 @@ impl RaftGroup {
     }
 }
 
-/// What the outcome of a command's entry means for its proposer.
-pub(crate) fn command_result(
-    outcome: Result<WriteOutcome, oneshot::error::RecvError>,
-) -> Result<Bytes, ProposeError> {
-    match outcome.map_err(unanswered)? {
-        WriteOutcome::Applied(ApplyResult::Command(answer)) => Ok(answer),
-        WriteOutcome::NotLeader(leader) => Err(ProposeError::NotLeader { leader }),
-        WriteOutcome::NoQuorum => Err(ProposeError::NoQuorum),
-        WriteOutcome::Applied(_) | WriteOutcome::Unknown => Err(ProposeError::Unknown),
+type AwaitedOutcome = Result<WriteOutcome, oneshot::error::RecvError>;
+
+/// What the outcome of an entry means for its proposer. A dropped channel means an unknown one.
+pub(crate) fn apply_result(outcome: AwaitedOutcome) -> Result<ApplyResult, ProposeError> {
+    match outcome {
+        Ok(WriteOutcome::Applied(result)) => Ok(result),
+        Ok(WriteOutcome::NotLeader(leader)) => Err(ProposeError::NotLeader { leader }),
+        Ok(WriteOutcome::NoQuorum) => Err(ProposeError::NoQuorum),
+        Ok(WriteOutcome::Unknown) | Err(_) => Err(ProposeError::Unknown),
+    }
+}
+
+/// Like [`apply_result`], of a command.
+pub(crate) fn command_result(outcome: AwaitedOutcome) -> Result<Bytes, ProposeError> {
+    match apply_result(outcome)? {
+        ApplyResult::Command(answer) => Ok(answer),
+        _ => Err(ProposeError::Unknown),
     }
 }

@@ -7,10 +7,10 @@ use tokio::sync::oneshot;
 
 use super::LogGroup;
 use crate::error::ProposeError;
-use crate::group::unanswered;
+use crate::group::apply_result;
 use crate::producers::{ProducerOverview, Producers};
 use crate::raft::proposal::Proposal;
-use crate::raft::responder::{Proposer, WriteOutcome};
+use crate::raft::responder::Proposer;
 
 impl LogGroup {
     /// Returns once the marker, or an earlier copy of it, is on a quorum's disks.
@@ -29,12 +29,7 @@ impl LogGroup {
         self.group
             .write(term, Proposal::Marker { marker, space }, proposer)
             .await;
-        match answered.await.map_err(unanswered)? {
-            WriteOutcome::Applied(_) => Ok(()),
-            WriteOutcome::NotLeader(leader) => Err(ProposeError::NotLeader { leader }),
-            WriteOutcome::NoQuorum => Err(ProposeError::NoQuorum),
-            WriteOutcome::Unknown => Err(ProposeError::Unknown),
-        }
+        apply_result(answered.await).map(drop)
     }
 
     /// A producer as of the last applied entry.
