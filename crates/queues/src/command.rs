@@ -1,5 +1,6 @@
 //! The entries of a log that carries queues.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use model::{Offset, Timestamp};
@@ -118,6 +119,9 @@ pub enum QueueOperation {
     Redrive(Option<Vec<MessageRun>>),
     /// Restarts a window at an offset (`None` is the high watermark) and ends its leases. Replies `Done`.
     ResetWindow(Option<Offset>),
+    /// These offsets hold no record: a window whose first unread offset is among them moves to their end. Replies `Done`.
+    /// Only brokers with transactions know it.
+    PassGap(Range<Offset>),
 }
 
 /// Consecutive records of a batch with the same attributes.

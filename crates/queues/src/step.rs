@@ -101,6 +101,7 @@ impl QueueStep<'_> {
                 Ok(OperationReply::Count(count))
             }
             Op::ResetWindow(to) => self.reset_window(*to),
+            Op::PassGap(gap) => self.pass_gap(gap),
         }
     }
 

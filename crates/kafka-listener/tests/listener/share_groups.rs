@@ -253,3 +253,24 @@ async fn members_wait_for_open_transactions_and_never_get_markers() {
         assert_eq!(admin::offsets(&mut a.client).await, [(5, 0)]);
     }
 }
+
+#[tokio::test]
+async fn a_member_that_takes_single_records_crosses_aborted_ones_at_once() {
+    let (stage, mut a, _) = two_members(1).await;
+    let level = set_config(&mut a.client, "share.isolation.level", "read_committed");
+    assert_eq!(level.await, 0);
+    let mut producer = crate::transactions::Producer::start(&stage, "payer", false).await;
+    for _ in 0..20 {
+        producer.send("aborted").await;
+    }
+    producer.end(false).await;
+    producer.send("job").await;
+    producer.end(true).await;
+    // This waits for the marker.
+    producer.send("open").await;
+    let mut fetched = Vec::new();
+    for _ in 0..5 {
+        fetched.extend(a.fetch(1).await);
+    }
+    assert_eq!(fetched, [(0, 1), (22, 1)]);
+}

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{OffsetAt, OffsetQuery};
+use broker::{LocalPartition, OffsetAt, OffsetQuery};
 use model::Isolation::{ReadCommitted, ReadUncommitted};
-use model::Offset;
 use model::batch::Record;
+use model::{Isolation, Offset};
 use queues::{
     ConsumerNumber, LeaseRun, LocatedRun, MessageId, MessageRun, QueueNumber, QueueOperation,
     QueueSessionId,
@@ -18,7 +18,8 @@ use super::protocol::{LeaderAnswer, LeaderFault, LeaderReply, LeaderResult};
 use super::reader::{MissingRecord, READ_RECORDS_MAX, RecordAtOffset};
 use super::round::push_run;
 use super::session::event_weight;
-use super::{LogPoint, changed};
+use super::{LogPoint, QueueLogId, changed};
+use crate::QueueService;
 
 /// The limits of one poll's events, in number and in weight. The first event is sent whatever it weighs.
 const EVENTS_MAX: usize = 1024;
@@ -37,6 +38,25 @@ const RELOCATIONS_MAX: usize = 4;
 
 /// How far the search for the last batch goes back.
 const TRAILING_MARKERS_MAX: usize = 100;
+
+impl QueueService {
+    /// Moves a window past the markers and aborted records at `from`, which it would otherwise cross a lease at a time.
+    /// After any failure it still does that.
+    pub(crate) async fn pass_gap(
+        self: &Arc<Self>,
+        (log, partition): (&QueueLogId, &Arc<LocalPartition>),
+        queue: QueueNumber,
+        isolation: Isolation,
+        from: Offset,
+    ) {
+        if let Ok((end, _)) = partition.pass_gap(isolation, from).await
+            && end > from
+        {
+            let pass = QueueOperation::PassGap(from..end);
+            self.queue_link(log).submit_as_is(queue, pass);
+        }
+    }
+}
 
 impl ServedLog {
     pub(super) async fn poll(
@@ -167,11 +187,27 @@ impl ServedLog {
             }
             let offsets = located.iter().flatten().map(offsets_of).collect();
             if let Some(records) = self.read_records(offsets, ReadCommitted, bytes_max).await? {
+                let is_absent = |it: &RecordAtOffset| matches!(it, Err(MissingRecord::Absent));
+                if records.iter().all(is_absent)
+                    && let Some(last) = located.iter().flatten().last()
+                {
+                    let (log, isolation) = ((&self.id, &self.partition), self.isolation_of(queue));
+                    let from = last.offset.plus(last.messages.count.into());
+                    self.service.pass_gap(log, queue, isolation, from).await;
+                }
                 let lease_left = self.lease_left(queue, &located, records.len());
                 return Ok(leased(&runs, &located, records, lease_left));
             }
         }
         Err(keeps_moving())
+    }
+
+    /// Only a share group may be given an aborted record.
+    fn isolation_of(&self, queue: QueueNumber) -> Isolation {
+        self.service.topology(|it| match it.queue_by_number(queue) {
+            Some(it) if it.declared.share_group.is_some() => ReadUncommitted,
+            _ => ReadCommitted,
+        })
     }
 
     /// What remains of the shortest timed lease among the first `count` messages.
@@ -209,16 +245,7 @@ impl ServedLog {
             });
             return Ok(reply.into());
         }
-        // Only a share group may have been given an aborted record.
-        let is_shared = self.service.topology(|it| {
-            it.queue_by_number(queue)
-                .is_some_and(|it| it.declared.share_group.is_some())
-        });
-        let isolation = if is_shared {
-            ReadUncommitted
-        } else {
-            ReadCommitted
-        };
+        let isolation = self.isolation_of(queue);
         for _ in 0..RELOCATIONS_MAX {
             let dead = self.engine(|engine| engine.dead(queue, from, count.min(READ_RECORDS_MAX)));
             let dead = dead.unwrap_or_default();

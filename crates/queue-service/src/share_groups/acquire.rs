@@ -104,6 +104,16 @@ impl AcquiredBatches {
         self.batches = read.batches;
         let covered = Offset::ZERO..read.end_offset;
         self.settle_outside(&[covered], Settlement::Unsent);
+        let SharePartition { queue, partition } = &self.from;
+        if read.held.is_empty()
+            && let Some(last) = self.runs.last()
+            && let Ok(log) = self.service.log_of(queue, *partition)
+        {
+            let (log, from) = ((&log, &self.local), offsets(last).end);
+            self.service
+                .pass_gap(log, queue.number, isolation, from)
+                .await;
+        }
         self.settle_outside(&read.held, Settlement::Accept);
         Ok(read.bytes)
     }

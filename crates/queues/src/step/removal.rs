@@ -124,6 +124,15 @@ impl QueueStep<'_> {
         Ok(OperationReply::Done)
     }
 
+    pub(super) fn pass_gap(&mut self, gap: &Range<Offset>) -> OperationResult {
+        let window = self.queue.window.as_mut();
+        let window = window.ok_or(OperationRefusal::Invalid)?;
+        if gap.contains(&Offset::new(window.next)) {
+            window.next = gap.end.get().min(self.high_watermark);
+        }
+        Ok(OperationReply::Done)
+    }
+
     /// Returns the number of messages dropped.
     pub(super) fn drop_dead(&mut self, ids: Range<u64>) -> u64 {
         if ids == ALL_IDS {

@@ -165,7 +165,8 @@ fn operation(log: &TestLog, random: &mut StdRng, queue: QueueNumber, records: u3
         26 => Op::ReleaseOwner(OwnerTag(number(random))),
         27 => Op::Redrive(random.random_bool(0.5).then_some(runs)),
         28 => Op::RemoveDead(Some(runs)),
-        29 => Op::ResetWindow(maybe(random).map(Offset::new)),
+        29 if random.random_bool(0.5) => Op::ResetWindow(maybe(random).map(Offset::new)),
+        29 => Op::PassGap(Offset::new(number(random))..Offset::new(number(random))),
         30 => Op::Purge,
         _ => delete(false, random.random_ratio(1, 4)),
     }

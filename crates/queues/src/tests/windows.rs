@@ -93,3 +93,22 @@ fn a_window_keeps_its_newest_hundred_thousand_dead_messages() {
     let dead = log.engine.dead(Q, MessageId(0), u32::MAX);
     assert_eq!(dead[0].located.messages, run(10, 100_000));
 }
+
+#[test]
+fn a_window_passes_only_a_gap_that_it_has_reached() {
+    let mut log = window(9, Some(0));
+    let pass = |from, to| Op::PassGap(Offset::new(from)..Offset::new(to));
+    assert_eq!(
+        postcard::to_extend(&pass(1, 5), Vec::new()).unwrap(),
+        [15, 1, 5]
+    );
+    assert_eq!(log.op(pass(1, 5)), Reply::Done);
+    assert_eq!(ids(&log.take(2)), [0, 1]);
+    log.op(pass(1, 5));
+    assert_eq!(ids(&log.take(1)), [5]);
+    log.op(pass(1, 5));
+    assert_eq!(log.states(), [3, 0, 3, 0]);
+    log.op(pass(6, 99));
+    log.batch(1);
+    assert_eq!(ids(&log.take(9)), [9]);
+}

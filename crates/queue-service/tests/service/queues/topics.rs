@@ -221,3 +221,32 @@ async fn idle_cursors_keep_a_bounded_read_ahead_and_stop_no_other() {
     drop(cursors);
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_window_with_a_prefetch_of_one_crosses_aborted_records_in_a_few_rounds() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let window = TestQueue::declare(&node.queues, "q", &[("x-strandline-topic", "t".into())]).await;
+    let brokers = [&node.broker];
+    let mut producer = TransactionalProducer::start(&brokers, "payer").await;
+    for value in ["before", "between"] {
+        for _ in 0..10 {
+            producer.send(&brokers, "t", &["aborted"; 50]).await;
+        }
+        node.produce("t", batch(&[value])).await.unwrap();
+    }
+    producer.end(&brokers, Abort).await;
+    node.produce("t", batch(&["after"])).await.unwrap();
+    let mut subscription = window.subscribe(1).await;
+    for expected in ["before", "between", "after"] {
+        let deliveries = super::receive(&mut subscription, 1).await;
+        assert_eq!(super::bodies(&deliveries), [expected]);
+        window
+            .settle(&deliveries, queue_service::Settlement::Accept)
+            .await;
+    }
+    let leased = window.counts().await.delivered_total;
+    assert!(leased < 20, "{leased} offsets were leased");
+    drop(subscription);
+    node.stop().await;
+}
