@@ -78,6 +78,10 @@ pub enum GroupError {
         /// The unit of `limit`.
         of: &'static str,
     },
+    #[error(
+        "the coordinator of group `{group}` holds the open or recent transactions of {limit} pairs of group and producer; try again in a few minutes"
+    )]
+    TooManyTransactions { group: GroupName, limit: usize },
     /// The members' subscriptions, metadata or assignments exceed the limit, in bytes.
     #[error(
         "the members of group `{group}` would exchange {bytes} bytes, the limit is {limit}; subscribe to fewer topics, by a pattern for example"

@@ -23,6 +23,9 @@ pub const PENDING_COMMIT_TIME_MAX: Duration = Duration::from_secs(10);
 /// How long a marker is remembered. No offsets can follow it by that much.
 const ENDED_RETENTION: Duration = Duration::from_secs(2 * 60);
 
+/// How many pairs of group and producer a coordinator holds, with offsets pending or a marker remembered.
+const PAIRS_MAX: usize = if cfg!(test) { 10 } else { 100_000 };
+
 pub(crate) type GroupAndProducer = (GroupName, ProducerId);
 
 /// `None` deletes the committed offset.
@@ -80,6 +83,18 @@ impl CoordinatorRound<'_> {
                 (last.number == number && last.ended.is_none()).then(|| last.offsets.clone())
             }
             None => Some(SentOffsets::new()),
+        }
+    }
+
+    /// A new pair waits until old markers are forgotten. Its producer or coordinator repeats the request.
+    fn check_pairs(&self, key: &GroupAndProducer) -> Result<(), GroupError> {
+        let is_full = self.state.pending.len() + self.pending.len() >= PAIRS_MAX;
+        match is_full && self.last_pending(key).is_none() {
+            true => Err(GroupError::TooManyTransactions {
+                group: key.0.clone(),
+                limit: PAIRS_MAX,
+            }),
+            false => Ok(()),
         }
     }
 
@@ -154,6 +169,9 @@ impl CoordinatorRequest for CommitPendingOffsets {
     ) -> Option<Result<Self::Answer, GroupError>> {
         let (round, number) = (&mut *context.round, self.number);
         let key = (self.group().clone(), self.producer);
+        if let Err(full) = round.check_pairs(&key) {
+            return Some(Err(full));
+        }
         let Some(mut offsets) = round.pending_of(&key, number) else {
             return Some(Ok(None));
         };
@@ -194,6 +212,9 @@ impl CoordinatorRequest for EndPendingOffsets {
     fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
         let (round, number) = (&mut *context.round, self.number);
         let key = (self.group.clone(), self.producer);
+        if let Err(full) = round.check_pairs(&key) {
+            return Some(Err(full));
+        }
         if let Some(offsets) = round.pending_of(&key, number) {
             if self.outcome == TransactionOutcome::Commit {
                 round.supersede_pending(&self.group, &|of, sent| {

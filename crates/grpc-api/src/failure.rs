@@ -196,6 +196,7 @@ pub(crate) fn group(error: &GroupError) -> v1::Error {
         GroupError::HasMembers { group } => said(Reason::GroupHasMembers, group),
         GroupError::TooManyMembers { group, limit }
         | GroupError::CoordinatorFull { group, limit, .. }
+        | GroupError::TooManyTransactions { group, limit }
         | GroupError::TooLarge { group, limit, .. } => {
             said(Reason::GroupTooLarge, group).with("limit", limit)
         }

@@ -178,7 +178,9 @@ pub(crate) fn of_change<T>(changed: &Result<T, ChangeError>) -> ErrorCode {
 pub(crate) const fn group(error: &GroupError) -> ErrorCode {
     match error {
         GroupError::NotCoordinator { .. } => ErrorCode::NotCoordinator,
-        GroupError::Unavailable { .. } => ErrorCode::CoordinatorNotAvailable,
+        GroupError::Unavailable { .. } | GroupError::TooManyTransactions { .. } => {
+            ErrorCode::CoordinatorNotAvailable
+        }
         GroupError::UnknownGroup { .. } | GroupError::OtherKind { .. } => {
             ErrorCode::GroupIdNotFound
         }

@@ -30,6 +30,16 @@ fn init(current: Option<ProducerIdAndEpoch>) -> TransactionAction {
     }
 }
 
+/// The number's tens name the producer.
+fn group_marker(number: u64, outcome: TransactionOutcome) -> EndPendingOffsets {
+    EndPendingOffsets {
+        group: group(),
+        producer: ProducerId::new(number / 10),
+        number: TransactionNumber(number),
+        outcome,
+    }
+}
+
 /// A coordinator with a transaction that has begun in partition 0.
 fn begun() -> (Stage, ProducerIdAndEpoch, TransactionNumber) {
     let mut stage = Stage::of(&[("t", 100)]);
@@ -88,13 +98,7 @@ impl Stage {
     }
 
     fn mark_group(&mut self, number: u64, outcome: TransactionOutcome) {
-        let request = EndPendingOffsets {
-            group: group(),
-            producer: ProducerId::new(number / 10),
-            number: TransactionNumber(number),
-            outcome,
-        };
-        self.answer(request).unwrap();
+        self.answer(group_marker(number, outcome)).unwrap();
     }
 
     /// The committed offset, and whether it is stable.
@@ -300,4 +304,21 @@ fn a_late_marker_undoes_no_later_commit_or_deletion() {
         stage.mark_group(11, Commit);
         assert_eq!(stage.stable_offset(), (None, true));
     }
+}
+
+#[test]
+fn remembered_markers_are_bounded_and_only_new_producers_wait() {
+    let mut stage = Stage::of(&[("t", 1)]);
+    assert!(stage.send_offset(1, 7));
+    (1..10).for_each(|producer| stage.mark_group(10 * producer, Abort));
+    let refused = stage.answer(group_marker(100, Abort));
+    assert!(matches!(
+        refused,
+        Err(GroupError::TooManyTransactions { limit: 10, .. })
+    ));
+    stage.mark_group(1, Commit);
+    assert_eq!(stage.stable_offset(), (Some(7), true));
+    stage.pass(3 * TIMEOUT);
+    stage.forget_the_old(100 * TIMEOUT);
+    stage.mark_group(100, Abort);
 }
