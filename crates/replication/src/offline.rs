@@ -13,6 +13,7 @@ use openraft::EmptyNode;
 use segment_log::journal::Values;
 
 use crate::attached::{self, AttachedMachine};
+use crate::producers::{ProducerOverview, Producers};
 use crate::raft::apply::{Applied, REPAIR_FENCE};
 use crate::raft::checkpoint::AppliedPosition;
 use crate::raft::machine::Machine;
@@ -194,12 +195,10 @@ impl PartitionReplay {
         self.applied.readable().last_stable
     }
 
-    /// Whether a producer that is still known has used transactions.
-    pub fn has_transactions(&self) -> bool {
-        self.applied
-            .machine
-            .producers()
-            .is_some_and(|it| it.has_transactions())
+    /// The producers that it knows.
+    pub fn producers(&self) -> Vec<ProducerOverview> {
+        let producers = self.applied.machine.producers();
+        producers.map(Producers::overviews).unwrap_or_default()
     }
 
     /// The bytes of a checkpoint of the current state.

@@ -6,6 +6,7 @@
 //!
 //! ```text
 //! plan ── metadata ─ partitions ─ topology ─ coordinators ─ votes      reads only
+//!            │          ├─ lost_markers: aborts transactions whose outcome is lost
 //!            │          └─ queue_engine: replays queues past lost entries
 //!            └─ state_group: a state group's commands and gaps; the result replaces its log
 //! RepairPlan::commit ── replaces the files, all or none
@@ -13,6 +14,7 @@
 
 mod cluster_state;
 mod error;
+mod lost_markers;
 mod partition;
 mod plan;
 mod queue_engine;

@@ -10,12 +10,10 @@ use segment_log::salvage::{SalvageDirectory, SalvagedEntry};
 use topology::{QueuePath, Topology};
 
 use crate::OfflineRepairError;
+use crate::lost_markers::{UnmarkedTransaction, find_lost};
 use crate::queue_engine::SalvageEngine;
 use crate::report::{RepairLoss, RepairLossKind};
 use crate::state_group::SurveyedGroup;
-
-const LOST_MARKERS: &str = "; a transaction whose marker was among them may stay open, or be read with the wrong outcome: \
-                            run `kafka-transactions find-hanging`";
 
 /// A partition as a repair leaves it.
 pub(crate) struct SalvagedPartition {
@@ -28,7 +26,8 @@ pub(crate) struct SalvagedPartition {
     /// The highest queue number that its commands name.
     pub(crate) last_queue: u64,
     pub(crate) has_lists: bool,
-    has_transactions: bool,
+    /// Transactions whose markers are lost or may be, each with the offset of its new one.
+    unmarked: Vec<(UnmarkedTransaction, Option<Offset>)>,
     /// The lost offsets that clients could still have read.
     lost_records: Vec<Range<Offset>>,
     /// Lost entries without records, which no checkpoint covers. `None` if the state before the log start is lost too.
@@ -55,7 +54,7 @@ impl SalvagedPartition {
             queues: Vec::new(),
             last_queue: 0,
             has_lists: false,
-            has_transactions: false,
+            unmarked: Vec::new(),
             lost_records: Vec::new(),
             lost_changes: Some(0),
             lost_messages: Vec::new(),
@@ -65,7 +64,6 @@ impl SalvagedPartition {
         let is_made_up = partition.replace_lost_snapshot(replica)?;
         let mut replay = partition.replay()?;
         partition.members = replay.members();
-        partition.has_transactions = replay.has_transactions();
         let lost = partition
             .group
             .log
@@ -97,6 +95,7 @@ impl SalvagedPartition {
         let is_made_up = stored.is_none();
         let state = stored.unwrap_or_else(|| StoredGroupState::of_empty_partition(start, replica));
         group.log.replace_snapshot(&state.encode(), reason);
+        group.snapshot = Some(state.clone());
         if group.newest.is_none() {
             group.newest = Some(state);
             self.lost_changes = None;
@@ -104,12 +103,21 @@ impl SalvagedPartition {
         Ok(is_made_up)
     }
 
-    /// Applies the entries after the newest state.
+    /// Applies the entries after the newest state, and aborts the transactions that may have lost their markers.
     fn replay(&mut self) -> Result<PartitionReplay, OfflineRepairError> {
-        let (log, from) = (&self.group.log, self.group.replay_from());
-        let undecodable = |reason: String| OfflineRepairError::undecodable(log.path(), reason);
+        let (from, log) = (self.group.replay_from(), &mut self.group.log);
+        let path = log.path().to_owned();
+        let undecodable = |reason: String| OfflineRepairError::undecodable(&path, reason);
         let replay = PartitionReplay::new::<SalvageEngine>(self.group.newest.as_ref());
         let mut replay = replay.map_err(undecodable)?;
+        if log.losses().any(|lost| !lost.offsets.is_empty()) {
+            let oldest = PartitionReplay::new::<SalvageEngine>(self.group.snapshot.as_ref());
+            let lost = find_lost(log, &oldest.map_err(undecodable)?, (from, &replay))?;
+            let markers = (lost.iter()).map(|(it, among)| (it.abort_marker(), among.clone()));
+            let offsets = log.replace_markers(&Vec::from_iter(markers));
+            self.unmarked = lost.into_iter().map(|(it, _)| it).zip(offsets).collect();
+        }
+        let mut lost_end = Offset::ZERO;
         let mut is_first_gap = self.lost_changes.is_some();
         log.visit(from, |entry| match entry {
             SalvagedEntry::Batch(index, batch) => {
@@ -118,6 +126,9 @@ impl SalvagedPartition {
             SalvagedEntry::Loss(lost) => {
                 let others = lost.count - u64::from(!lost.offsets.is_empty()).min(lost.count);
                 self.lost_changes = self.lost_changes.map(|count| count + others);
+                if !lost.offsets.is_empty() {
+                    lost_end = lost.offsets.end;
+                }
                 if let Some(machine) = replay.attached::<SalvageEngine>() {
                     if is_first_gap {
                         machine.count_drops_from_here();
@@ -128,6 +139,16 @@ impl SalvagedPartition {
                 Ok(())
             }
         })?;
+        for mut open in
+            UnmarkedTransaction::open_in(&replay).filter(|it| it.first_offset < lost_end)
+        {
+            // Its producer may still be writing it, and must not commit the rest.
+            open.producer.epoch = open.producer.epoch.saturating_add(1);
+            let (index, marker) = log.append_segment(open.abort_marker(), None);
+            (replay.apply(index, &marker)).map_err(|error| undecodable(error.to_string()))?;
+            self.unmarked
+                .push((open, Some(marker.header().base_offset())));
+        }
         Ok(replay)
     }
 
@@ -192,13 +213,27 @@ impl SalvagedPartition {
                 "; they held messages of {}, settled or not",
                 self.lists(topology)
             ),
-            false if self.has_transactions => LOST_MARKERS.to_owned(),
             false => String::new(),
         };
         let records = self.lost_records.iter();
         let mut all: Vec<_> = records
             .map(|it| of_offsets(RepairLossKind::Records, it, &remark))
             .collect();
+        all.extend(self.unmarked.iter().map(|(lost, end)| {
+            let (producer, first) = (lost.producer.id, lost.first_offset);
+            let consequence = match end {
+                Some(end) => format!("its records up to offset {end} are aborted, so readers of committed records skip them"),
+                None => "no place is left for another, so its records may be read with the wrong outcome".to_owned(),
+            };
+            let text = format!(
+                "perhaps a transaction marker of producer {producer} after offset {first}: {consequence}"
+            );
+            RepairLoss {
+                first_offset: Some(first.get()),
+                end_offset: end.map(Offset::get),
+                ..loss(RepairLossKind::Changes, Some(1), text)
+            }
+        }));
         let remark = format!("{remark}, and are intact but in no queue");
         let orphaned = self.orphaned.iter().filter(|_| is_queue_log);
         all.extend(orphaned.map(|it| of_offsets(RepairLossKind::Messages, it, &remark)));

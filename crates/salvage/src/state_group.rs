@@ -15,6 +15,8 @@ pub(crate) struct SurveyedGroup {
     pub(crate) log: LogSalvage,
     /// Why the log has no snapshot, although it is purged.
     pub(crate) lost_snapshot: Option<String>,
+    /// The state before the log's first entry, if that is stored.
+    pub(crate) snapshot: Option<StoredGroupState>,
     /// The newest checkpoint or snapshot that the log continues.
     pub(crate) newest: Option<StoredGroupState>,
 }
@@ -46,6 +48,7 @@ impl SurveyedGroup {
                 .err()
                 .filter(|_| log.purged().is_some())
                 .cloned(),
+            snapshot: snapshot.clone().ok(),
             newest: snapshot.ok(),
             log,
         };

@@ -3,6 +3,7 @@
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 
 mod stage;
+mod transactions;
 
 use std::path::Path;
 

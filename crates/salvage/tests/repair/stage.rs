@@ -65,7 +65,7 @@ impl Stage {
 
     /// The first queue has these settings and rounds. Its log's entry 3 is the first round, or its batch.
     pub(crate) fn with_rounds(settings: QueueSettings, rounds: &[Vec<QueueOperation>]) -> Self {
-        Self::with_brokers(&[OWNER], queue_entries(settings, rounds))
+        Self::with_brokers(&[OWNER], queue_entries(settings, rounds), None)
     }
 
     /// The topic has a replica on a second broker.
@@ -82,10 +82,20 @@ impl Stage {
                 },
             ],
             Vec::new(),
+            None,
         )
     }
 
-    fn with_brokers(brokers: &[DiskOwner], of_queue_log: Vec<Batch>) -> Self {
+    /// The topic's log has these entries from index 1 on.
+    pub(crate) fn with_orders(entries: Vec<Batch>) -> Self {
+        Self::with_brokers(&[OWNER], Vec::new(), Some(entries))
+    }
+
+    fn with_brokers(
+        brokers: &[DiskOwner],
+        of_queue_log: Vec<Batch>,
+        of_orders: Option<Vec<Batch>>,
+    ) -> Self {
         let stage = Self {
             disk: SimulatedDisk::new(1),
         };
@@ -96,7 +106,10 @@ impl Stage {
                 TOPOLOGY.into(),
                 vec![declaration("first"), declaration("second")],
             ),
-            (orders_log(), (0..3).map(two_records).collect()),
+            (
+                orders_log(),
+                of_orders.unwrap_or_else(|| (0..3).map(two_records).collect()),
+            ),
             (queue_log(), of_queue_log),
         ] {
             let log = directory.open_log(&path, LogSettings::default()).unwrap();
@@ -132,7 +145,7 @@ impl Stage {
         LogDirectory::open(self.disk.mount(), Arc::new(SystemClock), settings).unwrap()
     }
 
-    fn with_log<T>(&self, path: &Path, read: impl FnOnce(&Log) -> T) -> T {
+    pub(crate) fn with_log<T>(&self, path: &Path, read: impl FnOnce(&Log) -> T) -> T {
         let directory = self.open();
         let found = read(&directory.open_log(path, LogSettings::default()).unwrap());
         directory.close().unwrap();
@@ -212,7 +225,7 @@ impl Stage {
 
 /// The engine as a broker attaches it.
 #[derive(Default)]
-struct StrictEngine(QueueEngine);
+pub(crate) struct StrictEngine(QueueEngine);
 
 impl AttachedMachine for StrictEngine {
     fn batch(&mut self, header: &BatchHeader, stable: std::ops::Range<Offset>) {
@@ -245,7 +258,7 @@ fn command(bytes: &[u8]) -> Batch {
     control::encode(ControlKind::Command, bytes, NOW)
 }
 
-fn two_records(number: u8) -> Batch {
+pub(crate) fn two_records(number: u8) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None);
     (0..2).for_each(|_| builder.push(NOW, None, Some(&[number]), &[]));
     builder.build().unwrap()

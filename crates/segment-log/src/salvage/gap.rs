@@ -2,7 +2,7 @@
 //!
 //! Lost offsets become a batch without records, as Kafka's compaction leaves them, which consumers skip. Lost indexes
 //! become blank entries, so that later segments and checkpoints keep theirs. The first is the caller's membership
-//! entry, in case that was lost.
+//! entry, in case that was lost. Markers that the caller adds take the first offsets.
 
 use std::ops::Range;
 
@@ -10,6 +10,8 @@ use model::batch::control::{self, ControlKind};
 use model::batch::{Batch, OFFSETS_PER_BATCH_MAX};
 use model::{LogIndex, Offset, Term, Timestamp};
 
+use super::log::SalvagedSegment;
+use super::scan::SegmentPiece;
 use crate::term_table::TermTable;
 
 /// Consecutive entries that cannot be read.
@@ -33,6 +35,7 @@ pub(super) struct LogGap {
     pub(super) bytes: u64,
     /// The terms of the entries before and after it.
     pub(super) terms: (Term, Term),
+    markers: Vec<Batch>,
 }
 
 impl LogGap {
@@ -47,13 +50,23 @@ impl LogGap {
             fillers: 0,
             bytes,
             terms: (Term::ZERO, Term::MAX),
+            markers: Vec::new(),
         }
     }
 
     /// How many batches its offsets need.
     pub(super) fn batches(&self) -> u64 {
+        self.batches_with(self.markers.len() as u64)
+    }
+
+    fn batches_with(&self, markers: u64) -> u64 {
         let Range { start, end } = self.lost.offsets;
-        end.since(start).div_ceil(OFFSETS_PER_BATCH_MAX.into())
+        markers + (end.since(start.plus(markers))).div_ceil(OFFSETS_PER_BATCH_MAX.into())
+    }
+
+    /// Whether it has more indexes than it needs. A group's first entry names its members.
+    fn has_spare_index(&self) -> bool {
+        self.fillers > self.batches().max(1) + u64::from(self.lost.first == LogIndex::ZERO)
     }
 
     /// Its replacements. They have the terms of the `old` table where those fit.
@@ -65,11 +78,12 @@ impl LogGap {
         let internal = self.fillers.saturating_sub(self.batches());
         let Range { mut start, end } = self.lost.offsets;
         let (before, after) = self.terms;
+        let mut markers = self.markers.iter().cloned();
         (0..self.fillers).map(move |nth| {
             let mut batch = match nth {
-                _ if nth >= internal => {
+                _ if nth >= internal => markers.next().unwrap_or_else(|| {
                     Batch::without_records(u32::try_from(end.since(start)).unwrap_or(u32::MAX))
-                }
+                }),
                 0 => members.clone(),
                 _ => control::encode(ControlKind::Blank, &[], Timestamp::from_millis(0)),
             };
@@ -82,4 +96,43 @@ impl LogGap {
             batch
         })
     }
+}
+
+/// Adds a marker to the last of a segment's gaps that begins among these offsets and has a place, and returns its offset.
+/// How the gaps share their indexes is an estimate, so one may take an index from another. Those below `first` are purged.
+pub(super) fn add_marker(
+    segment: &mut SalvagedSegment,
+    first: LogIndex,
+    marker: &Batch,
+    among: &Range<Offset>,
+) -> Option<Offset> {
+    let mut gaps = Vec::from_iter(segment.pieces.iter_mut().filter_map(|piece| match piece {
+        SegmentPiece::Gap(gap) if gap.lost.first >= first => Some(gap),
+        _ => None,
+    }));
+    let (at, offset, donor) = gaps.iter().enumerate().rev().find_map(|(at, gap)| {
+        let (offsets, markers) = (&gap.lost.offsets, gap.markers.len() as u64);
+        let offset = offsets.start.plus(markers);
+        if offsets.start < among.start || offset >= among.end.min(offsets.end) {
+            return None;
+        }
+        let donor = match gap.batches_with(markers + 1) <= gap.fillers {
+            true => at,
+            false => gaps.iter().position(|other| other.has_spare_index())?,
+        };
+        Some((at, offset, donor))
+    })?;
+    gaps[at].markers.push(marker.clone());
+    gaps[at].fillers += 1;
+    gaps[at].lost.count += 1;
+    gaps[donor].fillers -= 1;
+    gaps[donor].lost.count -= 1;
+    let mut index = segment.name.base_index;
+    for piece in &mut segment.pieces {
+        if let SegmentPiece::Gap(gap) = piece {
+            gap.lost.first = index;
+        }
+        index = index.plus(piece.count());
+    }
+    Some(offset)
 }

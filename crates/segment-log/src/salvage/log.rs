@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use bytes::Bytes;
 use model::batch::{Batch, BatchHeader, HEADER_BYTES};
 use model::{LogId, LogIndex, Offset, Term};
 
-use super::gap::LostEntries;
+use super::gap::{LostEntries, add_marker};
 use super::rewrite::DirectoryRewrite;
 use super::scan::SegmentPiece;
 use super::source::{PatchesByFile, SegmentSource};
@@ -185,6 +186,19 @@ impl LogSalvage {
         self.faults.push(FileFault::new(file, reason));
         let framed = encode_state(LogIndex::ZERO, state);
         self.states.insert(SNAPSHOT_FILE.to_owned(), framed);
+    }
+
+    /// Puts each transaction marker into a gap that begins among its offsets, the last one that has a place. Returns the
+    /// offset that each has got, if any.
+    pub fn replace_markers(&mut self, markers: &[(Batch, Range<Offset>)]) -> Vec<Option<Offset>> {
+        let first = self.first().index;
+        let added = markers.iter().map(|(marker, among)| {
+            let mut changed = self.segments.iter_mut().rev().filter(|it| it.is_changed);
+            changed.find_map(|segment| add_marker(segment, first, marker, among))
+        });
+        let added = added.collect();
+        self.assign_terms();
+        added
     }
 
     /// Appends a segment with one entry, and with a checkpoint of the state before it. Returns the stamped entry.
