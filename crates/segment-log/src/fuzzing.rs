@@ -9,7 +9,7 @@ use crate::start_file::StoredLogStart;
 use crate::term_table::TermTable;
 
 /// The magics of the small files and the journal.
-pub const MAGICS: [[u8; 4]; 5] = [*b"SLs1", *b"SLt1", *b"SLi1", *b"SLc1", *b"SLj1"];
+pub const MAGICS: [[u8; 4]; 6] = [*b"SLs1", *b"SLt1", *b"SLi1", *b"SLi2", *b"SLc1", *b"SLj1"];
 
 /// Wraps a payload in a valid frame, because a fuzzer rarely guesses a checksum.
 pub fn framed(magic: [u8; 4], payload: &[u8]) -> Vec<u8> {

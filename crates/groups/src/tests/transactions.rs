@@ -13,6 +13,7 @@ use super::stage::{Stage, group, named_partition, topic};
 use crate::TransactionAction::{Add, Complete, End, Init, Verify};
 use crate::TransactionError::{Fenced, NotAdded, NotOngoing, StaleConnection, StillEnding};
 use crate::TransactionPhase::{Ending, Ongoing};
+use crate::state::{CoordinatorChange, CoordinatorEntry};
 use crate::*;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -321,4 +322,50 @@ fn remembered_markers_are_bounded_and_only_new_producers_wait() {
     stage.pass(3 * TIMEOUT);
     stage.forget_the_old(100 * TIMEOUT);
     stage.mark_group(100, Abort);
+}
+
+#[test]
+fn a_snapshot_with_transactions_keeps_its_bytes() {
+    let (mut stage, ..) = begun();
+    assert!(stage.send_offset(1, 7));
+    let snapshot = stage.machine.snapshot();
+    let hex = String::from_iter(snapshot.iter().map(|byte| format!("{byte:02x}")));
+    assert_eq!(
+        hex,
+        concat!(
+            "02030000",
+            "010570617965720000003c00010180a0abfef96201000000000000000000000000000000000100",
+            "010772656164657273000100010000000000000000000000000000000100020107000080a0abfef962"
+        )
+    );
+}
+
+#[test]
+fn a_full_disk_takes_the_end_of_a_transaction_and_no_new_one() {
+    let (mut stage, producer, _) = begun();
+    let is_taken = |stage: &Stage| {
+        let record = Some(stage.record().clone());
+        let entry = CoordinatorEntry {
+            version: 0,
+            metadata: 0,
+            changes: vec![CoordinatorChange::Transaction { id: id(), record }],
+        };
+        GroupsMachine::only_deletes(&machine::encode(&entry).unwrap())
+    };
+    assert!(!is_taken(&stage));
+    stage.pass(TIMEOUT);
+    assert!(matches!(stage.record().phase, Ending(Abort, by) if by.id == producer.id));
+    assert!(is_taken(&stage));
+}
+
+#[test]
+fn a_quorum_confirms_outcomes_and_final_refusals_but_not_numbers() {
+    let (mut stage, producer, _) = begun();
+    let mut is_confirmed = |action: TransactionAction| {
+        let answer = stage.act(action.clone());
+        TransactionRequest::new(id(), action, None).needs_quorum(&answer)
+    };
+    assert!(!is_confirmed(Verify(producer, BTreeSet::new())));
+    assert!(is_confirmed(End(producer, Commit, EndOrigin::Epoch)));
+    assert!(is_confirmed(Verify(producer, BTreeSet::new())), "fenced");
 }
