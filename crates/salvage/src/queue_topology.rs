@@ -51,8 +51,15 @@ impl<'a> TopologyReplay<'a> {
             .iter()
             .filter_map(last_deleted)
             .fold(evidence.last, u64::max);
+        // How several gaps share more entries is only an estimate.
+        let gaps = history
+            .steps
+            .iter()
+            .filter(|it| matches!(it, HistoryStep::Gap(_)));
+        let gaps = gaps.count() as u64;
+        let are_counted = gaps <= 1 || gaps == history.lost_entries();
         // If even a declaration in each lost entry gives no higher number than one that is in use, each was one.
-        if history.lost_entries() <= last {
+        if are_counted && history.lost_entries() <= last {
             let exact = Self::replay(history, evidence, |issued, lost| issued + lost)?;
             if history.lost_entries() == 0 || !exact.has_clashed && exact.issued() == last {
                 return Ok(exact);

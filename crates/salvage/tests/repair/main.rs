@@ -17,7 +17,7 @@ use replication::offline::StoredGroupName;
 use salvage::{DiskOwner, OfflineRepairError, RepairLossKind, RepairPlan, RepairVerdict};
 use segment_log::disk::replace_file_durably;
 use segment_log::salvage::SalvagedJournal;
-use topology::Topology;
+use topology::{Topology, TopologyChange};
 
 use stage::{METADATA, ORDERS, OWNER, Stage, TOPOLOGY, enqueue_two, orders_log, queue_log};
 
@@ -165,6 +165,22 @@ fn a_lost_declaration_gives_no_queue_the_messages_of_another() {
         topology.queue("/", "second").unwrap().number,
         QueueNumber(2)
     );
+}
+
+#[test]
+fn a_queue_between_two_gaps_takes_no_number_of_a_lost_one() {
+    let stage = Stage::written();
+    for name in ["third", &"long".repeat(60), "fifth"] {
+        stage.change_topology(stage::declaration(name));
+    }
+    let deletion = TopologyChange::DeleteQueues(vec![QueueNumber(5)]);
+    stage.change_topology(stage::command(&deletion.encode()));
+    for entry in [1, 2, 4] {
+        stage.garble(Path::new(TOPOLOGY), entry);
+    }
+    stage.repair();
+    let topology = Topology::decode(&stage.state(TOPOLOGY)).unwrap();
+    assert!(topology.queue("/", "third").unwrap().number >= QueueNumber(3));
 }
 
 #[test]

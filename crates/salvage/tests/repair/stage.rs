@@ -163,7 +163,14 @@ impl Stage {
             id: ORDERS,
             is_own: false,
         };
-        let mut batch = declaration_with("stream", FieldTable::from_iter(arguments), storage);
+        self.change_topology(declaration_with(
+            "stream",
+            FieldTable::from_iter(arguments),
+            storage,
+        ));
+    }
+
+    pub(crate) fn change_topology(&self, mut batch: Batch) {
         self.with_log(Path::new(TOPOLOGY), |log| {
             let ends = log.ends();
             batch.stamp(ends.end_offset, ends.last.unwrap().term);
@@ -254,7 +261,7 @@ impl AttachedMachine for StrictEngine {
     }
 }
 
-fn command(bytes: &[u8]) -> Batch {
+pub(crate) fn command(bytes: &[u8]) -> Batch {
     control::encode(ControlKind::Command, bytes, NOW)
 }
 
@@ -305,7 +312,7 @@ fn metadata_entries(brokers: &[DiskOwner]) -> Vec<Batch> {
     entries
 }
 
-fn declaration(name: &str) -> Batch {
+pub(crate) fn declaration(name: &str) -> Batch {
     let log = PartitionIndex::new(4);
     declaration_with(name, FieldTable::default(), QueueStorage::List { log })
 }
