@@ -45,6 +45,11 @@ impl Batch {
         Ok(Self { header, records })
     }
 
+    /// The batches at the start of `run`, up to the first malformed one. CRCs are not checked.
+    pub fn split_all(mut run: Bytes) -> impl Iterator<Item = Self> {
+        std::iter::from_fn(move || Self::split_off(&mut run).ok())
+    }
+
     /// Reads exactly one batch, without copying. The CRC is not checked.
     pub fn parse(mut bytes: Bytes) -> Result<Self, BatchError> {
         let batch = Self::split_off(&mut bytes)?;

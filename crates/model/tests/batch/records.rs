@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use model::batch::{
-    Batch, BatchBuilder, BuildError, Codec, CodecError, Record, RecordError, RecordHeader, Records,
+    Batch, BatchBuilder, BuildError, Codec, CodecError, KeyedBatch, Record, RecordError,
+    RecordHeader, Records,
 };
 use model::{Offset, Term, Timestamp};
 use rand::Rng;
@@ -214,6 +215,42 @@ fn a_batch_that_lost_records_to_compaction_reads_with_its_gaps() {
 }
 
 #[test]
+fn a_compacted_batch_has_the_kept_records_and_ends_with_the_last() {
+    let mut rng = seeded();
+    for codec in Codec::ALL.repeat(40) {
+        let mut records = Vec::from_iter((0..5).map(|at| random_record(&mut rng, Offset::new(at))));
+        let batch = build(codec, &records);
+        let keyed = KeyedBatch::of(&batch).unwrap();
+        let expected = records
+            .iter()
+            .map(|it| (it.key.as_deref(), it.key.is_some() && it.value.is_none()));
+        assert!(
+            keyed
+                .records()
+                .map(|it| (it.key, it.is_tombstone))
+                .eq(expected)
+        );
+        records.retain(|_| rng.random());
+        let kept = keyed
+            .retain(|it| records.iter().any(|kept| kept.offset == it.offset))
+            .unwrap();
+        let summary = |it: &Batch| (it.header().end_offset(), it.header().max_timestamp());
+        let newest = records.iter().map(|it| it.timestamp).max();
+        assert_eq!(
+            kept.as_ref().map(summary),
+            records.last().map(|it| it.offset.next()).zip(newest)
+        );
+        if let Some(kept) = kept {
+            assert_eq!(
+                (kept.check_crc(), kept.header().codec()),
+                (Ok(()), Ok(codec))
+            );
+            assert_eq!(read(&kept), Ok(records));
+        }
+    }
+}
+
+#[test]
 fn an_unknown_codec_is_named() {
     let batch = Crafted::from(&sound(Codec::None))
         .set(crate::craft::ATTRIBUTES, &[0, 5])
@@ -236,6 +273,11 @@ fn a_flipped_bit_in_a_plain_block_never_panics() {
         flipped[bit / 8] ^= 1 << (bit % 8);
         let batch = with_block(Codec::None, 20, &flipped);
         assert!(Records::of(&batch, BYTES_MAX).unwrap().count() <= block.len());
+        assert_eq!(
+            KeyedBatch::of(&batch).is_some(),
+            read(&batch).is_ok(),
+            "bit {bit}"
+        );
     }
 }
 
