@@ -73,6 +73,10 @@ pub(crate) struct JournaledWrite<'a> {
     pub(crate) batches: Vec<&'a Batch>,
 }
 
+/// The files that the journal had begun at some time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JournalMark(u64);
+
 pub(crate) struct AppendJournal {
     pub(crate) settings: AppendJournalSettings,
     segments: SegmentWriter,
@@ -201,6 +205,21 @@ impl AppendJournal {
                 .write_back(&stored, None, |wanted| wanted == log)?;
         }
         Ok(self.invalidate(log)?)
+    }
+
+    pub(crate) fn mark(&self) -> JournalMark {
+        JournalMark(self.files.lock().numbers().end)
+    }
+
+    /// Whether the files of `mark` are deleted. If one is still written to, ends it, so that it is freed.
+    pub(crate) fn free_before(&self, JournalMark(end): JournalMark) -> io::Result<bool> {
+        let mut files = self.files.lock();
+        let numbers = files.numbers();
+        if numbers.start < end && numbers.end == end && !files.has_full() && !files.is_stopped {
+            files.begin(&*self.segments.disk)?;
+            self.changed.notify_all();
+        }
+        Ok(numbers.start >= end)
     }
 
     /// Thread body: frees full files until [`AppendJournal::stop`].

@@ -4,12 +4,16 @@ use std::path::Path;
 
 use crate::journal;
 use crate::segment::{SegmentName, SparseIndex};
+use crate::settled::file::SettledFooter;
+use crate::settled::manifest::SettledManifest;
 use crate::small_file;
 use crate::start_file::StoredLogStart;
 use crate::term_table::TermTable;
 
 /// The magics of the small files and the journal.
-pub const MAGICS: [[u8; 4]; 6] = [*b"SLs1", *b"SLt1", *b"SLi1", *b"SLi2", *b"SLc1", *b"SLj1"];
+pub const MAGICS: [[u8; 4]; 8] = [
+    *b"SLs1", *b"SLt1", *b"SLi1", *b"SLi2", *b"SLc1", *b"SLj1", *b"SLm1", *b"SLf1",
+];
 
 /// Wraps a payload in a valid frame, because a fuzzer rarely guesses a checksum.
 pub fn framed(magic: [u8; 4], payload: &[u8]) -> Vec<u8> {
@@ -30,6 +34,14 @@ pub fn small_files(bytes: &[u8]) -> usize {
     if let Ok((facts, index)) = SparseIndex::decode(bytes) {
         let again = SparseIndex::decode(&index.encode(&facts));
         assert_eq!(again, Ok((facts, index)));
+        sound += 1;
+    }
+    if let Ok(manifest) = SettledManifest::decode(bytes) {
+        assert_eq!(SettledManifest::decode(&manifest.encode()), Ok(manifest));
+        sound += 1;
+    }
+    if let Ok(footer) = SettledFooter::decode(bytes) {
+        assert_eq!(footer.encode(), bytes);
         sound += 1;
     }
     sound

@@ -7,6 +7,7 @@
 //! LogDirectory ── disk, clock, sync threads, append journal, recorded ends, runs, space budget
 //!   ├─ Log ────── append, read, truncate, purge, recover     <log>/start, terms, snapshot
 //!   ├─ LogRepair  a damaged log: finds missing entries and restores them
+//!        ├─ SettledFiles  compacted records             <log>/settled, <id>.settled
 //!        └─ segments  <20-digit base offset>.<base log index>.log  (+ .index, + .checkpoint)
 //! salvage ────── offline: rewrites the damaged logs of a sole replica
 //! ```
@@ -34,6 +35,7 @@ mod repair;
 mod runs;
 pub mod salvage;
 mod segment;
+mod settled;
 mod small_file;
 mod space;
 mod start_file;
@@ -41,7 +43,7 @@ mod tail_cache;
 mod term_table;
 mod writable_files;
 
-pub use append_journal::AppendJournalSettings;
+pub use append_journal::{AppendJournalSettings, JournalMark};
 pub use directory::{LogDirectory, LogDirectorySettings};
 pub use dump::{DumpError, DumpedBatch, dump};
 pub use error::{
@@ -57,5 +59,9 @@ pub use log::{
     SegmentDamage, SegmentInfo,
 };
 pub use repair::{AdoptError, FillError, Filled, LogRepair, MissingRange, RepairError};
+pub use settled::{
+    SettleError, SettledCopy, SettledEnd, SettledEntry, SettledFiles, SettledPart, SettledWriter,
+    WantedPart,
+};
 pub use space::{NoSpace, SpaceReservation};
 pub use term_table::TermEnd;

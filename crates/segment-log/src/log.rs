@@ -22,6 +22,7 @@ mod recover;
 mod reserve;
 mod roll;
 mod seal;
+mod settled;
 mod spare;
 mod state;
 mod truncate;
@@ -30,7 +31,7 @@ mod write;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -38,6 +39,7 @@ use model::batch::BatchHeader;
 use model::{Durability, LogId, LogIndex, Offset, Term, Timestamp};
 use parking_lot::Mutex;
 
+use crate::SettledFiles;
 use crate::directory::DirectoryContext;
 use crate::error::SyncFailed;
 use crate::fetched::FetchedBatches;
@@ -76,6 +78,8 @@ pub struct LogSettings {
     pub reserve_step_max: u64,
     /// The most bytes of written batches that stay in memory until they are released.
     pub tail_cache_bytes: u64,
+    /// Whether segments stay small compared with the free space, and the space to settle one is kept free.
+    pub is_compacted: bool,
 }
 
 impl Default for LogSettings {
@@ -87,6 +91,7 @@ impl Default for LogSettings {
             durability: Durability::Fsync,
             reserve_step_max: 512 << 10,
             tail_cache_bytes: 1 << 20,
+            is_compacted: false,
         }
     }
 }
@@ -166,11 +171,15 @@ pub(crate) struct LogInner {
     flushing: Mutex<()>,
     writer: Mutex<LogWriter>,
     state: Mutex<LogMemoryState>,
+    settled: OnceLock<Arc<SettledFiles>>,
 }
 
 impl Drop for LogInner {
     fn drop(&mut self) {
         self.drop_spare(&mut self.writer.lock());
+        if let Some(settled) = self.settled.get() {
+            settled.close();
+        }
         // If the log was stopped, this is already recorded, and the log may have been reopened since.
         if self.state.get_mut().failed.is_none() {
             self.record_unsynced();
@@ -272,6 +281,7 @@ impl Log {
     /// Changes the settings for later appends.
     pub fn update_settings(&self, settings: LogSettings) {
         self.inner.state.lock().settings = settings;
+        self.inner.keep_for_cleaner();
     }
 
     /// The term of the entry at `index`; `None` where there is no such entry. The last purged one still has one.

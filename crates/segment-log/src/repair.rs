@@ -32,11 +32,13 @@ mod snapshot;
 mod survey;
 mod tolerant_file;
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use model::{LogIndex, Offset, Term};
 
+use crate::SettledFiles;
 use crate::directory::DirectoryContext;
 use crate::log::LogSettings;
 use crate::recorded_ends::EndPosition;
@@ -86,6 +88,7 @@ pub struct LogRepair {
     reached: Option<LogIndex>,
     /// The most recently read sparse index, cached for reads.
     index: Option<(LogIndex, Arc<SparseIndex>)>,
+    settled: Option<Arc<SettledFiles>>,
 }
 
 impl LogRepair {
@@ -110,6 +113,7 @@ impl LogRepair {
             segments: Vec::new(),
             reached: None,
             index: None,
+            settled: None,
         };
         // For a failed log, the append journal may hold data that the disk lacks.
         repair.shared.appends.replay_and_invalidate(path)?;
@@ -123,6 +127,19 @@ impl LogRepair {
     /// The log's directory, relative to the data directory.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// The log's settled files. Blocks.
+    pub fn settled(&mut self) -> io::Result<Arc<SettledFiles>> {
+        let opened = match self.settled.take() {
+            Some(opened) => opened,
+            None => SettledFiles::open(
+                &self.shared,
+                &self.path,
+                &self.shared.disk.list(&self.path)?,
+            )?,
+        };
+        Ok(self.settled.insert(opened).clone())
     }
 
     /// Whether nothing is missing, so that the log can be opened once this is dropped.
@@ -211,6 +228,9 @@ impl LogRepair {
 
 impl Drop for LogRepair {
     fn drop(&mut self) {
+        if let Some(settled) = &self.settled {
+            settled.close();
+        }
         self.shared.repaired(&self.path);
     }
 }

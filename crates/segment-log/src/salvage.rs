@@ -13,6 +13,7 @@ mod gap;
 mod log;
 mod rewrite;
 mod scan;
+mod settled;
 mod source;
 mod survey;
 
@@ -24,8 +25,7 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use crate::append_journal::{JournalFlawKind, JournalPosition, JournalReplay, left_by_crash};
-use crate::disk::{Disk, read_small_file};
-use crate::error::is_transient;
+use crate::disk::{Disk, durable};
 use crate::journal::{self, JournalError, Values};
 use crate::recorded_ends::{COVERED_KEY, EndPosition, NOTED_ENDS_FILE, key};
 use crate::runs::{RUNS_FILE, last_run};
@@ -242,11 +242,5 @@ fn read_or_lost(
     path: &Path,
     limit: usize,
 ) -> Result<Option<Result<Vec<u8>, String>>, SalvageError> {
-    match read_small_file(disk, path, limit) {
-        Ok(bytes) => Ok(bytes.map(Ok)),
-        Err(error) if is_transient(&error) || error.kind() == io::ErrorKind::PermissionDenied => {
-            Err(SalvageError::at(path)(error))
-        }
-        Err(error) => Ok(Some(Err(error.to_string()))),
-    }
+    durable::read_or_lost(disk, path, limit).map_err(SalvageError::at(path))
 }

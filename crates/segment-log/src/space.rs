@@ -25,7 +25,7 @@ pub use ballast::with_start_ballast;
 use floors::{LogDemand, SpaceFloors};
 use overdrafts::Overdrafts;
 
-/// The slack covers smaller checkpoints.
+/// The slack covers smaller checkpoints and settled files.
 const LARGE_STATE_BYTES: u64 = 64 << 10;
 /// Preallocation leaves this much to producers: the append journal keeps its space until a file is full.
 const AHEAD_MARGIN_BYTES: u64 = 16 << 20;
@@ -118,6 +118,8 @@ struct LogAccount {
     demand: LogDemand,
     /// The first index and the number of sealed segments for which the largest segment is known.
     sealed: Option<(LogIndex, usize)>,
+    /// The largest file that it has had for the cleaner since it was opened.
+    cleaned_bytes: u64,
 }
 
 impl SpaceBudget {
@@ -135,7 +137,7 @@ impl SpaceBudget {
         }
     }
 
-    /// Reserves space for the copy of a segment that is being repaired.
+    /// Reserves space for the copy of a segment that is being repaired or settled.
     pub(crate) fn reserve(
         self: &Arc<Self>,
         disk: &dyn Disk,
@@ -237,6 +239,15 @@ impl SpaceBudget {
         }
     }
 
+    /// Keeps the space to clean a file of this size.
+    pub(crate) fn keep_for_cleaner(&self, log: &Path, bytes: u64) {
+        if bytes >= LARGE_STATE_BYTES {
+            let mut state = self.state.lock();
+            state.change(log, |it| it.cleaned_bytes = it.cleaned_bytes.max(bytes));
+            state.floors.cleaned_bytes = state.floors.cleaned_bytes.max(bytes);
+        }
+    }
+
     pub(crate) fn holds_messages(&self, log: &Path) -> bool {
         self.demand_of(log).holds_messages
     }
@@ -322,6 +333,10 @@ impl SpaceBudget {
         state.overdrafts.forget(log);
         if let Some(account) = state.accounts.remove(log) {
             state.floors.replace(account.demand, LogDemand::default());
+            if account.cleaned_bytes > 0 && account.cleaned_bytes == state.floors.cleaned_bytes {
+                let others = state.accounts.values().map(|it| it.cleaned_bytes);
+                state.floors.cleaned_bytes = others.max().unwrap_or(0);
+            }
         }
     }
 

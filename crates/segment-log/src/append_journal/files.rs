@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, IoSlice};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
@@ -66,6 +67,8 @@ struct JournalFile {
 pub(super) struct JournalFiles {
     run: u64,
     list: VecDeque<JournalFile>,
+    /// How many files have left the list.
+    freed: u64,
     frame: FrameWriter,
     pub(super) is_stopped: bool,
     /// No position below this may be recorded as covered: its file is being deleted.
@@ -96,7 +99,12 @@ impl JournalFiles {
         Ok(self.has_full())
     }
 
-    fn begin(&mut self, disk: &dyn Disk) -> io::Result<()> {
+    /// Numbers the files of this run that are not deleted.
+    pub(super) fn numbers(&self) -> Range<u64> {
+        self.freed..self.freed + self.list.len() as u64
+    }
+
+    pub(super) fn begin(&mut self, disk: &dyn Disk) -> io::Result<()> {
         let last = self.list.back();
         if last.is_none() {
             // File names start over.
@@ -207,7 +215,7 @@ impl JournalFiles {
 
     /// Removes the oldest file from the list after its deletion.
     pub(super) fn drop_oldest(&mut self) {
-        self.list.pop_front();
+        self.freed += u64::from(self.list.pop_front().is_some());
     }
 }
 

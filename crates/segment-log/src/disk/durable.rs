@@ -81,6 +81,23 @@ pub fn read_small_file(disk: &dyn Disk, path: &Path, limit: usize) -> io::Result
     Ok(Some(bytes))
 }
 
+/// A small file's bytes, or why they are lost; `None` if it does not exist. Fails where they may be read another time.
+pub(crate) fn read_or_lost(
+    disk: &dyn Disk,
+    path: &Path,
+    limit: usize,
+) -> io::Result<Option<Result<Vec<u8>, String>>> {
+    match read_small_file(disk, path, limit) {
+        Ok(bytes) => Ok(bytes.map(Ok)),
+        Err(error)
+            if crate::is_transient(&error) || error.kind() == ErrorKind::PermissionDenied =>
+        {
+            Err(error)
+        }
+        Err(error) => Ok(Some(Err(error.to_string()))),
+    }
+}
+
 fn write_new_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<Arc<dyn DiskFile>> {
     let file = disk.create(path)?;
     file.write_at(FilePosition::ZERO, &[IoSlice::new(bytes)])?;

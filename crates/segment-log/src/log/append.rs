@@ -17,7 +17,7 @@ pub(super) const BACKGROUND_SYNC_BYTES: u64 = 32 << 20;
 /// Appends wait once this many bytes were written since the last sync began. This limits the loss
 /// in a power cut, and keeps the kernel from throttling the writing thread.
 const UNSYNCED_BYTES_MAX: u64 = 256 << 20;
-/// The segments of a log that holds messages are compared with the free space at each multiple of this size.
+/// The segments of a log that holds messages or is compacted are compared with the free space at each multiple of this size.
 const SMALL_SEGMENT_BYTES: u64 = 1 << 20;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -242,14 +242,16 @@ impl LogInner {
     fn roll_for(&self, state: &mut LogMemoryState, bytes: u64) {
         let before = state.active.as_ref().map_or(0, |active| active.facts.bytes);
         let after = before + bytes;
-        // Messages are copied out of a segment before it is deleted, which must still fit when the disk is full.
-        let is_large = || {
-            let budget = &self.shared.budget;
-            after / SMALL_SEGMENT_BYTES > before / SMALL_SEGMENT_BYTES
-                && after > budget.step_bytes_max()
-                && budget.holds_messages(&self.path)
-        };
-        if after > state.settings.segment_bytes || is_large() {
+        let (budget, is_compacted) = (&self.shared.budget, state.settings.is_compacted);
+        let is_checked = after / SMALL_SEGMENT_BYTES > before / SMALL_SEGMENT_BYTES;
+        if is_checked && is_compacted {
+            budget.keep_for_cleaner(&self.path, after);
+        }
+        // Messages and last values are copied out of a segment before it is deleted, which must still fit when the disk is full.
+        let is_large = is_checked
+            && after > budget.step_bytes_max()
+            && (is_compacted || budget.holds_messages(&self.path));
+        if after > state.settings.segment_bytes || is_large {
             seal_active(state);
         }
     }

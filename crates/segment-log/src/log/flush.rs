@@ -101,6 +101,7 @@ impl LogInner {
 
     /// Makes everything durable and refuses further appends.
     pub(crate) fn close(self: &Arc<Self>) -> Result<(), SyncFailed> {
+        self.settled_or_empty().close();
         let outcome = self.sync_files();
         self.drop_spare(&mut self.writer.lock());
         let closed = std::io::Error::other("the data directory was closed");
@@ -278,6 +279,7 @@ impl LogInner {
 
     /// Stops a log whose files are about to be deleted or repaired.
     pub(crate) fn retire(&self, reason: &'static str) {
+        self.settled_or_empty().close();
         let _cut = self.cutting.lock();
         let _round = self.flushing.lock();
         let mut writer = self.writer.lock();

@@ -20,13 +20,14 @@ use super::truncate::remove_if_there;
 use super::write::{LogWriter, WritableSegment};
 use super::{Log, LogInner, LogSettings};
 use crate::directory::DirectoryContext;
-use crate::disk::DiskFile;
+use crate::disk::{DirectoryEntry, DiskFile};
 use crate::error::{OpenLogError, is_transient};
 use crate::planted::{self, Bug};
 use crate::recorded_ends::EndPosition;
 use crate::segment::file::read_index;
 use crate::segment::scan::{ScanCursor, ScanDepth, walk};
 use crate::segment::{SealedSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex};
+use crate::settled::{SettledFiles, is_settled_name};
 use crate::start_file::{START_FILE, StoredLogStart};
 use crate::tail_cache::TailCache;
 use crate::term_table::{TERM_FILE, TermTable};
@@ -104,7 +105,11 @@ impl Log {
         shared.deletions.cancel(path);
         shared.appends.replay_and_invalidate(path)?;
         let mut recovery = Recovery::read(&shared, path, &settings)?;
-        let (sealed, last) = recovery.segments()?;
+        let listed = shared.disk.list(path).map_err(|error| recovery.io(error))?;
+        let has_settled = listed.iter().any(|entry| is_settled_name(&entry.name));
+        let settled = has_settled.then(|| SettledFiles::open(&shared, path, &listed));
+        let settled = settled.transpose().map_err(|error| recovery.io(error))?;
+        let (sealed, last) = recovery.segments(&listed)?;
         let is_new = recovery.is_new;
         let (mut state, writer) = recovery.finish(sealed, last)?;
         let synced = state.synced;
@@ -119,12 +124,14 @@ impl Log {
             flushing: Mutex::new(()),
             writer: Mutex::new(writer),
             state: Mutex::new(state),
+            settled: settled.map(Into::into).unwrap_or_default(),
             shared,
         });
         if synced.index > LogIndex::ZERO {
             inner.record_end(synced);
         }
         inner.count_file(&mut inner.writer.lock());
+        inner.keep_for_cleaner();
         Ok(Self { inner })
     }
 }
@@ -183,8 +190,9 @@ impl<'a> Recovery<'a> {
     /// Returns the sealed segments and the scan of the last one.
     fn segments(
         &mut self,
+        listed: &[DirectoryEntry],
     ) -> Result<(VecDeque<SealedSegment>, Option<ScannedSegment>), OpenLogError> {
-        let mut names = self.names()?;
+        let mut names = self.names(listed)?;
         self.drop_purged(&mut names)?;
         self.check_first(&names)?;
         let mut sealed = VecDeque::new();
@@ -213,9 +221,8 @@ impl<'a> Recovery<'a> {
         Ok((sealed, None))
     }
 
-    fn names(&self) -> Result<Vec<SegmentName>, OpenLogError> {
+    fn names(&self, listed: &[DirectoryEntry]) -> Result<Vec<SegmentName>, OpenLogError> {
         let disk = &*self.shared.disk;
-        let listed = disk.list(self.path).map_err(|e| self.io(e))?;
         if listed.iter().any(|entry| entry.name == SPARE_FILE) {
             let removed = remove_if_there(disk, &self.path.join(SPARE_FILE));
             removed.map_err(|error| self.io(error))?;

@@ -43,8 +43,10 @@ pub struct LogSalvage {
     pub(super) segments: Vec<SalvagedSegment>,
     pub(super) end: EndPosition,
     pub(super) faults: Vec<FileFault>,
-    /// New checkpoints and a new snapshot, by file name.
-    states: BTreeMap<String, Vec<u8>>,
+    /// New files other than segments, by name.
+    pub(super) states: BTreeMap<String, Vec<u8>>,
+    /// The names of the settled files that stay, and of their manifest.
+    pub(super) settled: Vec<String>,
 }
 
 pub(super) struct SalvagedSegment {
@@ -99,6 +101,7 @@ impl LogSalvage {
             end: after(None),
             faults: Vec::new(),
             states: BTreeMap::new(),
+            settled: Vec::new(),
         })
     }
 
@@ -355,6 +358,7 @@ impl LogSalvage {
         let states = std::mem::take(&mut self.states);
         let log = Arc::new(self);
         let mut kept = vec![SNAPSHOT_FILE.to_owned()];
+        kept.extend_from_slice(&log.settled);
         for (at, segment) in log.segments.iter().enumerate() {
             let name = segment.name;
             kept.push(checkpoint_file(name.base_index));

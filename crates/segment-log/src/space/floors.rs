@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Producing   ─ leaves 2 MiB, the rest of the debts, and a segment of each log that may have dead letters to
-//! Forwarding  ─ leaves 3 MiB and a segment of each log with messages to
+//! Forwarding  ─ leaves 3 MiB, a segment of each log with messages and two files for the cleaner to
 //! Committing  ─ leaves 512 KiB, half of the consuming debt and the other large checkpoints to
 //! Moving      ─ leaves 512 KiB to
 //! Consuming   ─ leaves half of the slack and the large checkpoints of logs with messages to
@@ -33,13 +33,17 @@ pub(super) struct LogDemand {
     pub(super) state: u64,
 }
 
-/// For each priority, the bytes that all logs need kept free beyond the floor of the next higher one.
 #[derive(Debug, Default)]
-pub(super) struct SpaceFloors([u64; 5]);
+pub(super) struct SpaceFloors {
+    /// For each priority, the bytes that all logs need kept free beyond the floor of the next higher one.
+    steps: [u64; 5],
+    /// The largest file of any compacted log. One log is cleaned at a time.
+    pub(super) cleaned_bytes: u64,
+}
 
 impl SpaceFloors {
     pub(super) fn replace(&mut self, old: LogDemand, new: LogDemand) {
-        for ((sum, old), new) in self.0.iter_mut().zip(old.steps()).zip(new.steps()) {
+        for ((sum, old), new) in self.steps.iter_mut().zip(old.steps()).zip(new.steps()) {
             *sum = sum.wrapping_sub(old).wrapping_add(new);
         }
     }
@@ -49,12 +53,13 @@ impl SpaceFloors {
         let half_slack = (SLACK_BYTES + SLACK_BYTES_PER_LOG * open_logs) / 2;
         let fixed = [
             FORWARDING_BYTES,
-            COMMITTING_BYTES,
+            // A new file may take the records of an old one and of a segment.
+            COMMITTING_BYTES + 2 * self.cleaned_bytes,
             MOVING_BYTES,
             CONSUMING_BYTES,
             half_slack,
         ];
-        let steps = self.0.iter().zip(fixed).skip(priority as usize);
+        let steps = self.steps.iter().zip(fixed).skip(priority as usize);
         half_slack + steps.map(|(demand, fixed)| demand + fixed).sum::<u64>()
     }
 }

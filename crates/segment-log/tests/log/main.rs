@@ -19,6 +19,7 @@ mod real_disk;
 mod repair;
 mod salvage;
 mod sent;
+mod settled;
 mod skip;
 mod small_files;
 mod snapshots;
