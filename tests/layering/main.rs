@@ -44,6 +44,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "transaction-service",
         &["broker", "replication", "metadata", "groups"],
     ),
+    ("compaction", &["broker", "replication", "metadata"]),
     (
         "salvage",
         &[
@@ -72,6 +73,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "grpc-admin",
         &[
             "grpc-api",
+            "compaction",
             "broker",
             "queue-service",
             "rpc",
@@ -108,6 +110,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "replication",
             "broker",
             "queue-service",
+            "compaction",
             "transaction-service",
             "grpc-admin",
             "grpc-api",

@@ -11,7 +11,7 @@ mod wait;
 
 pub(crate) use budget::FetchBudget;
 pub use followed::FollowedPartitions;
-pub(crate) use read::{read_error, stored_error};
+pub(crate) use read::read_error;
 pub use wait::PartitionReader;
 
 use std::time::Duration;

@@ -110,7 +110,7 @@ impl Broker {
         topic: TopicId,
     ) -> Option<decide::RetentionDecision> {
         let topic = self.state(|state| state.topic(topic).cloned())?;
-        let segments = partition.group.log().segments();
+        let segments = partition.group.log().extents();
         let ends = *partition.group.watch().borrow();
         let facts = RetentionInputs {
             log_start: ends.log_start,

@@ -1,10 +1,11 @@
-//! The scrub: periodically verifies every sealed segment at a limited rate. Damage is logged and repaired from other
+//! The scrub: periodically verifies every sealed segment and settled file at a limited rate. Damage is logged and repaired from other
 //! replicas; without any, reads of the damaged range fail from then on.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use boxed::boxed;
+use replication::ReadLogError;
 use replication::process::blocking;
 
 use crate::Broker;
@@ -36,7 +37,7 @@ impl Broker {
 /// Scrubs all partitions once. False once the broker stops.
 async fn round(broker: &Broker) -> bool {
     for (topic, partition) in broker.partitions.open() {
-        if !scrub(broker, &partition).await {
+        if !scrub(broker, &partition).await || !scrub_settled(broker, &partition).await {
             return false;
         }
         heal::heal_if_damaged(broker, &topic, &partition).await;
@@ -75,6 +76,33 @@ async fn scrub(broker: &Broker, partition: &Arc<LocalPartition>) -> bool {
         }
     }
     !broker.is_stopping()
+}
+
+/// Like [`scrub`], for the settled files, which log their damage themselves.
+async fn scrub_settled(broker: &Broker, partition: &LocalPartition) -> bool {
+    let Some(files) = partition.group.log().settled() else {
+        return true;
+    };
+    for entry in files.entries() {
+        let files = files.clone();
+        match blocking(move || files.verify(&entry)).await {
+            Ok(Ok(())) => broker.meters.scrubbed_bytes.increment(entry.bytes),
+            Ok(Err(ReadLogError::Damaged { .. })) => broker.meters.damage_found.increment(1),
+            Ok(Err(error)) => {
+                tracing::error!(topic = %partition.topic, partition = %partition.partition, %error, "a segment cannot be checked");
+            }
+            Err(_) => return false,
+        }
+        if !pause(
+            broker,
+            time_for(entry.bytes, broker.settings().scrub_bytes_per_second),
+        )
+        .await
+        {
+            return false;
+        }
+    }
+    true
 }
 
 /// How long `bytes` take at this rate.

@@ -47,7 +47,7 @@ fn not_serving(failed: &At<impl Explain>, error: &PartitionError) -> v1::Error {
         PartitionError::NotOpened { .. } | PartitionError::Stopped { .. } => {
             said(Reason::PartitionStopped)
         }
-        PartitionError::Opening => said(Reason::NotReady),
+        PartitionError::Opening | PartitionError::NotCleaned { .. } => said(Reason::NotReady),
     }
 }
 

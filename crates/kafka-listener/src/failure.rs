@@ -27,6 +27,7 @@ pub(crate) const fn partition(error: &PartitionError) -> ErrorCode {
         | PartitionError::BeingRepaired { .. }
         | PartitionError::NoQuorum
         | PartitionError::Opening
+        | PartitionError::NotCleaned { .. }
         | PartitionError::NotJoined(_)
         | PartitionError::ShuttingDown => ErrorCode::NotLeaderOrFollower,
         PartitionError::Lost { .. }

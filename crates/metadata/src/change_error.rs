@@ -90,7 +90,7 @@ fn what_needs(format: &u8) -> &'static str {
         ACCESS_FORMAT => "users, tokens, rules, quotas and closing need",
         QUEUES_SINCE => "queues need",
         SESSIONS_SINCE => "the first sign-in with a password needs",
-        TRANSACTIONS_SINCE => "transactions need",
+        TRANSACTIONS_SINCE => "compaction and transactions need",
         _ => "the change needs",
     }
 }

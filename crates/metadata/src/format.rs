@@ -74,6 +74,9 @@ pub const PACED_QUEUES_SINCE: u8 = 11;
 /// The version that added transactions, and [`Command::RaiseFormat`].
 pub const TRANSACTIONS_SINCE: u8 = 12;
 
+/// The version that added orders to clean, and settled files.
+pub const COMPACTION_SINCE: u8 = TRANSACTIONS_SINCE;
+
 /// The oldest version read. It has no broker states or partition moves.
 pub const FORMAT_VERSION_OLDEST: u8 = 1;
 

@@ -213,7 +213,7 @@ impl Worker {
                 process::spawn(others::transfer(group, from, request, reply));
             }
             RequestKind::ReadEntries => {
-                process::spawn(serve::answer(group, request, reply));
+                process::spawn(serve::answer(group, from, request, reply));
             }
             RequestKind::Propose => {
                 process::spawn(others::propose(group, request, reply));

@@ -14,6 +14,7 @@ mod answer;
 mod attached;
 mod byte_budget;
 mod changes;
+mod cleaning;
 mod core_tasks;
 mod cores;
 mod error;
@@ -45,13 +46,14 @@ pub use answer::{AnswerSink, ProduceOutcome, ProduceRefusal};
 pub use attached::AttachedMachine;
 pub use byte_budget::{ByteBudget, ByteShare};
 pub use changes::{ChangeWatch, ChangedPartitions};
+pub use cleaning::{CleaningOrder, CleaningState};
 pub use cores::Cores;
 pub use error::{
     OpenGroupError, OpenReplicationError, ProposeError, ReadIndexError, ReconfigureError,
     RemoveGroupError, TransferError,
 };
 pub use group_handle::GroupHandle;
-pub use log_group::{Admission, LogGroup, PendingCommand};
+pub use log_group::{Admission, CleanerReport, LogGroup, PendingCommand};
 pub use members::{Follower, GroupStart, Members, Reconfigured};
 pub use peers::PEER_FORMAT;
 pub use peers::wakes::deferring_wakes;
@@ -70,6 +72,7 @@ pub use status::{GroupEnds, GroupStatus};
 // Types in this crate's interface, re-exported so that callers need not depend on `segment-log`.
 pub use segment_log::disk::unmap_free_heap;
 pub use segment_log::{
-    FetchedBatches, FilePart, Log, LogSettings, NoSpace, OpenLogError, REPAIR_ADVICE,
-    ReadFromError, ReadLogError, SegmentDamage, SegmentInfo, SyncFailed, TermEnd, planted,
+    FetchedBatches, FilePart, JournalMark, Log, LogSettings, NoSpace, OpenLogError, REPAIR_ADVICE,
+    ReadFromError, ReadLogError, SegmentDamage, SegmentInfo, SettleError, SettledEnd, SettledEntry,
+    SettledFiles, SettledWriter, SyncFailed, TermEnd, planted,
 };

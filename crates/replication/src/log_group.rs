@@ -1,29 +1,33 @@
 //! A partition's group: its segment files are its Raft log.
 
+mod cleaning;
 mod commands;
 mod follower_reads;
 mod transactions;
 
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use boxed::boxed;
 use model::batch::{Batch, BatchHeader};
 use model::{Isolation, Offset, ReplicaId, SpacePriority, Term, Timestamp};
 use segment_log::planted::{self, Bug};
-use segment_log::{FetchedBatches, Log, ReadFromError, ReadLogError, SegmentInfo};
+use segment_log::{FetchedBatches, Log, ReadFromError, SegmentInfo};
 use tokio::runtime::Handle;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 
 use crate::answer::AnswerSink;
 use crate::byte_budget::ByteShare;
 use crate::error::{ProposeError, ReadIndexError};
-use crate::group::{RaftGroup, apply_result};
+use crate::group::RaftGroup;
 use crate::group_handle::GroupHandle;
 use crate::raft::proposal::{AppendConditions, ApplyResult, LogStartChange, Proposal};
 use crate::raft::responder::Proposer;
 use crate::status::GroupEnds;
 
+pub use cleaning::CleanerReport;
+pub(crate) use cleaning::LocalCleaning;
 pub use commands::PendingCommand;
 pub(crate) use follower_reads::FollowerReads;
 
@@ -137,14 +141,9 @@ impl LogGroup {
             to,
             producers_below: self.end_before(producers_idle_since),
         };
-        let (answer, answered) = oneshot::channel();
-        let proposer = Proposer::Caller {
-            answer,
-            bytes: None,
-        };
+
         let proposal = Proposal::LogStart(start);
-        self.group.write(term, proposal, proposer).await;
-        match apply_result(answered.await)? {
+        match self.group.write_and_wait(term, proposal, None).await? {
             ApplyResult::LogStart(now) => Ok(now),
             _ => Err(ProposeError::Unknown),
         }
@@ -159,7 +158,7 @@ impl LogGroup {
 
     /// The log end at `time` by this broker's clock, rounded down to a segment boundary.
     fn end_before(&self, time: Timestamp) -> Offset {
-        let segments = self.log().segments();
+        let segments = self.log().extents();
         let older = |segment: &&SegmentInfo| segment.last_append.is_some_and(|last| last < time);
         let oldest = segments.iter().take_while(older);
         oldest.last().map_or(Offset::ZERO, |last| last.end_offset)
@@ -244,11 +243,40 @@ impl LogGroup {
             // Entries of the failed sync may be lost at a restart.
             up_to = up_to.min(log.ends().durable_offset);
         }
-        let mut read = log.read_from(from, up_to, max_bytes)?;
+        let barrier = self.barrier();
+        if from < barrier && log.settled_end() < barrier {
+            return Err(ReadFromError::NotCleaned { barrier });
+        }
+        loop {
+            if let Some(settled) = log.settled().filter(|it| from < it.offsets().end) {
+                return settled.read_from(from, up_to, max_bytes);
+            }
+            match self.read_segments(isolation, from..up_to, max_bytes) {
+                // Settled and purged meanwhile.
+                Err(ReadFromError::BelowLogStart { .. }) if from < log.settled_end() => {}
+                read => return read,
+            }
+        }
+    }
+
+    /// Like [`LogGroup::read_as`], of committed offsets that are not purged, whatever is settled.
+    pub fn read_segments(
+        &self,
+        isolation: Isolation,
+        offsets: Range<Offset>,
+        max_bytes: usize,
+    ) -> Result<FetchedBatches, ReadFromError> {
+        let mut read = self
+            .log()
+            .read_from(offsets.start, offsets.end, max_bytes)?;
         if read.has_transactions && isolation == Isolation::ReadCommitted {
-            read.aborted = log.aborted_ranges(from..read.next_offset)?;
+            read.aborted = self.log().aborted_ranges(offsets.start..read.next_offset)?;
         }
         Ok(read)
+    }
+
+    fn barrier(&self) -> Offset {
+        Offset::new(self.group.shared.barrier.load(Ordering::Acquire))
     }
 
     /// Like [`LogGroup::read_as`], without markers and aborted batches. It may advance without returning any bytes.
@@ -263,7 +291,7 @@ impl LogGroup {
         Ok(read)
     }
 
-    /// The header of the batch or marker that holds an offset, if it can be read. Blocks like [`LogGroup::read`].
+    /// The header of the batch or marker that holds an offset, or else of the next, if it can be read. Blocks like [`LogGroup::read`].
     pub fn header_at(&self, offset: Offset) -> Option<BatchHeader> {
         BatchHeader::parse(self.read(offset, 1).ok()?.batches.first()?).ok()
     }
@@ -278,7 +306,8 @@ impl LogGroup {
     ) -> Option<FetchedBatches> {
         let ends = self.ends();
         let log = self.log();
-        if from < ends.log_start || log.failed().is_some() {
+        let first = ends.log_start.max(self.barrier()).max(log.settled_end());
+        if from < first || log.failed().is_some() {
             return None;
         }
         let mut read = log.read_to_send(from, ends.end_for(isolation), max_bytes)?;
@@ -290,7 +319,7 @@ impl LogGroup {
 
     /// Whether a read from here is served from memory, and need not be moved to a blocking thread.
     pub fn is_hot(&self, from: Offset) -> bool {
-        self.log().is_hot(from)
+        self.log().is_hot(from) && from >= self.log().settled_end()
     }
 
     /// The base offset and largest timestamp of the first committed batch whose largest timestamp is at least `wanted`.
@@ -298,17 +327,20 @@ impl LogGroup {
     pub fn offset_for_timestamp(
         &self,
         wanted: Timestamp,
-    ) -> Result<Option<(Offset, Timestamp)>, ReadLogError> {
+    ) -> Result<Option<(Offset, Timestamp)>, ReadFromError> {
         let ends = self.ends();
         let found = self
             .log()
             .offset_for_timestamp(wanted, ends.high_watermark)?;
-        match found {
-            Some((base, _)) if base < ends.log_start => {}
-            found => return Ok(found),
-        }
-        // The log tracks its start per segment, so scan batches from the group's log start.
-        let mut from = ends.log_start;
+        // After the segments, because records move from there to here.
+        let (dirty_from, settled) = (self.dirty_from(), self.log().settled());
+        let settled = settled.map(|it| it.seek_timestamp(wanted, ends.log_start));
+        let mut from = match (settled.transpose()?.flatten(), found) {
+            (Some(from), _) => from,
+            // Segments may still hold deleted and settled records.
+            (None, Some((base, _))) if base < dirty_from => dirty_from,
+            (None, found) => return Ok(found),
+        };
         loop {
             let fetched = match self.read_records(Isolation::ReadUncommitted, from, SEARCH_BYTES) {
                 Ok(fetched) if fetched.next_offset > from => fetched,
@@ -317,7 +349,7 @@ impl LogGroup {
                     from = log_start;
                     continue;
                 }
-                Err(ReadFromError::Stored(error)) => return Err(error),
+                Err(error) => return Err(error),
             };
             for mut run in fetched.batches {
                 while let Ok(batch) = Batch::split_off(&mut run) {

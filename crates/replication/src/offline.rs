@@ -13,9 +13,9 @@ use openraft::EmptyNode;
 use segment_log::journal::Values;
 
 use crate::attached::{self, AttachedMachine};
-use crate::producers::{ProducerOverview, Producers};
+use crate::producers::ProducerOverview;
 use crate::raft::apply::{Applied, REPAIR_FENCE};
-use crate::raft::checkpoint::AppliedPosition;
+use crate::raft::checkpoint::{AppliedPosition, relying_on_settled, settled_end_of};
 use crate::raft::machine::Machine;
 use crate::raft::types::{Membership, StoredMembership, Vote, from_raft, to_raft};
 use crate::raft::{entry, membership, votes};
@@ -90,30 +90,39 @@ pub struct StoredGroupState {
     pub members: Vec<ReplicaId>,
     /// The state machine's bytes.
     pub machine: Bytes,
+    /// Whether it is a snapshot whose records are in settled files, and not deleted.
+    pub relies_on_settled: bool,
 }
 
 impl StoredGroupState {
     /// `None` if the bytes are malformed or cover no entry.
     pub fn decode(mut bytes: Bytes) -> Option<Self> {
+        let relies_on_settled = settled_end_of(&bytes).is_some();
         let position = AppliedPosition::decode(&mut bytes)?;
         Some(Self {
             last: from_raft(position.last?).ok()?,
             end_offset: position.high_watermark,
             members: replicas(position.membership.membership()),
             machine: bytes,
+            relies_on_settled,
         })
     }
 
     /// A partition without producers or an attached machine.
-    pub fn of_empty_partition((last, end_offset): (LogId, Offset), sole: ReplicaId) -> Self {
+    pub fn of_empty_partition(
+        (last, end_offset): (LogId, Offset),
+        log_start: Offset,
+        sole: ReplicaId,
+    ) -> Self {
         let (mut empty, mut machine) = (Machine::partition(), BytesMut::new());
-        empty.purged_below(end_offset);
+        empty.purged_below(log_start);
         empty.encode(&mut machine);
         Self {
             last,
             end_offset,
             members: vec![sole],
             machine: machine.freeze(),
+            relies_on_settled: false,
         }
     }
 
@@ -128,7 +137,10 @@ impl StoredGroupState {
         let mut bytes = BytesMut::new();
         position.encode(&mut bytes);
         bytes.put_slice(&self.machine);
-        bytes.freeze()
+        match self.relies_on_settled {
+            true => relying_on_settled(&bytes),
+            false => bytes.freeze(),
+        }
     }
 }
 
@@ -197,8 +209,7 @@ impl PartitionReplay {
 
     /// The producers that it knows.
     pub fn producers(&self) -> Vec<ProducerOverview> {
-        let producers = self.applied.machine.producers();
-        producers.map(Producers::overviews).unwrap_or_default()
+        self.applied.machine.producer_overviews()
     }
 
     /// The bytes of a checkpoint of the current state.

@@ -90,6 +90,15 @@ where
     Ok(given)
 }
 
+/// Whether the caller runs in a simulated process, which must start no thread.
+pub fn is_simulated() -> bool {
+    #[cfg(feature = "testing")]
+    if simulated::current().is_some() {
+        return true;
+    }
+    false
+}
+
 /// Like [`blocking`], on another runtime.
 pub async fn blocking_on<T, F>(home: &Handle, act: F) -> Result<T, JoinError>
 where

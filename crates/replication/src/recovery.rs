@@ -6,6 +6,7 @@
 pub(crate) mod doubt;
 mod recovery_task;
 pub(crate) mod repair;
+pub(crate) mod settled;
 
 use std::path::PathBuf;
 use std::time::Duration;

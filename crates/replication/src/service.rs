@@ -12,6 +12,8 @@ use peers::{
     Called, GroupInbox, Inboxes, PeerCallError, PeerReply, PeerRequest, Registration, ReplyOutcome,
     ReplySlot, RequestKind,
 };
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
@@ -36,6 +38,23 @@ pub struct ServiceMessage {
     pub head: Bytes,
     /// Large payloads, which the transport does not copy.
     pub bodies: Vec<Bytes>,
+}
+
+impl ServiceMessage {
+    /// A head of the byte `format` and then `value` in postcard.
+    pub fn encode(format: u8, value: &impl Serialize) -> Self {
+        // Encoding into memory cannot fail.
+        let head = postcard::to_extend(value, vec![format]).unwrap_or_default();
+        Self {
+            head: head.into(),
+            bodies: Vec::new(),
+        }
+    }
+
+    /// The inverse of [`ServiceMessage::encode`].
+    pub fn decode<T: DeserializeOwned>(&self, format: u8) -> Option<T> {
+        postcard::from_bytes(self.head.strip_prefix(&[format])?).ok()
+    }
 }
 
 /// Answers one request, from any thread. Dropping it reports an unknown outcome to the caller.

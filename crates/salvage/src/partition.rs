@@ -6,6 +6,7 @@ use model::batch::control::{self, ControlKind};
 use model::{Offset, PartitionIndex, ReplicaId, Timestamp, TopicId};
 use queues::QueueNumber;
 use replication::offline::{PartitionReplay, StoredGroupName, StoredGroupState, repair_fence};
+use segment_log::SettledEnd;
 use segment_log::salvage::{SalvageDirectory, SalvagedEntry};
 use topology::{QueuePath, Topology};
 
@@ -30,6 +31,10 @@ pub(crate) struct SalvagedPartition {
     unmarked: Vec<(UnmarkedTransaction, Option<Offset>)>,
     /// The lost offsets that clients could still have read.
     lost_records: Vec<Range<Offset>>,
+    /// The same among the settled offsets, not all of which had a record.
+    lost_settled: Vec<Range<Offset>>,
+    /// The offsets that are read from settled files.
+    settled: Range<Offset>,
     /// Lost entries without records, which no checkpoint covers. `None` if the state before the log start is lost too.
     lost_changes: Option<u64>,
     lost_messages: Vec<(QueueNumber, u64)>,
@@ -56,11 +61,14 @@ impl SalvagedPartition {
             has_lists: false,
             unmarked: Vec::new(),
             lost_records: Vec::new(),
+            lost_settled: Vec::new(),
+            settled: Range::default(),
             lost_changes: Some(0),
             lost_messages: Vec::new(),
             dropped_messages: Vec::new(),
             orphaned: Vec::new(),
         };
+        let lost_settled = partition.salvage_settled()?;
         let is_made_up = partition.replace_lost_snapshot(replica)?;
         let mut replay = partition.replay()?;
         partition.members = replay.members();
@@ -71,9 +79,10 @@ impl SalvagedPartition {
             .map(|lost| lost.offsets.clone());
         let lost: Vec<_> = lost.collect();
         let start = replay.log_start();
-        let readable = lost.iter().map(|lost| lost.start.max(start)..lost.end);
-        partition.lost_records = readable.filter(|offsets| !offsets.is_empty()).collect();
+        partition.lost_records = at_or_above(start.max(partition.settled.end), &lost);
+        partition.lost_settled = at_or_above(start, &lost_settled);
         let needs_checkpoint = !lost.is_empty() || is_made_up || replay.has_passed_fence();
+        let lost = at_or_above(partition.settled.end, &lost);
         if let Some(machine) = replay.attached::<SalvageEngine>() {
             partition.queues = machine.engine.queues().collect();
             partition.last_queue = machine.last_queue;
@@ -85,15 +94,47 @@ impl SalvagedPartition {
         Ok(partition)
     }
 
+    /// Returns the offsets whose records are lost.
+    fn salvage_settled(&mut self) -> Result<Vec<Range<Offset>>, OfflineRepairError> {
+        let SurveyedGroup { log, snapshot, .. } = &mut self.group;
+        let is_relied_on = snapshot
+            .as_ref()
+            .map_or(log.has_settled(), |it| it.relies_on_settled);
+        let required = log.purged().filter(|_| is_relied_on);
+        let required = required.map(|(last, offset)| SettledEnd {
+            offset,
+            term: last.term,
+        });
+        let (settled, lost) = log.salvage_settled(required.unwrap_or_default())?;
+        self.settled = settled;
+        Ok(lost)
+    }
+
+    /// The records below this offset are in no file.
+    fn deleted_below(&self) -> Offset {
+        let purged = self
+            .group
+            .log
+            .purged()
+            .map_or(Offset::ZERO, |(_, offset)| offset);
+        if self.settled.end >= purged {
+            self.settled.start.min(purged)
+        } else {
+            purged
+        }
+    }
+
     /// Returns whether no stored state can replace it.
     fn replace_lost_snapshot(&mut self, replica: ReplicaId) -> Result<bool, OfflineRepairError> {
-        let group = &mut self.group;
+        let (log_start, group) = (self.deleted_below(), &mut self.group);
         let Some((reason, start)) = group.lost_snapshot.take().zip(group.log.purged()) else {
             return Ok(false);
         };
         let stored = group.checkpoint(start.0.index.next())?;
         let is_made_up = stored.is_none();
-        let state = stored.unwrap_or_else(|| StoredGroupState::of_empty_partition(start, replica));
+        let mut state = stored
+            .unwrap_or_else(|| StoredGroupState::of_empty_partition(start, log_start, replica));
+        state.relies_on_settled = log_start < state.end_offset;
         group.log.replace_snapshot(&state.encode(), reason);
         group.snapshot = Some(state.clone());
         if group.newest.is_none() {
@@ -158,9 +199,9 @@ impl SalvagedPartition {
         replay: &mut PartitionReplay,
         mut lost: Vec<Range<Offset>>,
     ) -> Result<(), OfflineRepairError> {
-        let log = &mut self.group.log;
         // The command that moved a record out of a purged segment may be lost.
-        lost.extend(log.purged().map(|(_, offset)| Offset::ZERO..offset));
+        lost.extend(Some(Offset::ZERO..self.deleted_below()).filter(|it| !it.is_empty()));
+        let log = &mut self.group.log;
         if log.faults().is_empty() {
             log.add_fault("the checkpoint of an earlier repair is damaged or missing");
         }
@@ -219,6 +260,13 @@ impl SalvagedPartition {
         let mut all: Vec<_> = records
             .map(|it| of_offsets(RepairLossKind::Records, it, &remark))
             .collect();
+        all.extend(self.lost_settled.iter().map(|it| {
+            of_offsets(
+                RepairLossKind::Records,
+                it,
+                ", less those that compaction had removed",
+            )
+        }));
         all.extend(self.unmarked.iter().map(|(lost, end)| {
             let (producer, first) = (lost.producer.id, lost.first_offset);
             let consequence = match end {
@@ -300,4 +348,9 @@ impl SalvagedPartition {
             (false, more) => format!("{} or {more} other queues", named.join(", ")),
         }
     }
+}
+
+fn at_or_above(start: Offset, ranges: &[Range<Offset>]) -> Vec<Range<Offset>> {
+    let clipped = ranges.iter().map(|it| it.start.max(start)..it.end);
+    clipped.filter(|it| !it.is_empty()).collect()
 }

@@ -184,6 +184,7 @@ impl StateHistory {
             end_offset: log.end_offset(),
             members: vec![replica],
             machine,
+            relies_on_settled: false,
         };
         log.reset(last, &state.encode());
     }

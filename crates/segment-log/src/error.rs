@@ -176,6 +176,9 @@ pub enum ReadFromError {
     BelowLogStart { wanted: Offset, log_start: Offset },
     #[error("offset {wanted} is above the log end {end}; read from there")]
     AboveEnd { wanted: Offset, end: Offset },
+    /// The replica may still have values whose tombstones are about to go.
+    #[error("offsets below {barrier} are still being compacted here; try again")]
+    NotCleaned { barrier: Offset },
     /// Stored data is damaged or unreadable.
     #[error(transparent)]
     Stored(#[from] ReadLogError),

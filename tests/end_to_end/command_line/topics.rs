@@ -221,15 +221,15 @@ fn a_config_without_effect_is_taken_with_a_warning_and_logged_once() {
     assert!(said.contains("warning: flush.ms: "), "{said}");
     assert!(!said.contains("warning: durability"), "{said}");
     for _ in 0..2 {
-        let said = run("topic alter t --config cleanup.policy=compact");
-        assert!(said.contains("compaction does not exist"), "{said}");
+        let said = run("topic alter t --config local.retention.ms=1000");
+        assert!(said.contains("tiered storage does not exist"), "{said}");
         assert!(!said.contains("flush.ms"), "{said}");
     }
     run("topic alter t --config compression.type=zstd");
     let log = broker.log();
     let lines = log.lines().filter(|line| line.contains("not in force"));
     let lines: Vec<_> = lines.collect();
-    let names = ["flush.ms", "cleanup.policy", "compression.type"];
+    let names = ["flush.ms", "local.retention.ms", "compression.type"];
     assert_eq!(lines.len(), names.len(), "{log}");
     for (line, name) in lines.iter().zip(names) {
         assert!(line.contains(name), "{line}");

@@ -226,6 +226,7 @@ impl Fleet {
                             StartingBroker::open(groups, gossip, clock, settings).await?;
                         let queues = QueueService::register(&mut starting);
                         transaction_service::register(&mut starting);
+                        compaction::register(&mut starting);
                         starting.start().await.map(|_| queues)
                     };
                     started.await.map_err(|error| error.to_string())

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use model::{BrokerId, PartitionIndex, TopicName};
+use model::{BrokerId, Offset, PartitionIndex, TopicName};
 
 use super::{Explain, MissingTopicError, NotJoined};
 
@@ -54,6 +54,10 @@ pub enum PartitionError {
         reason: String,
     },
     Opening,
+    /// The replica here has not yet removed the deleted values below this offset.
+    NotCleaned {
+        barrier: Offset,
+    },
     /// The partition has stopped: a write or sync failed, or it is being deleted.
     Stopped {
         reason: String,
@@ -98,6 +102,9 @@ impl Explain for PartitionError {
             ),
             Self::NotOpened { reason } => format!(
                 "partition {partition} of topic `{topic}` could not be opened: {reason}; restart the broker once that is fixed"
+            ),
+            Self::NotCleaned { barrier } => format!(
+                "partition {partition} of topic `{topic}` is still being compacted below offset {barrier} on this broker; try again"
             ),
             Self::Opening => {
                 format!("partition {partition} of topic `{topic}` is being opened; try again")

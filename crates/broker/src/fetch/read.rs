@@ -182,12 +182,13 @@ pub(crate) fn read_error(error: ReadFromError) -> FetchError {
             wanted,
             log_end: end,
         },
+        ReadFromError::NotCleaned { barrier } => PartitionError::NotCleaned { barrier }.into(),
         ReadFromError::Stored(error) => stored_error(error),
     }
 }
 
 /// Converts a log's damage or I/O error.
-pub(crate) fn stored_error(error: ReadLogError) -> FetchError {
+fn stored_error(error: ReadLogError) -> FetchError {
     match error {
         ReadLogError::Damaged { file, byte, reason } => FetchError::Damaged { file, byte, reason },
         ReadLogError::Io { file, source } => FetchError::Unreadable {

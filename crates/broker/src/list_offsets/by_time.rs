@@ -11,7 +11,7 @@ use replication::ReadFromError;
 use replication::process::blocking;
 
 use super::FoundOffset;
-use crate::fetch::{read_error, stored_error};
+use crate::fetch::read_error;
 use crate::partitions::LocalPartition;
 use crate::{ListOffsetsError, PartitionError};
 
@@ -39,10 +39,17 @@ pub(super) async fn newest(partition: Arc<LocalPartition>) -> TimestampLookup {
 /// The largest timestamp of committed batches that are not wholly deleted.
 fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsError> {
     let ends = *partition.group.watch().borrow();
-    let segments = partition.group.log().segments();
-    // Use a segment's own maximum, unless it has deleted or uncommitted records: then scan its batches.
+    let log = partition.group.log();
+    let (segments, settled_end) = (log.extents(), log.settled_end());
+    let is_clipped = !log
+        .segments()
+        .iter()
+        .any(|it| it.base_offset == settled_end);
+    // Use a segment's own maximum, unless it has deleted, settled or uncommitted records: then scan its batches.
     let is_whole = |one: &replication::SegmentInfo| {
-        one.base_offset >= ends.log_start && one.end_offset <= ends.high_watermark
+        !(is_clipped && one.base_offset == settled_end)
+            && one.base_offset >= ends.log_start
+            && one.end_offset <= ends.high_watermark
     };
     let (whole, rest): (Vec<_>, Vec<_>) = segments.into_iter().partition(is_whole);
     let mut largest = whole.iter().filter_map(|one| one.max_timestamp).max();
@@ -70,7 +77,7 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
 
 fn look_up(partition: &LocalPartition, wanted: Timestamp) -> TimestampLookup {
     let located = partition.group.offset_for_timestamp(wanted);
-    let located = located.map_err(stored_error)?;
+    let located = located.map_err(read_error)?;
     let Some((base, _)) = located else {
         return Ok(None);
     };

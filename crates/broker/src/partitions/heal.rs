@@ -29,12 +29,23 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// Stops and repairs a partition in which damage was met, if others hold it too.
+/// Repairs a partition in which damage was met, if others hold it too. Only a damaged segment stops it.
 pub(crate) async fn heal_if_damaged(
     broker: &Broker,
     topic: &Arc<OpenTopic>,
     partition: &Arc<LocalPartition>,
 ) {
+    if partition
+        .group
+        .log()
+        .settled()
+        .is_some_and(|it| it.damaged_file().is_some())
+    {
+        let others = others(broker, topic.topic.id(), partition.partition);
+        if !others().is_empty() {
+            partition.group.repair_settled(others);
+        }
+    }
     let damaged = partition.group.log().damaged_files();
     let Some(file) = damaged.first().cloned() else {
         return;

@@ -172,8 +172,7 @@ impl LocalPartition {
 
     /// The bytes of the log's batches on disk.
     pub(crate) fn bytes(&self) -> u64 {
-        let segments = self.group.log().segments();
-        segments.iter().map(|segment| segment.bytes).sum()
+        self.group.log().stored_bytes()
     }
 }
 
@@ -190,6 +189,7 @@ pub(crate) fn log_settings(current: LogSettings, config: &TopicConfig) -> LogSet
         segment_age: Some(config.segment_age),
         index_interval_bytes: config.index_interval_bytes,
         durability: config.durability,
+        is_compacted: config.cleanup.compact,
         ..current
     }
 }

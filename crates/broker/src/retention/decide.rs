@@ -37,7 +37,7 @@ pub(super) fn decide(
             !last.sealed && has_records(last, facts.log_start) && is_due(last, config, facts.now)
         }),
     };
-    if !config.cleanup.trims_by_age_and_size() {
+    if !config.cleanup.delete {
         return decision;
     }
     // What lies below the log start has been deleted, even where its file is still there.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use boxed::boxed;
 use bytes::Bytes;
+use metadata::command::RaisedFormat;
 use metadata::format::decode_answer;
 use metadata::{BrokerAdminState, ClusterState, Command, CommandReply};
 use model::{BrokerId, ReplicaId};
@@ -114,6 +115,16 @@ impl Broker {
             };
             all.filter(|id| *id != here && !has_left(*id)).collect()
         })
+    }
+
+    /// Keeps brokers that cannot read this version out of the cluster, for good. Fails while there is one.
+    #[boxed]
+    pub async fn require_format(&self, version: u8) -> Result<(), ChangeError> {
+        if self.metadata_version() < version {
+            self.change(Command::RaiseFormat(RaisedFormat(version)))
+                .await?;
+        }
+        Ok(())
     }
 
     /// The version of the metadata's format that a broker must read to take part.

@@ -145,7 +145,7 @@ fn stats(
 
 fn with_log(closed: ReplicaStats, local: &LocalPartition) -> ReplicaStats {
     let status = local.group.status();
-    let segments = local.group.log().segments();
+    let segments = local.group.log().extents();
     let readable = segments.iter().filter(|segment| {
         segment.base_offset.max(status.log_start) < segment.end_offset.min(status.high_watermark)
     });
@@ -153,7 +153,7 @@ fn with_log(closed: ReplicaStats, local: &LocalPartition) -> ReplicaStats {
         serves: status.serves,
         log_start: status.log_start,
         high_watermark: status.high_watermark,
-        bytes: segments.iter().map(|segment| segment.bytes).sum(),
+        bytes: local.bytes(),
         last_record: readable.filter_map(|segment| segment.max_timestamp).max(),
         ..closed
     }

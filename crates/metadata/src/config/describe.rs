@@ -103,7 +103,7 @@ mod tests {
         assert!(flush.note.unwrap().contains("durability"));
         assert_eq!(described("compression.type", None).note, None);
         assert!(described("compression.type", Some("zstd")).note.is_some());
-        assert!(described("cleanup.policy", Some("compact")).note.is_some());
+        assert_eq!(described("cleanup.policy", Some("compact")).note, None);
     }
 
     #[test]

@@ -16,8 +16,16 @@ const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 pub struct TopicConfig {
     /// `durability`: what an acknowledgement promises.
     pub durability: Durability,
-    /// `cleanup.policy`: whether retention may delete old segments.
+    /// `cleanup.policy`.
     pub cleanup: CleanupPolicy,
+    /// `min.cleanable.dirty.ratio`, in millionths.
+    pub dirty_millionths_min: u32,
+    /// `min.compaction.lag.ms`: how long a record is not compacted.
+    pub compaction_lag_min: Duration,
+    /// `max.compaction.lag.ms`: after how long a record is compacted, whatever the ratio.
+    pub compaction_lag_max: Duration,
+    /// `delete.retention.ms`: how long a tombstone outlives the values of its key.
+    pub tombstone_retention: Duration,
     /// `retention.ms`: how long records are kept; `None` = forever.
     pub retention: Option<Duration>,
     /// `retention.bytes`: how much of a partition is kept; `None` = all.
@@ -49,14 +57,6 @@ pub struct CleanupPolicy {
     pub compact: bool,
 }
 
-impl CleanupPolicy {
-    /// Whether retention may delete segments by time and size. Never where `compact` is set: until
-    /// compaction exists, deleting would lose the last record of a key.
-    pub const fn trims_by_age_and_size(self) -> bool {
-        self.delete && !self.compact
-    }
-}
-
 impl Default for TopicConfig {
     fn default() -> Self {
         Self {
@@ -65,6 +65,10 @@ impl Default for TopicConfig {
                 delete: true,
                 compact: false,
             },
+            dirty_millionths_min: 500_000,
+            compaction_lag_min: Duration::ZERO,
+            compaction_lag_max: Duration::from_millis(i64::MAX as u64),
+            tombstone_retention: WEEK / 7,
             retention: Some(WEEK),
             retention_bytes: None,
             segment_bytes: 128 << 20,
@@ -88,24 +92,20 @@ impl TopicConfig {
     /// The first override, by name, that is unknown, out of bounds, refused or in conflict with another.
     pub fn from_overrides(overrides: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         let mut config = Self::default();
-        let mut compaction_lag_min = 0;
-        let mut compaction_lag_max = i64::MAX;
         for (name, text) in overrides {
             let (row, value) = parse(name, text)?;
             match (row.name, &value) {
-                ("min.compaction.lag.ms", ConfigValue::Integer(lag)) => compaction_lag_min = *lag,
-                ("max.compaction.lag.ms", ConfigValue::Integer(lag)) => compaction_lag_max = *lag,
                 (name, ConfigValue::Integer(number)) => config.set_number(name, *number),
                 (name, ConfigValue::Words(words)) => config.set_words(name, words),
                 (_, ConfigValue::Boolean(_)) => {}
             }
         }
-        if compaction_lag_min > compaction_lag_max {
+        if config.compaction_lag_min > config.compaction_lag_max {
             return Err(ConfigError::Conflict {
                 smaller: "min.compaction.lag.ms".to_owned(),
-                smaller_value: compaction_lag_min,
+                smaller_value: config.compaction_lag_min.as_millis() as i64,
                 larger: "max.compaction.lag.ms".to_owned(),
-                larger_value: compaction_lag_max,
+                larger_value: config.compaction_lag_max.as_millis() as i64,
             });
         }
         Ok(config)
@@ -138,6 +138,15 @@ impl TopicConfig {
             ("message.timestamp.after.max.ms", _) => self.timestamp_after_max = limit,
             ("segment.bytes", Some(bytes)) => self.segment_bytes = bytes,
             ("segment.ms", Some(millis)) => self.segment_age = Duration::from_millis(millis),
+            ("min.compaction.lag.ms", Some(lag)) => {
+                self.compaction_lag_min = Duration::from_millis(lag)
+            }
+            ("max.compaction.lag.ms", Some(lag)) => {
+                self.compaction_lag_max = Duration::from_millis(lag)
+            }
+            ("delete.retention.ms", Some(time)) => {
+                self.tombstone_retention = Duration::from_millis(time)
+            }
             ("max.message.bytes", Some(bytes)) => self.batch_bytes_max = bytes,
             ("index.interval.bytes", Some(bytes)) => self.index_interval_bytes = bytes,
             ("min.insync.replicas", _) => self.min_insync_replicas = count,
@@ -145,7 +154,7 @@ impl TopicConfig {
         }
     }
 
-    /// Applies a choice or list config, ignoring those without effect.
+    /// Applies a ratio, choice or list config, ignoring those without effect.
     fn set_words(&mut self, name: &str, words: &[String]) {
         let has = |wanted: &str| words.iter().any(|word| word == wanted);
         match name {
@@ -153,6 +162,11 @@ impl TopicConfig {
                 self.cleanup = CleanupPolicy {
                     delete: has("delete"),
                     compact: has("compact"),
+                }
+            }
+            "min.cleanable.dirty.ratio" => {
+                if let Some(Ok(ratio)) = words.first().map(|word| word.parse::<f64>()) {
+                    self.dirty_millionths_min = (ratio * 1e6).round() as u32;
                 }
             }
             "durability" if has(Durability::PageCache.as_str()) => {

@@ -27,15 +27,18 @@ pub enum ControlKind {
     Answer,
     /// A command of a state group.
     Command,
+    /// An order to compact a partition.
+    Clean,
 }
 
 impl ControlKind {
-    const ALL: [(Self, u8); 5] = [
+    const ALL: [(Self, u8); 6] = [
         (Self::Blank, 1),
         (Self::Membership, 2),
         (Self::LogStart, 3),
         (Self::Answer, 4),
         (Self::Command, 5),
+        (Self::Clean, 6),
     ];
 
     fn number(self) -> u8 {

@@ -54,7 +54,7 @@ fn a_transaction_marker_is_no_internal_entry() {
 #[test]
 fn a_kind_from_a_newer_version_is_named() {
     let blank = control::encode(ControlKind::Blank, b"", Timestamp::default());
-    for kind in [0, 6, 255] {
+    for kind in [0, 7, 255] {
         let batch = Crafted::from(&blank).with_block(&[kind, 1, 2]).sealed();
         let expected = ControlError::UnknownKind { kind: Some(kind) };
         assert_eq!(control::decode(&batch), Err(expected));

@@ -2,16 +2,18 @@
 //! decompresses it again nor decodes it from the start.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::Offset;
-use model::batch::{Batch, Record, Records};
+use model::batch::{Batch, Records};
 use model::limits::DECOMPRESSED_BYTES_MAX;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::QueueLogKey;
+use super::reader::{MissingRecord, RecordAtOffset};
 
 /// The distance between two remembered positions, in records.
 pub(super) const MARK_DISTANCE: u64 = 16;
@@ -52,6 +54,8 @@ pub(super) struct MarkedCursor {
     marked: Offset,
     /// The records from here on cannot be decoded.
     broken_from: Offset,
+    /// Offsets whose records compaction has removed.
+    gap: Range<Offset>,
 }
 
 impl MarkedBatches {
@@ -108,6 +112,7 @@ impl MarkedCursor {
             next: batch.base,
             marked: batch.base,
             broken_from: batch.end,
+            gap: Range::default(),
             batch,
         }
     }
@@ -116,10 +121,13 @@ impl MarkedCursor {
         (self.batch.base..self.batch.end).contains(&offset)
     }
 
-    /// The record at an offset of this batch; `None` if it cannot be decoded.
-    pub(super) fn record(&mut self, offset: Offset) -> Option<Record> {
+    /// The record at an offset of this batch.
+    pub(super) fn record(&mut self, offset: Offset) -> RecordAtOffset {
         if offset >= self.broken_from {
-            return None;
+            return Err(MissingRecord::Unreadable);
+        }
+        if self.gap.contains(&offset) {
+            return Err(MissingRecord::Absent);
         }
         let is_near = offset >= self.next && offset.since(self.next) < MARK_DISTANCE;
         if self.records.is_none() || !is_near {
@@ -128,14 +136,19 @@ impl MarkedCursor {
         loop {
             let Some(Ok(record)) = self.records.as_mut().and_then(Iterator::next) else {
                 (self.records, self.broken_from) = (None, self.next);
-                return None;
+                return Err(MissingRecord::Unreadable);
             };
             self.next = record.offset.next();
             if self.next.since(self.marked) >= MARK_DISTANCE {
                 self.mark();
             }
             if record.offset >= offset {
-                return (record.offset == offset).then_some(record);
+                self.gap = offset..record.offset;
+                return self
+                    .gap
+                    .is_empty()
+                    .then_some(record)
+                    .ok_or(MissingRecord::Absent);
             }
         }
     }
@@ -179,7 +192,7 @@ mod tests {
     }
 
     fn value(cursor: &mut MarkedCursor, offset: u64) -> Option<u64> {
-        let value = cursor.record(Offset::new(offset))?.value?;
+        let value = cursor.record(Offset::new(offset)).ok()?.value?;
         std::str::from_utf8(&value).ok()?.trim().parse().ok()
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use broker::{LocalPartition, OffsetAt, OffsetQuery};
 use model::Isolation::{ReadCommitted, ReadUncommitted};
-use model::batch::Record;
+use model::batch::{BatchHeader, Record};
 use model::{Isolation, Offset};
 use queues::{
     ConsumerNumber, LeaseRun, LocatedRun, MessageId, MessageRun, QueueNumber, QueueOperation,
@@ -310,8 +310,17 @@ impl ServedLog {
             .read_records(vec![(from, count)], ReadCommitted, bytes_max)
             .await?;
         let read = read.ok_or_else(keeps_moving)?;
+        let mut next = from.plus(read.len() as u64);
+        if !read.is_empty() && read.iter().all(Result::is_err) {
+            // After a failure, the next fetch reports it.
+            next = self
+                .partition
+                .pass_gap(ReadCommitted, next)
+                .await
+                .map_or(next, |(end, _)| end);
+        }
         Ok(LeaderAnswer {
-            reply: LeaderReply::Offset(from.plus(read.len() as u64)),
+            reply: LeaderReply::Offset(next),
             records: read.into_iter().flatten().collect(),
         })
     }
@@ -319,13 +328,28 @@ impl ServedLog {
     /// The base offset of the last batch before `end` that is no marker.
     async fn batch_before(&self, mut end: Offset) -> Option<Offset> {
         for _ in 0..TRAILING_MARKERS_MAX {
-            let header = self.read_header(end.previous()?).await?;
+            let header = self.header_before(end).await?;
             end = header.base_offset();
             if !header.is_marker() {
                 break;
             }
         }
         Some(end)
+    }
+
+    /// The last batch or marker that begins below `end`. A read in a gap gives the next batch, so it bisects there.
+    async fn header_before(&self, end: Offset) -> Option<BatchHeader> {
+        let (mut unknown, mut at, mut found) = (self.ends().log_start..end, end.previous()?, None);
+        while !unknown.is_empty() {
+            match self.read_header(at).await? {
+                header if header.base_offset() < end => {
+                    (unknown.start, found) = (header.end_offset(), Some(header))
+                }
+                _ => unknown.end = at,
+            }
+            at = unknown.start.plus(unknown.end.since(unknown.start) / 2);
+        }
+        found
     }
 
     pub(super) async fn offset(self, at: LogPoint) -> LeaderResult {

@@ -38,7 +38,7 @@ enum ReadEffort {
 /// Why an offset gives no record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MissingRecord {
-    /// It is a marker, or aborted.
+    /// It is a marker, aborted, or removed by compaction.
     Absent,
     /// It cannot be decoded or transferred.
     Unreadable,
@@ -158,11 +158,12 @@ impl<'a> OffsetReader<'a> {
                     Err(_) => break,
                 }
             }
-            let Some(cursor) = &mut self.cursor else {
+            let found = self.cursor.as_mut().map(|cursor| cursor.record(offset));
+            let Some(found @ (Ok(_) | Err(MissingRecord::Unreadable))) = found else {
                 records.push(Err(MissingRecord::Absent));
                 continue;
             };
-            let sized = cursor.record(offset).map(|record| {
+            let sized = found.ok().map(|record| {
                 let bytes = payload_bytes(&record.key, &record.value, &record.headers);
                 (bytes, bytes + overhead_bytes(&record.headers), record)
             });

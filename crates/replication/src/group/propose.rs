@@ -10,6 +10,7 @@ use peers::{PeerCallError, PeerRequest, RequestKind};
 use tokio::sync::oneshot;
 
 use super::RaftGroup;
+use crate::ByteShare;
 use crate::error::ProposeError;
 use crate::raft::proposal::{ApplyResult, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
@@ -21,6 +22,19 @@ pub(crate) const COMMAND_ENTRY_BYTES: u64 = 64;
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl RaftGroup {
+    /// Submits a proposal and waits for its result.
+    pub(crate) async fn write_and_wait(
+        &self,
+        term: u64,
+        proposal: Proposal,
+        bytes: ByteShare,
+    ) -> Result<ApplyResult, ProposeError> {
+        let (answer, answered) = oneshot::channel();
+        self.write(term, proposal, Proposer::Caller { answer, bytes })
+            .await;
+        apply_result(answered.await)
+    }
+
     /// Proposes a command here, or sends it to the leader, once.
     #[boxed]
     pub(crate) async fn propose_anywhere(

@@ -11,10 +11,11 @@ use tokio::time::timeout;
 use crate::error::ProposeError;
 use crate::group::RaftGroup;
 use crate::process;
-use crate::raft::checkpoint::AppliedPosition;
+use crate::raft::checkpoint::{AppliedPosition, settled_end_of};
 use crate::raft::network::snapshot_timeout;
 use crate::raft::types::{RaftSnapshot, Types, Vote, commit_request};
 use crate::raft::wire::{self, SnapshotPart};
+use crate::recovery::settled::SettledCopier;
 use crate::state_group::forward;
 
 /// Handles a vote or pre-vote request.
@@ -95,6 +96,9 @@ pub(super) async fn snapshot(
     if committed.is_some_and(|here| last > here && last.index <= here.index) {
         return reply.refuse("the snapshot contradicts what is committed here");
     }
+    if applied < Some(last) && !has_settled(&group, from, &bytes) {
+        return reply.refuse("the settled records below the snapshot are being copied");
+    }
     // The snapshot replaces entries that the leader has deleted.
     let space = match (group.shared.log).reserve_as(SpacePriority::Freeing, bytes.len() as u64) {
         Ok(space) => space,
@@ -134,6 +138,22 @@ pub(super) async fn snapshot(
         Ok(response) => reply.answer(PeerReply::of_head(wire::encode_installed(&response))),
         Err(error) => reply.refuse(error.to_string()),
     }
+}
+
+/// Whether the settled records that a snapshot relies on are here; otherwise has them copied. Installing it first would
+/// drop acknowledged entries that nothing here replaces.
+fn has_settled(group: &RaftGroup, leader: ReplicaId, snapshot: &[u8]) -> bool {
+    let Some(end) = settled_end_of(snapshot) else {
+        return true;
+    };
+    let files = group.shared.log.settled_or_empty();
+    if let Some(copy) = files.extend_to(end) {
+        let others = group.members().voters.into_iter();
+        let others = others.filter(|it| *it != leader && *it != group.replica);
+        let sources: Vec<_> = [leader].into_iter().chain(others).collect();
+        SettledCopier::of(group, Arc::new(move || sources.clone())).spawn(copy);
+    }
+    files.reaches(end.offset)
 }
 
 /// Handles a leadership transfer to this or another replica.

@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use super::LogGroup;
 use crate::error::ProposeError;
 use crate::group::apply_result;
-use crate::producers::{ProducerOverview, Producers};
+use crate::producers::ProducerOverview;
 use crate::raft::proposal::Proposal;
 use crate::raft::responder::Proposer;
 
@@ -46,10 +46,6 @@ impl LogGroup {
     /// All producers as of the last applied entry, by id.
     pub fn producers(&self) -> Vec<ProducerOverview> {
         let applied = self.group.shared.applied.read();
-        applied
-            .machine
-            .producers()
-            .map(Producers::overviews)
-            .unwrap_or_default()
+        applied.machine.producer_overviews()
     }
 }

@@ -7,12 +7,13 @@ use model::batch::Batch;
 use model::batch::control::{self, ControlKind};
 use openraft::entry::RaftPayload;
 use segment_log::planted::{self, Bug};
-use segment_log::{SpaceReservation, SyncFailed};
+use segment_log::{AppendError, AppendedEnd, Log, OnDurable, SpaceReservation, SyncFailed};
 
 use super::decide::{EntryPosition, PreparedEntry, decide};
 use super::proposal::LogStartChange;
 use super::shared::GroupShared;
 use super::types::{RaftLogEntry, from_raft};
+use crate::CleaningOrder;
 
 /// A smaller log is not worth a new segment and a checkpoint.
 const TRIMMED_BYTES_MIN: u64 = 256 << 10;
@@ -74,7 +75,7 @@ impl DecidedEntries {
     ) -> io::Result<()> {
         let Self {
             first,
-            mut batches,
+            batches,
             promised,
             changes_members,
             is_transient,
@@ -94,20 +95,13 @@ impl DecidedEntries {
             drop(promised);
             on_durable(outcome);
         });
-        let has_marker = batches.iter().any(|batch| batch.header().is_marker());
+        let is_final = |batch: &Batch| batch.header().is_marker() || order_in(batch).is_some();
         let appended = match new_segment_at(shared, &batches) {
-            Some(at) => {
-                let (log, rest) = (&shared.log, batches.split_off(at));
-                if at > 0 {
-                    let appended = log.append(first, batches, Box::new(drop));
-                    appended.map_err(io::Error::other)?;
-                }
-                let base = LogIndex::new(first.get() + at as u64);
-                log.append_in_new_segment(base, rest, on_durable)
-            }
+            Some(at) => append_split(&shared.log, first, batches, at, on_durable),
             // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
-            // So are markers: their coordinator sends them no second time.
-            None if changes_members || has_marker => {
+            // So are markers: their coordinator sends them no second time. So are orders to clean: a power cut must
+            // not take the record that has superseded a removed one.
+            None if changes_members || batches.iter().any(is_final) => {
                 shared.log.append_synced(first, batches, on_durable)
             }
             None if is_transient => shared.log.append_unsynced(first, batches, on_durable),
@@ -117,7 +111,34 @@ impl DecidedEntries {
     }
 }
 
-/// The last entry that moves the log start past all records. It begins a segment on every replica, so that the earlier
+/// Appends and syncs the batches. The one at position `at` begins a segment.
+pub(crate) fn append_split(
+    log: &Log,
+    first: LogIndex,
+    mut batches: Vec<Batch>,
+    at: usize,
+    on_durable: OnDurable,
+) -> Result<AppendedEnd, AppendError> {
+    let rest = batches.split_off(at);
+    if at > 0 {
+        log.append(first, batches, Box::new(drop))?;
+    }
+    log.append_in_new_segment(first.plus(at as u64), rest, on_durable)
+}
+
+/// Whether this is an order to clean all records before it.
+pub(crate) fn cleans_all(batch: &Batch) -> bool {
+    order_in(batch).is_some_and(|order| order.target >= batch.header().base_offset())
+}
+
+fn order_in(batch: &Batch) -> Option<CleaningOrder> {
+    match control::decode(batch) {
+        Ok((ControlKind::Clean, payload)) => CleaningOrder::decode(payload),
+        _ => None,
+    }
+}
+
+/// The last entry that deletes or cleans all records before it. It begins a segment on every replica, so that the earlier
 /// ones are deleted without waiting for more records.
 fn new_segment_at(shared: &GroupShared, batches: &[Batch]) -> Option<usize> {
     let deletes_all = |batch: &Batch| match control::decode(batch) {
@@ -125,8 +146,13 @@ fn new_segment_at(shared: &GroupShared, batches: &[Batch]) -> Option<usize> {
             .is_some_and(|start| start.to >= batch.header().base_offset()),
         _ => false,
     };
-    let at = batches.iter().rposition(deletes_all)?;
+    let cleaning = batches.iter().rposition(cleans_all);
+    let Some(at) = batches.iter().rposition(deletes_all) else {
+        return cleaning;
+    };
     let stored: u64 = shared.log.segments().iter().map(|it| it.bytes).sum();
     let new: usize = batches.iter().take(at).map(Batch::total_bytes).sum();
-    (stored + new as u64 >= TRIMMED_BYTES_MIN || shared.is_state_group()).then_some(at)
+    (stored + new as u64 >= TRIMMED_BYTES_MIN || shared.is_state_group())
+        .then_some(at)
+        .max(cleaning)
 }

@@ -52,7 +52,7 @@ impl Applier {
         self.commands += u64::from(match result {
             ApplyResult::Command(_) => true,
             ApplyResult::LogStart(_) => self.shared.has_attached(),
-            ApplyResult::Nothing | ApplyResult::Produced(_) => false,
+            ApplyResult::Nothing | ApplyResult::Produced(_) | ApplyResult::Cleaning(_) => false,
         });
         Ok(result)
     }

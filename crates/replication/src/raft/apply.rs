@@ -14,6 +14,7 @@ use super::machine::Machine;
 use super::payload::Whole;
 use super::proposal::{ApplyResult, LogStartChange, Proposal, Stored};
 use super::types::{Payload, RaftLogEntry, StoredMembership};
+use crate::CleaningOrder;
 use crate::answer::{self, ProduceOutcome};
 use crate::status::GroupEnds;
 
@@ -131,6 +132,10 @@ impl Applied {
                 let start = LogStartChange::decode(payload).ok_or_else(senseless)?;
                 let high_watermark = self.position.high_watermark;
                 ApplyResult::LogStart(self.machine.log_start(start, high_watermark))
+            }
+            ControlKind::Clean => {
+                let order = CleaningOrder::decode(&payload[..]).ok_or_else(senseless)?;
+                ApplyResult::Cleaning(self.machine.clean(order, self.position.high_watermark))
             }
             ControlKind::Command => {
                 let result = self.machine.command(payload, self.position.high_watermark);

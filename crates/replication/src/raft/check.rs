@@ -11,7 +11,7 @@ use super::entry;
 use super::proposal::LogStartChange;
 use super::types::{RaftLogEntry, RaftLogId, from_raft};
 use super::wire::Append;
-use crate::answer;
+use crate::{CleaningOrder, answer};
 
 /// Limits on one append; a single larger entry is allowed.
 const ENTRIES_MAX: usize = 4096;
@@ -156,6 +156,7 @@ fn check_contents(index: u64, batch: &Batch) -> Result<(), AppendRefusal> {
         // Members are decoded with the entry.
         ControlKind::Blank | ControlKind::Membership | ControlKind::Command => true,
         ControlKind::Answer => answer::decode(&payload).is_some(),
+        ControlKind::Clean => CleaningOrder::decode(&payload[..]).is_some(),
         ControlKind::LogStart => LogStartChange::decode(&payload).is_some(),
     };
     let refusal = || senseless(index, format!("the payload of a {kind:?}"));

@@ -1,7 +1,7 @@
 //! The log position of a state. A checkpoint or snapshot is a position, then the machine's bytes.
 //!
 //! ```text
-//! u8   version, 1
+//! u8   version: 1, or 2 in a snapshot that relies on settled files for the records up to P
 //! u8   1 if an entry was applied, then u64 term, u64 index of the last one: P
 //! u64  the end offset of P (exclusive)
 //! u8   1 if the members come from an entry, then u64 term, u64 index of it
@@ -9,13 +9,32 @@
 //! ```
 //! Its checksum is that of the file it is stored in.
 
-use bytes::{Buf, BufMut, BytesMut};
-use model::{LogIndex, Offset};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use model::{LogIndex, Offset, Term};
+use segment_log::SettledEnd;
 
 use super::membership;
 use super::types::{CommittedTerm, RaftLogId, SnapshotMeta, StoredMembership};
 
 const VERSION: u8 = 1;
+const VERSION_SETTLED: u8 = 2;
+
+/// A checkpoint as a snapshot whose records are settled. Below any other snapshot they are deleted.
+pub(crate) fn relying_on_settled(checkpoint: &[u8]) -> Bytes {
+    [&[VERSION_SETTLED], checkpoint.get(1..).unwrap_or_default()]
+        .concat()
+        .into()
+}
+
+/// How far a snapshot relies on settled files, if it does.
+pub(crate) fn settled_end_of(mut snapshot: &[u8]) -> Option<SettledEnd> {
+    snapshot.first().filter(|it| **it == VERSION_SETTLED)?;
+    let position = AppliedPosition::decode(&mut snapshot)?;
+    Some(SettledEnd {
+        offset: position.high_watermark,
+        term: Term::new(*position.last?.leader_id)?,
+    })
+}
 
 /// The last applied entry, with the high watermark and membership at that entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,7 +68,7 @@ impl AppliedPosition {
 
     /// Reads a position off `bytes`.
     pub(crate) fn decode(bytes: &mut impl Buf) -> Option<Self> {
-        if bytes.try_get_u8().ok()? != VERSION {
+        if !matches!(bytes.try_get_u8().ok()?, VERSION | VERSION_SETTLED) {
             return None;
         }
         let last = get_id(bytes)?;

@@ -79,6 +79,7 @@ pub(crate) fn decide(
                 verdict => internal(ControlKind::Answer, &answer::encode(&verdict)),
             }
         }
+        Payload::Normal(Proposal::Clean(order)) => internal(ControlKind::Clean, &order.encode()),
         Payload::Normal(Proposal::LogStart(start)) => {
             tail.expire(start.producers_below);
             internal(ControlKind::LogStart, &start.encode())

@@ -86,7 +86,7 @@ fn control_payload(batch: &Batch) -> io::Result<Payload> {
                 .ok_or_else(|| io::Error::other("malformed membership entry"))?;
             Payload::Membership(members)
         }
-        ControlKind::LogStart | ControlKind::Answer | ControlKind::Command => {
+        ControlKind::LogStart | ControlKind::Answer | ControlKind::Command | ControlKind::Clean => {
             Payload::Normal(Proposal::Stored(Stored::Internal(kind, payload)))
         }
     })

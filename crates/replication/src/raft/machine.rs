@@ -11,12 +11,15 @@ use super::proposal::LogStartChange;
 use crate::attached::{self, AttachedFactory, AttachedMachine};
 use crate::producers::Producers;
 use crate::state_group::StateMachine;
+use crate::{CleaningOrder, CleaningState, ProducerOverview};
 
 /// Precedes the state of an attached machine.
 const ATTACHED: u8 = 1;
 
 /// Begins the section with the producers' transactions.
 const TRANSACTIONS: u8 = 1;
+/// Begins the section with the orders to clean.
+const CLEANING: u8 = 2;
 
 /// The part of a group's state that differs between the kinds.
 pub(crate) enum Machine {
@@ -99,6 +102,28 @@ impl Machine {
         self.first_offset()
     }
 
+    /// An order to clean was committed; returns its number.
+    pub(crate) fn clean(&mut self, order: CleaningOrder, high_watermark: Offset) -> u64 {
+        if let Self::Partition { state, .. } = self {
+            state
+                .cleaning
+                .get_or_insert_default()
+                .apply(order, high_watermark);
+        }
+        self.cleaning().map_or(0, |it| it.number)
+    }
+
+    pub(crate) fn cleaning(&self) -> Option<CleaningState> {
+        match self {
+            Self::Partition { state, .. } => state.cleaning.as_deref().copied(),
+            Self::Commands(_) => None,
+        }
+    }
+
+    pub(crate) fn barrier(&self) -> Offset {
+        self.cleaning().map_or(Offset::ZERO, |it| it.order.barrier)
+    }
+
     /// Applies a committed command and returns its result. Fails if it cannot be decoded. In a partition, an empty
     /// command only attaches the machine.
     pub(crate) fn command(
@@ -135,6 +160,13 @@ impl Machine {
         }
     }
 
+    /// All producers, by id.
+    pub(crate) fn producer_overviews(&self) -> Vec<ProducerOverview> {
+        self.producers()
+            .map(Producers::overviews)
+            .unwrap_or_default()
+    }
+
     /// Whether there is a producer whose last batch is below this offset.
     pub(crate) fn producers_below(&self, offset: Offset) -> bool {
         matches!(self, Self::Partition { state, .. } if state.producers.any_below(offset))
@@ -152,7 +184,7 @@ impl Machine {
         }
     }
 
-    /// The offset from which the log must be retained; `None` if only entries after the newest checkpoint are needed.
+    /// The offset from which records must be retained; `None` if only entries after the newest checkpoint are needed.
     pub(crate) fn keeps_log_from(&self) -> Option<Offset> {
         match self {
             Self::Partition { state, .. } => Some(state.log_start),
@@ -215,6 +247,7 @@ impl Machine {
 pub(crate) struct PartitionMachine {
     log_start: Offset,
     producers: Producers,
+    cleaning: Option<Box<CleaningState>>,
 }
 
 impl PartitionMachine {
@@ -222,10 +255,14 @@ impl PartitionMachine {
         bytes.put_u64(self.log_start.get());
         self.producers.encode(bytes);
         let has_transactions = self.producers.has_transactions();
-        bytes.put_u32(has_transactions.into());
+        bytes.put_u32(u32::from(has_transactions) + u32::from(self.cleaning.is_some()));
         if has_transactions {
             bytes.put_u8(TRANSACTIONS);
             self.producers.encode_transactions(bytes);
+        }
+        if let Some(cleaning) = &self.cleaning {
+            bytes.put_u8(CLEANING);
+            cleaning.encode(bytes);
         }
     }
 
@@ -235,21 +272,30 @@ impl PartitionMachine {
             Some(Self {
                 log_start: Offset::new(bytes.try_get_u64().ok()?),
                 producers: Producers::decode(bytes)?,
+                cleaning: None,
             })
         };
         let malformed = "malformed producer state";
         let mut restored = decode(&mut bytes).ok_or(malformed)?;
-        match bytes {
-            [] => {}
-            [0, 0, 0, 0, rest @ ..] => bytes = rest,
-            [0, 0, 0, 1, TRANSACTIONS, rest @ ..] => {
-                bytes = rest;
-                restored
-                    .producers
-                    .decode_transactions(&mut bytes)
-                    .ok_or(malformed)?;
-            }
-            _ => return Err("it has sections that this version cannot read".to_owned()),
+        let mut sections = if bytes.is_empty() {
+            0
+        } else {
+            bytes.try_get_u32().map_err(|_| malformed)?
+        };
+        if let (1.., [TRANSACTIONS, rest @ ..]) = (sections, bytes) {
+            (sections, bytes) = (sections - 1, rest);
+            restored
+                .producers
+                .decode_transactions(&mut bytes)
+                .ok_or(malformed)?;
+        }
+        if let (1.., [CLEANING, rest @ ..]) = (sections, bytes) {
+            (sections, bytes) = (sections - 1, rest);
+            let cleaning = CleaningState::decode(&mut bytes).ok_or("malformed cleaning state")?;
+            restored.cleaning = Some(Box::new(cleaning));
+        }
+        if sections > 0 {
+            return Err("it has sections that this version cannot read".to_owned());
         }
         match bytes {
             [] => Ok((restored, None)),
@@ -295,10 +341,35 @@ mod tests {
     }
 
     #[test]
+    fn orders_to_clean_only_advance_and_are_stored_as_section_2() {
+        let order = |target, barrier, time, horizon| CleaningOrder {
+            target: Offset::new(target),
+            barrier: Offset::new(barrier),
+            barrier_time: model::Timestamp::from_millis(time),
+            horizon: Offset::new(horizon),
+        };
+        let (mut machine, mut bytes) = (Machine::partition(), BytesMut::new());
+        machine.clean(order(u64::MAX, 4, 1, 0), Offset::new(8));
+        machine.clean(order(9, 6, 2, 6), Offset::new(20));
+        machine.clean(order(1, 5, 7, 0), Offset::new(20));
+        machine.encode(&mut bytes);
+        assert_eq!(bytes[12..17], [0, 0, 0, 1, 2]);
+        assert_eq!(
+            bytes[17..],
+            [9, 6, 2, 4, 8, 3].map(u64::to_be_bytes).concat()
+        );
+        let mut restored = Machine::partition();
+        assert!((17..bytes.len()).all(|cut| restored.restore(&bytes[..cut]).is_err()));
+        restored.restore(&bytes).unwrap();
+        assert_eq!(restored.cleaning(), machine.cleaning());
+    }
+
+    #[test]
     fn a_partition_reads_back_with_and_without_a_count_of_sections_and_no_cut_of_it_panics() {
         let partition = PartitionMachine {
             log_start: Offset::new(7),
             producers: Producers::default(),
+            cleaning: None,
         };
         let mut bytes = BytesMut::new();
         partition.encode(&mut bytes);

@@ -9,6 +9,7 @@ use model::{Offset, TransactionNumber};
 use peers::wakes::SMALL_BYTES_MAX;
 use segment_log::SpaceReservation;
 
+use crate::CleaningOrder;
 use crate::answer::ProduceOutcome;
 
 /// An entry's data, on its way into the log or read back from it.
@@ -29,6 +30,8 @@ pub(crate) enum Proposal {
     },
     /// A new log start.
     LogStart(LogStartChange),
+    /// An order to compact.
+    Clean(CleaningOrder),
     /// A state group's command.
     Command {
         /// What the state machine gets.
@@ -78,6 +81,8 @@ pub(crate) enum ApplyResult {
     Produced(ProduceOutcome),
     /// To a log start: the one in force now.
     LogStart(Offset),
+    /// To an order to compact: its number.
+    Cleaning(u64),
     /// To a command.
     Command(Bytes),
 }
@@ -111,6 +116,7 @@ impl fmt::Display for Proposal {
             Self::Batch { batch, .. } => write!(f, "batch of {} bytes", batch.total_bytes()),
             Self::Marker { marker, .. } => write!(f, "marker of producer {}", marker.producer.id),
             Self::Stored(Stored::Marker(_)) => f.write_str("stored marker"),
+            Self::Clean(order) => write!(f, "cleaning up to {}", order.target),
             Self::LogStart(start) => write!(f, "log start {}", start.to),
             Self::Command { command, .. } => write!(f, "command of {} bytes", command.len()),
             Self::Stored(Stored::Header(header)) => write!(f, "stored at {}", header.base_offset()),

@@ -6,6 +6,7 @@ use model::{LogIndex, Offset};
 use segment_log::{Log, ReadLogError, TruncateError};
 
 use super::apply::Applied;
+use super::checkpoint::{relying_on_settled, settled_end_of};
 use super::machine::Machine;
 use super::persist::PersistFailure;
 use super::shared::StoredSnapshot;
@@ -52,12 +53,14 @@ pub(crate) fn recover(
             first: ends.first_index,
         });
     }
-    applied.machine.purged_below(ends.first_offset);
-    if let Some(snapshot) = &snapshot {
-        // openraft completes an interrupted purge.
-        applied
-            .machine
-            .purged_below(snapshot.position.high_watermark);
+    // The snapshot is at or above the log's first entry: openraft completes an interrupted purge.
+    let deleted_below = snapshot
+        .as_ref()
+        .map_or(ends.first_offset, |it| it.deleted_below(log));
+    applied.machine.purged_below(deleted_below);
+    if let Some(settled) = log.settled() {
+        let required = snapshot.as_ref().and_then(|it| settled_end_of(&it.bytes));
+        settled.require(required.unwrap_or_default());
     }
     // The checks above guarantee the other ordering invariants.
     let crate::GroupEnds {
@@ -135,13 +138,18 @@ fn stored_snapshot(
     };
     let first = log.ends().first_index;
     let segments = log.segments();
+    let keeps_from = keeps_from.map(|from| from.max(log.settled_end()));
     let is_needed = |base: LogIndex| {
         let mut before = segments.iter().filter(|segment| segment.base_index < base);
         base > first
             && keeps_from.is_some_and(|from| before.any(|segment| segment.end_offset > from))
     };
     for base in usable_bases(log)? {
-        if let Some(snapshot) = checkpoint_of(log, base)?.filter(|_| !is_needed(base)) {
+        if let Some(mut snapshot) = checkpoint_of(log, base)?.filter(|_| !is_needed(base)) {
+            // Files that end below it are either deleted, as the log start will show, or have lost their manifest.
+            if log.settled().is_some() {
+                snapshot.bytes = relying_on_settled(&snapshot.bytes);
+            }
             tracing::error!(error = %lost, %base, "snapshot replaced by a checkpoint");
             log.write_snapshot(&snapshot.bytes)?;
             return Ok((Some(snapshot), None));

@@ -6,14 +6,14 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use model::{Clock, LogIndex, Offset, SpaceDebt};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use segment_log::planted::{self, Bug};
 use segment_log::{CheckpointError, HeaderAt, Log};
 use tokio::sync::{Notify, watch};
 
 use super::acknowledgements::Acknowledgements;
 use super::apply::{Applied, FrozenState};
-use super::checkpoint::AppliedPosition;
+use super::checkpoint::{AppliedPosition, settled_end_of};
 use super::decide;
 use super::entry;
 use super::network::Withheld;
@@ -26,7 +26,7 @@ use super::votes::Votes;
 use super::waiting::PendingProposals;
 use crate::changes::ChangeWatches;
 use crate::group::{Newcomer, SettledReplicas};
-use crate::log_group::FollowerReads;
+use crate::log_group::{FollowerReads, LocalCleaning};
 use crate::process;
 use crate::producers::Producers;
 use crate::status::GroupEnds;
@@ -53,6 +53,14 @@ impl StoredSnapshot {
     pub(crate) fn read(bytes: Bytes) -> Option<Self> {
         let position = AppliedPosition::decode(&mut &bytes[..])?;
         Some(Self { position, bytes })
+    }
+
+    /// The records below this offset are deleted.
+    pub(crate) fn deleted_below(&self, log: &Log) -> Offset {
+        match settled_end_of(&self.bytes) {
+            Some(end) => end.offset.min(log.settled_or_empty().offsets().start),
+            None => self.position.high_watermark,
+        }
     }
 
     /// The checkpoint at `base`, if it exists and is intact. Blocks.
@@ -116,6 +124,9 @@ pub(crate) struct GroupShared {
     /// Notified when `term` changes.
     pub(crate) term_moved: Notify,
     commands: OnceLock<Box<GroupCommands>>,
+    /// See [`CleaningOrder::barrier`](crate::CleaningOrder::barrier).
+    pub(crate) barrier: AtomicU64,
+    pub(crate) cleaning: OnceLock<Box<Mutex<LocalCleaning>>>,
 }
 
 pub(crate) type CommandTest = fn(&[u8]) -> bool;
@@ -168,6 +179,8 @@ impl GroupShared {
             saved_vote: Mutex::default(),
             clock,
             opened_at: Mutex::new(applied.position.next()),
+            barrier: AtomicU64::new(applied.machine.barrier().get()),
+            cleaning: OnceLock::new(),
             applied: RwLock::new(applied),
             tail: Mutex::default(),
             snapshot: Mutex::new(snapshot),
@@ -241,6 +254,8 @@ impl GroupShared {
     pub(crate) fn publish(&self) {
         let (now, last, debt) = {
             let applied = self.applied.read();
+            self.barrier
+                .store(applied.machine.barrier().get(), Ordering::Release);
             (
                 applied.readable(),
                 applied.position.last,
@@ -288,6 +303,10 @@ impl GroupShared {
     /// Allocated at the first call: most groups never have a command.
     pub(crate) fn commands(&self) -> &GroupCommands {
         self.commands.get_or_init(Box::default)
+    }
+
+    pub(crate) fn local_cleaning(&self) -> MutexGuard<'_, LocalCleaning> {
+        self.cleaning.get_or_init(Box::default).lock()
     }
 
     /// Wakes those who watch the commands, after a snapshot has replaced the state.

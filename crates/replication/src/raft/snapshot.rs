@@ -6,12 +6,13 @@
 use std::io;
 
 use bytes::Bytes;
-use model::LogIndex;
+use model::{LogIndex, Offset};
 use segment_log::planted::{self, Bug};
 use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError};
 
+use super::append::cleans_all;
 use super::apply::Applied;
-use super::checkpoint::AppliedPosition;
+use super::checkpoint::{AppliedPosition, relying_on_settled};
 use super::machine::Machine;
 use super::persist::PersistFailure;
 use super::shared::{GroupShared, StoredSnapshot};
@@ -31,6 +32,14 @@ impl GroupShared {
         if bytes > CHECKPOINT_BYTES_MAX {
             tracing::warn!(log = %self.log.path().display(), bytes, limit = CHECKPOINT_BYTES_MAX, "state too large for a checkpoint, later segments are kept until it shrinks");
             return true;
+        }
+        // An erasure waits until the segments before its order are deleted.
+        let first = self
+            .log
+            .read_entries(base..base.next(), 1)
+            .unwrap_or_default();
+        if first.iter().any(|(_, batch)| cleans_all(batch)) {
+            return false;
         }
         let stored = self.log.checkpoints().unwrap_or_default();
         let previous = stored.into_iter().rfind(|stored| *stored < base);
@@ -83,7 +92,8 @@ impl GroupShared {
     }
 
     fn newer_snapshot(&self) -> Result<Option<StoredSnapshot>, CheckpointError> {
-        let keeps_from = self.applied.read().machine.keeps_log_from();
+        let log_start = self.applied.read().machine.keeps_log_from();
+        let keeps_from = log_start.map(|start| start.max(self.log.settled_end()));
         let snapshot = self.snapshot.lock().as_ref().and_then(|s| s.position.last);
         let above = snapshot.map_or(0, |last| last.index + 1);
         let segments = self.log.segments();
@@ -96,7 +106,10 @@ impl GroupShared {
             _ => return Ok(None),
         };
         for segment in unneeded.filter(|segment| stored.contains(&segment.base_index)) {
-            if let Some(found) = StoredSnapshot::at_base(&self.log, segment.base_index)? {
+            if let Some(mut found) = StoredSnapshot::at_base(&self.log, segment.base_index)? {
+                if log_start.is_some_and(|start| start < segment.base_offset) {
+                    found.bytes = relying_on_settled(&found.bytes);
+                }
                 return Ok(Some(found));
             }
         }
@@ -149,6 +162,7 @@ impl GroupShared {
             position,
             bytes: bytes.clone(),
         };
+        let deleted_below = snapshot.deleted_below(&self.log);
         self.keep_snapshot(snapshot)?;
         // openraft purges later: meanwhile the state would be seen ahead of its log.
         if let Some(last) = last
@@ -156,7 +170,7 @@ impl GroupShared {
         {
             self.log.purge(from_raft(last)?, behind)?;
         }
-        self.restore(&bytes).map_err(senseless)?;
+        self.restore(&bytes, deleted_below).map_err(senseless)?;
         self.log.set_state_bytes(bytes.len());
         self.forget_bases();
         self.rebuild_tail()?;
@@ -166,7 +180,7 @@ impl GroupShared {
     }
 
     /// Replaces the applied state. A partition's is decoded and dropped outside the lock, which its core takes.
-    fn restore(&self, bytes: &[u8]) -> Result<(), String> {
+    fn restore(&self, bytes: &[u8], deleted_below: Offset) -> Result<(), String> {
         let blank = self.applied.read().machine.blank();
         if let Machine::Commands(_) = blank {
             // Readers hold a handle to a state group's machine.
@@ -174,8 +188,7 @@ impl GroupShared {
         }
         let mut restored = Applied::new(blank);
         restored.restore(bytes)?;
-        let behind = restored.position.high_watermark;
-        restored.machine.purged_below(behind);
+        restored.machine.purged_below(deleted_below);
         std::mem::swap(&mut *self.applied.write(), &mut restored);
         Ok(())
     }

@@ -37,7 +37,7 @@ impl PeerPolicy for MetadataPeerPolicy {
                 QUEUES_SINCE => "its first queue, exchange or share group was declared",
                 PACED_QUEUES_SINCE => "a queue had to change a great many messages at once",
                 SESSIONS_SINCE => "a user first signed in with a password",
-                TRANSACTIONS_SINCE => "its first transactional producer started",
+                TRANSACTIONS_SINCE => "its first compaction or transactional producer started",
                 _ => "a throttle or a further Kafka listener was set",
             };
             return Err(format!(

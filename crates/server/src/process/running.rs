@@ -225,6 +225,7 @@ async fn start_broker(
     let mut starting = StartingBroker::open(replication, gossip, clock, settings).await?;
     let queues = QueueService::register(&mut starting);
     transaction_service::register(&mut starting);
+    compaction::register(&mut starting);
     let broker = starting.start().await?;
     match storage.network() {
         Some(network) => cluster::install_peer_policy(network, &broker),

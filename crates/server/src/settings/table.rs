@@ -339,7 +339,7 @@ pub(crate) static RETENTION_CHECK_INTERVAL: Setting<Interval> = Setting {
     kind: Interval::within(BrokerSettings::INTERVAL),
     default: Default::Time(BrokerSettings::RETENTION_INTERVAL_DEFAULT),
     variable_too: None,
-    help: "How often segments are rolled by age and expired ones deleted.",
+    help: "How often segments are rolled by age, expired ones deleted, and compacted topics checked.",
 };
 
 pub(crate) static PRODUCER_EXPIRY: Setting<Interval> = Setting {

@@ -187,7 +187,8 @@ impl<T> PageMerge<T> {
                 .max(1);
             return;
         }
-        if bytes < GROWTH_BYTES_MAX && records.len() < records_max {
+        // A read in a gap of a compacted topic has the bytes of the records after it.
+        if records.is_empty() || (bytes < GROWTH_BYTES_MAX && records.len() < records_max) {
             lane.span = lane
                 .span
                 .saturating_mul(if records.is_empty() { 8 } else { 2 });
@@ -304,6 +305,24 @@ mod tests {
             }
         }
         panic!("paging does not end");
+    }
+
+    #[test]
+    fn a_long_gap_takes_few_reads_although_each_returns_the_records_after_it() {
+        let mut merge = PageMerge::<()>::new(ReadDirection::Later, 50, vec![(0, 0..1 << 30, 0)]);
+        for _ in 0..10 {
+            if let Some((partition, asked)) = merge.advance().pop() {
+                merge.accept(
+                    partition,
+                    ScannedRange::Read {
+                        records: Vec::new(),
+                        end: asked.end,
+                        bytes: GROWTH_BYTES_MAX,
+                    },
+                );
+            }
+        }
+        assert!(!merge.has_more(ReadDirection::Later));
     }
 
     fn any_logs() -> impl Strategy<Value = Vec<OffsetSlots>> {

@@ -196,8 +196,8 @@ fn segments_with_only_a_windows_commands_push_out_no_records() {
 }
 
 #[test]
-fn a_compacted_topic_is_never_trimmed() {
-    for delete in [false, true] {
+fn a_compacted_topic_is_trimmed_only_with_delete() {
+    for (delete, start) in [(false, 0), (true, 20)] {
         let config = TopicConfig {
             cleanup: CleanupPolicy {
                 delete,
@@ -207,7 +207,7 @@ fn a_compacted_topic_is_never_trimmed() {
             ..one_hour()
         };
         let log = [segment(0, 1, 0), segment(1, 1, 0)];
-        assert_eq!(decide(&log, &config, at(900 * HOUR, 20)), starts_at(0));
+        assert_eq!(decide(&log, &config, at(900 * HOUR, 20)), starts_at(start));
     }
 }
 

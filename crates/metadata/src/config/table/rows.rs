@@ -5,7 +5,6 @@ use model::limits::BATCH_BYTES_LIMIT;
 use super::{ConfigEffect, ConfigKind, ConfigRow};
 
 const NO_RECOMPRESSION: &str = "the broker never recompresses";
-const NO_COMPACTION: &str = "compaction does not exist yet";
 const NO_TIERS: &str = "tiered storage does not exist yet";
 const NO_THROTTLE: &str = "a broker's replication throttle applies to all moving partitions";
 const FLUSH: &str = "syncs are governed by `durability`: `fsync` syncs every acknowledged record, and `page-cache` ignores this limit";
@@ -16,10 +15,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         name: "cleanup.policy",
         kind: ConfigKind::List(&["compact", "delete"]),
         default: Some("delete"),
-        effect: ConfigEffect::HonouredFor {
-            value: "delete",
-            otherwise: "stored; compaction does not exist yet, and such a topic is never trimmed by time or size",
-        },
+        effect: ConfigEffect::Honoured,
         documentation: "How old segments are cleaned up: `delete` removes them by time and size; `compact` keeps the last record of each key. An empty list keeps everything.",
     },
     ConfigRow {
@@ -63,8 +59,8 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
             max: i64::MAX,
         },
         default: Some("86400000"),
-        effect: ConfigEffect::StoredWithoutEffect(NO_COMPACTION),
-        documentation: "How long compaction keeps the marker of a deleted key, in milliseconds.",
+        effect: ConfigEffect::Honoured,
+        documentation: "How long compaction keeps a tombstone at least, in milliseconds.",
     },
     ConfigRow {
         name: "durability",
@@ -156,7 +152,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
             max: i64::MAX,
         },
         default: Some("9223372036854775807"),
-        effect: ConfigEffect::StoredWithoutEffect(NO_COMPACTION),
+        effect: ConfigEffect::Honoured,
         documentation: "The longest time a record may stay uncompacted, in milliseconds.",
     },
     ConfigRow {
@@ -209,7 +205,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         name: "min.cleanable.dirty.ratio",
         kind: ConfigKind::Ratio,
         default: Some("0.5"),
-        effect: ConfigEffect::StoredWithoutEffect(NO_COMPACTION),
+        effect: ConfigEffect::Honoured,
         documentation: "The share of uncompacted bytes from which a log is compacted.",
     },
     ConfigRow {
@@ -219,7 +215,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
             max: i64::MAX,
         },
         default: Some("0"),
-        effect: ConfigEffect::StoredWithoutEffect(NO_COMPACTION),
+        effect: ConfigEffect::Honoured,
         documentation: "The shortest time a record stays uncompacted, in milliseconds.",
     },
     ConfigRow {

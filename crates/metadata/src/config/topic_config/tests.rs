@@ -42,6 +42,10 @@ fn a_refused_value_is_never_the_default() {
 fn every_honoured_config_has_its_meaning() {
     let config = parsed(&[
         ("cleanup.policy", "compact, delete"),
+        ("min.cleanable.dirty.ratio", "0.01"),
+        ("min.compaction.lag.ms", "2"),
+        ("max.compaction.lag.ms", "3"),
+        ("delete.retention.ms", "4"),
         ("durability", "page-cache"),
         ("index.interval.bytes", "0"),
         ("max.message.bytes", "67108864"),
@@ -60,6 +64,10 @@ fn every_honoured_config_has_its_meaning() {
             delete: true,
             compact: true,
         },
+        dirty_millionths_min: 10_000,
+        compaction_lag_min: Duration::from_millis(2),
+        compaction_lag_max: Duration::from_millis(3),
+        tombstone_retention: Duration::from_millis(4),
         retention: None,
         retention_bytes: Some(1000),
         segment_bytes: 65536,
@@ -75,15 +83,15 @@ fn every_honoured_config_has_its_meaning() {
 }
 
 #[test]
-fn a_topic_with_compact_or_no_policy_is_never_trimmed_by_age() {
+fn only_a_policy_with_delete_trims_by_age() {
     for (policy, trims) in [
         ("delete", true),
         ("compact", false),
-        ("compact,delete", false),
+        ("compact,delete", true),
         ("", false),
     ] {
         let config = parsed(&[("cleanup.policy", policy)]).unwrap();
-        assert_eq!(config.cleanup.trims_by_age_and_size(), trims, "{policy}");
+        assert_eq!(config.cleanup.delete, trims, "{policy}");
     }
 }
 

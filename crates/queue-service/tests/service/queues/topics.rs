@@ -1,6 +1,8 @@
 //! Windows and streams: queues over a topic's records.
 
-use broker_fixture::{PATIENCE, START, TransactionalProducer, batch, name, numbered, start};
+use broker_fixture::{
+    PATIENCE, START, TransactionalProducer, batch, compact, keyed, name, numbered, start,
+};
 use model::TransactionOutcome::{Abort, Commit};
 use model::batch::{Batch, BatchBuilder, Codec};
 use queue_service::{DeathReason, QueueError, StreamStart};
@@ -71,6 +73,53 @@ async fn windows_and_streams_deliver_only_committed_records() {
         .unwrap();
     let last = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
     assert_eq!(text(&last.unwrap()[0].1), "committed");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn windows_and_streams_pass_the_records_that_compaction_has_removed() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let stream = TestQueue::declare(&node.queues, "s", &[("x-queue-type", "stream".into())]).await;
+    let topic = stream.queue.topic().unwrap().0.as_str();
+    node.set(topic, "cleanup.policy", "compact").await;
+    let arguments = [
+        ("x-strandline-topic", topic.into()),
+        ("x-strandline-dead-letters", "keep".into()),
+    ];
+    let window = TestQueue::declare(&node.queues, "q", &arguments).await;
+    let gap = vec!["c=old"; 50_000];
+    for records in [
+        &["c=old", "a=1", "c=old", "c=old", "b=2", "c=old"][..],
+        &gap,
+        &["c=3"],
+    ] {
+        node.produce(topic, keyed(records)).await.unwrap();
+    }
+    let brokers = [&node.broker];
+    let mut producer = TransactionalProducer::start(&brokers, "payer").await;
+    producer
+        .send_batch(&brokers, topic, keyed(&["c=aborted"; 9]))
+        .await;
+    producer.end(&brokers, Abort).await;
+    compact(&node.broker, topic, 1).await;
+    let mut cursor = node
+        .queues
+        .read_stream(&stream.queue, StreamStart::Last)
+        .await
+        .unwrap();
+    let last = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
+    assert_eq!(text(&last.unwrap()[0].1), "3");
+    assert_eq!(window.consume(3).await, ["1", "2", "3"]);
+    window.reaches((0, 0, 0)).await;
+    let mut cursor = node
+        .queues
+        .read_stream(&stream.queue, StreamStart::First)
+        .await
+        .unwrap();
+    for expected in ["1", "2", "3"] {
+        let records = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
+        assert_eq!(text(&records.unwrap()[0].1), expected);
+    }
     node.stop().await;
 }
 

@@ -7,11 +7,14 @@ use model::batch::Batch;
 use model::{LogId, LogIndex, ReplicaId, Term};
 use segment_log::Log;
 
+use crate::raft::append::{append_split, cleans_all};
+use crate::raft::checkpoint::settled_end_of;
 use crate::raft::pace::CatchUpLimiter;
 use crate::raft::shared::{StoredSnapshot, blocking};
 use crate::raft::types::from_raft;
 use crate::recovery::repair::client::RecoveryClient;
 use crate::recovery::repair::wire::ReplicaLogSummary;
+use crate::recovery::settled::SettledCopier;
 
 pub(super) struct LogCopier {
     pub(super) log: Log,
@@ -53,6 +56,14 @@ impl LogCopier {
     }
 
     async fn take_over(&self, of: ReplicaId, standing: &ReplicaLogSummary) -> Result<(), String> {
+        if common(&self.log, standing) == Common::Deleted
+            && let Some(end) = standing.snapshot.as_deref().and_then(settled_end_of)
+        {
+            let files = self.log.settled_or_empty().clone();
+            SettledCopier::new(files, &self.others, &self.pace)
+                .extend_to(end)
+                .await?;
+        }
         let (log, leaders) = (self.log.clone(), standing.clone());
         let cut = blocking(move || cut_to_common(&log, &leaders)).await;
         cut.map_err(|error| error.to_string())?;
@@ -103,7 +114,10 @@ impl LogCopier {
             // The replica has held these entries, or most of them, when producers were stopped.
             let space = log.reserve_replicated(model::SpacePriority::Forwarding, bytes);
             let _space = space.map_err(io::Error::other)?;
-            let appended = log.append_synced(next, batches, Box::new(drop));
+            let appended = match batches.iter().rposition(cleans_all) {
+                Some(at) => append_split(&log, next, batches, at, Box::new(drop)),
+                None => log.append_synced(next, batches, Box::new(drop)),
+            };
             appended.map_err(io::Error::other)?;
             log.sync().map_err(io::Error::other)
         });

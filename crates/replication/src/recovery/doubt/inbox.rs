@@ -7,6 +7,7 @@ use segment_log::Log;
 use crate::process;
 use crate::recovery::repair::serve;
 use crate::recovery::repair::wire::RecoveryRequest;
+use crate::recovery::settled;
 
 pub(super) struct DoubtInbox {
     pub(super) log: Log,
@@ -29,6 +30,9 @@ impl GroupInbox for DoubtInbox {
                 Some(RecoveryRequest::Snapshot { from }) => serve::snapshot(log, from).await,
                 Some(RecoveryRequest::LeaderSummary) => {
                     Err("this replica is in doubt itself".to_owned())
+                }
+                Some(RecoveryRequest::Settled(wanted)) => {
+                    settled::serve(log.settled().cloned(), wanted, |_| {}).await
                 }
                 None => Err("malformed recovery request".to_owned()),
             });

@@ -6,8 +6,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::{GroupId, LogIndex, ReplicaId};
 use peers::{PeerCallError, PeerReply, PeerRequest, Peers, RequestKind};
+use segment_log::{SettledPart, WantedPart};
 
-use super::wire::{Entries, RecoveryRequest, ReplicaLogSummary, SnapshotReply, partial_snapshot};
+use super::wire::{
+    Entries, RecoveryRequest, ReplicaLogSummary, SnapshotReply, decode_settled, partial_snapshot,
+};
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(10);
 
@@ -15,6 +18,7 @@ const ANSWER_WAIT_MAX: Duration = Duration::from_secs(10);
 pub type OtherReplicas = Arc<dyn Fn() -> Vec<ReplicaId> + Send + Sync>;
 
 /// The other replicas of a group.
+#[derive(Clone)]
 pub(crate) struct RecoveryClient {
     pub(crate) peers: Arc<dyn Peers>,
     pub(crate) group: GroupId,
@@ -35,6 +39,29 @@ impl RecoveryClient {
         let reply = reply.map_err(|error| error.to_string())?;
         let entries = Entries::decode(&reply).filter(|entries| entries.first == first);
         entries.ok_or_else(|| format!("malformed response from replica {from}"))
+    }
+
+    /// A part from the first of `sources` that has it. Those that fail move to the back.
+    pub(crate) async fn settled(
+        &self,
+        sources: &mut [ReplicaId],
+        wanted: WantedPart,
+    ) -> Result<SettledPart, String> {
+        let mut reasons = Vec::new();
+        while let Some(&from) = sources.first().filter(|_| reasons.len() < sources.len()) {
+            let reply = self.call(from, RecoveryRequest::Settled(wanted).encode());
+            reasons.push(match reply.await.map(decode_settled) {
+                Ok(Some(part)) => return Ok(part),
+                Ok(None) => format!("malformed response from replica {from}"),
+                Err(error) => error.to_string(),
+            });
+            sources.rotate_left(1);
+        }
+        Err(format!(
+            "no replica has offset {}: {}",
+            wanted.from,
+            reasons.join("; ")
+        ))
     }
 
     /// The quorum-confirmed leader and its log summary.

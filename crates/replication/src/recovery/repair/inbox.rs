@@ -7,6 +7,7 @@ use super::serve::ENTRIES_BYTES_MAX;
 use super::task::UnderRepair;
 use super::wire::{Entries, RecoveryRequest, SnapshotReply};
 use crate::process;
+use crate::recovery::settled;
 
 pub(super) struct RepairInbox {
     pub(super) repair: UnderRepair,
@@ -24,6 +25,10 @@ impl GroupInbox for RepairInbox {
             reply.settle(match ask {
                 Some(RecoveryRequest::Entries { first, end }) => entries(repair, first, end).await,
                 Some(RecoveryRequest::Snapshot { from }) => snapshot(repair, from).await,
+                Some(RecoveryRequest::Settled(wanted)) => {
+                    let files = process::blocking(move || repair.lock().as_mut()?.settled().ok());
+                    settled::serve(files.await.ok().flatten(), wanted, |_| {}).await
+                }
                 Some(RecoveryRequest::LeaderSummary | RecoveryRequest::LocalSummary) | None => {
                     Err("this replica is damaged, and says nothing of the group".to_owned())
                 }

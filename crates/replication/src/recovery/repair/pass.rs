@@ -11,9 +11,11 @@ use super::client::RecoveryClient;
 use super::task::UnderRepair;
 use super::wire::ReplicaLogSummary;
 use crate::process;
+use crate::raft::checkpoint::settled_end_of;
 use crate::raft::pace::CatchUpLimiter;
 use crate::raft::shared::{GroupVotes, StoredSnapshot};
 use crate::raft::types::{Vote, from_raft};
+use crate::recovery::settled::SettledCopier;
 
 pub(super) struct RepairPass {
     pub(super) repair: UnderRepair,
@@ -94,11 +96,26 @@ impl RepairPass {
         let Ok(bytes) = self.others.snapshot(reaches).await else {
             return Ok(false);
         };
+        self.copy_settled(&bytes).await?;
         let taken = self.with(move |repair| match StoredSnapshot::read(bytes) {
             Some(found) => start_after(repair, &found, true),
             None => Ok(false),
         });
         taken.await?.map_err(|error| error.to_string())
+    }
+
+    /// Copies the settled records that a snapshot relies on. Returns false if they were here.
+    async fn copy_settled(&self, snapshot: &Bytes) -> Result<bool, String> {
+        let Some(end) = settled_end_of(snapshot) else {
+            return Ok(false);
+        };
+        let files = self.with(LogRepair::settled).await?;
+        let files = files.map_err(|error| error.to_string())?;
+        let were_lacking = !files.reaches(end.offset);
+        SettledCopier::new(files, &self.others, &self.pace)
+            .extend_to(end)
+            .await?;
+        Ok(were_lacking)
     }
 
     /// Copies as much of one range as the other replicas have.
@@ -219,10 +236,16 @@ impl RepairPass {
         standing: &ReplicaLogSummary,
         missing: Option<&MissingRange>,
     ) -> Result<bool, String> {
-        let standing = standing.clone();
+        let (snapshot, standing) = (&standing.snapshot, standing.clone());
         let missing = missing.map(|range| range.first);
         let followed = self.with(move |repair| follow(repair, &standing, missing));
-        followed.await?.map_err(|error| error.to_string())
+        match (
+            followed.await?.map_err(|error| error.to_string())?,
+            snapshot,
+        ) {
+            (false, Some(snapshot)) => self.copy_settled(snapshot).await,
+            (has_changed, _) => Ok(has_changed),
+        }
     }
 
     /// Runs `act` on a blocking thread.
@@ -311,8 +334,9 @@ fn replace_snapshot(
             let Some(last) = leader.position.last else {
                 return Ok(false);
             };
-            let written = repair.write_snapshot(&leader.bytes);
-            written.map_err(io::Error::other)?;
+            if !store_foreign(repair, leader)? {
+                return Ok(false);
+            }
             Some((from_raft(last)?, leader.position.high_watermark))
         }
     };
@@ -329,12 +353,21 @@ fn start_after(
         return Ok(false);
     };
     let last: LogId = from_raft(last)?;
-    if is_foreign {
-        repair
-            .write_snapshot(&snapshot.bytes)
-            .map_err(io::Error::other)?;
+    if is_foreign && !store_foreign(repair, snapshot)? {
+        return Ok(false);
     }
     let behind = snapshot.position.high_watermark;
     repair.start_after(last, behind).map_err(io::Error::other)?;
     Ok(true)
+}
+
+/// Stores another replica's snapshot, unless it relies on settled records that are not copied yet.
+fn store_foreign(repair: &mut LogRepair, snapshot: &StoredSnapshot) -> io::Result<bool> {
+    if let Some(end) = settled_end_of(&snapshot.bytes)
+        && !repair.settled()?.reaches(end.offset)
+    {
+        return Ok(false);
+    }
+    let written = repair.write_snapshot(&snapshot.bytes);
+    written.map(|()| true).map_err(io::Error::other)
 }

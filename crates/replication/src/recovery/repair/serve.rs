@@ -4,18 +4,24 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::LogIndex;
+use model::{LogIndex, ReplicaId};
 use peers::{PeerReply, PeerRequest, ReplySlot};
-use segment_log::Log;
+use segment_log::{Log, SettledPart};
 
 use super::wire::{Entries, RecoveryRequest, ReplicaLogSummary, SnapshotReply};
 use crate::group::RaftGroup;
 use crate::raft::shared::blocking;
+use crate::recovery::settled;
 
 /// Byte limit of a response; a single larger entry is still sent.
 pub(super) const ENTRIES_BYTES_MAX: usize = 1 << 20;
 
-pub(crate) async fn answer(group: Arc<RaftGroup>, request: PeerRequest, reply: ReplySlot) {
+pub(crate) async fn answer(
+    group: Arc<RaftGroup>,
+    asker: ReplicaId,
+    request: PeerRequest,
+    reply: ReplySlot,
+) {
     let log = group.shared.log.clone();
     reply.settle(match RecoveryRequest::decode(&request.head) {
         Some(RecoveryRequest::Entries { first, end }) => entries(log, first, end).await,
@@ -25,6 +31,15 @@ pub(crate) async fn answer(group: Arc<RaftGroup>, request: PeerRequest, reply: R
             Some(bytes) => Ok(SnapshotReply(bytes).encode_from(from)),
             None => Err("no snapshot is here".to_owned()),
         },
+        Some(RecoveryRequest::Settled(wanted)) => {
+            let lent = |part: &SettledPart| {
+                group
+                    .shared
+                    .local_cleaning()
+                    .record_lent(asker, wanted, part.next_offset)
+            };
+            settled::serve(log.settled().cloned(), wanted, lent).await
+        }
         None => Err("malformed recovery request".to_owned()),
     });
 }

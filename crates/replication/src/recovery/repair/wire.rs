@@ -3,20 +3,24 @@
 //! ```text
 //! ask       u8 version, u8 0: entries, u64 first index, u64 end index (exclusive)  | u8 1: standing  | u8 2: holdings
 //!           | u8 3: snapshot  | u8 4: the next part of a snapshot, u64 its first byte
+//!           | u8 5 or 6: settled records, to repair or to extend the files:
+//!             u64 first offset, u64 end offset, u64 how far the source must have settled
 //! entries   u8 version, u64 index of the first entry; the batches travel after the head, one by one
 //! standing  u8 version, u64 end index of the applied entries, u64 first index, u64 end index,
 //!           u32 terms, then u64 term, u64 first index, u64 first offset of each;
 //!           the snapshot travels after the head, if there is one, its u32 CRC-32 after the terms
 //! snapshot  u8 version, u32 CRC-32 of the snapshot, which travels after the head
+//! settled   u8 version, u64 next offset, u64 term there, i64 last append time, u64 first tombstone (u64::MAX: none),
+//!           u32 CRC-32 of these and of the runs of batches, which travel after the head
 //! ```
 //! Of a snapshot that does not fit one response, the first part and then its whole length as a u64 travel after the
 //! head. Each further part is a response without a head. The CRC-32 covers the whole snapshot.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::batch::Batch;
-use model::{LogIndex, Offset, Term};
+use model::{LogIndex, Offset, Term, Timestamp};
 use peers::PeerReply;
-use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError, Log};
+use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError, Log, SettledPart, WantedPart};
 
 const VERSION: u8 = 1;
 const TERM_BYTES: usize = 24;
@@ -34,6 +38,8 @@ pub(crate) enum RecoveryRequest {
     LocalSummary,
     /// The receiver's snapshot, which holds only committed state, from this byte on.
     Snapshot { from: u64 },
+    /// Settled records.
+    Settled(WantedPart),
 }
 
 impl RecoveryRequest {
@@ -53,6 +59,12 @@ impl RecoveryRequest {
                 bytes.put_u8(4);
                 bytes.put_u64(*from);
             }
+            Self::Settled(wanted) => {
+                bytes.put_u8(5 + u8::from(wanted.extends));
+                for offset in [wanted.from, wanted.up_to, wanted.reach] {
+                    bytes.put_u64(offset.get());
+                }
+            }
         }
         bytes.freeze()
     }
@@ -70,6 +82,12 @@ impl RecoveryRequest {
             4 => Self::Snapshot {
                 from: bytes.try_get_u64().ok().filter(|from| *from > 0)?,
             },
+            kind @ (5 | 6) => Self::Settled(WantedPart {
+                extends: kind == 6,
+                from: Offset::new(bytes.try_get_u64().ok()?),
+                up_to: Offset::new(bytes.try_get_u64().ok()?),
+                reach: Offset::new(bytes.try_get_u64().ok()?),
+            }),
             _ => return None,
         };
         bytes.is_empty().then_some(ask)
@@ -252,6 +270,43 @@ impl SnapshotReply {
             _ => None,
         }
     }
+}
+
+pub(crate) fn encode_settled(part: SettledPart) -> PeerReply {
+    let mut head = BytesMut::new();
+    head.put_u8(VERSION);
+    head.put_u64(part.next_offset.get());
+    head.put_u64(part.end_term.map_or(u64::MAX, Term::get));
+    head.put_i64(part.last_append.as_millis());
+    head.put_u64(part.first_tombstone.map_or(u64::MAX, Offset::get));
+    head.put_u32(checksum(&head, &part.batches));
+    PeerReply {
+        head: head.freeze(),
+        entries: part.batches,
+    }
+}
+
+pub(crate) fn decode_settled(reply: PeerReply) -> Option<SettledPart> {
+    let (mut head, crc) = reply.head.split_last_chunk()?;
+    let is_sound = u32::from_be_bytes(*crc) == checksum(head, &reply.entries);
+    version(&mut head)?;
+    let part = SettledPart {
+        next_offset: Offset::new(head.try_get_u64().ok()?),
+        end_term: Term::new(head.try_get_u64().ok()?),
+        last_append: Timestamp::from_millis(head.try_get_i64().ok()?),
+        first_tombstone: u64::try_from(head.try_get_i64().ok()?)
+            .ok()
+            .map(Offset::new),
+        batches: reply.entries,
+    };
+    (is_sound && head.is_empty()).then_some(part)
+}
+
+fn checksum(head: &[u8], runs: &[Bytes]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new();
+    hasher.update(head);
+    runs.iter().for_each(|run| hasher.update(run));
+    hasher.finalize()
 }
 
 fn version(bytes: &mut &[u8]) -> Option<()> {

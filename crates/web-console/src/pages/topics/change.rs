@@ -205,9 +205,9 @@ async fn preview(
     Ok(section("preview", "Preview", html! {}, content))
 }
 
-/// Whether retention applies under a `cleanup.policy`. With `compact,delete` it does not.
+/// Whether retention applies under a `cleanup.policy`.
 fn trims(policy: &str) -> bool {
-    policy.contains("delete") && !policy.contains("compact")
+    policy.contains("delete")
 }
 
 /// Warns of a change that deletes records or puts them at risk.
@@ -228,6 +228,16 @@ async fn warning(
         ("retention.bytes", Some(bytes)) => {
             let excess = bytes_over(visit, topic, bytes).await;
             excess.map(|excess| (excess, size(excess)))
+        }
+        ("cleanup.policy", _)
+            if after.value.contains("compact") && !before.value.contains("compact") =>
+        {
+            let detail = "Compaction removes them whether or not a group has read them. That cannot be undone.";
+            return remark(
+                Tone::Warning,
+                "This deletes all but the last record of each key.",
+                detail,
+            );
         }
         ("cleanup.policy", _) if !is_trimmed && trims(&after.value) => None,
         ("durability", _) if after.value == "page-cache" && before.value != after.value => {
@@ -304,10 +314,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn retention_spares_a_compacted_topic() {
+    fn retention_spares_a_topic_that_is_only_compacted() {
         assert_eq!(
             ["delete", "compact", "compact,delete"].map(trims),
-            [true, false, false]
+            [true, false, true]
         );
     }
 }

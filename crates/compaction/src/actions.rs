@@ -1,0 +1,263 @@
+//! What an operator asks of a topic, at any broker: to clean it now, to erase a key, and how far that is.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use boxed::boxed;
+use broker::{Broker, ChangeError};
+use futures_util::future::join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use metadata::Topic;
+use metadata::format::COMPACTION_SINCE;
+use model::{BrokerId, Offset, PartitionIndex, ReplicaId, TopicName};
+use replication::{LogGroup, ServiceMessage};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use tokio::time::{Instant, sleep};
+
+use crate::calls::{CALL_TIMEOUT, CompactionCall, FORMAT, KeySearch};
+use crate::orders::ORDERS_AT_ONCE;
+
+/// How long a partition may be without a leader that answers.
+const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
+const LEADER_RETRY: Duration = Duration::from_millis(100);
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(2);
+const SEARCHES_AT_ONCE: usize = 4;
+
+/// Why a topic is not cleaned. Some of its partitions may be; repeating the action does no harm.
+#[allow(missing_docs)]
+#[derive(Debug, Error)]
+pub enum CompactionError {
+    #[error(transparent)]
+    Change(#[from] ChangeError),
+    #[error(
+        "topic `{0}` is not compacted; to keep only the last record of each key: strand topic alter {0} --config cleanup.policy=compact"
+    )]
+    NotCompacted(TopicName),
+    #[error(
+        "erasing a key compacts all of topic `{0}`, which its min.compaction.lag.ms of {1} forbids; set that to 0 first"
+    )]
+    LagForbids(TopicName, u128),
+    #[error(
+        "partition {1} of topic `{0}` has a batch before offset {2} that cannot be decoded and may hold the key; delete the records before that offset first"
+    )]
+    Undecodable(TopicName, PartitionIndex, Offset),
+    #[error("partition {1} of topic `{0}` cannot be compacted now: {2}")]
+    Unavailable(TopicName, PartitionIndex, String),
+}
+
+/// An order that is on a quorum's disks. Every replica carries it out, also one that is away now.
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OrderedCleaning {
+    pub partition: PartitionIndex,
+    /// See [`ReplicaProgress::completed`].
+    pub number: u64,
+    /// Whether the partition had a value of the erased key, and so got a tombstone.
+    pub had_key: bool,
+}
+
+/// One replica of a partition.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicaCleaning {
+    pub partition: PartitionIndex,
+    /// `None` if its disk was replaced.
+    pub broker: Option<BrokerId>,
+    /// Or why that is unknown.
+    pub progress: Result<ReplicaProgress, String>,
+}
+
+/// How far a replica is cleaned.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplicaProgress {
+    /// The number of the last order that it has carried out. After one for all records, none of its files has a removed one.
+    pub completed: u64,
+    /// The first offset that is neither compacted nor deleted.
+    pub dirty_from: Offset,
+    /// The bytes of its segments and settled files.
+    pub bytes: u64,
+    /// The bytes of the offsets that are not compacted.
+    pub dirty_bytes: u64,
+    /// What its cleaning waits for.
+    pub problem: Option<String>,
+}
+
+impl ReplicaProgress {
+    pub(crate) fn of(group: &LogGroup) -> Self {
+        let report = group.cleaner_report();
+        Self {
+            completed: report.completed,
+            dirty_from: group.dirty_from(),
+            bytes: group.log().stored_bytes(),
+            dirty_bytes: group.dirty_bytes(),
+            problem: group.stopped().map(|it| it.to_string()).or(report.problem),
+        }
+    }
+}
+
+/// Orders a cleaning of all records that `min.compaction.lag.ms` allows, in each partition.
+#[boxed]
+pub async fn compact(
+    broker: &Broker,
+    name: &TopicName,
+) -> Result<Vec<OrderedCleaning>, CompactionError> {
+    let topic = compacted(broker, name)?;
+    broker.require_format(COMPACTION_SINCE).await?;
+    let orders = partitions(&topic).map(|partition| order(broker, &topic, partition, None));
+    stream::iter(orders)
+        .buffered(ORDERS_AT_ONCE)
+        .try_collect()
+        .await
+}
+
+/// Writes a tombstone to each partition that has a value of the key, whichever partitioner put it there. Orders a cleaning
+/// of all records in every partition, because files may hold values that readers cannot see. Reads the whole topic.
+#[boxed]
+pub async fn erase(
+    broker: &Broker,
+    name: &TopicName,
+    key: &[u8],
+) -> Result<Vec<OrderedCleaning>, CompactionError> {
+    let topic = compacted(broker, name)?;
+    if let lag @ 1.. = topic.config().compaction_lag_min.as_millis() {
+        return Err(CompactionError::LagForbids(name.clone(), lag));
+    }
+    broker.require_format(COMPACTION_SINCE).await?;
+    let orders = partitions(&topic).map(|partition| order(broker, &topic, partition, Some(key)));
+    stream::iter(orders)
+        .buffered(SEARCHES_AT_ONCE)
+        .try_collect()
+        .await
+}
+
+/// Every replica of the topic, also those that are joining or leaving.
+#[boxed]
+pub async fn describe(
+    broker: &Broker,
+    name: &TopicName,
+) -> Result<Vec<ReplicaCleaning>, ChangeError> {
+    let topic = broker.state(|state| state.require_topic(name).cloned())?;
+    let mut placed = BTreeSet::new();
+    for partition in partitions(&topic) {
+        let replicas = topic
+            .partition(partition)
+            .into_iter()
+            .flat_map(|it| it.replicas.iter().chain(&it.removing));
+        placed.extend(replicas.map(|replica| (partition, *replica)));
+    }
+    let (hosts, asked) = (
+        BTreeSet::from_iter(placed.iter().map(|it| it.1)),
+        CompactionCall::Progress(topic.id()),
+    );
+    let answers = hosts.iter().map(|to| {
+        call::<BTreeMap<PartitionIndex, ReplicaProgress>>(broker, *to, &asked, PROGRESS_TIMEOUT)
+    });
+    let answers = join_all(Vec::from_iter(answers)).await;
+    let answers: BTreeMap<_, _> = hosts.into_iter().zip(answers).collect();
+    let described = placed
+        .into_iter()
+        .map(|(partition, replica)| ReplicaCleaning {
+            partition,
+            broker: broker.broker_of(replica),
+            progress: match &answers[&replica] {
+                Ok(open) => open
+                    .get(&partition)
+                    .cloned()
+                    .ok_or_else(|| "the replica is not open".to_owned()),
+                Err(reason) => Err(reason.clone()),
+            },
+        });
+    Ok(described.collect())
+}
+
+fn compacted(broker: &Broker, name: &TopicName) -> Result<Arc<Topic>, CompactionError> {
+    broker.state(|state| {
+        let topic = state.require_topic(name).map_err(ChangeError::from)?;
+        let is_compacted = topic.config().cleanup.compact && !state.is_internal(topic.id());
+        is_compacted
+            .then(|| topic.clone())
+            .ok_or_else(|| CompactionError::NotCompacted(name.clone()))
+    })
+}
+
+fn partitions(topic: &Topic) -> impl Iterator<Item = PartitionIndex> + use<> {
+    (0..topic.partition_count()).map(PartitionIndex::new)
+}
+
+async fn order(
+    broker: &Broker,
+    topic: &Topic,
+    partition: PartitionIndex,
+    key: Option<&[u8]>,
+) -> Result<OrderedCleaning, CompactionError> {
+    let (mut next, mut had_key) = (Some(Offset::ZERO), false);
+    while let Some((key, from)) = key.zip(next) {
+        let search = CompactionCall::Search(topic.id(), partition, key.to_vec(), from);
+        let found: KeySearch = call_leader(broker, topic, partition, search).await?;
+        if let Some(end) = found.undecodable {
+            return Err(CompactionError::Undecodable(
+                topic.name().clone(),
+                partition,
+                end,
+            ));
+        }
+        (next, had_key) = (found.next, had_key || found.is_found);
+    }
+    let tombstone = key.filter(|_| had_key).map(<[u8]>::to_vec);
+    let is_all = topic.config().compaction_lag_min.is_zero();
+    let clean = CompactionCall::Clean(topic.id(), partition, tombstone, is_all);
+    let number = call_leader(broker, topic, partition, clean).await?;
+    Ok(OrderedCleaning {
+        partition,
+        number,
+        had_key,
+    })
+}
+
+async fn call_leader<R: DeserializeOwned>(
+    broker: &Broker,
+    topic: &Topic,
+    partition: PartitionIndex,
+    asked: CompactionCall,
+) -> Result<R, CompactionError> {
+    let began = Instant::now();
+    loop {
+        let leader = broker.leadership(topic.name(), partition);
+        let reason = match broker.state(|state| Some(state.broker(leader?.0)?.replica)) {
+            None => "no leader is known".to_owned(),
+            Some(to) => match call(broker, to, &asked, CALL_TIMEOUT).await {
+                Ok(answer) => return Ok(answer),
+                Err(reason) => reason,
+            },
+        };
+        if began.elapsed() >= LEADER_WAIT_MAX {
+            return Err(CompactionError::Unavailable(
+                topic.name().clone(),
+                partition,
+                reason,
+            ));
+        }
+        sleep(LEADER_RETRY).await;
+    }
+}
+
+async fn call<R: DeserializeOwned>(
+    broker: &Broker,
+    to: ReplicaId,
+    asked: &CompactionCall,
+    timeout: Duration,
+) -> Result<R, String> {
+    let queued =
+        broker
+            .replication()
+            .call_service(to, ServiceMessage::encode(FORMAT, asked), timeout);
+    let reply = async { queued.await?.await }
+        .await
+        .map_err(|error| error.to_string())?;
+    reply
+        .decode(FORMAT)
+        .unwrap_or_else(|| Err(format!("malformed response from replica {to}")))
+}

@@ -1,0 +1,255 @@
+//! The calls between brokers, and their answers. A head is `u8 32`, then the call or its reply in postcard, by position.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use broker::{Broker, Explain, LocalPartition};
+use metadata::TopicConfig;
+use model::batch::{Batch, BatchBuilder, Codec, KeyedBatch};
+use model::{Isolation, Offset, PartitionIndex, TimestampType, TopicId};
+use replication::process::spawn_on;
+use replication::{
+    CleaningOrder, LogGroup, PeerService, ReadFromError, ServiceMessage, ServiceReply,
+};
+use serde::{Deserialize, Serialize};
+use tokio::runtime::Handle;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use crate::ReplicaProgress;
+use crate::background::in_background;
+use crate::policy::CleaningFacts;
+
+pub(crate) const FORMAT: u8 = 32;
+pub(crate) const FORMATS: RangeInclusive<u8> = FORMAT..=47;
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// One search ends after this many stored bytes, or this many decompressed ones.
+const SEARCH_BYTES: usize = 4 << 20;
+const SEARCH_PLAIN_BYTES: usize = 64 << 20;
+
+/// Each reply is a `Result` with a readable reason.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum CompactionCall {
+    /// To a leader: looks for a value of the key from this offset on. Gives a [`KeySearch`].
+    Search(TopicId, PartitionIndex, Vec<u8>, Offset),
+    /// To a leader: writes a tombstone for the key, if any, and orders a cleaning; with `true`, of all records. Gives the
+    /// order's number.
+    Clean(TopicId, PartitionIndex, Option<Vec<u8>>, bool),
+    /// Gives each open replica's partition and [`ReplicaProgress`].
+    Progress(TopicId),
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct KeySearch {
+    pub(crate) is_found: bool,
+    /// `None` at the high watermark.
+    pub(crate) next: Option<Offset>,
+    /// The end of a batch whose keys cannot be read.
+    pub(crate) undecodable: Option<Offset>,
+}
+
+pub(crate) struct CompactionPeerService {
+    broker: Weak<Broker>,
+    cleaner: Arc<Notify>,
+    runtime: Handle,
+}
+
+impl CompactionPeerService {
+    pub(crate) fn new(broker: &Arc<Broker>, cleaner: &Arc<Notify>) -> Self {
+        Self {
+            broker: Arc::downgrade(broker),
+            cleaner: cleaner.clone(),
+            runtime: Handle::current(),
+        }
+    }
+}
+
+impl PeerService for CompactionPeerService {
+    fn request(&self, _from: model::ReplicaId, request: ServiceMessage, reply: ServiceReply) {
+        let (Some(call), Some(broker)) = (request.decode(FORMAT), self.broker.upgrade()) else {
+            return reply.refuse("this broker cannot read the call, or is shutting down");
+        };
+        let cleaner = self.cleaner.clone();
+        spawn_on(&self.runtime, async move {
+            if let Ok(answer) = timeout(CALL_TIMEOUT, answer(&broker, call, &cleaner)).await {
+                reply.send(answer);
+            }
+        });
+    }
+}
+
+async fn answer(broker: &Broker, call: CompactionCall, cleaner: &Notify) -> ServiceMessage {
+    let answer = match call {
+        CompactionCall::Search(topic, partition, key, from) => {
+            return ServiceMessage::encode(
+                FORMAT,
+                &search(broker, (topic, partition), key, from).await,
+            );
+        }
+        CompactionCall::Clean(topic, partition, key, is_all) => ServiceMessage::encode(
+            FORMAT,
+            &clean(broker, (topic, partition), key, is_all).await,
+        ),
+        CompactionCall::Progress(topic) => {
+            let open = broker
+                .open_partitions()
+                .into_iter()
+                .filter(|it| it.topic_id() == topic);
+            let all = open.map(|it| {
+                (
+                    it.partition.partition,
+                    ReplicaProgress::of(&it.partition.group),
+                )
+            });
+            ServiceMessage::encode(FORMAT, &Ok::<BTreeMap<_, _>, String>(all.collect()))
+        }
+    };
+    // An operator is waiting.
+    cleaner.notify_one();
+    answer
+}
+
+/// The partition, if a quorum confirms that it is led here.
+async fn led(
+    broker: &Broker,
+    (id, index): (TopicId, PartitionIndex),
+) -> Result<(Arc<LocalPartition>, TopicConfig), String> {
+    let topic = broker
+        .state(|state| state.topic(id).cloned())
+        .ok_or("its leader does not know the topic")?;
+    let confirmed = async {
+        let located = broker.locate(topic.name(), index).await?;
+        located.check_id(Some(id))?;
+        located.partition.latest().await.map(|_| located.partition)
+    };
+    let local = confirmed
+        .await
+        .map_err(|error| error.explain(topic.name(), index))?;
+    Ok((local, topic.config().clone()))
+}
+
+async fn clean(
+    broker: &Broker,
+    partition: (TopicId, PartitionIndex),
+    key: Option<Vec<u8>>,
+    is_all: bool,
+) -> Result<u64, String> {
+    let ((local, config), now) = (led(broker, partition).await?, broker.clock().now());
+    // A search may take hours.
+    if !config.cleanup.compact || (is_all && !config.compaction_lag_min.is_zero()) {
+        return Err("the topic's configs have changed".to_owned());
+    }
+    if let Some(key) = key {
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.push(now, Some(&key), None, &[]);
+        let mut batch = builder.build().map_err(|error| error.to_string())?;
+        if config.timestamp_type == TimestampType::LogAppendTime {
+            batch.set_append_time(now);
+        }
+        local
+            .group
+            .write_tombstone(batch)
+            .await
+            .map_err(|error| error.to_string())?;
+    }
+    if !is_all {
+        // The order would keep the active segment young.
+        broker.roll(&local).await;
+    }
+    let facts = CleaningFacts::of(&local.group, now);
+    let order = CleaningOrder {
+        target: if is_all {
+            CleaningOrder::EVERYTHING
+        } else {
+            facts.furthest_target(&config)
+        },
+        ..facts.tombstone_step(&config).unwrap_or_default()
+    };
+    local
+        .group
+        .order_cleaning(order)
+        .await
+        .map_err(|error| error.to_string())
+}
+
+async fn search(
+    broker: &Broker,
+    partition: (TopicId, PartitionIndex),
+    key: Vec<u8>,
+    from: Offset,
+) -> Result<KeySearch, String> {
+    let (local, _) = led(broker, partition).await?;
+    let _turn = broker.decompression_permits().acquire().await;
+    let group = local.group.clone();
+    let found = in_background(move || search_from(&group, &key, from)).await;
+    let explain = |error| {
+        local
+            .at(broker.failed_read(&local.topic, local.partition, error))
+            .to_string()
+    };
+    found.map_err(|error| error.to_string())?.map_err(explain)
+}
+
+/// Includes open transactions. Blocks.
+fn search_from(group: &LogGroup, key: &[u8], from: Offset) -> Result<KeySearch, ReadFromError> {
+    let ends = group.ends();
+    let from = from.max(ends.log_start);
+    let read = group.read_records(Isolation::ReadUncommitted, from, SEARCH_BYTES)?;
+    let next = Some(read.next_offset).filter(|next| *next < ends.high_watermark);
+    let (mut search, mut plain_bytes) = (
+        KeySearch {
+            next,
+            ..KeySearch::default()
+        },
+        0,
+    );
+    for batch in read.batches.into_iter().flat_map(Batch::split_all) {
+        let end = Some(batch.header().end_offset());
+        let Some(keyed) = KeyedBatch::of(&batch) else {
+            return Ok(KeySearch {
+                undecodable: end,
+                ..search
+            });
+        };
+        search.is_found |= keyed
+            .records()
+            .any(|it| it.key == Some(key) && it.offset >= from && !it.is_tombstone);
+        plain_bytes += keyed.plain_bytes();
+        if plain_bytes >= SEARCH_PLAIN_BYTES {
+            return Ok(KeySearch {
+                next: end,
+                ..search
+            });
+        }
+    }
+    Ok(search)
+}
+
+#[cfg(test)]
+mod tests {
+    use broker_fixture::{name, partition, start};
+    use segment_log::disk::SimulatedDisk;
+
+    #[tokio::test]
+    async fn a_leader_orders_nothing_that_the_configs_forbid_by_now() {
+        let node = start(SimulatedDisk::new(1).mount()).await;
+        node.create("t", 1, &[]).await;
+        let id = node.broker.topic(&name("t")).unwrap().id.unwrap();
+        for (config, value, is_ordered) in [
+            ("cleanup.policy", "delete", false),
+            ("cleanup.policy", "compact", true),
+            ("min.compaction.lag.ms", "1", false),
+        ] {
+            node.set("t", config, value).await;
+            assert_eq!(
+                super::clean(&node.broker, (id, partition(0)), None, true)
+                    .await
+                    .is_ok(),
+                is_ordered
+            );
+        }
+        node.stop().await;
+    }
+}

@@ -1,0 +1,133 @@
+//! Damaged files, with and without other replicas.
+
+use std::path::Path;
+
+use broker_fixture::{compact, eventually, keyed, keyed_records, name, replica_of, start};
+use salvage::{RepairPlan, RepairVerdict};
+use segment_log::disk::SimulatedDisk;
+
+use crate::cluster::{delete_for_good, settled};
+use crate::{comes_to_hold, create};
+
+#[derive(Clone, Copy, Debug)]
+enum FileHarm {
+    Flip(u64),
+    CutTo(u64),
+    Remove,
+}
+
+fn harm(disk: &SimulatedDisk, log: &Path, suffix: &str, harm: FileHarm) {
+    let (file, _) = disk.files(log, suffix).unwrap().pop().unwrap();
+    match harm {
+        FileHarm::Flip(byte) => (0..2).try_for_each(|bit| disk.flip_bit(&file, byte, bit)),
+        FileHarm::CutTo(length) => disk.mount().open(&file).unwrap().set_length(length),
+        FileHarm::Remove => disk.mount().remove_file(&file),
+    }
+    .unwrap();
+}
+
+#[tokio::test]
+async fn damage_that_a_read_or_the_scrub_finds_is_repaired_while_the_group_runs() {
+    let stage = settled(3, "fsync").await;
+    let leader = stage.leader("t").await;
+    let follower = (leader + 1) % 3;
+    let group = replica_of(stage.broker(follower), "t").await;
+    let before = group.log().settled().unwrap().entries();
+    for damaged in [leader, follower] {
+        harm(
+            stage.disk(damaged),
+            group.log().path(),
+            ".settled",
+            FileHarm::Flip(7),
+        );
+    }
+    assert_eq!(stage.values("t").await, ["secret", "1"]);
+    stage.broker(follower).scrub_now().await;
+    eventually("the file is replaced", async || {
+        group.log().settled().unwrap().entries() != before
+    })
+    .await;
+    assert_eq!(keyed_records(&group).unwrap(), ["0 a=secret", "1 b=1"]);
+    assert_eq!(group.stopped(), None);
+}
+
+#[tokio::test]
+async fn a_replica_gets_back_what_it_lost_while_it_was_stopped() {
+    let mut stage = settled(3, "fsync").await;
+    let leader = stage.leader("t").await;
+    let (away, group) = (
+        (leader + 1) % 3,
+        replica_of(stage.broker(leader), "t").await,
+    );
+    for (suffix, kind) in [
+        (".log", FileHarm::Flip(65)),
+        ("settled", FileHarm::Remove),
+        ("snapshot", FileHarm::Flip(30)),
+    ] {
+        stage.stop(away).await;
+        harm(stage.disk(away), group.log().path(), suffix, kind);
+        if suffix == ".log" {
+            delete_for_good(&stage, leader).await;
+        }
+        stage.start(away).await;
+        comes_to_hold(stage.node(away), &["1 b=1", "2 c=1"]).await;
+    }
+}
+
+#[tokio::test]
+async fn the_offline_repair_keeps_all_that_it_can_and_names_the_rest() {
+    use FileHarm::{CutTo, Flip, Remove};
+    // Three batches of 70 bytes, and the footer.
+    for (suffix, kind, lost) in [
+        (".settled", Flip(135), 1..2),
+        (".settled", Flip(77), 0..3),
+        (".settled", Flip(230), 0..0),
+        (".settled", CutTo(150), 2..3),
+        (".settled", Remove, 0..3),
+        ("settled", Flip(20), 0..0),
+        ("settled", Remove, 0..0),
+        ("snapshot", Remove, 0..0),
+        ("terms", Remove, 0..0),
+    ] {
+        println!("{suffix}: {kind:?}");
+        let disk = SimulatedDisk::new(1);
+        let node = start(disk.mount()).await;
+        let log = create(&node, &[]).await.log().path().to_owned();
+        node.produce_all("t", ["a=0", "b=1", "c=2"].map(|it| keyed(&[it])).into())
+            .await;
+        compact(&node.broker, "t", 1).await;
+        node.stop().await;
+        harm(&disk, &log, suffix, kind);
+
+        let node = start(disk.mount()).await;
+        // The cleaner must not make it worse.
+        if suffix.ends_with("settled") {
+            compaction::compact(&node.broker, &name("t")).await.unwrap();
+        }
+        let refused = node.try_values("t").await.unwrap_err().to_string();
+        assert!(refused.contains("strand log repair"), "{refused}");
+        node.stop().await;
+
+        let repair = || {
+            RepairPlan::read(disk.mount(), None, false)
+                .unwrap()
+                .commit()
+                .unwrap()
+        };
+        let named = repair()
+            .lost
+            .into_iter()
+            .flat_map(|it| it.first_offset.unwrap()..it.end_offset.unwrap());
+        assert_eq!(Vec::from_iter(named), Vec::from_iter(lost.clone()));
+        assert_eq!(repair().verdict(), RepairVerdict::Whole);
+        let node = start(disk.mount()).await;
+        replica_of(&node.broker, "t").await.serving().await;
+        node.produce("t", keyed(&["d=3"])).await.unwrap();
+        compact(&node.broker, "t", 1).await;
+        let kept = (0..4)
+            .filter(|it| !lost.contains(it))
+            .map(|it| it.to_string());
+        assert_eq!(node.values("t").await, Vec::from_iter(kept));
+        node.stop().await;
+    }
+}

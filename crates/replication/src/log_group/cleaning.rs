@@ -1,0 +1,173 @@
+//! A partition's side of compaction: orders, the cleaner's reports, and the repair of settled files.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use boxed::boxed;
+use model::batch::Batch;
+use model::{Offset, ReplicaId, SpacePriority};
+use segment_log::WantedPart;
+use tokio::time::Instant;
+
+use super::LogGroup;
+use crate::raft::proposal::{ApplyResult, Proposal};
+use crate::recovery::settled::SettledCopier;
+use crate::{AppendConditions, CleaningOrder, CleaningState, OtherReplicas, ProposeError};
+
+/// How long a replica that copies from this one may take to ask for the next part, and after the last to get the snapshot.
+const NEXT_PART_WAIT: Duration = Duration::from_secs(60);
+const INSTALL_WAIT: Duration = Duration::from_secs(3);
+
+/// What the cleaner has reported of one replica since it was opened.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CleanerReport {
+    /// The number of the last order that is carried out, with its old files deleted.
+    pub completed: u64,
+    /// Since when there has been work left.
+    pub behind_since: Option<Instant>,
+    /// What that work waits for, or why it failed.
+    pub problem: Option<String>,
+}
+
+/// What only compacted partitions need.
+#[derive(Default)]
+pub(crate) struct LocalCleaning {
+    report: CleanerReport,
+    /// The furthest part that each other replica has copied, and until when its next step is expected.
+    lent: BTreeMap<ReplicaId, ((Offset, Offset), Instant)>,
+}
+
+impl LocalCleaning {
+    /// A copy that keeps failing makes no progress, and so holds up nothing.
+    pub(crate) fn record_lent(&mut self, to: ReplicaId, wanted: WantedPart, next_offset: Offset) {
+        let progress = (wanted.reach, next_offset);
+        if wanted.extends
+            && self
+                .lent
+                .get(&to)
+                .is_none_or(|(furthest, _)| progress > *furthest)
+        {
+            let wait = if next_offset < wanted.reach {
+                NEXT_PART_WAIT
+            } else {
+                INSTALL_WAIT
+            };
+            self.lent.insert(to, (progress, Instant::now() + wait));
+        }
+    }
+}
+
+impl LogGroup {
+    /// The applied orders; `None` before the first.
+    pub fn cleaning(&self) -> Option<CleaningState> {
+        self.group.shared.applied.read().machine.cleaning()
+    }
+
+    /// Returns the order's number once it and all before it are on a quorum's disks. Every member must read such entries.
+    #[boxed]
+    pub async fn order_cleaning(&self, order: CleaningOrder) -> Result<u64, ProposeError> {
+        let term = self.group.serving_term()?;
+        match self
+            .group
+            .write_and_wait(term, Proposal::Clean(order), None)
+            .await?
+        {
+            ApplyResult::Cleaning(number) => Ok(number),
+            _ => Err(ProposeError::Unknown),
+        }
+    }
+
+    /// Commits a batch without a producer, also on a disk that is full for producers.
+    #[boxed]
+    pub async fn write_tombstone(&self, batch: Batch) -> Result<(), ProposeError> {
+        let size = batch.total_bytes() as u64;
+        let (term, bytes) = self.group.admit(size).await?;
+        let proposal = Proposal::Batch {
+            batch,
+            conditions: AppendConditions::default(),
+            space: self.log().reserve_as(SpacePriority::Consuming, size)?,
+        };
+        self.group
+            .write_and_wait(term, proposal, bytes)
+            .await
+            .map(drop)
+    }
+
+    /// The first offset that is neither settled nor deleted.
+    pub fn dirty_from(&self) -> Offset {
+        self.log().settled_end().max(self.ends().log_start)
+    }
+
+    /// The bytes of the segments that have such offsets.
+    pub fn dirty_bytes(&self) -> u64 {
+        let (from, segments) = (self.dirty_from(), self.log().unsettled_segments());
+        let dirty = segments
+            .iter()
+            .filter(|it| it.end_offset > it.base_offset.max(from));
+        dirty.map(|it| it.bytes).sum()
+    }
+
+    /// Has the segments deleted whose offsets are settled.
+    pub fn purge_settled(&self) {
+        self.group.shared.keeper.notify_one();
+    }
+
+    /// Whether another replica is copying settled records from this one. If a cleaning advances the snapshot meanwhile,
+    /// that replica has to begin again.
+    pub fn is_being_copied(&self) -> bool {
+        let (local, now) = (self.group.shared.cleaning.get(), Instant::now());
+        local.is_some_and(|it| it.lock().lent.values().any(|(_, until)| now < *until))
+    }
+
+    /// The last report.
+    pub fn cleaner_report(&self) -> CleanerReport {
+        let local = self.group.shared.cleaning.get();
+        local.map(|it| it.lock().report.clone()).unwrap_or_default()
+    }
+
+    /// Replaces the report.
+    pub fn set_cleaner_report(&self, report: CleanerReport) {
+        self.group.shared.local_cleaning().report = report;
+    }
+
+    /// Begins to replace damaged settled files from other replicas, while the group keeps running. Call it again while
+    /// there is damage.
+    pub fn repair_settled(&self, others: OtherReplicas) {
+        if let Some(copy) = self.log().settled().and_then(|it| it.replace_damaged()) {
+            SettledCopier::of(&self.group, others).spawn(copy);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_source_waits_for_each_copy_that_advances_towards_a_snapshot() {
+        let mut local = LocalCleaning::default();
+        // The copier's own first file ends at 5.
+        let (from, up_to, reach) = (Offset::ZERO, Offset::new(5), Offset::new(9));
+        for (to, extends, next, wait) in [
+            (1, true, 5, NEXT_PART_WAIT),
+            (1, true, 5, Duration::ZERO),
+            (2, true, 3, NEXT_PART_WAIT),
+            (2, false, 5, Duration::ZERO),
+            (1, true, 9, INSTALL_WAIT),
+        ] {
+            let to = ReplicaId::new(to);
+            local.record_lent(
+                to,
+                WantedPart {
+                    from,
+                    up_to,
+                    reach,
+                    extends,
+                },
+                Offset::new(next),
+            );
+            assert_eq!(local.lent[&to].1 - Instant::now(), wait);
+            tokio::time::advance(NEXT_PART_WAIT).await;
+        }
+    }
+}
