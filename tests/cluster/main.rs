@@ -6,6 +6,7 @@
 
 mod catching_up;
 mod clients;
+mod compacted;
 mod containers;
 mod costs;
 mod cut_off;

@@ -200,7 +200,7 @@ impl ProgressDisplay {
             None => format!("no {} yet", self.what),
         };
         let message = format!(
-            "not done after {:.1} s: {far}; the operation continues, check it with `strand cluster moves` or `describe`",
+            "not done after {:.1} s: {far}; the operation continues, check it with `strand cluster moves`, `describe` or `health`",
             after.as_secs_f64()
         );
         CliError::new(ExitKind::Unavailable, "NOT_DONE_IN_TIME", message)

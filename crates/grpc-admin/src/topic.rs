@@ -1,5 +1,6 @@
 //! The `Topic` service.
 
+mod cleaning;
 pub(crate) mod describe;
 mod forwarded;
 pub(crate) mod requests;
@@ -222,4 +223,7 @@ served! {
     "DeleteRecords" delete_records(DeleteRecordsRequest) -> DeleteRecordsResponse => delete_allowed(deadline);
     "AcceptLoss" accept_loss(AcceptLossRequest) -> AcceptLossResponse => accept;
     "ApplyRetention" apply_retention(ApplyRetentionRequest) -> ApplyRetentionResponse => retain_allowed(deadline);
+    "CompactTopic" compact_topic(CompactTopicRequest) -> CompactTopicResponse => compact;
+    "EraseKey" erase_key(EraseKeyRequest) -> EraseKeyResponse => erase;
+    "DescribeCompaction" describe_compaction(DescribeCompactionRequest) -> DescribeCompactionResponse => cleaning_progress;
 }

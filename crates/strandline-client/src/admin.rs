@@ -2,6 +2,7 @@
 
 mod access;
 mod cluster;
+mod compaction;
 mod description;
 mod exchanges;
 mod group_summaries;
@@ -20,6 +21,7 @@ mod vhosts;
 
 pub use access::{AccessReport, AccessVerdict, ClosedChanged, RulesChanged, SecurityStatus};
 pub use cluster::{BrokerDescription, BrokerState, ClusterDescription};
+pub use compaction::{CompactedReplica, CompactionOrder, CompactionStatistics};
 pub use description::{
     ConfigDescription, DoubtState, PartitionDescription, ReplicaDoubt, TopicDescription,
 };

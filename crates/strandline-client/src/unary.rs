@@ -80,6 +80,17 @@ impl Client {
         message: M,
         send: impl AsyncFn(&mut A, Request<M>) -> Result<Response<R>, Status>,
     ) -> Result<R, CallError> {
+        self.call_slow(Duration::ZERO, repeat, message, send).await
+    }
+
+    /// Like [`Client::call`], but a broker may take `extra` longer to respond.
+    pub(crate) async fn call_slow<A: ServiceClient, M: Clone, R>(
+        &self,
+        extra: Duration,
+        repeat: RetryPolicy,
+        message: M,
+        send: impl AsyncFn(&mut A, Request<M>) -> Result<Response<R>, Status>,
+    ) -> Result<R, CallError> {
         let end = Instant::now() + self.request_timeout();
         let mut report_at = Some(Instant::now() + REPORT_AFTER);
         let last_attempt = LAST_ATTEMPT.min(self.request_timeout() / 4);
@@ -88,7 +99,7 @@ impl Client {
         loop {
             let (address, channel) = self.current_broker();
             let mut request = Request::new(message.clone());
-            request.set_timeout(end.saturating_duration_since(Instant::now()));
+            request.set_timeout(end.saturating_duration_since(Instant::now()) + extra);
             let mut api = A::over(channel, self.message_bytes_max());
             let token = self.token_in_use();
             let error = match send(&mut api, request).await {

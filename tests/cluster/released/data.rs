@@ -122,6 +122,37 @@ fn what_the_last_release_stored_before_it_was_killed_is_all_there_also_after_goi
 }
 
 #[test]
+fn the_compacted_topics_of_both_releases_keep_each_last_value_and_shrink() {
+    for release in [FIRST_RELEASE, LAST_RELEASE] {
+        let home = TempDir::new().unwrap();
+        let Some(plan) = plan(release, &home) else {
+            return;
+        };
+        let mut broker = Broker::start_as(plan.clone());
+        // The first release's keys have one value each.
+        let newer: String = (1..=250).map(|key| format!("k{key}=new\n")).collect();
+        broker
+            .strand_in(
+                &["produce", "compacted", "--key-separator", "="],
+                newer.as_bytes(),
+            )
+            .ok();
+        let before = keys_and_values(&broker, "compacted");
+        let bytes = |broker: &Broker| {
+            json_of(broker, "topic describe compacted")["partitions"][0]["bytes"]
+                .as_u64()
+                .unwrap()
+        };
+        let bytes_before = bytes(&broker);
+        text_of(&broker, "topic compact compacted --wait");
+        assert!(bytes(&broker) < bytes_before * 3 / 4);
+        assert_eq!(broker.terminate().code, Some(0));
+        let after = keys_and_values(&Broker::start_as(plan), "compacted");
+        assert_eq!(after, before[before.len() - 500..]);
+    }
+}
+
+#[test]
 fn the_last_release_opens_queues_that_have_counted_drops_and_were_renewed() {
     let home = TempDir::new().unwrap();
     let Some(released) = LAST_RELEASE.binary(&home, "going back with dropped messages") else {

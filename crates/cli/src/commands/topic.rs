@@ -3,6 +3,7 @@
 mod accept_loss;
 mod alter;
 mod apply_retention;
+mod compact;
 mod create;
 mod delete;
 mod delete_records;
@@ -34,6 +35,8 @@ enum TopicAction {
     Delete(delete::DeleteTopicArgs),
     DeleteRecords(delete_records::DeleteRecordsArgs),
     ApplyRetention(apply_retention::ApplyRetentionArgs),
+    Compact(compact::CompactArgs),
+    Erase(compact::EraseArgs),
     Reassign(reassign::ReassignArgs),
     AcceptLoss(accept_loss::AcceptLossArgs),
 }
@@ -47,6 +50,8 @@ pub(crate) async fn run(command: TopicCommand, session: &CliSession) -> Result<(
         TopicAction::Delete(args) => delete::run(args, session).await,
         TopicAction::DeleteRecords(args) => delete_records::run(args, session).await,
         TopicAction::ApplyRetention(args) => apply_retention::run(args, session).await,
+        TopicAction::Compact(args) => compact::compact(args, session).await,
+        TopicAction::Erase(args) => compact::erase(args, session).await,
         TopicAction::Reassign(args) => reassign::run(args, session).await,
         TopicAction::AcceptLoss(args) => accept_loss::run(args, session).await,
     }

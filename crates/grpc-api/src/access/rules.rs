@@ -89,6 +89,9 @@ const TOPIC: &[GrpcMethodRule] = &[
     rule("UpdateTopic", PerResource),
     rule("DeleteRecords", PerResource),
     rule("ApplyRetention", PerResource),
+    rule("CompactTopic", PerResource),
+    rule("EraseKey", PerResource),
+    rule("DescribeCompaction", PerResource),
     // It gives up acknowledged records.
     rule("AcceptLoss", Cluster(Alter)),
 ];

@@ -234,6 +234,9 @@ fn topics() -> Vec<Call> {
             partitions: vec![v1::DeleteRecordsPartition { topic: name.into(), ..Default::default() }]
         };
         apply_retention [Delete Topic] ApplyRetentionRequest { name: name.into() };
+        compact_topic [Delete Topic] CompactTopicRequest { name: name.into() };
+        erase_key [Delete Topic] EraseKeyRequest { name: name.into() };
+        describe_compaction [Describe Topic] DescribeCompactionRequest { name: name.into() };
         accept_loss [Alter Cluster] AcceptLossRequest { name: name.into() };
         delete_topic [Delete Topic] DeleteTopicRequest { name: name.into() };
     }

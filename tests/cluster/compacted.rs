@@ -1,0 +1,120 @@
+//! `strand topic compact` and `erase`, also during an upgrade.
+
+use std::process::Command;
+
+use serde_json::json;
+use strandline_tests::harness::{Cluster, Ran, TIMEOUT, eventually, run};
+
+use crate::released::LAST_RELEASE;
+
+const CREATE: &str = "topic create t --config cleanup.policy=compact";
+const CONSUME: &str = "consume t --from-beginning --until-end";
+
+fn strand(cluster: &Cluster, line: &str, input: &str) -> Ran {
+    cluster.strand_in(&Vec::from_iter(line.split(' ')), input.as_bytes())
+}
+
+fn has_on_disk(cluster: &Cluster, broker: u32, text: &str) -> bool {
+    let grep = Command::new("grep")
+        .args(["-rqs", text])
+        .arg(cluster.data(broker))
+        .status();
+    grep.expect("grep runs").success()
+}
+
+#[test]
+fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
+    let mut cluster = Cluster::start(4);
+    strand(&cluster, &format!("{CREATE} --partitions 4"), "").ok();
+    for (partition, lines) in [(0, "eve:hush-1\nbob:kept\n"), (2, "eve:hush-2\n")] {
+        strand(
+            &cluster,
+            &format!("produce t --key-separator : --partition {partition}"),
+            lines,
+        )
+        .ok();
+    }
+    let away = cluster.await_leader("t", 0);
+    cluster.terminate(away);
+    let late = eventually("the erasure waits for the stopped broker", || {
+        let said = strand(&cluster, "topic erase t --key eve --wait --timeout 3s", "")
+            .exits(5)
+            .stderr;
+        said.contains("9 of 12 replicas").then_some(said)
+    });
+    assert!(
+        late.contains(&format!("on broker {away}")) && has_on_disk(&cluster, away, "hush-"),
+        "{late}"
+    );
+    cluster.restart(away);
+    strand(
+        &cluster,
+        "produce t --key-separator : --partition 1",
+        "eve:hush-3\n",
+    )
+    .ok();
+    let erased = strand(
+        &cluster,
+        "topic erase t --key-base64 ZXZl --wait --output json",
+        "",
+    )
+    .ok();
+    assert_eq!(
+        erased.json_lines().pop(),
+        Some(json!({"name": "t", "done": true, "partitions": [1]}))
+    );
+    assert_eq!((0..4).find(|id| has_on_disk(&cluster, *id, "hush-")), None);
+    assert_eq!(strand(&cluster, CONSUME, "").ok().text().trim(), "kept");
+
+    strand(&cluster, "topic create plain", "").ok();
+    let refused = strand(&cluster, "topic compact plain", "").exits(4).stderr;
+    assert!(
+        refused.contains("--config cleanup.policy=compact"),
+        "{refused}"
+    );
+}
+
+#[test]
+fn compaction_waits_until_the_last_broker_is_upgraded_and_old_clients_read_its_gaps() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let Some(released) = LAST_RELEASE.binary(&home, "compaction beside an older broker") else {
+        return;
+    };
+    let mut cluster = Cluster::plan(3, &["--retention-check-interval=200ms"]);
+    cluster.run_as(2, Some(&released));
+    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
+    cluster.await_all_ready();
+    let configs = "--partitions 3 --config max.compaction.lag.ms=1 --config delete.retention.ms=0";
+    strand(&cluster, &format!("{CREATE} {configs}"), "").ok();
+    for partition in 0..3 {
+        let produce =
+            format!("produce t --key-separator : --null-marker - --partition {partition}");
+        strand(&cluster, &produce, "a:old\nb:new\nc:old\na:new\nc:-\n").ok();
+    }
+    eventually("a leader names the old broker", || {
+        (0..2).find(|id| {
+            cluster
+                .log(*id)
+                .contains("broker 2 reads only 10; upgrade it first")
+        })
+    });
+    cluster.strand_at(0, &["topic", "compact", "t"]).exits(4);
+    assert_eq!(
+        strand(&cluster, CONSUME, "").ok().text().lines().count(),
+        15
+    );
+    LAST_RELEASE.await_shown(&cluster, &[2], 6);
+
+    cluster.terminate(2);
+    cluster.run_as(2, None);
+    cluster.restart(2);
+    let compacted = "new\n".repeat(6);
+    eventually("the topic is compacted", || {
+        (strand(&cluster, CONSUME, "").ok().text() == compacted).then_some(())
+    });
+    let mut old = Command::new(released);
+    old.args(CONSUME.split(' '))
+        .args(["--server", &cluster.servers()]);
+    assert_eq!(run(old, b"", TIMEOUT).ok().text(), compacted);
+    LAST_RELEASE.await_shown(&cluster, &[], 12);
+}
