@@ -21,10 +21,12 @@
 //! | 15 | a consumer group: a partition with two owners in one generation, a commit by a non-owner, a lost commit, or a commit of unread records |
 //! | 16 | no progress after faults end |
 //!
-//! Not applicable: 17 (cycles) needs transactions. [`queues`] has the rules for work queues.
+//! Rule 17 (cycles) is not checked: transactions may interleave, as in Kafka. [`queues`] has the rules for work queues, and
+//! [`transactions`] those for transactions and compacted topics.
 
 pub mod history;
 pub mod queues;
+pub mod transactions;
 
 mod anomaly;
 mod facts;

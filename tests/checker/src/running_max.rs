@@ -1,16 +1,16 @@
 //! A running maximum over time, built once and queried often.
 
-pub(super) struct RunningMax {
+pub(super) struct RunningMax<T = u64> {
     /// When, and the highest number known from then on; both rise.
-    steps: Vec<(u64, u64)>,
+    steps: Vec<(T, u64)>,
 }
 
-impl RunningMax {
+impl<T: Ord + Copy> RunningMax<T> {
     /// From pairs of time and number, in any order.
-    pub(super) fn new(known: impl Iterator<Item = (u64, u64)>) -> Self {
+    pub(super) fn new(known: impl Iterator<Item = (T, u64)>) -> Self {
         let mut known: Vec<_> = known.collect();
         known.sort_unstable();
-        let mut steps: Vec<(u64, u64)> = Vec::new();
+        let mut steps: Vec<(T, u64)> = Vec::new();
         for (time, number) in known {
             if steps.last().is_none_or(|(_, highest)| number > *highest) {
                 steps.push((time, number));
@@ -20,7 +20,7 @@ impl RunningMax {
     }
 
     /// The highest number known before `time`.
-    pub(super) fn before(&self, time: u64) -> Option<u64> {
+    pub(super) fn before(&self, time: T) -> Option<u64> {
         let behind = self.steps.partition_point(|(since, _)| *since < time);
         self.steps
             .get(behind.checked_sub(1)?)

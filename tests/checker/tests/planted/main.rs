@@ -7,3 +7,4 @@ mod groups;
 mod planted;
 mod queues;
 mod replicas;
+mod transactions;
