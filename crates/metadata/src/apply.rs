@@ -50,6 +50,7 @@ impl ClusterState {
             Command::EnableQueues(command) => self.enable_queues(command),
             Command::PaceQueues => self.pace_queues(),
             Command::RaiseFormat(_) => {
+                self.formed()?;
                 self.raised_format = self.raised_format.max(Some(command.least_version()));
                 Ok(CommandOutcome::unchanged(CommandReply::FormatRaised))
             }

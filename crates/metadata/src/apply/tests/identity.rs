@@ -15,6 +15,7 @@ fn nothing_applies_before_the_cluster_is_formed() {
         register(0, 0, 1),
         Command::DeleteTopic(topic_id(1)),
         Command::AllocateProducerIds(producer_ids),
+        Command::RaiseFormat(crate::command::RaisedFormat(12)),
     ] {
         assert_eq!(refused(&mut state, &command), MetadataRefusal::NotFormed);
     }
