@@ -23,7 +23,7 @@ use offset_memory::OffsetRefusals;
 /// How long to wait for a quorum. After that another broker may be the coordinator.
 const QUORUM_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// The poll interval of `catch_up` and `serving_with_quorum`.
+/// The poll interval of `catch_up` and `serving_with_quorum`, and the pause before a restart.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(20);
 
 type CoordinatorQueue = mpsc::Receiver<Box<dyn CoordinatorWork>>;
@@ -70,6 +70,10 @@ async fn coordinate(
             reason = tenure.run_rounds(&mut queue, &mut refusals) => tracing::debug!(%reason, "coordinator restarts"),
         }
         tenure.end();
+        // A leader may refuse entries while it still serves. A timer that is due would propose again at once.
+        if group.serves() && !broker.is_stopping() {
+            let _ = timeout(CATCH_UP_INTERVAL, group.stops_serving()).await;
+        }
     }
     queue.close();
     while let Some(work) = queue.recv().await {
