@@ -9,10 +9,12 @@ mod harm;
 mod members;
 mod pipelined;
 pub(crate) mod queues;
+pub(crate) mod transactions;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use broker::CreateTopic;
 use checker::history::Action;
 use model::{PartitionIndex, TopicName};
 use strandline_tests::chance::Chance;
@@ -59,10 +61,23 @@ pub(crate) fn are_wanted() -> bool {
 
 /// Starts the brokers and creates the topic. Also returns its number of partitions, and the supervisor.
 async fn assemble(seed: u64, prints: bool, chance: &mut Chance) -> (Fleet, u32, JoinHandle<()>) {
+    let (fleet, partitions, supervisor) = launch(seed, prints, chance, Duration::from_secs(3));
+    create(&fleet, chance, wanted(topic(), partitions)).await;
+    (fleet, partitions, supervisor)
+}
+
+/// Like [`assemble`], without a topic.
+fn launch(
+    seed: u64,
+    prints: bool,
+    chance: &mut Chance,
+    retention_interval: Duration,
+) -> (Fleet, u32, JoinHandle<()>) {
     let trace = Trace::new(prints);
     let network = Network::new(chance.next_u64(), trace.clone());
     let world = World {
         hibernate_after: crate::run::hibernate_after(chance, seed.is_multiple_of(2)),
+        retention_interval,
         trace,
         gossip: FakeGossip::new(network.clone()),
         network,
@@ -71,7 +86,6 @@ async fn assemble(seed: u64, prints: bool, chance: &mut Chance) -> (Fleet, u32, 
     let partitions = 1 + chance.below(3) as u32;
     let fleet = Fleet::new(world, brokers, chance);
     let supervisor = tokio::spawn(fleet.clone().supervise());
-    create(&fleet, chance, partitions).await;
     (fleet, partitions, supervisor)
 }
 
@@ -140,7 +154,12 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
         )));
     }
     let operating = Chance::new(chance.next_u64());
-    let operator = tokio::spawn(operate(fleet.clone(), operating, partitions, true));
+    let operator = tokio::spawn(operate(
+        fleet.clone(),
+        operating,
+        vec![(topic(), partitions)],
+        true,
+    ));
     let lasts = Duration::from_secs(5 + chance.below(15));
     match hands_over {
         true => hand_around(&fleet, partitions, lasts).await,
@@ -191,7 +210,7 @@ async fn hand_around(fleet: &Fleet, partitions: u32, lasts: Duration) {
     while Instant::now() < end {
         sleep(Duration::from_millis(400)).await;
         for partition in 0..partitions {
-            hand_over(fleet, PartitionIndex::new(partition), None).await;
+            hand_over(fleet, topic(), PartitionIndex::new(partition), None).await;
         }
     }
 }
@@ -209,7 +228,7 @@ async fn read_all_copies(fleet: &Fleet, client: &mut Client, partition: u32) {
     };
     for replica in &described.partitions[partition as usize].replicas {
         let leads = async {
-            while hand_over(fleet, index, Some(*replica)).await != Some(*replica) {
+            while hand_over(fleet, topic(), index, Some(*replica)).await != Some(*replica) {
                 sleep(Duration::from_millis(100)).await;
             }
         };
@@ -222,17 +241,17 @@ async fn read_all_copies(fleet: &Fleet, client: &mut Client, partition: u32) {
     }
 }
 
-/// Creates the topic, retrying until it succeeds.
-async fn create(fleet: &Fleet, chance: &mut Chance, partitions: u32) {
+/// Creates a topic, retrying until it succeeds.
+async fn create(fleet: &Fleet, chance: &mut Chance, topic: CreateTopic) {
     loop {
         sleep(Duration::from_millis(200)).await;
         let Some(found) = fleet.any(chance) else {
             continue;
         };
-        let broker = found.broker;
+        let (broker, topic) = (found.broker, topic.clone());
         let creating = found
             .process
-            .spawn(async move { broker.create_topic(wanted(topic(), partitions)).await });
+            .spawn(async move { broker.create_topic(topic).await });
         let created = timeout(Duration::from_secs(10), creating).await;
         note!(fleet.world.trace, "created: {created:?}");
         if matches!(created, Ok(Ok(Ok(_)))) {

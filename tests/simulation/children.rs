@@ -28,6 +28,8 @@ pub(crate) struct Wanted {
     pub(crate) brokers: bool,
     /// Simulates whole brokers with the clients of queues.
     pub(crate) queues: bool,
+    /// Simulates whole brokers with transactions and a compacted topic.
+    pub(crate) transactions: bool,
 }
 
 impl Wanted {
@@ -40,6 +42,10 @@ impl Wanted {
             ("STRAND_SIM_SCHEDULE", schedule),
             ("STRAND_SIM_BROKERS", self.brokers.then(String::new)),
             ("STRAND_SIM_QUEUES", self.queues.then(String::new)),
+            (
+                "STRAND_SIM_TRANSACTIONS",
+                self.transactions.then(String::new),
+            ),
         ];
         all.into_iter()
             .filter_map(|(name, value)| Some((name, value?)))

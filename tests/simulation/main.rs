@@ -8,6 +8,7 @@
 //! STRAND_SIM_SEED=17 cargo test -p strandline-tests --test simulation every_fault -- --nocapture    prints its whole trace
 //! STRAND_SIM_BROKER_SEEDS=1000 cargo test -p strandline-tests --test simulation whole_brokers -- --nocapture
 //! STRAND_SIM_QUEUE_SEEDS=1000 cargo test -p strandline-tests --test simulation seed_of_queues -- --nocapture
+//! STRAND_SIM_TRANSACTION_SEEDS=10000 cargo test --release -p strandline-tests --test simulation seed_of_transactions -- --nocapture
 //! cargo test -p strandline-tests --test simulation planted -- --nocapture      the bugs that it must find, and by which seed
 //! ```
 
@@ -64,6 +65,11 @@ const QUEUE_SEEDS: Seeds = Seeds {
     variable: "STRAND_SIM_QUEUE_SEEDS",
     quick: 1,
     covering: 6,
+};
+const TRANSACTION_SEEDS: Seeds = Seeds {
+    variable: "STRAND_SIM_TRANSACTION_SEEDS",
+    quick: 4,
+    covering: 20,
 };
 
 impl Seeds {
@@ -179,13 +185,32 @@ fn no_seed_of_queues_breaks_a_promise() {
         queues: true,
         ..Default::default()
     };
+    run_covering(&QUEUE_SEEDS, &wanted, &brokers::queues::EXPECTED_ACTIONS);
+}
+
+#[test]
+fn no_seed_of_transactions_breaks_a_promise() {
+    let wanted = children::Wanted {
+        transactions: true,
+        ..Default::default()
+    };
+    run_covering(
+        &TRANSACTION_SEEDS,
+        &wanted,
+        brokers::transactions::EXPECTED_ACTIONS,
+    );
+}
+
+/// Runs seeds of whole brokers. If they are enough, each of the actions must happen.
+#[track_caller]
+fn run_covering(seeds: &Seeds, wanted: &children::Wanted, actions: &[&str]) {
     if let Some(seed) = number("STRAND_SIM_SEED") {
-        return children::show(seed, &wanted);
+        return children::show(seed, wanted);
     }
-    let count = QUEUE_SEEDS.count();
-    let done = run_brokers(count, &wanted);
-    if count >= QUEUE_SEEDS.covering {
-        for action in brokers::queues::EXPECTED_ACTIONS {
+    let count = seeds.count();
+    let done = run_brokers(count, wanted);
+    if count >= seeds.covering {
+        for &action in actions {
             assert!(
                 done.contains_key(action),
                 "{action} never happened: {done:?}"
@@ -200,8 +225,22 @@ fn the_same_seed_gives_the_same_run_with_queues() {
         queues: true,
         ..Default::default()
     };
+    assert_repeats(&wanted);
+}
+
+#[test]
+fn the_same_seed_gives_the_same_run_with_transactions() {
+    let wanted = children::Wanted {
+        transactions: true,
+        ..Default::default()
+    };
+    assert_repeats(&wanted);
+}
+
+#[track_caller]
+fn assert_repeats(wanted: &children::Wanted) {
     let mut runs = Vec::new();
-    children::run_all([2, 2], &wanted, |outcome| {
+    children::run_all([2, 2], wanted, |outcome| {
         runs.push(outcome);
         true
     });

@@ -4,6 +4,7 @@
 //! says) and a way back for replies. A lane keeps its order. Where a way is cut, messages wait for the healing, as
 //! TCP would send them again, or are lost with the connection. A lost connection loses all that is on it.
 
+mod echoes;
 mod lane;
 mod weather;
 
@@ -44,6 +45,8 @@ struct Shared {
 struct State {
     chance: Chance,
     weather: Weather,
+    /// How many service calls were repeated; `None` if none are to be.
+    echoes: Option<u64>,
     cut: BTreeSet<(ReplicaId, ReplicaId)>,
     hosts: BTreeMap<ReplicaId, Host>,
     /// Which connection of a pair it is: grows with each break.
@@ -84,6 +87,7 @@ impl Network {
             state: Mutex::new(State {
                 chance: Chance::new(seed),
                 weather: Weather::fair(),
+                echoes: None,
                 cut: BTreeSet::new(),
                 hosts: BTreeMap::new(),
                 connections: BTreeMap::new(),
@@ -357,6 +361,7 @@ impl Peers for Endpoint {
             let twice = is_raft(kind) && state.chance.below(1_000_000) < duplicates;
             (twice, state.chance.below(1_000_000) < resets)
         };
+        network.echo(from, to, &request);
         let on_its_way = OnItsWay(network.clone(), kind);
         if breaks {
             note!(network.0.trace, "net {from}-{to} breaks");

@@ -42,6 +42,8 @@ enum By {
     Checker,
     /// The checker's rule for queues with this number.
     QueueRule(u8),
+    /// Its rule for transactions and compaction with this number.
+    TransactionRule(u8),
     /// Any check, including those of broker internals.
     Anybody,
 }
@@ -78,6 +80,7 @@ fn find(seeds: impl IntoIterator<Item = u64>, by: By, wanted: &Wanted) -> Option
     let prefix = match by {
         By::Checker => BY_CHECKER.to_owned(),
         By::QueueRule(rule) => format!("{BY_CHECKER}Q{rule}:"),
+        By::TransactionRule(rule) => format!("{BY_CHECKER}T{rule}:"),
         By::Anybody => String::new(),
     };
     let mut found = None;
@@ -178,6 +181,26 @@ found_in_queues! {
     a_queue_that_obeys_stale_leases_is_found: SettleStaleLease in 3 by 4,
     a_queue_that_applies_a_round_twice_is_found: ApplyRoundTwice in 1 by 5,
     a_queue_without_its_delivery_limit_is_found: IgnoreDeliveryLimit in 3 by 7,
+}
+
+macro_rules! found_in_transactions {
+    ($($name:ident: $bug:ident in $seed:literal by $rule:literal,)*) => {
+        $(#[test]
+        fn $name() {
+            let wanted = Wanted { transactions: true, ..Wanted::default() };
+            is_found_in(Bug::$bug, $seed, By::TransactionRule($rule), wanted);
+        })*
+    };
+}
+
+found_in_transactions! {
+    a_transaction_torn_by_a_repeated_marker_is_found: AppendRepeatedMarkers in 2 by 1,
+    a_transaction_torn_by_a_delayed_end_is_found: TrustOldConnections in 20 by 1,
+    a_read_into_an_open_transaction_is_found: StableOffByOne in 1 by 2,
+    a_stable_offset_that_goes_back_to_an_older_transaction_is_found: StableAtNewest in 1 by 3,
+    a_committed_transaction_reported_as_failed_is_found: RefuseWhenInDoubt in 3 by 4,
+    offsets_of_an_aborted_transaction_are_found: CommitAbortedOffsets in 1 by 5,
+    a_hanging_transaction_is_found: OpenAfterMarker in 3 by 8,
 }
 
 #[test]

@@ -103,6 +103,9 @@ pub(crate) fn run(seed: u64, prints: bool) -> Outcome {
         match directed::wanted() {
             Some(schedule) => directed::play(schedule, seed, prints).await,
             None if brokers::queues::are_wanted() => brokers::queues::simulate(seed, prints).await,
+            None if brokers::transactions::are_wanted() => {
+                brokers::transactions::simulate(seed, prints).await
+            }
             None if brokers::are_wanted() => brokers::simulate(seed, prints).await,
             None => simulate(seed, prints).await,
         }

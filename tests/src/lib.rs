@@ -11,3 +11,4 @@ pub mod harness;
 pub mod load;
 pub mod members;
 pub mod queue_recorder;
+pub mod transactions;

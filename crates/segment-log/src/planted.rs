@@ -35,11 +35,25 @@ pub enum Bug {
     KeepNotedEnd,
     /// A producer's batch is proposed although one before it was refused.
     ProposeBehindRefused,
+    /// A copy of an old marker ends its producer's next transaction.
+    AppendRepeatedMarkers,
+    /// A delayed request ends its producer's next transaction (KAFKA-17754).
+    TrustOldConnections,
+    /// The last stable offset includes the first record of an open transaction.
+    StableOffByOne,
+    /// The newest open transaction sets the last stable offset, not the oldest.
+    StableAtNewest,
+    /// A commit of unknown outcome is reported as fenced.
+    RefuseWhenInDoubt,
+    /// A group commits the offsets of an aborted transaction.
+    CommitAbortedOffsets,
+    /// A batch that comes after its marker opens a transaction.
+    OpenAfterMarker,
 }
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 23] = [
         Self::AcknowledgeBeforeSync,
         Self::SkipVoteSync,
         Self::SaveVoteWithoutAppends,
@@ -56,6 +70,13 @@ impl Bug {
         Self::StaleLatest,
         Self::KeepNotedEnd,
         Self::ProposeBehindRefused,
+        Self::AppendRepeatedMarkers,
+        Self::TrustOldConnections,
+        Self::StableOffByOne,
+        Self::StableAtNewest,
+        Self::RefuseWhenInDoubt,
+        Self::CommitAbortedOffsets,
+        Self::OpenAfterMarker,
     ];
 }
 

@@ -12,6 +12,7 @@ use futures_util::{FutureExt, StreamExt};
 use groups::EndPendingOffsets;
 use model::batch::TransactionMarker;
 use model::{BrokerId, ProducerIdAndEpoch, TransactionNumber, TransactionOutcome, TransactionalId};
+use replication::planted::{self, Bug};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
@@ -180,7 +181,10 @@ async fn write(broker: &Broker, decision: TransactionDecision, to: &Participant)
                 group: group.clone(),
                 producer: producer.id,
                 number,
-                outcome,
+                outcome: match planted::has(Bug::CommitAbortedOffsets) {
+                    true => TransactionOutcome::Commit,
+                    false => outcome,
+                },
             };
             let ended = broker.end_pending_offsets(request).await;
             ended.map_err(|error| error.to_string())

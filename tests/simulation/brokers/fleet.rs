@@ -35,6 +35,7 @@ const LOOK: Duration = Duration::from_millis(50);
 #[derive(Clone)]
 pub(super) struct World {
     pub(super) hibernate_after: Duration,
+    pub(super) retention_interval: Duration,
     pub(super) trace: Trace,
     pub(super) network: Network,
     pub(super) gossip: FakeGossip,
@@ -194,7 +195,7 @@ impl Fleet {
         let gossip = self.world.gossip.join(id, replica);
         let settings = BrokerSettings {
             formation: member.formation,
-            retention_interval: Duration::from_secs(3),
+            retention_interval: self.world.retention_interval,
             leader_balance_after: Duration::from_secs(2),
             ..BrokerSettings::new(member.identity())
         };

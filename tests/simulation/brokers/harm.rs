@@ -8,7 +8,6 @@ use strandline_tests::chance::Chance;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fleet::{Fleet, Found};
-use super::topic;
 use crate::network::Weather;
 use crate::trace::note;
 
@@ -109,6 +108,24 @@ fn cut_off(fleet: &Fleet, at: usize, chance: &mut Chance, lasts: Duration) {
     });
 }
 
+/// Sets random brokers' wall clocks to random errors of up to `error_max` ms, until aborted.
+pub(super) async fn jump_clocks(fleet: Fleet, mut chance: Chance, error_max: i64) {
+    if error_max == 0 {
+        return;
+    }
+    let mut errors = vec![0; fleet.lock().members.len()];
+    loop {
+        sleep(chance.duration(Duration::from_millis(100), Duration::from_secs(1))).await;
+        let at = chance.below(errors.len() as u64) as usize;
+        let error = chance.below(2 * error_max.unsigned_abs()) as i64 - error_max;
+        note!(fleet.world.trace, "the clock of {at} is off by {error} ms");
+        let mut state = fleet.lock();
+        state.members[at].clock.jump(error - errors[at]);
+        state.count("clock jump");
+        errors[at] = error;
+    }
+}
+
 /// Whether all brokers are ready, all replicas are in sync and no move is pending.
 pub(super) fn is_calm(fleet: &Fleet) -> bool {
     let up = fleet.up();
@@ -121,10 +138,16 @@ pub(super) fn is_calm(fleet: &Fleet) -> bool {
         })
 }
 
-/// Runs random operator actions until aborted, ignoring failures. It deletes records only if `trims`.
-pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32, trims: bool) {
+/// Runs random operator actions until aborted, ignoring failures. It takes the topics in turn, each with its number of
+/// partitions, and deletes records only if `trims`.
+pub(super) async fn operate(
+    fleet: Fleet,
+    mut chance: Chance,
+    topics: Vec<(TopicName, u32)>,
+    trims: bool,
+) {
     let brokers = fleet.lock().members.len() as u64;
-    for round in 0_u64.. {
+    for (round, (used, partitions)) in (0_u64..).zip(topics.into_iter().cycle()) {
         let pause = chance.duration(Duration::from_millis(100), Duration::from_millis(1_500));
         sleep(pause).await;
         let task = Task::draw(&mut chance, brokers, partitions, round);
@@ -135,7 +158,7 @@ pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32, t
             continue;
         };
         // Leader-only actions go to the leader.
-        let leader = task.partition().map(|of| leader(&fleet, of));
+        let leader = task.partition().map(|of| leader(&fleet, &used, of));
         let Some(found) = leader.unwrap_or(Some(found)) else {
             continue;
         };
@@ -149,7 +172,7 @@ pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32, t
         let broker = found.broker;
         let done = found
             .process
-            .spawn(async move { task.carry_out(&broker).await });
+            .spawn(async move { task.carry_out(&broker, used).await });
         let done = timeout(ANSWER_WITHIN, done).await;
         note!(fleet.world.trace, "operator: {done:?}");
         let is_done = matches!(done, Ok(Ok(Ok(()))));
@@ -169,25 +192,26 @@ pub(super) async fn operate(fleet: Fleet, mut chance: Chance, partitions: u32, t
 }
 
 /// The partition's leader according to the first running broker.
-fn leader(fleet: &Fleet, partition: PartitionIndex) -> Option<Found> {
+fn leader(fleet: &Fleet, topic: &TopicName, partition: PartitionIndex) -> Option<Found> {
     let up = fleet.up();
-    let leader = up.first()?.broker.leader_of(&topic(), partition)?;
+    let leader = up.first()?.broker.leader_of(topic, partition)?;
     up.into_iter().find(|found| found.id == leader)
 }
 
 /// Transfers a partition's leadership and returns the new leader, if known.
 pub(super) async fn hand_over(
     fleet: &Fleet,
+    topic: TopicName,
     partition: PartitionIndex,
     to: Option<BrokerId>,
 ) -> Option<BrokerId> {
-    let found = leader(fleet, partition)?;
+    let found = leader(fleet, &topic, partition)?;
     if Some(found.id) == to {
         return to;
     }
     let broker = found.broker;
     let handing = found.process.spawn(async move {
-        let handed = broker.transfer_leadership(&topic(), partition, to).await;
+        let handed = broker.transfer_leadership(&topic, partition, to).await;
         handed.is_ok()
     });
     let is_done = matches!(timeout(ANSWER_WITHIN, handing).await, Ok(Ok(true)));
@@ -277,12 +301,12 @@ impl Task {
         }
     }
 
-    async fn carry_out(self, broker: &Broker) -> Result<(), Told> {
+    async fn carry_out(self, broker: &Broker, topic: TopicName) -> Result<(), Told> {
         let other = |error: &dyn std::fmt::Display| Told::Other(error.to_string());
         match self {
             Self::Reassign(partition, brokers) => {
                 let wish = ReassignmentRequest {
-                    topic: topic(),
+                    topic,
                     partition,
                     brokers,
                 };
@@ -290,16 +314,14 @@ impl Task {
                 moved.try_for_each(|one| one.map(drop))?;
             }
             Self::HandOver(partition) => {
-                let handed = broker.transfer_leadership(&topic(), partition, None).await;
+                let handed = broker.transfer_leadership(&topic, partition, None).await;
                 handed.map_err(|error| other(&error))?;
             }
             Self::Drain(id) => drop(broker.drain(id).await?),
             Self::Undrain(id) => broker.undrain(id).await?,
             Self::Rebalance => drop(broker.rebalance(false).await?),
             Self::DeleteRecords(partition, before) => {
-                let deleted = broker
-                    .delete_records(&topic(), partition, Some(before))
-                    .await;
+                let deleted = broker.delete_records(&topic, partition, Some(before)).await;
                 deleted.map_err(|error| other(&error))?;
             }
             Self::Create(name) => drop(broker.create_topic(wanted(name, 2)).await?),

@@ -19,8 +19,8 @@ use strandline_tests::queue_recorder::QueueRecorder;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::fleet::{Fleet, Found};
-use super::harm::{harm, operate};
+use super::fleet::Found;
+use super::harm::{harm, jump_clocks, operate};
 use super::{assemble, heal, outcome, settle, topic};
 use crate::run::{BY_CHECKER, Outcome};
 use crate::trace::note;
@@ -81,7 +81,12 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let mut next = || Chance::new(chance.next_u64());
     let error_max = CLOCK_ERRORS_MAX[(seed % 3) as usize];
     let clocks = tokio::spawn(jump_clocks(fleet.clone(), next(), error_max));
-    let operator = tokio::spawn(operate(fleet.clone(), next(), partitions, false));
+    let operator = tokio::spawn(operate(
+        fleet.clone(),
+        next(),
+        vec![(topic(), partitions)],
+        false,
+    ));
     let lasts = Duration::from_secs(8 + next().below(8));
     harm(&fleet, next(), lasts).await;
     operator.abort();
@@ -154,24 +159,6 @@ async fn declare(client: &mut QueueClient, window: Option<TopicName>) {
         if matches!(declared, Ok(Ok(Ok(())))) {
             return;
         }
-    }
-}
-
-/// Sets random brokers' wall clocks to random errors of up to `error_max` ms, until aborted.
-async fn jump_clocks(fleet: Fleet, mut chance: Chance, error_max: i64) {
-    if error_max == 0 {
-        return;
-    }
-    let mut errors = vec![0; fleet.lock().members.len()];
-    loop {
-        sleep(chance.duration(Duration::from_millis(100), Duration::from_secs(1))).await;
-        let at = chance.below(errors.len() as u64) as usize;
-        let error = chance.below(2 * error_max.unsigned_abs()) as i64 - error_max;
-        note!(fleet.world.trace, "the clock of {at} is off by {error} ms");
-        let mut state = fleet.lock();
-        state.members[at].clock.jump(error - errors[at]);
-        state.count("clock jump");
-        errors[at] = error;
     }
 }
 

@@ -8,6 +8,7 @@ use groups::{
     TransactionError, TransactionGrant, TransactionRecord, TransactionRequest,
 };
 use model::{ProducerId, TransactionNumber, TransactionalId};
+use replication::planted::{self, Bug};
 use tokio::sync::Notify;
 
 use super::coordinator::confirm;
@@ -23,6 +24,9 @@ pub struct NextTransactions([TransactionNumber; COORDINATORS.len()]);
 impl NextTransactions {
     /// The id's transactions with a lower number had begun by then.
     pub fn of(&self, id: &TransactionalId) -> TransactionNumber {
+        if planted::has(Bug::TrustOldConnections) {
+            return TransactionNumber(u64::MAX);
+        }
         self.0[coordinator_number(id.coordinator_key())]
     }
 }
@@ -46,10 +50,13 @@ impl Broker {
         action: TransactionAction,
         spare: Option<ProducerId>,
     ) -> Result<TransactionGrant, TransactionError> {
+        let refuses =
+            planted::has(Bug::RefuseWhenInDoubt) && matches!(action, TransactionAction::End(..));
         let request = TransactionRequest::new(id.clone(), action, spare);
         self.call_coordinator(request)
             .await
             .map_err(|error| match error {
+                _ if refuses => TransactionError::Fenced(id.clone()),
                 GroupError::Unavailable { reason, .. } => {
                     TransactionError::Unavailable(id.clone(), reason.to_string())
                 }

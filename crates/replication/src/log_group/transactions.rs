@@ -3,6 +3,7 @@
 use boxed::boxed;
 use model::batch::TransactionMarker;
 use model::{ProducerId, SpacePriority};
+use segment_log::planted::{self, Bug};
 use tokio::sync::oneshot;
 
 use super::LogGroup;
@@ -18,7 +19,8 @@ impl LogGroup {
     pub async fn write_marker(&self, marker: TransactionMarker) -> Result<(), ProposeError> {
         // Without this, a log that is slower than the caller's timeout would never be seen to succeed.
         let ended = self.producer(marker.producer.id).and_then(|it| it.ended);
-        if marker.number.is_some() && marker.number <= ended {
+        let is_repeated = marker.number.is_some() && marker.number <= ended;
+        if is_repeated && !planted::has(Bug::AppendRepeatedMarkers) {
             return Ok(());
         }
         let size = TransactionMarker::BYTES as u64;

@@ -7,6 +7,7 @@
 use bytes::{Buf, BufMut, BytesMut};
 use model::batch::{BatchHeader, TransactionMarker};
 use model::{Offset, ProducerId, ProducerIdAndEpoch, TransactionNumber};
+use segment_log::planted::{self, Bug};
 
 use super::{PRODUCERS_MAX, Producers, TrackedProducer, Verdict};
 use crate::answer::ProduceRefusal;
@@ -46,7 +47,8 @@ impl Producers {
         };
         let (producer, known) = (stamp.id, self.tracked.get(&stamp.id.get()));
         let open_in = known.and_then(|it| it.open_from.map(|_| it.epoch));
-        let is_current = number > known.and_then(|it| it.ended);
+        let is_current =
+            number > known.and_then(|it| it.ended) || planted::has(Bug::OpenAfterMarker);
         Verdict::Refuse(match open_in {
             Some(epoch) if epoch != stamp.epoch || !header.is_transactional() => {
                 ProduceRefusal::TransactionOpen { producer }
@@ -69,7 +71,7 @@ impl Producers {
                 known.is_some_and(|it| it.open_from.is_some() && it.producer == marker.producer)
             }
         };
-        match is_new {
+        match is_new || planted::has(Bug::AppendRepeatedMarkers) {
             true => Verdict::Append,
             false => Verdict::Duplicate {
                 base_offset: known.map_or(Offset::ZERO, |it| it.last_offset),
@@ -91,7 +93,12 @@ impl Producers {
 
     /// The first offset of the oldest open transaction, or else the high watermark.
     pub(crate) fn last_stable(&self, high_watermark: Offset) -> Offset {
-        self.open.first().copied().unwrap_or(high_watermark)
+        let open = match self.open.first() {
+            Some(first) if planted::has(Bug::StableOffByOne) => Some(Offset::new(first.get() + 1)),
+            _ if planted::has(Bug::StableAtNewest) => self.open.last().copied(),
+            first => first.copied(),
+        };
+        open.unwrap_or(high_watermark)
     }
 
     pub(crate) fn overview(&self, id: ProducerId) -> Option<ProducerOverview> {

@@ -1,0 +1,110 @@
+//! Transactions and a compacted topic, while brokers fail, partitions move, and requests come late or twice.
+
+mod session;
+mod transport;
+
+use std::time::Duration;
+
+use broker::CreateTopic;
+use model::TopicName;
+use strandline_tests::chance::Chance;
+use strandline_tests::transactions::{LoadSettings, Protocol, TransactionLoad};
+use tokio::time::timeout;
+
+use super::harm::{harm, jump_clocks, operate, wanted};
+use super::{create, heal, launch, outcome};
+use crate::run::Outcome;
+use transport::FleetTransport;
+
+/// What every few seeds must have done.
+pub(crate) const EXPECTED_ACTIONS: &[&str] = &[
+    Protocol::One.commits(),
+    Protocol::Two.commits(),
+    "abort",
+    "offset",
+    "fencing",
+    "refused commit",
+    "renewed epoch",
+    "abandoned transaction",
+    "stalled transaction",
+    "delayed end",
+    "delayed lookup",
+    "end on a stale connection",
+    "batch after its marker",
+    "repeated lookup or marker",
+    "power cut of all",
+    "new disk",
+    "reassign",
+];
+
+/// How far a broker's wall clock may be off, in ms, by seed. Timeouts and the retention of tombstones follow it.
+const CLOCK_ERRORS_MAX: [i64; 3] = [0, 0, 150];
+
+/// Short, so that a run has many cleanings.
+const RETENTION_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The limit of each step without faults.
+const PATIENCE: Duration = Duration::from_secs(40);
+
+/// Whether this run simulates transactions.
+pub(crate) fn are_wanted() -> bool {
+    std::env::var("STRAND_SIM_TRANSACTIONS").is_ok()
+}
+
+pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
+    let mut chance = Chance::new(seed);
+    let (fleet, partitions, supervisor) = launch(seed, prints, &mut chance, RETENTION_INTERVAL);
+    let error_max = CLOCK_ERRORS_MAX[(seed % 3) as usize];
+    let settings = LoadSettings {
+        whole_partitions: partitions.min(2),
+        pause: Duration::from_millis(80 + chance.below(120)),
+        answer_within: Duration::from_millis(500 + chance.below(2_000)),
+        timeout_max: Duration::from_secs(3),
+        abort_within: Duration::from_secs(5),
+        delete_retention: Duration::from_millis(1_000 + chance.below(2_000)),
+        clocks_apart: Duration::from_millis(2 * error_max.unsigned_abs()),
+    };
+    let mut topics = Vec::new();
+    for (name, partitions, configs) in settings.topics() {
+        let name = TopicName::new(name).unwrap();
+        let configs = configs.iter().filter_map(|it| it.split_once('='));
+        let topic = CreateTopic {
+            configs: configs
+                .map(|(name, value)| (name.into(), value.into()))
+                .collect(),
+            ..wanted(name.clone(), partitions)
+        };
+        create(&fleet, &mut chance, topic).await;
+        topics.push((name, partitions));
+    }
+    let mut next = || Chance::new(chance.next_u64());
+    fleet.world.network.start_echoes();
+    let transport = FleetTransport::new(fleet.clone(), next());
+    let load = TransactionLoad::start(transport, settings, next().next_u64());
+    // In the other runs, faults also meet the first use of transactions.
+    if next().below(4) > 0 && timeout(PATIENCE, load.progress(1)).await.is_err() {
+        fleet.violation("nothing is committed before the faults".to_owned());
+    }
+    let clocks = tokio::spawn(jump_clocks(fleet.clone(), next(), error_max));
+    let operator = tokio::spawn(operate(fleet.clone(), next(), topics, false));
+    let lasts = Duration::from_secs(6 + next().below(8));
+    harm(&fleet, next(), lasts).await;
+    operator.abort();
+    clocks.abort();
+
+    heal(&fleet).await;
+    let mut report = load.conclude(PATIENCE).await;
+    supervisor.abort();
+    let echoes = fleet.world.network.stop_echoes().filter(|count| *count > 0);
+    report
+        .counts
+        .extend(echoes.map(|count| ("repeated lookup or marker", count)));
+    for what in report.violations {
+        fleet.violation(what);
+    }
+    let batches = report.counts.remove("batch").unwrap_or(0);
+    for (what, count) in report.counts {
+        fleet.lock().done.insert(what.to_owned(), count);
+    }
+    outcome(seed, &fleet, batches)
+}
