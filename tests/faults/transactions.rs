@@ -1,0 +1,130 @@
+//! Transactions and a compacted topic over Kafka's protocol, while brokers are killed, lose power and are cut off.
+
+mod connection;
+mod requests;
+mod transport;
+
+use std::time::Duration;
+
+use strandline_tests::chance::Chance;
+use strandline_tests::harness::{Cluster, TIMEOUT, fault_cycles, runs_shipped_binary, skip};
+use strandline_tests::transactions::{COMPACTED_TOPIC, LoadSettings, TransactionLoad};
+use tokio::runtime::Runtime;
+use tokio::time::timeout;
+
+use crate::fault::Fault;
+use crate::fixture::Fixture;
+use crate::injection::BROKERS;
+use transport::KafkaTransport;
+
+const FLAGS: [&str; 1] = ["--retention-check-interval=1s"];
+
+#[test]
+fn transactions_and_last_values_survive_kills() {
+    let test = "transactions::transactions_and_last_values_survive_kills";
+    inject(test, [Fault::Kill, Fault::KillAll]);
+}
+
+#[test]
+fn transactions_and_last_values_survive_power_cuts() {
+    let test = "transactions::transactions_and_last_values_survive_power_cuts";
+    inject(test, [Fault::PowerCut, Fault::PowerCutOfAll]);
+}
+
+#[test]
+fn transactions_and_last_values_survive_network_cuts() {
+    let test = "transactions::transactions_and_last_values_survive_network_cuts";
+    inject(test, [Fault::CutOff, Fault::OneWay]);
+}
+
+fn settings() -> LoadSettings {
+    // Unoptimised brokers on a busy machine keep no tight deadline.
+    let (pause, abort_within) = match runs_shipped_binary() {
+        true => (Duration::from_millis(20), Duration::from_secs(5)),
+        false => (Duration::from_millis(100), TIMEOUT / 2),
+    };
+    LoadSettings {
+        whole_partitions: 2,
+        pause,
+        answer_within: Duration::from_secs(5),
+        timeout_max: Duration::from_secs(8),
+        abort_within,
+        delete_retention: Duration::from_secs(2),
+        // The history's clock is monotonic, and the brokers' may be slewed.
+        clocks_apart: Duration::from_millis(10),
+    }
+}
+
+/// Injects the faults in turn. `test` is the test's full name.
+#[track_caller]
+fn inject(test: &str, faults: [Fault; 2]) {
+    let fixture = match Fixture::of(test, &faults) {
+        Ok(Some(fixture)) => fixture,
+        Ok(None) => return,
+        Err(lacking) => return skip(test, &lacking),
+    };
+    let (mut chance, mut locations) = (Chance::seeded(), fixture.locations());
+    locations.truncate(BROKERS as usize);
+    let mut cluster = Cluster::start_at(locations, &FLAGS);
+    for (name, partitions, configs) in settings().topics() {
+        let configs: Vec<_> = configs.iter().map(String::as_str).collect();
+        cluster
+            .create_topic(name, partitions, BROKERS, &configs)
+            .ok();
+    }
+    let runtime = Runtime::new().expect("a runtime starts");
+    let _entered = runtime.enter();
+    let load = TransactionLoad::start(KafkaTransport::to(&cluster), settings(), chance.next_u64());
+    let progress = || {
+        let made = runtime.block_on(timeout(TIMEOUT, load.progress(3)));
+        made.expect("transactions are committed");
+    };
+    for (cycle, fault) in (0..fault_cycles().max(2)).zip(faults.into_iter().cycle()) {
+        progress();
+        let victim = match chance.below(2) {
+            0 => cluster.await_leader(COMPACTED_TOPIC, 0),
+            _ => chance.below(BROKERS.into()) as u32,
+        };
+        println!("cycle {cycle}: {fault:?} at broker {victim}");
+        match fault.needs_network() {
+            true => cut(&fixture, fault, victim, &mut chance, &progress),
+            false => crash(&fixture, fault, victim, &mut cluster, &progress),
+        }
+        cluster.await_all_ready();
+    }
+    let report = runtime.block_on(load.conclude(TIMEOUT));
+    println!("{:?}", report.counts);
+    assert!(report.violations.is_empty(), "{:#?}", report.violations);
+}
+
+/// A single victim stays down until the others have made progress.
+fn crash(fixture: &Fixture, fault: Fault, victim: u32, cluster: &mut Cluster, progress: &dyn Fn()) {
+    let victims = match fault {
+        Fault::KillAll | Fault::PowerCutOfAll => cluster.ids(),
+        _ => vec![victim],
+    };
+    let disks = victims.iter().filter(|_| fault.needs_disks());
+    let disks: Vec<_> = disks.map(|id| fixture.disk(*id)).collect();
+    victims.iter().for_each(|id| cluster.freeze(*id));
+    disks.iter().for_each(|disk| disk.cut_power());
+    victims.iter().for_each(|id| cluster.kill(*id));
+    disks.iter().for_each(|disk| disk.restore_power());
+    if victims.len() == 1 {
+        progress();
+    }
+    victims.iter().for_each(|id| cluster.launch(*id));
+}
+
+/// Clients still reach the victim.
+fn cut(fixture: &Fixture, fault: Fault, victim: u32, chance: &mut Chance, progress: &dyn Fn()) {
+    let others = (0..BROKERS).filter(|id| *id != victim);
+    let mut ways: Vec<_> = others.flat_map(|id| [(victim, id), (id, victim)]).collect();
+    if fault == Fault::OneWay {
+        let is_mute = chance.below(2) == 0;
+        ways.retain(|(from, _)| (*from == victim) == is_mute);
+    }
+    let network = fixture.network();
+    ways.iter().for_each(|(from, to)| network.cut(*from, *to));
+    progress();
+    ways.iter().for_each(|(from, to)| network.mend(*from, *to));
+}
