@@ -200,6 +200,8 @@ found_in_transactions! {
     a_stable_offset_that_goes_back_to_an_older_transaction_is_found: StableAtNewest in 1 by 3,
     a_committed_transaction_reported_as_failed_is_found: RefuseWhenInDoubt in 3 by 4,
     offsets_of_an_aborted_transaction_are_found: CommitAbortedOffsets in 1 by 5,
+    a_last_value_lost_to_an_aborted_record_is_found: SupersedeByAborted in 1 by 6,
+    a_tombstone_that_goes_too_early_is_found: DropTombstonesEarly in 1 by 7,
     a_hanging_transaction_is_found: OpenAfterMarker in 3 by 8,
 }
 

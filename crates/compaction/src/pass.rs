@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use model::batch::{Batch, KeyedBatch, KeyedRecord};
 use model::{Isolation, Offset, Timestamp};
+use replication::planted::{self, Bug};
 use replication::{
     CleaningOrder, LogGroup, SettleError, SettledEnd, SettledEntry, SettledFiles, SettledWriter,
 };
@@ -279,6 +280,9 @@ impl CleaningPass {
         }?;
         if read.next_offset <= from {
             return Err(self.failure(format!("offset {from} cannot be read")));
+        }
+        if planted::has(Bug::SupersedeByAborted) && !self.unmapped.is_empty() {
+            read.aborted.clear();
         }
         read.retain_records();
         Ok((

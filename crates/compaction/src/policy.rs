@@ -6,6 +6,7 @@
 
 use metadata::TopicConfig;
 use model::{Offset, Timestamp};
+use replication::planted::{self, Bug};
 use replication::{CleaningOrder, LogGroup, SegmentInfo};
 
 /// A partition at its leader.
@@ -102,7 +103,8 @@ impl CleaningFacts {
             ..
         } = self.ordered;
         if horizon < barrier {
-            let is_due = barrier_time.plus(config.tombstone_retention) <= self.now;
+            let is_due = barrier_time.plus(config.tombstone_retention) <= self.now
+                || planted::has(Bug::DropTombstonesEarly);
             return is_due.then(|| CleaningOrder {
                 horizon: barrier,
                 ..CleaningOrder::default()

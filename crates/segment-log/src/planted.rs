@@ -49,11 +49,15 @@ pub enum Bug {
     CommitAbortedOffsets,
     /// A batch that comes after its marker opens a transaction.
     OpenAfterMarker,
+    /// The cleaner lets an aborted record supersede a committed one.
+    SupersedeByAborted,
+    /// The horizon follows the barrier at once.
+    DropTombstonesEarly,
 }
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 25] = [
         Self::AcknowledgeBeforeSync,
         Self::SkipVoteSync,
         Self::SaveVoteWithoutAppends,
@@ -77,6 +81,8 @@ impl Bug {
         Self::RefuseWhenInDoubt,
         Self::CommitAbortedOffsets,
         Self::OpenAfterMarker,
+        Self::SupersedeByAborted,
+        Self::DropTombstonesEarly,
     ];
 }
 

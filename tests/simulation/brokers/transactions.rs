@@ -32,6 +32,8 @@ pub(crate) const EXPECTED_ACTIONS: &[&str] = &[
     "end on a stale connection",
     "batch after its marker",
     "repeated lookup or marker",
+    "superseded record removed",
+    "tombstone removed",
     "power cut of all",
     "new disk",
     "reassign",
