@@ -76,25 +76,24 @@ impl CoordinatorState {
 }
 
 impl CoordinatorRound<'_> {
-    /// What a transaction has pending; `None` if it has ended.
-    fn pending_of(&self, key: &GroupAndProducer, number: TransactionNumber) -> Option<SentOffsets> {
-        match self.last_pending(key).filter(|last| last.number >= number) {
-            Some(last) => {
-                (last.number == number && last.ended.is_none()).then(|| last.offsets.clone())
+    /// What a transaction has pending; `None` if it has ended. A new pair fails until old markers are forgotten, and its
+    /// producer or coordinator repeats the request.
+    fn pending_of(
+        &self,
+        key: &GroupAndProducer,
+        number: TransactionNumber,
+    ) -> Result<Option<SentOffsets>, GroupError> {
+        match self.last_pending(key) {
+            None if self.state.pending.len() + self.pending.len() >= PAIRS_MAX => {
+                Err(GroupError::TooManyTransactions {
+                    group: key.0.clone(),
+                    limit: PAIRS_MAX,
+                })
             }
-            None => Some(SentOffsets::new()),
-        }
-    }
-
-    /// A new pair waits until old markers are forgotten. Its producer or coordinator repeats the request.
-    fn check_pairs(&self, key: &GroupAndProducer) -> Result<(), GroupError> {
-        let is_full = self.state.pending.len() + self.pending.len() >= PAIRS_MAX;
-        match is_full && self.last_pending(key).is_none() {
-            true => Err(GroupError::TooManyTransactions {
-                group: key.0.clone(),
-                limit: PAIRS_MAX,
-            }),
-            false => Ok(()),
+            Some(last) if last.number >= number => {
+                Ok((last.number == number && last.ended.is_none()).then(|| last.offsets.clone()))
+            }
+            _ => Ok(Some(SentOffsets::new())),
         }
     }
 
@@ -169,11 +168,9 @@ impl CoordinatorRequest for CommitPendingOffsets {
     ) -> Option<Result<Self::Answer, GroupError>> {
         let (round, number) = (&mut *context.round, self.number);
         let key = (self.group().clone(), self.producer);
-        if let Err(full) = round.check_pairs(&key) {
-            return Some(Err(full));
-        }
-        let Some(mut offsets) = round.pending_of(&key, number) else {
-            return Some(Ok(None));
+        let mut offsets = match round.pending_of(&key, number) {
+            Ok(Some(offsets)) => offsets,
+            other => return Some(other.map(|_| None)),
         };
         let (mut updates, version) = (OffsetUpdates::new(), round.state.version);
         let results = self.commit.collect(round, &mut updates, true);
@@ -212,24 +209,23 @@ impl CoordinatorRequest for EndPendingOffsets {
     fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
         let (round, number) = (&mut *context.round, self.number);
         let key = (self.group.clone(), self.producer);
-        if let Err(full) = round.check_pairs(&key) {
-            return Some(Err(full));
+        let offsets = match round.pending_of(&key, number) {
+            Ok(Some(offsets)) => offsets,
+            other => return Some(other.map(drop)),
+        };
+        if self.outcome == TransactionOutcome::Commit {
+            round.supersede_pending(&self.group, &|of, sent| {
+                offsets.get(of).is_some_and(|(own, _)| sent < *own)
+            });
+            let updates = offsets.into_iter().map(|(of, (_, new))| (of, new));
+            round.update_offsets(&self.group, updates.collect());
         }
-        if let Some(offsets) = round.pending_of(&key, number) {
-            if self.outcome == TransactionOutcome::Commit {
-                round.supersede_pending(&self.group, &|of, sent| {
-                    offsets.get(of).is_some_and(|(own, _)| sent < *own)
-                });
-                let updates = offsets.into_iter().map(|(of, (_, new))| (of, new));
-                round.update_offsets(&self.group, updates.collect());
-            }
-            let ended = PendingOffsets {
-                number,
-                ended: Some(round.time),
-                offsets: SentOffsets::new(),
-            };
-            round.put_pending(key, Some(ended));
-        }
+        let ended = PendingOffsets {
+            number,
+            ended: Some(round.time),
+            offsets: SentOffsets::new(),
+        };
+        round.put_pending(key, Some(ended));
         Some(Ok(()))
     }
 }
