@@ -1,9 +1,12 @@
-//! Finds the first record at or after an offset, past markers and aborted batches. Decodes only batch headers.
+//! Finds the first record at or after an offset, past markers, aborted batches and gaps. Decodes a batch's records only if
+//! some of its offsets have none.
 
 use std::sync::Arc;
 
 use boxed::boxed;
-use model::batch::BatchHeader;
+use bytes::Bytes;
+use model::batch::{Batch, BatchHeader, Records};
+use model::limits::DECOMPRESSED_BYTES_MAX;
 use model::{Isolation, Offset};
 use replication::ReadFromError;
 use replication::process::blocking;
@@ -13,7 +16,10 @@ use crate::fetch::read_error;
 use crate::partitions::LocalPartition;
 use crate::{FetchError, PartitionError};
 
-/// The limits of one search's reads. One byte gives the first batch, which is usually the answer.
+/// How many batches a search looks at before it moves to a blocking thread. The first is usually the answer.
+const HOT_BATCHES_MAX: usize = 4;
+
+/// The limits of one search's reads there. One byte gives one batch.
 const READ_BYTES: [usize; 6] = [1, 1 << 10, 32 << 10, 1 << 20, 4 << 20, 16 << 20];
 
 /// The first committed record with the offset `from` or a later one, with the first timestamp of its batch.
@@ -44,26 +50,103 @@ impl LocalPartition {
         isolation: Isolation,
         mut from: Offset,
     ) -> Result<(Offset, Option<BatchHeader>), FetchError> {
+        match self.pass_hot_gap(isolation, from) {
+            (reached, None) if reached < self.group.ends().end_for(isolation) => from = reached,
+            ended => return Ok(ended),
+        }
         for bytes_max in READ_BYTES {
             let partition = self.clone();
-            let read = move || partition.group.read_records(isolation, from, bytes_max);
-            let read = match bytes_max == 1 && self.group.is_hot(from) {
-                true => read(),
-                false => (blocking(read).await).map_err(|_| PartitionError::ShuttingDown)?,
-            };
-            from = match read {
-                Ok(read) => match read.batches.first().map(|run| BatchHeader::parse(run)) {
-                    Some(Ok(header)) => return Ok((header.base_offset().max(from), Some(header))),
-                    _ if read.next_offset > from => read.next_offset,
-                    _ => break,
-                },
+            let read = blocking(move || {
+                let read = partition.group.read_records(isolation, from, bytes_max);
+                read.map(|read| (first_record(read.batches, from), read.next_offset))
+            });
+            from = match read.await.map_err(|_| PartitionError::ShuttingDown)? {
+                Ok((Some((offset, header)), _)) => return Ok((offset, Some(header))),
+                Ok((None, next_offset)) if next_offset > from => next_offset,
                 Err(ReadFromError::BelowLogStart { log_start, .. }) if log_start > from => {
                     log_start
                 }
-                Err(ReadFromError::AboveEnd { .. }) => break,
+                Ok(_) | Err(ReadFromError::AboveEnd { .. }) => break,
                 Err(error) => return Err(read_error(error)),
             };
         }
         Ok((from, None))
+    }
+
+    /// Like [`LocalPartition::pass_gap`], over a few batches that are in memory. Does not block.
+    pub fn pass_hot_gap(
+        &self,
+        isolation: Isolation,
+        mut from: Offset,
+    ) -> (Offset, Option<BatchHeader>) {
+        for _ in 0..HOT_BATCHES_MAX {
+            let read =
+                (self.group.is_hot(from)).then(|| self.group.read_records(isolation, from, 1));
+            let Some(Ok(read)) = read else { break };
+            match read.batches.first().map(|run| BatchHeader::parse(run)) {
+                Some(Ok(header)) if is_dense(&header) => {
+                    return (header.base_offset().max(from), Some(header));
+                }
+                None if read.next_offset > from => from = read.next_offset,
+                _ => break,
+            }
+        }
+        (from, None)
+    }
+}
+
+fn is_dense(header: &BatchHeader) -> bool {
+    header.record_count() > header.last_offset_delta()
+}
+
+/// The first record from `from` on in the runs of a read, with its batch's header. One that cannot be decoded counts.
+fn first_record(runs: Vec<Bytes>, from: Offset) -> Option<(Offset, BatchHeader)> {
+    for mut run in runs {
+        while let Ok(batch) = Batch::split_off(&mut run) {
+            let header = *batch.header();
+            let start = header.base_offset().max(from);
+            let records = (!is_dense(&header)).then(|| Records::of(&batch, DECOMPRESSED_BYTES_MAX));
+            let Some(Ok(records)) = records else {
+                return Some((start, header));
+            };
+            let mut offsets = records.map(|record| record.map_or(start, |it| it.offset));
+            if let Some(offset) = offsets.find(|offset| *offset >= from) {
+                return Some((offset, header));
+            }
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use model::batch::{BatchBuilder, Codec};
+    use model::{Term, Timestamp};
+
+    use super::*;
+
+    /// A batch over `offsets` offsets, of which only the first two have a record.
+    fn batch(base: u64, offsets: i32) -> Vec<u8> {
+        const LAST_OFFSET_DELTA: std::ops::Range<usize> = 23..27;
+        let mut builder = BatchBuilder::new(Codec::Lz4);
+        for _ in 0..2 {
+            builder.push(Timestamp::from_millis(0), None, None, &[]);
+        }
+        let mut batch = builder.build().unwrap();
+        batch.stamp(Offset::new(base), Term::new(1).unwrap());
+        let mut bytes = batch.to_bytes().to_vec();
+        bytes.splice(LAST_OFFSET_DELTA, (offsets - 1).to_be_bytes());
+        bytes
+    }
+
+    #[test]
+    fn offsets_without_a_record_are_passed_within_and_between_batches() {
+        let first = |batches: &[Vec<u8>], from| {
+            first_record(vec![batches.concat().into()], Offset::new(from)).map(|(at, _)| at.get())
+        };
+        assert_eq!(first(&[batch(10, 5)], 3), Some(10));
+        assert_eq!(first(&[batch(10, 5)], 11), Some(11));
+        assert_eq!(first(&[batch(10, 5)], 12), None);
+        assert_eq!(first(&[batch(10, 5), batch(40, 2)], 12), Some(40));
     }
 }

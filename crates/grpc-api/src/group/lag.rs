@@ -23,6 +23,9 @@ pub struct UnreadRecord {
 }
 
 impl UnreadRecord {
+    /// How to look for it. A group does not say what it reads, so only a record that every reader gets counts.
+    pub const ISOLATION: v1::IsolationLevel = v1::IsolationLevel::ReadCommitted;
+
     /// The result of a `RecordFrom` query; `None` if there is no such record.
     pub fn of(found: &v1::OffsetResult) -> Option<Self> {
         Some(Self {
@@ -65,26 +68,29 @@ impl GroupService {
         let partitions: Vec<NamedPartition> = partitions_of(group).into_iter().collect();
         let committed =
             |partition: &NamedPartition| group.committed.get(partition).map(|kept| kept.offset);
-        let queries = partitions.iter().flat_map(|partition| {
+        let (mut ends, mut firsts) = (Vec::new(), Vec::new());
+        for partition in &partitions {
             let next = committed(partition).unwrap_or(Offset::ZERO);
-            [
-                Position::Latest(v1::Latest {}),
-                Position::RecordFrom(wire_offset(next)),
-            ]
-            .map(|position| query(partition, position))
-        });
-        let answers = self.find(queries.collect(), deadline).await;
+            ends.push(query(partition, Position::Latest(v1::Latest {})));
+            firsts.push(query(partition, Position::RecordFrom(wire_offset(next))));
+        }
+        let (ends, firsts) = tokio::join!(
+            self.find(ends, deadline),
+            self.find_as(UnreadRecord::ISOLATION, firsts, deadline)
+        );
         let mut owners = BTreeMap::new();
         for (id, member) in &group.members {
             owners.extend(member.assigned.iter().map(|partition| (partition, id)));
         }
         let now = self.clock.now().as_millis();
-        let lag = |(partition, answers): (&NamedPartition, &[v1::OffsetResult])| {
-            let (latest, next) = (answers.first(), answers.get(1));
-            let end = latest.and_then(|found| found.offset);
-            let error = answers.iter().find_map(|found| found.error.clone());
+        let lag = |(partition, (latest, next)): (
+            &NamedPartition,
+            (v1::OffsetResult, v1::OffsetResult),
+        )| {
+            let (end, first) = (latest.offset, UnreadRecord::of(&next));
+            let error = latest.error.or(next.error);
             let known_end = end.filter(|_| error.is_none());
-            let lag = known_end.map(|end| LagAmount::of(next.and_then(UnreadRecord::of), end, now));
+            let lag = known_end.map(|end| LagAmount::of(first, end, now));
             v1::GroupPartition {
                 topic: partition.0.to_string(),
                 partition: wire_partition(partition.1),
@@ -99,13 +105,28 @@ impl GroupService {
                 error,
             }
         };
-        partitions.iter().zip(answers.chunks(2)).map(lag).collect()
+        partitions
+            .iter()
+            .zip(ends.into_iter().zip(firsts))
+            .map(lag)
+            .collect()
+    }
+
+    /// Like [`GroupService::find_as`], up to the high watermark.
+    pub(super) async fn find(
+        &self,
+        queries: Vec<v1::OffsetQuery>,
+        deadline: Deadline,
+    ) -> Vec<v1::OffsetResult> {
+        self.find_as(v1::IsolationLevel::ReadUncommitted, queries, deadline)
+            .await
     }
 
     /// Queries the partition leaders with this broker's own rights. Returns one result per query, in order.
     #[boxed]
-    pub async fn find(
+    pub async fn find_as(
         &self,
+        isolation: v1::IsolationLevel,
         queries: Vec<v1::OffsetQuery>,
         deadline: Deadline,
     ) -> Vec<v1::OffsetResult> {
@@ -114,7 +135,7 @@ impl GroupService {
         }
         let request = v1::ListOffsetsRequest {
             queries: queries.clone(),
-            isolation: v1::IsolationLevel::ReadUncommitted.into(),
+            isolation: isolation.into(),
         };
         // Boxed: the future type is otherwise too deep for the compiler.
         let found = self

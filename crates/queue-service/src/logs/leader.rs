@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use broker::{Explain, LocalPartition, PartitionError};
 use model::batch::Batch;
-use model::{Offset, SpacePriority, Term, Timestamp};
+use model::{SpacePriority, Term, Timestamp};
 use parking_lot::Mutex;
 use queues::{
     ActionOutcome, DropCounts, LARGE_STEP_RUNS, QueueAction, QueueCommand, QueueEngine,
@@ -19,6 +19,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 use super::protocol::{LeaderFault, LeaderWrite};
+use super::stats::WindowSearch;
 use super::{QueueLogId, maintain, resume};
 use crate::QueueService;
 use crate::machine::QueueMachine;
@@ -49,8 +50,8 @@ pub(super) struct LedLog {
     /// Whether commands must wait for [`LedLog::resume`].
     must_resume: AtomicBool,
     resuming: tokio::sync::Mutex<()>,
-    /// The offset and time of each window's oldest record, as last read from the disk.
-    pub(super) window_times: Mutex<BTreeMap<QueueNumber, (Offset, Timestamp)>>,
+    /// Each window's last search for its oldest record that had to read the disk.
+    pub(super) window_searches: Mutex<BTreeMap<QueueNumber, WindowSearch>>,
     /// Each request that waits for messages holds a clone.
     pub(super) waiters: Arc<()>,
     /// Notified when a later term has replaced it.
@@ -129,7 +130,7 @@ impl ServedLog {
             sessions: Mutex::new(SessionLiveness::new(now)),
             must_resume: AtomicBool::new(true),
             resuming: tokio::sync::Mutex::default(),
-            window_times: Mutex::default(),
+            window_searches: Mutex::default(),
             waiters: Arc::default(),
             replaced: Notify::new(),
         });

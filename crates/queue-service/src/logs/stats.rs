@@ -1,12 +1,13 @@
-//! The counts of the queues in the logs led here, with their ages as of now.
+//! The counts of the queues in the logs led here, with their ages as of now. A window with only markers, aborted records or gaps
+//! left has no ready message.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use model::{Offset, PartitionIndex};
+use model::{Isolation, Offset, PartitionIndex, Timestamp};
 use queues::{QueueCounts, QueueNumber};
 use replication::process::spawn_on;
-use topology::QueueDefinition;
+use topology::{QueueDefinition, share_group_isolation};
 
 use super::leader::{LedLog, ServedLog, time_between};
 use super::protocol::{LeaderReply, LeaderResult};
@@ -24,6 +25,17 @@ pub struct QueueStats {
     pub partition: PartitionIndex,
     /// Its counts there.
     pub counts: QueueCounts,
+}
+
+/// How far the search for a window's oldest record has come.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct WindowSearch {
+    start: Offset,
+    isolation: Isolation,
+    /// No offset from `start` up to this one has a record.
+    reached: Offset,
+    /// The time of the batch there, if that ended the search.
+    time: Option<Timestamp>,
 }
 
 impl QueueService {
@@ -45,15 +57,16 @@ impl QueueService {
                 let (Some(queue), Some(mut counts)) = (queue, counts) else {
                     continue;
                 };
-                if let Some(oldest) = oldest_of_window(&counts) {
-                    let time = if led.served.partition.group.is_hot(oldest) {
-                        (led.served.partition.group.header_at(oldest)).map(|it| it.base_timestamp())
-                    } else {
-                        cold.push((number, oldest));
-                        led.window_times.lock().get(&number).map(|(_, time)| *time)
-                    };
-                    counts.oldest_age =
-                        time.map(|time| time_between(time, self.broker.clock().now()));
+                if let Some(mut search) = led.search_in_memory(number, &counts) {
+                    if !led.is_over(&search) {
+                        cold.push((number, search));
+                        search.time = led
+                            .window_searches
+                            .lock()
+                            .get(&number)
+                            .and_then(|it| it.time);
+                    }
+                    led.complete(&mut counts, &search);
                 }
                 let partition = led.served.id.partition;
                 stats.push(QueueStats {
@@ -62,11 +75,18 @@ impl QueueService {
                     counts,
                 });
             }
-            if cold.is_empty() {
-                led.window_times.lock().clear();
-            } else {
-                let home = led.served.partition.group.runtime();
-                spawn_on(home, read_window_times(led.clone(), cold));
+            let exists =
+                |number: &QueueNumber| self.topology(|it| it.queue_by_number(*number).is_some());
+            led.window_searches
+                .lock()
+                .retain(|number, _| exists(number));
+            if !cold.is_empty() {
+                let (home, led) = (led.served.partition.group.runtime(), led.clone());
+                spawn_on(home, async move {
+                    for (number, search) in cold {
+                        led.search_on_disk(number, search).await;
+                    }
+                });
             }
         }
         stats
@@ -78,12 +98,13 @@ impl ServedLog {
         if self.engine(|_| ()).is_none() {
             return Ok(LeaderReply::Counts(vec![None; queues.len()]).into());
         }
-        let mut all = counts_of(&self.lead(), &queues);
-        for counts in all.iter_mut().flatten() {
-            if let Some(oldest) = oldest_of_window(counts) {
-                let time = self.read_header(oldest).await.map(|it| it.base_timestamp());
-                counts.oldest_age =
-                    time.map(|time| time_between(time, self.service.broker.clock().now()));
+        let led = self.lead();
+        let mut all = counts_of(&led, &queues);
+        for (number, counts) in queues.into_iter().zip(&mut all) {
+            if let Some(counts) = counts
+                && let Some(search) = led.search_in_memory(number, counts)
+            {
+                led.complete(counts, &led.search_on_disk(number, search).await);
             }
         }
         Ok(LeaderReply::Counts(all).into())
@@ -110,20 +131,57 @@ fn counts_of(led: &LedLog, queues: &[QueueNumber]) -> Vec<Option<QueueCounts>> {
     all
 }
 
-/// The offset of a window's oldest message that is not done. Its age is that of its batch.
-fn oldest_of_window(counts: &QueueCounts) -> Option<Offset> {
-    (counts.window_start).filter(|_| counts.ready + counts.delayed + counts.held > 0)
-}
-
-async fn read_window_times(led: Arc<LedLog>, windows: Vec<(QueueNumber, Offset)>) {
-    let mut times = BTreeMap::new();
-    for (queue, oldest) in windows {
-        let known = led.window_times.lock().get(&queue).copied();
-        let time = match known {
-            Some((offset, time)) if offset == oldest => Some(time),
-            _ => (led.served.read_header(oldest).await).map(|it| it.base_timestamp()),
-        };
-        times.extend(time.map(|time| (queue, (oldest, time))));
+impl LedLog {
+    /// Continues the last search if the window has not moved. `None` for a list, and for a window without messages.
+    fn search_in_memory(&self, queue: QueueNumber, counts: &QueueCounts) -> Option<WindowSearch> {
+        let start =
+            (counts.window_start).filter(|_| counts.ready + counts.delayed + counts.held > 0)?;
+        let isolation = self.served.service.topology(|it| {
+            let group = it.queue_by_number(queue)?.declared.share_group.as_ref()?;
+            Some(share_group_isolation(&it.share_group_configs(group)))
+        });
+        let isolation = isolation.unwrap_or(Isolation::ReadCommitted);
+        let last = self.window_searches.lock().get(&queue).copied();
+        let last = last.filter(|it| (it.start, it.isolation) == (start, isolation));
+        if last.is_some_and(|it| it.time.is_some()) {
+            return last;
+        }
+        let from = last.map_or(start, |it| it.reached);
+        let (reached, header) = self.served.partition.pass_hot_gap(isolation, from);
+        let time = header.map(|it| it.base_timestamp());
+        Some(WindowSearch {
+            start,
+            isolation,
+            reached,
+            time,
+        })
     }
-    *led.window_times.lock() = times;
+
+    /// Does a bounded part of the search. The next count goes on from there.
+    async fn search_on_disk(&self, queue: QueueNumber, mut search: WindowSearch) -> WindowSearch {
+        let partition = &self.served.partition;
+        if !self.is_over(&search)
+            && let Ok((reached, header)) =
+                partition.pass_gap(search.isolation, search.reached).await
+        {
+            (search.reached, search.time) = (reached, header.map(|it| it.base_timestamp()));
+            self.window_searches.lock().insert(queue, search);
+        }
+        search
+    }
+
+    fn is_over(&self, search: &WindowSearch) -> bool {
+        search.time.is_some() || search.reached >= self.served.ends().last_stable
+    }
+
+    fn complete(&self, counts: &mut QueueCounts, search: &WindowSearch) {
+        if search.reached >= self.served.ends().last_stable {
+            // Leased offsets stay counted until their reader accepts them.
+            counts.ready = 0;
+            counts.oldest_age = (counts.delayed + counts.held > 0).then_some(Duration::ZERO);
+        } else {
+            let now = self.served.service.broker.clock().now();
+            counts.oldest_age = search.time.map(|time| time_between(time, now));
+        }
+    }
 }

@@ -29,7 +29,7 @@ pub(super) type PartitionOfId = (TopicId, PartitionIndex);
 #[derive(Debug, Default)]
 pub(super) struct LeaderOffsets {
     pub(super) ends: HashMap<PartitionOfId, i64>,
-    /// The first record from each committed offset that is below its end; `None` if they are all deleted.
+    /// The first record from each committed offset that is below its end; `None` if there is none.
     pub(super) firsts: HashMap<(PartitionOfId, i64), Option<UnreadRecord>>,
     /// The partitions of share groups, sorted. A group without any is missing.
     pub(super) shared: HashMap<GroupName, Vec<SharedPartitionLag>>,
@@ -119,9 +119,15 @@ impl LeaderOffsets {
                 bounds.push((&one.name, Position::Earliest(v1::Earliest {})));
             }
         }
-        let mut bounds = ask(service, bounds, ENDS_AT_ONCE, deadline)
-            .await
-            .into_iter();
+        let mut bounds = ask(
+            service,
+            v1::IsolationLevel::ReadUncommitted,
+            bounds,
+            ENDS_AT_ONCE,
+            deadline,
+        )
+        .await
+        .into_iter();
         let (mut found, mut keys, mut records) = (Self::default(), Vec::new(), Vec::new());
         for one in &wanted {
             let end = next_offset(&mut bounds);
@@ -140,7 +146,14 @@ impl LeaderOffsets {
                 }
             }
         }
-        let records = ask(service, records, RECORDS_AT_ONCE, deadline).await;
+        let records = ask(
+            service,
+            UnreadRecord::ISOLATION,
+            records,
+            RECORDS_AT_ONCE,
+            deadline,
+        )
+        .await;
         for (key, record) in keys.into_iter().zip(records) {
             if let Ok(first) = record {
                 found.firsts.insert(key, first);
@@ -243,6 +256,7 @@ type OffsetAnswer = Result<Option<UnreadRecord>, ()>;
 /// The answers in order, up to the first request that times out.
 async fn ask(
     service: &GroupService,
+    isolation: v1::IsolationLevel,
     queries: Vec<(&NamedPartition, Position)>,
     at_once: usize,
     deadline: Deadline,
@@ -258,7 +272,10 @@ async fn ask(
             request.push(offset_query(name, *position));
         }
         let deadline = Deadline::within(timeout);
-        let Some(results) = deadline.bound(service.find(request, deadline)).await else {
+        let Some(results) = deadline
+            .bound(service.find_as(isolation, request, deadline))
+            .await
+        else {
             break;
         };
         answers.extend(results.iter().map(|found| match found.error {

@@ -3,9 +3,10 @@
 use broker_fixture::{
     PATIENCE, START, TransactionalProducer, batch, compact, keyed, name, numbered, start,
 };
+use model::GroupName;
 use model::TransactionOutcome::{Abort, Commit};
 use model::batch::{Batch, BatchBuilder, Codec};
-use queue_service::{DeathReason, QueueError, StreamStart};
+use queue_service::{DeathReason, QueueError, StreamStart, TopologyChange};
 use segment_log::disk::SimulatedDisk;
 use tokio::time::timeout;
 
@@ -120,6 +121,59 @@ async fn windows_and_streams_pass_the_records_that_compaction_has_removed() {
         let records = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
         assert_eq!(text(&records.unwrap()[0].1), expected);
     }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn markers_and_aborted_records_alone_are_no_backlog() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let window = TestQueue::declare(&node.queues, "q", &[("x-strandline-topic", "t".into())]).await;
+    let brokers = [&node.broker];
+    let mut producer = TransactionalProducer::start(&brokers, "payer").await;
+    for _ in 0..10 {
+        producer.send(&brokers, "t", &["aborted"; 3]).await;
+        // The last transaction's marker precedes this batch.
+        for counts in [window.counts().await, node.queues.queue_stats()[0].counts] {
+            assert_eq!((counts.ready, counts.oldest_age), (0, None));
+        }
+        producer.end(&brokers, Abort).await;
+    }
+    node.produce("t", batch(&["plain"])).await.unwrap();
+    window.reaches((41, 0, 0)).await;
+    assert_eq!(window.consume(1).await, ["plain"]);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn aborted_records_are_a_backlog_only_for_a_share_group_that_reads_them() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let group = GroupName::new("g").unwrap();
+    node.queues
+        .require_empty_share_group(&group, true)
+        .await
+        .unwrap();
+    let window = TestQueue {
+        queue: node
+            .queues
+            .declare_share_queue(&group, &name("t"))
+            .await
+            .unwrap(),
+        queues: node.queues.clone(),
+    };
+    let brokers = [&node.broker];
+    let mut producer = TransactionalProducer::start(&brokers, "payer").await;
+    producer.send(&brokers, "t", &["aborted"]).await;
+    producer.end(&brokers, Abort).await;
+    window.reaches((2, 0, 0)).await;
+    let change = TopologyChange::SetShareGroupConfigs {
+        group: "g".into(),
+        set: [("share.isolation.level".into(), "read_committed".into())].into(),
+        remove: [].into(),
+    };
+    node.queues.change_topology(change).await.unwrap();
+    assert_eq!(window.counts().await.ready, 0);
     node.stop().await;
 }
 
