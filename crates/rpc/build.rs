@@ -5,11 +5,12 @@ use std::{env, fs};
 
 use protox::prost::Message as _;
 
-const FILES: [&str; 11] = [
+const FILES: [&str; 12] = [
     "strandline/v1/common.proto",
     "strandline/v1/producer.proto",
     "strandline/v1/consumer.proto",
     "strandline/v1/group.proto",
+    "strandline/v1/transaction.proto",
     "strandline/v1/topic.proto",
     "strandline/v1/cluster.proto",
     "strandline/v1/security.proto",

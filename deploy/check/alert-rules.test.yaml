@@ -291,3 +291,26 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: n, job: j}
             exp_annotations: {summary: The cluster in n is open}
+
+  - name: transactions stay open
+    interval: 1m
+    input_series:
+      - series: strandline_transaction_oldest_seconds{instance="broker-0"}
+        values: 0+60x30
+      - series: strandline_transactions_hanging{instance="broker-0"}
+        values: 0x30
+      - series: strandline_transactions_hanging{instance="broker-1"}
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 14m
+        alertname: StrandlineTransactionOpen
+      - eval_time: 17m
+        alertname: StrandlineTransactionOpen
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: broker-0}
+            exp_annotations: {summary: broker-0 coordinates a transaction that has been open for over 15 minutes}
+      - eval_time: 10m
+        alertname: StrandlineTransactionHanging
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: broker-1}
+            exp_annotations: {summary: A transaction hangs in a partition that broker-1 leads}

@@ -63,6 +63,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[
             "broker",
             "queue-service",
+            "transaction-service",
             "rpc",
             "peer-rpc",
             "tls",
@@ -76,6 +77,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "compaction",
             "broker",
             "queue-service",
+            "transaction-service",
             "rpc",
             "tls",
             "amqp-wire",

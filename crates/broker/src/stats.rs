@@ -111,6 +111,8 @@ pub struct PartitionStats {
     pub log_start: Offset,
     /// The end of the readable records (exclusive).
     pub high_watermark: Offset,
+    /// The offset below which no transaction is open.
+    pub last_stable: Offset,
     /// The end of the local log (exclusive).
     pub log_end: Offset,
     /// How many voters are in sync; `None` where this replica does not lead.
@@ -269,6 +271,7 @@ impl Broker {
             sums,
             log_start: status.log_start,
             high_watermark: status.high_watermark,
+            last_stable: local.group.ends().last_stable.min(status.high_watermark),
             log_end: status.log_end,
             in_sync: leads.then_some(status.in_sync.len() as u64),
             follower_lags: lags.collect(),

@@ -73,6 +73,6 @@ pub use share::{ShareHeartbeat, ShareMembership};
 pub use tenure::{CoordinatorTenure, DecidedRound, ROUND_REQUESTS_MAX, RoundInputs};
 pub use transactions::{
     EndOrigin, Participant, TransactionAction, TransactionError, TransactionGrant,
-    TransactionPhase, TransactionRecord, TransactionRequest,
+    TransactionPhase, TransactionRecord, TransactionRequest, transaction_timeout,
 };
 pub use work::{CoordinatorWork, coordinator_work};

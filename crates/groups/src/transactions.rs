@@ -28,6 +28,15 @@ pub(crate) use table::TransactionTable;
 /// The longest timeout of a transaction. It is Flink's default.
 const TIMEOUT_MAX: Duration = Duration::from_secs(60 * 60);
 
+/// Checks the timeout that a producer asks for.
+pub fn transaction_timeout(wanted_ms: u32) -> Result<Duration, TransactionError> {
+    let timeout = Duration::from_millis(wanted_ms.into());
+    match timeout.is_zero() || timeout > TIMEOUT_MAX {
+        true => Err(TransactionError::Timeout { wanted_ms }),
+        false => Ok(timeout),
+    }
+}
+
 /// What gets a marker at the end of a transaction.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -6,11 +6,12 @@ use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
 /// The health service names. The empty one means the whole server.
-pub const SERVICES: [&str; 10] = [
+pub const SERVICES: [&str; 11] = [
     "",
     v1::producer_server::SERVICE_NAME,
     v1::consumer_server::SERVICE_NAME,
     v1::group_server::SERVICE_NAME,
+    v1::transaction_server::SERVICE_NAME,
     v1::topic_server::SERVICE_NAME,
     v1::cluster_server::SERVICE_NAME,
     v1::security_server::SERVICE_NAME,

@@ -3,6 +3,7 @@
 //! ```text
 //! brokers ── disks, logs, queues ───▶ cluster, topics ─┐
 //! groups ─── the lag of consumer groups ───────────────┴─▶ findings
+//! transactions ── those that hold readers back, for the findings
 //! previews ── what a drain or a decommission would do
 //! series: history in memory     cache: when to sample again     listing: search, order and pages
 //! ```
@@ -16,6 +17,7 @@ mod listing;
 mod previews;
 mod series;
 mod topics;
+mod transactions;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -59,6 +61,8 @@ impl GrpcMonitor {
                 service.sample_broker().await;
                 service.sample_groups().await;
                 service.observe_health().await;
+                // For their gauge.
+                service.hanging_transactions().await;
             }
             // Timer and wall clock drift apart. The extra milliseconds keep a round from starting before its time.
             let interval_ms = service.interval.as_millis() as i64;

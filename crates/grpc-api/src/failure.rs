@@ -5,6 +5,7 @@
 
 mod metadata_refusal;
 mod queue;
+mod transaction;
 
 use broker::{
     At, COMMIT_METADATA_BYTES_MAX, ChangeError, CommitError, DeleteRecordsError, Explain,
@@ -12,11 +13,12 @@ use broker::{
     PartitionError, ProduceBatchError, ProduceRefusal, TransferLeadershipError,
 };
 use model::{BrokerId, GroupName, PartitionIndex, TopicName};
-use rpc::{Reason, v1};
+use rpc::{ExtendedReason, Reason, v1};
 
 use crate::forward::ForwardTarget;
 pub use metadata_refusal::access;
 pub use queue::{queue, topology};
+pub(crate) use transaction::transaction;
 
 /// Maps an error of one partition.
 pub fn partition(failed: &At<PartitionError>) -> v1::Error {
@@ -69,11 +71,15 @@ pub(crate) fn not_joined(error: &NotJoined) -> v1::Error {
 
 pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
     let said = |reason| located(reason, failed);
+    let caused = |cause| {
+        reworded(cause, failed)
+            .with("topic", &failed.topic)
+            .with("partition", failed.partition)
+    };
+    let extended = |reason| caused(v1::Error::extended(reason, ""));
     match &failed.error {
         ProduceBatchError::Partition(error) => not_serving(failed, error),
-        ProduceBatchError::Invalid { reason } => reworded(v1::Error::from(reason), failed)
-            .with("topic", &failed.topic)
-            .with("partition", failed.partition),
+        ProduceBatchError::Invalid { reason } => caused(v1::Error::from(reason)),
         ProduceBatchError::NotCreated { reason } => {
             reworded(change(reason), failed).with("topic", &failed.topic)
         }
@@ -98,11 +104,17 @@ pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
             ProduceRefusal::LogMovedOn { expected, actual } => said(Reason::LogMovedOn)
                 .with("expected", expected)
                 .with("actual", actual),
-            ProduceRefusal::TransactionEnded { .. }
-            | ProduceRefusal::TransactionOpen { .. }
-            | ProduceRefusal::TooManyTransactions { .. } => said(Reason::TransactionalBatch),
+            ProduceRefusal::TransactionEnded { .. } => {
+                extended(ExtendedReason::InvalidTransactionState)
+            }
+            ProduceRefusal::TransactionOpen { .. } => said(Reason::TransactionalBatch),
+            ProduceRefusal::TooManyTransactions { .. } => {
+                extended(ExtendedReason::TooManyTransactions)
+            }
         },
-        ProduceBatchError::Transaction(_) => said(Reason::TransactionalBatch),
+        // Whatever became of the question to the coordinator, the batch was not written.
+        ProduceBatchError::Transaction(error) if error.is_transient() => said(Reason::NotReady),
+        ProduceBatchError::Transaction(error) => caused(transaction(error)),
         ProduceBatchError::InternalTopic => said(Reason::InvalidTopicName),
         ProduceBatchError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)
@@ -196,9 +208,11 @@ pub(crate) fn group(error: &GroupError) -> v1::Error {
         GroupError::HasMembers { group } => said(Reason::GroupHasMembers, group),
         GroupError::TooManyMembers { group, limit }
         | GroupError::CoordinatorFull { group, limit, .. }
-        | GroupError::TooManyTransactions { group, limit }
         | GroupError::TooLarge { group, limit, .. } => {
             said(Reason::GroupTooLarge, group).with("limit", limit)
+        }
+        GroupError::TooManyTransactions { group, limit } => {
+            said(Reason::Overloaded, group).with("limit", limit)
         }
         GroupError::SessionTimeout {
             wanted_ms,

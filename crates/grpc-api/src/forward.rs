@@ -21,6 +21,7 @@ use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
+use rpc::v1::transaction_client::TransactionClient;
 use rpc::{Reason, v1};
 use tonic::Request;
 use tonic::Status;
@@ -209,6 +210,14 @@ impl Forwarder {
 
     pub(crate) fn group(&self, to: &ForwardTarget) -> Result<GroupClient<Channel>, v1::Error> {
         let client = GroupClient::new(self.channels.to(to)?);
+        Ok(client.max_decoding_message_size(self.response_bytes_max()))
+    }
+
+    pub(crate) fn transaction(
+        &self,
+        to: &ForwardTarget,
+    ) -> Result<TransactionClient<Channel>, v1::Error> {
+        let client = TransactionClient::new(self.channels.to(to)?);
         Ok(client.max_decoding_message_size(self.response_bytes_max()))
     }
 

@@ -1,12 +1,13 @@
 //! The `Group` service. Forwards requests to the group's coordinator, one hop at most.
 
 mod lag;
-mod requests;
+pub(crate) mod requests;
 mod reset;
 mod responses;
 mod rights;
 mod routing;
 mod share;
+mod stable;
 
 use std::sync::Arc;
 
@@ -225,18 +226,18 @@ impl GroupService {
         let group = GroupName::new(&call.message.group)?;
         let asked = requests::topic_partitions("partitions", &call.message.partitions)?;
         let partitions = (!asked.is_empty()).then_some(asked);
+        let deadline = call.deadline;
         let here = async {
             let (group, partitions) = (group.clone(), partitions.clone());
-            let found = self
-                .broker
-                .committed_offsets(FetchOffsets { group, partitions })
-                .await?;
-            Ok(responses::offsets(found))
+            let found =
+                stable::offsets(&self.broker, FetchOffsets { group, partitions }, deadline).await?;
+            Ok(found.map(responses::offsets))
         };
         self.at_coordinator(&group, call, here, |mut api, request| async move {
-            api.fetch_offsets(request).await
+            Ok(api.fetch_offsets(request).await?.map(Some))
         })
-        .await
+        .await?
+        .ok_or_else(|| stable::still_pending(&group))
     }
 
     async fn describe(

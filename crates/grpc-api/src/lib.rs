@@ -5,6 +5,7 @@
 //!   ├─ producer   session: batches in, results out in order ◀── unary calls and streams alike
 //!   ├─ consumer   fetch, subscribe, list offsets; plain: stored batches to records
 //!   ├─ group      consumer groups, at their coordinators
+//!   ├─ transaction  for producers and operators
 //!   └─ queue      work queues: sending, leases, dead letters
 //! access ── around every service: the caller, its rights and its quotas
 //! forward ── forwards requests to leaders, one hop at most
@@ -35,6 +36,7 @@ mod routes;
 mod served;
 mod settings;
 mod stop;
+pub mod transaction;
 mod transport;
 
 pub use access::GrpcOrigin;

@@ -6,6 +6,7 @@ mod partitioner;
 mod prepare;
 mod session;
 mod stream;
+mod transactional;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -89,8 +90,7 @@ impl ProducerService {
         let issued = self.broker.init_producer().await;
         let id = issued.map_err(|error| failure::init_producer(&error))?;
         Ok(v1::InitProducerResponse {
-            // Ids never exceed Kafka's signed field.
-            producer_id: i64::try_from(id.get()).unwrap_or(i64::MAX),
+            producer_id: rpc::wire_producer(id),
             epoch: 0,
         })
     }

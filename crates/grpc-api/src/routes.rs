@@ -9,6 +9,7 @@ use rpc::v1::consumer_server::ConsumerServer;
 use rpc::v1::group_server::GroupServer;
 use rpc::v1::producer_server::ProducerServer;
 use rpc::v1::queue_server::QueueServer;
+use rpc::v1::transaction_server::TransactionServer;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::server::NamedService;
@@ -25,6 +26,7 @@ use crate::producer::ProducerService;
 use crate::queue::QueueRpcService;
 use crate::settings::GrpcApiSettings;
 use crate::stop::StreamStopper;
+use crate::transaction::TransactionRpcService;
 
 /// Wraps a service in its generated server, with the settings' limits on messages.
 #[macro_export]
@@ -48,7 +50,7 @@ pub struct GuardedRoutes {
 }
 
 impl GuardedRoutes {
-    /// `Producer`, `Consumer`, `Group` and `Queue`, with their own connections to other brokers and their own codec jobs.
+    /// `Producer`, `Consumer`, `Group`, `Transaction` and `Queue`, with their own connections to other brokers and their own codec jobs.
     pub fn new(
         queues: &Arc<QueueService>,
         clock: Arc<dyn Clock>,
@@ -87,6 +89,7 @@ impl GuardedRoutes {
             Arc::clone(&consumer),
             forward.clone(),
         ));
+        let transaction = Arc::new(TransactionRpcService::new(broker(), clock, forward.clone()));
         let queue = Arc::new(QueueRpcService::new(Arc::clone(queues), stop(), settings));
         let routes = Routes::new(access.guard(Bulk::new(
             produce,
@@ -102,6 +105,7 @@ impl GuardedRoutes {
             limited!(ConsumerServer, consumer, settings),
         ))
         .with(limited!(GroupServer, group, settings))
+        .with(limited!(TransactionServer, transaction, settings))
         .with(limited!(QueueServer, queue, settings))
     }
 

@@ -1,6 +1,6 @@
-//! Converts offsets and partitions to their protobuf form.
+//! Converts offsets, partitions and producer ids to their protobuf form.
 
-use model::{Offset, PartitionIndex, TopicName};
+use model::{Offset, PartitionIndex, ProducerId, TopicName};
 
 use crate::v1;
 
@@ -30,4 +30,9 @@ pub fn by_topic<'a>(
 /// Converts an offset. No log reaches an offset beyond `i64`.
 pub fn wire_offset(offset: Offset) -> i64 {
     i64::try_from(offset.get()).unwrap_or(i64::MAX)
+}
+
+/// Converts a producer id. Ids never exceed Kafka's signed field.
+pub fn wire_producer(id: ProducerId) -> i64 {
+    i64::try_from(id.get()).unwrap_or(i64::MAX)
 }

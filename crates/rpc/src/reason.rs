@@ -1,6 +1,7 @@
 //! Every error reason, with its wire name, gRPC code, exit class and retry policy.
 //!
-//! This is the only list of reasons. Names are part of the API: add them, but never change them.
+//! Names are part of the API and never change. Released programs match on all of [`Reason`], so new ones go into
+//! [`ExtendedReason`].
 
 use tonic::Code;
 
@@ -57,16 +58,24 @@ pub enum Retry {
 }
 
 macro_rules! reasons {
-    ($($(#[$doc:meta])* $variant:ident = $name:literal: $code:ident, $class:ident, $retry:ident;)*) => {
-        /// Why a request failed.
+    (
+        $(#[$attribute:meta])* pub enum $Reason:ident;
+        $($(#[$doc:meta])* $variant:ident = $name:literal: $code:ident, $class:ident, $retry:ident;)*
+    ) => {
+        $(#[$attribute])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-        pub enum Reason {
+        pub enum $Reason {
             $($(#[$doc])* $variant,)*
         }
 
-        impl Reason {
+        impl $Reason {
             /// Every reason.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
+
+            /// Looks up a reason by wire name; `None` if unknown, for example from a newer broker.
+            pub fn of_name(name: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|reason| reason.as_str() == name)
+            }
 
             /// The name on the wire, in UPPER_SNAKE_CASE.
             pub const fn as_str(self) -> &'static str {
@@ -100,6 +109,9 @@ macro_rules! reasons {
 }
 
 reasons! {
+    /// Why a request failed.
+    pub enum Reason;
+
     /// The cluster is closed and the call has no credentials, or wrong, expired or revoked ones.
     NotProven = "NOT_PROVEN": Unauthenticated, Refused, Never;
     /// No rule allows the call; `principal`, `operation`, `resource` and `remedy` say which would.
@@ -152,7 +164,7 @@ reasons! {
     NotTransferred = "NOT_TRANSFERRED": Unavailable, Unavailable, Safe;
     /// A broker is down or too old for the request; `broker` names it.
     UpgradeFirst = "UPGRADE_FIRST": FailedPrecondition, Refused, Never;
-    /// Another client changed the topic concurrently.
+    /// Another client changed the topic concurrently, or a transaction has yet to end.
     Conflict = "CONFLICT": Aborted, Unavailable, Safe;
 
     /// A batch is truncated, or has trailing bytes, an invalid length, an old format or a wrong CRC.
@@ -163,7 +175,7 @@ reasons! {
     UnknownCodec = "UNKNOWN_CODEC": InvalidArgument, Refused, Never;
     /// A batch is marked as a control batch: only brokers write those.
     ControlBatch = "CONTROL_BATCH": InvalidArgument, Refused, Never;
-    /// A batch is transactional, which needs Kafka's protocol, or its producer has a transaction open there.
+    /// A batch's transactional bit and its transactional id disagree, or it is not part of its producer's open transaction.
     TransactionalBatch = "TRANSACTIONAL_BATCH": InvalidArgument, Refused, Never;
     /// A batch has unknown attribute bits.
     UnknownAttributes = "UNKNOWN_ATTRIBUTES": InvalidArgument, Refused, Never;
@@ -289,14 +301,17 @@ reasons! {
     TopologyLimit = "TOPOLOGY_LIMIT": ResourceExhausted, OverLimit, Never;
 }
 
-impl Reason {
-    /// Looks up a reason by wire name; `None` if unknown, for example from a newer broker.
-    pub fn of_name(name: &str) -> Option<Self> {
-        Self::ALL
-            .iter()
-            .copied()
-            .find(|reason| reason.as_str() == name)
-    }
+reasons! {
+    /// The reasons that [`Reason`] lacks. A client that does not know one goes by its gRPC code.
+    #[non_exhaustive]
+    pub enum ExtendedReason;
+
+    /// No producer has this transactional id, or it has expired.
+    UnknownTransactionalId = "UNKNOWN_TRANSACTIONAL_ID": NotFound, NotFound, Never;
+    /// The transaction has not begun, has ended otherwise, or does not hang.
+    InvalidTransactionState = "INVALID_TRANSACTION_STATE": FailedPrecondition, Refused, Never;
+    /// A coordinator or a partition has reached its limit of open transactions, or of their partitions and groups.
+    TooManyTransactions = "TOO_MANY_TRANSACTIONS": ResourceExhausted, OverLimit, Never;
 }
 
 impl std::fmt::Display for Reason {

@@ -9,6 +9,7 @@ mod peers;
 mod process;
 mod queues;
 mod text;
+mod transactions;
 
 use std::path::Path;
 use std::sync::OnceLock;
@@ -60,6 +61,7 @@ impl Metrics {
                 &service.queue_stats(),
                 service.dropped_with_queues(),
             );
+            transactions::render(&mut text, broker);
             let help = "1 while the cluster refuses what no rule allows.";
             let closed = u64::from(broker.is_closed());
             MetricWriter::begin(&mut text, "strandline_cluster_closed", "gauge", help)
@@ -105,6 +107,7 @@ fn install() -> Result<Metrics, String> {
     for outcome in ["ok", "failed"] {
         metrics::counter!("strandline_tls_handshakes_total", "outcome" => outcome).increment(0);
     }
+    metrics::gauge!("strandline_transactions_hanging").set(0.0);
     metrics::gauge!("strandline_jwt_keys_invalid").set(0.0);
     metrics::gauge!("strandline_jwt_keys_stale").set(0.0);
     Ok(metrics)

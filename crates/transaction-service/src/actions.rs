@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use boxed::boxed;
-use broker::{Broker, CommitError, CommitOffsets, GroupError};
+use broker::{Broker, ChangeError, CommitError, CommitOffsets, GroupError};
 use groups::{CommitPendingOffsets, PENDING_COMMIT_TIME_MAX};
 use metadata::command::{Command, RaisedFormat};
 use metadata::format::TRANSACTIONS_SINCE;
@@ -37,27 +37,38 @@ pub async fn coordinate(
     id: &TransactionalId,
     action: TransactionAction,
 ) -> Result<TransactionGrant, TransactionError> {
-    if !action.may_need_producer_id() {
-        return broker.decide_transaction(id, action, None).await;
-    }
     match broker.decide_transaction(id, action.clone(), None).await {
         Err(TransactionError::NeedsProducerId(_)) => {}
         answer => return answer,
     }
     // Every id begins here, so no new format is written before this.
-    if broker.metadata_version() < TRANSACTIONS_SINCE
-        && let Err(error) = broker
-            .change(Command::RaiseFormat(RaisedFormat(TRANSACTIONS_SINCE)))
-            .await
-    {
-        tracing::warn!(transactional_id = %id, %error, "transactions cannot be enabled yet");
-        return Err(unavailable(id, error));
-    }
+    enable(broker, id)
+        .await
+        .map_err(|error| unavailable(id, error))?;
     let spare = broker
         .init_producer()
         .await
         .map_err(|error| unavailable(id, error))?;
     broker.decide_transaction(id, action, Some(spare)).await
+}
+
+/// Raises the metadata format to that of transactions. Fails while a broker is too old for it, or down.
+#[boxed]
+pub async fn enable(broker: &Broker, id: &TransactionalId) -> Result<(), ChangeError> {
+    if is_enabled(broker) {
+        return Ok(());
+    }
+    let raised = broker
+        .change(Command::RaiseFormat(RaisedFormat(TRANSACTIONS_SINCE)))
+        .await;
+    raised.map(drop).inspect_err(|error| {
+        tracing::warn!(transactional_id = %id, %error, "transactions cannot be enabled yet");
+    })
+}
+
+/// Whether the cluster has ever had a transactional producer, as far as this broker knows.
+pub fn is_enabled(broker: &Broker) -> bool {
+    broker.metadata_version() >= TRANSACTIONS_SINCE
 }
 
 /// Adds offsets to a transaction, if this broker coordinates their group: one result for each, in the same order.

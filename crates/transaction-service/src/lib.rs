@@ -8,6 +8,7 @@
 
 mod actions;
 mod calls;
+mod hanging;
 mod markers;
 mod partitions;
 mod tickets;
@@ -16,11 +17,12 @@ use std::sync::Arc;
 
 use broker::StartingBroker;
 
-pub use actions::{Enlistment, PendingCommitError, commit_offsets, coordinate};
+pub use actions::{Enlistment, PendingCommitError, commit_offsets, coordinate, enable, is_enabled};
 pub use groups::{
     EndOrigin, Participant, PartitionId, TransactionAction, TransactionError, TransactionGrant,
-    TransactionPhase, TransactionRecord,
+    TransactionPhase, TransactionRecord, transaction_timeout,
 };
+pub use hanging::{HangingTransaction, hanging_among, hanging_transactions};
 pub use partitions::{abort_in_partition, describe_producers, partition_id};
 pub use tickets::{BatchTicket, TicketRequest, TicketSession};
 

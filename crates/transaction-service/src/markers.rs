@@ -44,6 +44,9 @@ pub(crate) struct TransactionDecision {
 /// Ends the transactions of the coordinators that this broker leads, until it stops.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let broker = &*broker;
+    for outcome in [TransactionOutcome::Commit, TransactionOutcome::Abort] {
+        ended_counter(outcome).increment(0);
+    }
     let (mut running, mut begun) = (FuturesUnordered::new(), BTreeSet::new());
     loop {
         broker.visit_led_coordinators(&mut |coordinator| {
@@ -93,6 +96,7 @@ async fn finish(
             completed.map_err(|error| error.to_string())
         };
         let Err(reason) = ending.await else {
+            ended_counter(decision.outcome).increment(1);
             break;
         };
         if attempt == ATTEMPTS_BEFORE_WARNING {
@@ -110,6 +114,14 @@ async fn finish(
         }
     }
     id
+}
+
+fn ended_counter(outcome: TransactionOutcome) -> metrics::Counter {
+    let outcome = match outcome {
+        TransactionOutcome::Commit => "committed",
+        TransactionOutcome::Abort => "aborted",
+    };
+    metrics::counter!("strandline_transactions_total", "outcome" => outcome)
 }
 
 /// Calls the participants' leaders, and removes those that have their marker or are deleted. Fails with the reason of the

@@ -1,8 +1,10 @@
 //! What the coordinators that this broker leads do for transactions. `transaction-service` has the rest.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use boxed::boxed;
+use futures_util::future::join_all;
 use groups::{
     CommitPendingOffsets, EndPendingOffsets, FetchStableOffsets, GroupsMachine, TransactionAction,
     TransactionError, TransactionGrant, TransactionRecord, TransactionRequest,
@@ -133,6 +135,23 @@ impl Broker {
                 }
             });
         }
+    }
+
+    /// Visits the local replicas of all coordinators, wherever they are led.
+    pub fn visit_coordinators(&self, visit: &mut dyn FnMut(&GroupsMachine)) {
+        for group in self.coordinators.iter().filter_map(|it| it.group()) {
+            group.read(|machine| visit(&machine.0));
+        }
+    }
+
+    /// Waits up to `within` until those replicas have applied all that was acknowledged, and returns whether they have.
+    #[boxed]
+    pub async fn refresh_coordinators(&self, within: Duration) -> bool {
+        let mut waits = Vec::new();
+        for coordinator in self.coordinators.iter() {
+            waits.extend(coordinator.group().map(|group| group.catch_up(within)));
+        }
+        join_all(waits).await == [true; COORDINATORS.len()]
     }
 
     /// Wakes one task after each round of a coordinator that has markers to send.

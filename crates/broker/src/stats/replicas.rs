@@ -30,6 +30,8 @@ pub struct ReplicaStats {
     pub log_start: Offset,
     /// The end of the readable records (exclusive).
     pub high_watermark: Offset,
+    /// The offset below which no transaction is open.
+    pub last_stable: Offset,
     /// The bytes of its log.
     pub bytes: u64,
     /// The largest timestamp in the segments that have readable records.
@@ -132,6 +134,7 @@ fn stats(
         serves: false,
         log_start: Offset::ZERO,
         high_watermark: Offset::ZERO,
+        last_stable: Offset::ZERO,
         bytes: 0,
         last_record: None,
         stopped: failure(state).map(|error| error.explain(topic, partition)),
@@ -153,6 +156,7 @@ fn with_log(closed: ReplicaStats, local: &LocalPartition) -> ReplicaStats {
         serves: status.serves,
         log_start: status.log_start,
         high_watermark: status.high_watermark,
+        last_stable: local.group.ends().last_stable.min(status.high_watermark),
         bytes: local.bytes(),
         last_record: readable.filter_map(|segment| segment.max_timestamp).max(),
         ..closed

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use model::{ProducerIdAndEpoch, TransactionNumber, TransactionOutcome, TransactionalId};
 
@@ -12,8 +11,8 @@ use super::TransactionError::{
 };
 use super::TransactionPhase::{Empty, Ended, Ending, Ongoing};
 use super::{
-    EndOrigin, Participant, TIMEOUT_MAX, TransactionAction, TransactionError, TransactionGrant,
-    TransactionRecord, TransactionRequest,
+    EndOrigin, Participant, TransactionAction, TransactionError, TransactionGrant,
+    TransactionRecord, TransactionRequest, transaction_timeout,
 };
 use crate::round::CoordinatorRound;
 
@@ -39,6 +38,7 @@ impl TransactionRequest {
                 self.end(round, *producer, *outcome, *origin)
             }
             TransactionAction::Complete(number) => self.complete(round, *number),
+            TransactionAction::Abort(number) => self.abort(round, *number),
         }?;
         let (producer, number) = (record.producer, record.number);
         round.put_transaction(&self.id, Some(record));
@@ -51,10 +51,7 @@ impl TransactionRequest {
         wanted_ms: u32,
         current: Option<ProducerIdAndEpoch>,
     ) -> DecidedRecord {
-        let timeout = Duration::from_millis(wanted_ms.into());
-        if timeout.is_zero() || timeout > TIMEOUT_MAX {
-            return Err(TransactionError::Timeout { wanted_ms });
-        }
+        let timeout = transaction_timeout(wanted_ms)?;
         let Ok(mut record) = self.stored(round) else {
             let producer = self.new_producer()?;
             round.reserve_transactional_id(&self.id)?;
@@ -180,6 +177,28 @@ impl TransactionRequest {
             _ => return self.fail(NotOngoing),
         }
         self.with_usable_epoch(record)
+    }
+
+    fn abort(
+        &self,
+        round: &CoordinatorRound<'_>,
+        number: Option<TransactionNumber>,
+    ) -> DecidedRecord {
+        let mut record = self.stored(round)?;
+        match record.phase {
+            _ if number.is_some_and(|number| number != record.number) => {
+                return self.fail(NotOngoing);
+            }
+            Ongoing => {
+                record.fence();
+                record.previous = None;
+            }
+            // A repeated request.
+            Ending(TransactionOutcome::Abort, _) | Ended(TransactionOutcome::Abort)
+                if record.previous.is_none() => {}
+            _ => return self.fail(NotOngoing),
+        }
+        Ok(record)
     }
 
     fn complete(

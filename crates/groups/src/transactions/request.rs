@@ -34,13 +34,8 @@ pub enum TransactionAction {
     End(ProducerIdAndEpoch, TransactionOutcome, EndOrigin),
     /// Reports that all markers of this transaction are written.
     Complete(TransactionNumber),
-}
-
-impl TransactionAction {
-    /// Whether it can fail with [`TransactionError::NeedsProducerId`].
-    pub const fn may_need_producer_id(&self) -> bool {
-        matches!(self, Self::Init { .. } | Self::End(..))
-    }
+    /// An operator aborts the ongoing transaction, or only the one with this number. Its producer is fenced for good.
+    Abort(Option<TransactionNumber>),
 }
 
 /// What keeps a delayed request from ending the next transaction (KAFKA-17754).

@@ -73,6 +73,15 @@ impl GroupsMachine {
         &self.groups().transactions.records
     }
 
+    /// The transactions that are ongoing or ending.
+    pub fn open_transactions(
+        &self,
+    ) -> impl Iterator<Item = (&TransactionalId, &TransactionRecord)> {
+        let ongoing = self.groups().transactions.ongoing.iter();
+        let ongoing = ongoing.filter_map(|(_, id)| self.transactions().get_key_value(id));
+        ongoing.chain(self.ending_transactions())
+    }
+
     /// The transactions whose markers are due, oldest first.
     pub fn ending_transactions(
         &self,

@@ -168,6 +168,10 @@ fn sample_page(
     if after.is_none() {
         (shown.as_of_ms, shown.led_bytes) = (sample.as_of_ms, sample.led_bytes);
         (shown.disk, shown.rates) = (sample.disk, sample.rates);
+        for hanging in sample.hanging.iter().filter(|one| is_visible(&one.topic)) {
+            bytes += hanging.encoded_len() + FRAMING_BYTES;
+            shown.hanging.push(hanging.clone());
+        }
         for stopped in sample.stopped.iter().filter(|one| is_visible(&one.topic)) {
             bytes += stopped.encoded_len() + FRAMING_BYTES;
             if bytes > bytes_max {

@@ -9,6 +9,7 @@ mod observed;
 mod partitions;
 mod queues;
 mod starts;
+mod transactions;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -66,6 +67,12 @@ impl MonitorService {
             stopped: Vec::new(),
             disks: Vec::new(),
             queues: Vec::new(),
+            transactions: self.old_transactions(caller),
+            hanging: brokers
+                .samples
+                .values()
+                .flat_map(|it| &it.hanging)
+                .collect(),
             groups: groups
                 .groups
                 .iter()
@@ -110,6 +117,7 @@ impl MonitorService {
             (self.broker.all_topic_names().iter()).all(|one| caller.may_describe(one.as_str()))
                 && (groups.groups.iter()).all(|one| may_describe_group(caller, name_of(one)))
                 && self.may_describe_all_queues(caller)
+                && self.may_describe_all_transactions(caller)
         };
         let is_whole_cluster =
             evidence.sees_cluster && (!self.broker.is_closed() || sees_every_name());
@@ -211,6 +219,8 @@ fn assess(evidence: &HealthEvidence<'_>) -> (Vec<v1::HealthFinding>, i64) {
         partitions::stopped(evidence),
         partitions::in_doubt(evidence),
         of_cluster(brokers::unreachable(evidence)),
+        transactions::hanging(evidence),
+        transactions::open_for_long(evidence),
         groups::stuck(evidence),
         groups::falling_back(evidence),
         groups::abandoned(evidence),

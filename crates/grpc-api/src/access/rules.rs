@@ -45,6 +45,7 @@ const RULES: &[(&str, &[GrpcMethodRule])] = &[
     ("strandline.v1.Producer", PRODUCER),
     ("strandline.v1.Consumer", CONSUMER),
     ("strandline.v1.Group", GROUP),
+    ("strandline.v1.Transaction", TRANSACTION),
     ("strandline.v1.Topic", TOPIC),
     ("strandline.v1.Cluster", CLUSTER),
     ("strandline.v1.Security", SECURITY),
@@ -78,6 +79,17 @@ const GROUP: &[GrpcMethodRule] = &[
     rule("DescribeGroup", PerResource),
     rule("ResetOffsets", PerResource),
     rule("DeleteGroup", PerResource),
+];
+
+const TRANSACTION: &[GrpcMethodRule] = &[
+    rule("EndTransaction", PerResource),
+    rule("AddPartitions", PerResource),
+    rule("AddOffsets", PerResource),
+    rule("InitTransactions", PerResource),
+    rule("ListTransactions", PerResource),
+    rule("DescribeTransaction", PerResource),
+    rule("AbortTransaction", PerResource),
+    rule("AbortHangingTransaction", Cluster(Alter)),
 ];
 
 const TOPIC: &[GrpcMethodRule] = &[

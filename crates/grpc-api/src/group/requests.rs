@@ -82,7 +82,7 @@ pub(super) fn heartbeat(
     ))
 }
 
-pub(super) fn commit(request: &v1::CommitOffsetsRequest) -> Result<CommitOffsets, v1::Error> {
+pub(crate) fn commit(request: &v1::CommitOffsetsRequest) -> Result<CommitOffsets, v1::Error> {
     if request.offsets.is_empty() {
         return Err(InvalidField::missing("offsets", "at least one offset").into());
     }
@@ -117,7 +117,7 @@ pub(super) fn commit(request: &v1::CommitOffsetsRequest) -> Result<CommitOffsets
 }
 
 /// Flattens per-topic lists into (topic, partition) pairs.
-pub(super) fn topic_partitions(
+pub(crate) fn topic_partitions(
     field: &str,
     topics: &[v1::TopicPartitions],
 ) -> Result<Vec<NamedPartition>, v1::Error> {

@@ -12,6 +12,7 @@ use tokio::sync::Semaphore;
 
 use super::answer::{ProduceSlotTag, failed, forwarded_result};
 use super::session::answer;
+use super::transactional::BatchOwner;
 use crate::forward::{ForwardTarget, Forwarder, LeaderHints, LeaderStream};
 
 pub(super) struct LeaderStreams {
@@ -98,6 +99,7 @@ pub(super) fn outgoing(
     topic: &TopicName,
     partition: PartitionIndex,
     batch: &Batch,
+    owner: Option<&BatchOwner>,
     expected: Option<Offset>,
     acks: Acks,
 ) -> v1::ProduceStreamRequest {
@@ -105,7 +107,10 @@ pub(super) fn outgoing(
         batch: Some(v1::ProduceBatch {
             topic: topic.to_string(),
             partition: Some(rpc::wire_partition(partition)),
-            payload: Some(v1::produce_batch::Payload::Encoded(batch.to_bytes())),
+            payload: Some(match owner {
+                Some(owner) => owner.payload(batch),
+                None => v1::produce_batch::Payload::Encoded(batch.to_bytes()),
+            }),
             expected_base_offset: expected.map(wire_offset),
         }),
         acks: v1::Acks::from(acks).into(),

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use model::access::{Operation, QuotaKey, Resource};
 use model::batch::{Batch, Codec, InvalidBatch, ProducerStamp};
-use model::{Clock, Offset, PartitionIndex, TopicName};
+use model::{Acks, Clock, Offset, PartitionIndex, TopicName};
 use prost::Message as _;
 use rpc::v1::produce_batch::Payload;
 use rpc::{InvalidField, v1};
 
 use super::partitioner::RecordPartitioner;
+use super::transactional::BatchOwner;
 use crate::access::GrpcCaller;
 use crate::codec_jobs::CodecJobs;
 
@@ -33,6 +34,8 @@ pub(super) struct Prepared {
     pub(super) parts: PartitionedBatches,
     /// The batch is refused unless it gets this base offset.
     pub(super) expected: Option<Offset>,
+    /// Set for a batch of a transaction.
+    pub(super) owner: Option<BatchOwner>,
 }
 
 impl Preparer {
@@ -41,6 +44,7 @@ impl Preparer {
         &mut self,
         caller: &GrpcCaller,
         batch: v1::ProduceBatch,
+        acks: Acks,
     ) -> Result<Prepared, v1::Error> {
         let topic = self
             .topic(&batch.topic)
@@ -63,10 +67,23 @@ impl Preparer {
             let needed = "a partition, since each has offsets of its own";
             return Err(in_topic(InvalidField::missing("partition", needed)));
         }
+        let mut owner = None;
         let parts = match (batch.payload, partition) {
             (None, _) => {
                 let expected = "either `records` or `encoded`";
                 return Err(in_topic(InvalidField::missing("payload", expected)));
+            }
+            (Some(Payload::Transactional(_)), None) => {
+                let expected = "a partition, since sequence numbers count per partition";
+                return Err(in_topic(InvalidField::missing("partition", expected)));
+            }
+            (Some(Payload::Transactional(batch)), Some(partition)) => {
+                // Boxed, so that it does not enlarge the future of every batch.
+                let prepared = Box::pin(self.transactional(caller, batch, acks)).await;
+                let (of, batch) =
+                    prepared.map_err(|error| error.in_partition(&topic, partition))?;
+                owner = Some(of);
+                vec![(partition, batch)]
             }
             (Some(Payload::Encoded(_)), None) => {
                 let expected = "a partition, since the broker does not look into an encoded batch";
@@ -99,6 +116,7 @@ impl Preparer {
             topic,
             parts,
             expected,
+            owner,
         })
     }
 
@@ -135,7 +153,7 @@ impl Preparer {
         Ok(parts)
     }
 
-    async fn encode(
+    pub(super) async fn encode(
         &self,
         records: Vec<v1::Record>,
         compression: i32,
@@ -150,7 +168,7 @@ impl Preparer {
     }
 }
 
-fn stamp(records: &v1::PlainRecords) -> Result<Option<ProducerStamp>, InvalidField> {
+pub(super) fn stamp(records: &v1::PlainRecords) -> Result<Option<ProducerStamp>, InvalidField> {
     let stamp = records.sequence.as_ref().map(rpc::producer_stamp);
     stamp.transpose().map_err(|error| error.within("sequence"))
 }

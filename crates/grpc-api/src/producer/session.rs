@@ -10,6 +10,7 @@ use broker::{Broker, Destination, ProduceResults, ProduceSession};
 use model::{Acks, PartitionIndex, TopicName};
 use rpc::v1;
 use tonic::Status;
+use transaction_service::TicketSession;
 
 use super::answer::{ProduceSlotTag, blank_result, failed};
 use super::leader_streams::{LeaderStreams, outgoing};
@@ -31,6 +32,8 @@ pub(super) fn open(
     session.set_caller(caller.identity.clone(), caller.client_id());
     let submitter = Submitter {
         session,
+        broker: Arc::clone(broker),
+        tickets: TicketSession::default(),
         preparer: preparer.clone(),
         passer,
         caller,
@@ -45,6 +48,8 @@ pub(super) fn open(
 
 pub(super) struct Submitter {
     session: ProduceSession<ProduceSlotTag>,
+    broker: Arc<Broker>,
+    tickets: TicketSession,
     preparer: Preparer,
     passer: Option<LeaderStreams>,
     caller: GrpcCaller,
@@ -64,7 +69,8 @@ impl Submitter {
             topic,
             parts,
             expected,
-        } = match self.preparer.prepare(&self.caller, batch).await {
+            owner,
+        } = match self.preparer.prepare(&self.caller, batch, acks).await {
             Ok(prepared) => prepared,
             Err(error) if ends_call(&error) => return Err(error),
             Err(error) => {
@@ -77,16 +83,24 @@ impl Submitter {
             asked.partition = rpc::wire_partition(partition);
             let leader = self.remote_leader(&topic, partition).await;
             if let Some((passer, leader)) = self.passer.as_mut().zip(leader) {
-                let request = outgoing(&topic, partition, &batch, expected, acks);
+                let request = outgoing(&topic, partition, &batch, owner.as_ref(), expected, acks);
                 passer
                     .forward_batch(&mut self.session, asked, leader, request)
                     .await;
                 continue;
             }
+            let ticket = match &owner {
+                Some(owner) => {
+                    owner
+                        .ticket(&self.broker, &mut self.tickets, &topic, partition)
+                        .await
+                }
+                None => None,
+            };
             let to = Destination {
-                transaction: None,
+                transaction: ticket.as_ref().map(|it| &it.ticket),
                 topic: &topic,
-                id: None,
+                id: ticket.as_ref().and_then(|it| it.topic),
                 partition,
                 offset: expected,
             };

@@ -17,3 +17,4 @@ mod several;
 mod stage;
 mod subscribe;
 mod topics;
+mod transactions;

@@ -1,5 +1,7 @@
 //! Group lag and findings in the `Monitor` service.
 
+mod transactions;
+
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

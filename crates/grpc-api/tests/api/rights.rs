@@ -10,6 +10,7 @@ mod queues;
 mod quotas;
 mod sessions;
 mod streams;
+mod transactions;
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;

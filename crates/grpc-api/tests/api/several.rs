@@ -5,6 +5,7 @@ mod joining;
 mod monitor;
 mod passed_on;
 mod relay;
+mod transactions;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -130,7 +130,7 @@ const FETCHED_RECORDS: SummedMetric = (
     |sums| sums.fetched_records,
 );
 
-const OF_PARTITION: [PartitionMetric; 13] = [
+const OF_PARTITION: [PartitionMetric; 14] = [
     (
         "strandline_partition_log_start_offset",
         "gauge",
@@ -142,6 +142,12 @@ const OF_PARTITION: [PartitionMetric; 13] = [
         "gauge",
         "End offset of the readable records (exclusive).",
         |stats| Some(stats.high_watermark.get()),
+    ),
+    (
+        "strandline_partition_last_stable_offset",
+        "gauge",
+        "The offset below which no transaction is open.",
+        |stats| Some(stats.last_stable.get()),
     ),
     (
         "strandline_partition_log_end_offset",

@@ -171,6 +171,25 @@ spec:
             description: >-
               At the limit, the broker rejects connections and cannot create segments. Raise the open-file limit, or lower
               open_segments_max.
+        - alert: StrandlineTransactionOpen
+          expr: strandline_transaction_oldest_seconds > 15 * 60
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.instance }} coordinates a transaction that has been open for over 15 minutes"
+            description: >-
+              Readers of committed records wait for it. `strand transaction list` shows it. Check its producer, or end it
+              with `strand transaction abort`.
+        - alert: StrandlineTransactionHanging
+          expr: strandline_transactions_hanging > 0
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: "A transaction hangs in a partition that {{ $labels.instance }} leads"
+            description: >-
+              No coordinator knows it, so readers of committed records never get past it. `strand cluster health` gives
+              the command that aborts it.
         # A broker renews its own certificate when ten days are left.
         - alert: StrandlineCertificateExpires
           expr: (strandline_certificate_expiry_timestamp_seconds > 0) - time() < 7 * 24 * 3600

@@ -71,8 +71,9 @@ impl MonitorService {
     pub(super) async fn own_sample(&self) -> Arc<v1::GetBrokerSampleResponse> {
         let this = self.shared();
         let sampling = async move {
-            let disk = this.read_disk().await;
-            this.off_thread(move |this| this.whole_sample(disk)).await
+            let (disk, hanging) = tokio::join!(this.read_disk(), this.hanging_transactions());
+            let sample = this.off_thread(move |this| this.whole_sample(disk)).await;
+            v1::GetBrokerSampleResponse { hanging, ..sample }
         };
         self.brokers.own.get(sampling).await
     }
@@ -180,6 +181,7 @@ fn replica_sample(broker: i32, replica: &ReplicaStats) -> v1::ReplicaSample {
         is_leader: replica.serves,
         log_start: wire_offset(replica.log_start),
         high_watermark: wire_offset(replica.high_watermark),
+        last_stable: Some(wire_offset(replica.last_stable)),
         bytes: count(replica.bytes),
         last_record_ms: last_record_ms(replica),
         stopped: replica.stopped.clone().unwrap_or_default(),

@@ -82,6 +82,9 @@ pub(super) struct HealthEvidence<'a> {
     pub(super) queues: Vec<v1::QueueSample>,
     /// The groups that are stuck, falling back or abandoned.
     pub(super) groups: Vec<v1::GroupSummary>,
+    /// The transactions that have been open for too long, as far as the caller may see them.
+    pub(super) transactions: Vec<v1::DescribeTransactionResponse>,
+    pub(super) hanging: Vec<&'a v1::HangingTransactionSample>,
     /// Whether the caller may learn about brokers, disks and moves.
     pub(super) sees_cluster: bool,
 }
@@ -99,6 +102,7 @@ impl HealthEvidence<'_> {
         self.observed
             .blocked_moves
             .retain(|one| is_topic_visible(&one.topic));
+        self.hanging.retain(|one| is_topic_visible(&one.topic));
         self.stopped.retain(|(_, one)| is_topic_visible(&one.topic));
         self.queues
             .retain(|one| is_topic_visible(&queue_resource(one)));

@@ -55,6 +55,8 @@ fn after<'a>(seconds: i64, mut observed: HealthObservation) -> HealthEvidence<'a
         disks: Vec::new(),
         queues: Vec::new(),
         groups: Vec::new(),
+        transactions: Vec::new(),
+        hanging: Vec::new(),
         sees_cluster: true,
     }
 }

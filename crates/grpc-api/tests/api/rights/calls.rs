@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use Target::{Cluster, Exchange, Group, Queue, Topic};
+use Target::{Cluster, Exchange, Group, Id, Queue, Topic};
 use futures_util::future::LocalBoxFuture;
 use model::access::Operation::{
     self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, Read, Write,
@@ -18,18 +18,21 @@ use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::queue_client::QueueClient;
 use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
+use rpc::v1::transaction_client::TransactionClient;
 use tonic::{Response, Status, Streaming};
 
 use super::{Client, FOUND, rule};
 use crate::exchanges::{binding, exchange, published};
 use crate::queues::entry;
 use crate::stage::{from, plain};
+use crate::transactions::commit;
 
 #[derive(Clone, Copy)]
 pub(super) enum Target {
     Cluster,
     Topic,
     Group,
+    Id,
     Queue,
     Exchange,
 }
@@ -41,6 +44,7 @@ impl Target {
             Cluster => rule(operation, ResourceType::Cluster, FOUND),
             Topic => rule(operation, ResourceType::Topic, FOUND),
             Group => rule(operation, ResourceType::Group, FOUND),
+            Id => rule(operation, ResourceType::TransactionalId, FOUND),
             Queue => rule(operation, ResourceType::Topic, &format!("/queues/{FOUND}")),
             Exchange => rule(
                 operation,
@@ -102,6 +106,7 @@ pub(super) fn all() -> Vec<Call> {
         cluster(),
         security(),
         monitor(),
+        transactions(),
         groups(),
         topics(),
         queues(),
@@ -220,6 +225,26 @@ fn groups() -> Vec<Call> {
         };
         leave_group [Read Group] LeaveGroupRequest { group: name.into(), member: "m".into() };
         delete_group [Delete Group] DeleteGroupRequest { group: name.into() };
+    }
+}
+
+fn transactions() -> Vec<Call> {
+    fn producer(id: &str) -> Option<v1::TransactionalProducer> {
+        Some(v1::TransactionalProducer {
+            transactional_id: id.into(),
+            producer_id: 777,
+            epoch: 0,
+        })
+    }
+    unary! { TransactionClient, name:
+        init_transactions [Write Id] InitTransactionsRequest { transactional_id: name.into() };
+        add_partitions [Write Id, Write Topic] AddPartitionsRequest { producer: producer(name), partitions: partition(name) };
+        add_offsets [Write Id, Read Group, Read Topic] AddOffsetsRequest { producer: producer(name), commit: commit(name, name, 1) };
+        end_transaction [Write Id] EndTransactionRequest { producer: producer(name), commit: Some(false) };
+        list_transactions [Describe Id] ListTransactionsRequest { all: true };
+        describe_transaction [Describe Id] DescribeTransactionRequest { transactional_id: name.into() };
+        abort_transaction [Write Id] AbortTransactionRequest { transactional_id: name.into() };
+        abort_hanging_transaction [Alter Cluster] AbortHangingTransactionRequest { topic: name.into() };
     }
 }
 

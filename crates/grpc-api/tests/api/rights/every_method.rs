@@ -24,6 +24,7 @@ fn is_refusal(call: &Call, answer: &str) -> bool {
         "list_topics"
         | "list_groups"
         | "list_queues"
+        | "list_transactions"
         | "list_exchanges"
         | "list_bindings"
         | "list_topic_summaries"

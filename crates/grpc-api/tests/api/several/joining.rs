@@ -9,6 +9,7 @@ use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::topic_client::TopicClient;
+use rpc::v1::transaction_client::TransactionClient;
 use tonic::{Code, Status};
 
 use super::{BROKERS, Member, eventually, member};
@@ -57,6 +58,7 @@ async fn a_broker_that_has_not_joined_says_not_ready_instead_of_what_it_knew() {
 async fn reads(member: &Member) -> Vec<(&'static str, Result<(), Status>)> {
     let mut topics = TopicClient::new(member.channel.clone());
     let mut cluster = ClusterClient::new(member.channel.clone());
+    let mut transactions = TransactionClient::new(member.channel.clone());
     let get = v1::GetTopicRequest {
         name: TOPIC.to_owned(),
     };
@@ -74,6 +76,7 @@ async fn reads(member: &Member) -> Vec<(&'static str, Result<(), Status>)> {
         "DescribeVersions": cluster.describe_versions(v1::DescribeVersionsRequest {}),
         "ListBrokers": cluster.list_brokers(v1::ListBrokersRequest {}),
         "DescribePartitions": cluster.describe_partitions(partitions),
+        "ListTransactions": transactions.list_transactions(v1::ListTransactionsRequest::default()),
         "ListMoves": cluster.list_moves(v1::ListMovesRequest { broker: None }),
     ]
 }
