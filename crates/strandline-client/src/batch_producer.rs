@@ -26,6 +26,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 pub use batch::OutgoingBatch;
+pub(crate) use batch::TransactionEpoch;
 pub use delivery::{Acknowledgement, BatchDelivery, Delivered};
 pub use error::ProduceError;
 

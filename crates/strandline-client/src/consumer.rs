@@ -11,6 +11,7 @@ mod membership;
 mod progress;
 mod record;
 mod settings;
+mod transactional;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
@@ -21,7 +22,7 @@ use rpc::Reason;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-pub(crate) use group::{read_partitions, read_topic_partition};
+pub(crate) use group::{commit_request, read_partitions, read_topic_partition};
 pub use record::ConsumedRecord;
 pub use settings::{Assignor, ConsumerSettings, StartAt, Subscription};
 
@@ -35,6 +36,7 @@ use group::CoordinatorClient;
 use lookup::{REFUSED_RETRY_AFTER, StartOffsetLookup, is_resolved_by_assignment};
 use membership::MembershipHandle;
 use progress::OffsetTracker;
+use transactional::TransactionInput;
 
 /// Reads records, preserving the order within each partition.
 ///
@@ -79,6 +81,7 @@ pub struct Consumer {
     /// After this time the group may have reassigned the partitions.
     certain_until: Option<Instant>,
     commits: OffsetCommitter,
+    transaction: TransactionInput,
 }
 
 impl Consumer {
@@ -130,6 +133,7 @@ impl Consumer {
             leaving: BTreeSet::new(),
             lookup: None,
             certain_until: None,
+            transaction: TransactionInput::default(),
         }
     }
 
@@ -230,12 +234,16 @@ impl Consumer {
 
     fn begin(&mut self, partition: TopicPartition, at: Offset, committed: Option<Offset>) {
         self.progress.begin(partition.clone(), at, committed);
-        self.batches.read_from(partition, at);
+        // A rewound partition stays paused.
+        if !self.paused.contains(&partition) {
+            self.batches.read_from(partition, at);
+        }
     }
 
     /// Drops all state of a partition.
     fn end(&mut self, partition: &TopicPartition) {
         self.stop_reading(partition);
+        self.transaction.note_dropped(partition);
         self.progress.end(partition);
         self.paused.remove(partition);
         self.leaving.remove(partition);

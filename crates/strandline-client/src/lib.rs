@@ -5,6 +5,8 @@
 //! and [`BatchConsumer`] reads them by offset. The client encodes and decodes batches, so brokers pass the bytes
 //! through. This crate depends on the API and the batch format, not on broker internals.
 //!
+//! A [`Transaction`] writes records and commits a consumer's offsets atomically.
+//!
 //! [`WorkQueue`] sends, takes and settles the messages of a queue, and [`QueueConsumer`] runs a handler for each.
 //!
 //! For TLS and credentials, see [`ClientSecurity`] and [`Profile`].
@@ -59,7 +61,8 @@ pub use admin::{
     Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop,
     RoutedMessage, RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates,
     TokenDescription, TopicChange, TopicDescription, TopicSearch, TopicSearchOrder,
-    TopicSearchState, TopicUsage, UserDescription, UserUpdate,
+    TopicSearchState, TopicUsage, TransactionDescription, TransactionListing, TransactionListings,
+    UserDescription, UserUpdate,
 };
 pub use admin_socket::admin_socket_path;
 pub use amqp::{AmqpEnvelope, AmqpProperties, AmqpTable, AmqpValue};
@@ -81,7 +84,10 @@ pub use model::access::{
 };
 pub use model::batch::{Codec, RecordHeader};
 pub use model::{Acks, BrokerId, Durability, Offset, PartitionIndex, Timestamp, TopicName};
-pub use producer::{Delivery, OutgoingRecord, Producer, ProducerSettings, RecordMetadata};
+pub use producer::{
+    Delivery, OutgoingRecord, Producer, ProducerSettings, RecordMetadata, Transaction,
+    TransactionFailure, TransactionSettings,
+};
 pub use profile::{DEFAULT_SERVER, Profile, ProfileError};
 pub use queue::{
     DeadMessage, DeadMessagePage, LeasedMessage, OutgoingMessage, QueueMessage, QueueOutcomes,
@@ -89,7 +95,7 @@ pub use queue::{
 };
 pub use queue_consumer::{HandlerError, QueueConsumer, QueueConsumerSettings};
 pub use refusal::Refusal;
-pub use rpc::{ExitClass, Reason, Retry};
+pub use rpc::{ExitClass, ExtendedReason, Reason, Retry};
 pub use security::{ClientSecurity, ConnectError, SecretSource};
 pub use settings::ClientSettings;
 pub use tonic::Code;

@@ -14,7 +14,9 @@ mod memory;
 mod placement;
 mod record;
 mod topic;
+mod transaction;
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -25,6 +27,7 @@ use tokio::time::Instant;
 
 pub use delivery::{Delivery, RecordMetadata};
 pub use record::OutgoingRecord;
+pub use transaction::{Transaction, TransactionFailure, TransactionSettings};
 
 use crate::batch_producer::{BatchProducerSettings, ProduceError, ProducerClosed};
 use crate::client::Client;
@@ -32,6 +35,7 @@ use accumulator::AcceptedRecord;
 use delivery::Undelivered;
 use driver::{ProducerDriver, ProducerInput};
 use memory::ProducerMemory;
+use transaction::SharedTransactionSession;
 
 /// Settings of a [`Producer`].
 #[derive(Clone, Debug)]
@@ -121,17 +125,29 @@ pub struct Producer {
     delivery_timeout: Duration,
     /// The driver's result, once it has finished.
     ended: watch::Receiver<Option<Result<(), ProduceError>>>,
+    /// The open transaction holds the lock. A panic aborts it.
+    transactions: Option<Arc<AssertUnwindSafe<SharedTransactionSession>>>,
 }
 
 impl Producer {
     /// Creates a producer. Sends nothing before the first record. Requires a tokio runtime.
     pub fn open(client: &Client, settings: ProducerSettings) -> Self {
+        let memory = Arc::new(ProducerMemory::new(settings.memory_bytes));
+        Self::open_within(client, settings, memory)
+    }
+
+    fn open_within(
+        client: &Client,
+        settings: ProducerSettings,
+        memory: Arc<ProducerMemory>,
+    ) -> Self {
         // Bounded by `memory`, which every record reserves before it is queued.
         let (queue, inputs) = mpsc::unbounded_channel();
         let (ended_sender, ended) = watch::channel(None);
         let producer = Self {
             queue,
-            memory: Arc::new(ProducerMemory::new(settings.memory_bytes)),
+            memory,
+            transactions: None,
             delivery_timeout: settings.delivery_timeout,
             ended,
         };
@@ -167,7 +183,7 @@ impl Producer {
         }
     }
 
-    /// Closes the producer and all its clones, and waits until every record has a result.
+    /// Closes the producer and all its clones, and waits until every record has a result and no transaction is open.
     ///
     /// # Errors
     /// Fails if the broker may not have received all records sent without acknowledgement, or if the runtime shut down
@@ -175,6 +191,9 @@ impl Producer {
     pub async fn close(self) -> Result<(), ProduceError> {
         // A clone may already have closed the queue.
         let _ = self.queue.send(ProducerInput::Close);
+        if let Some(session) = &self.transactions {
+            drop(session.lock().await);
+        }
         self.end().await
     }
 

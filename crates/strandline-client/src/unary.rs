@@ -14,6 +14,7 @@ use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::queue_client::QueueClient;
 use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
+use rpc::v1::transaction_client::TransactionClient;
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status};
 
@@ -70,6 +71,7 @@ apis! {
     Queues = QueueClient
     SecurityApi = SecurityClient
     Topics = TopicClient
+    TransactionApi = TransactionClient
 }
 
 impl Client {

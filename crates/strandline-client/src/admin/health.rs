@@ -54,6 +54,8 @@ pub struct ClusterFinding {
     pub queue: Option<String>,
     /// That queue's vhost.
     pub vhost: Option<String>,
+    /// The transactional id concerned.
+    pub transactional_id: Option<String>,
 }
 
 /// A broker's disk and traffic. `None` is unknown unless a field says otherwise.
@@ -132,6 +134,7 @@ fn read_finding(info: v1::HealthFinding) -> Result<ClusterFinding, Problem> {
         group: info.group,
         queue: info.queue,
         vhost: info.vhost,
+        transactional_id: info.transactional_id,
         broker: info.broker.map(wire::broker).transpose()?,
     })
 }

@@ -1,11 +1,12 @@
 //! A batch and its destination.
 
 use std::num::NonZeroU32;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use model::batch::{Batch, BatchBuilder, BuildError, Codec, ProducerStamp, Record};
 use model::partitioner::partition_for_key;
-use model::{Acks, Offset, PartitionIndex, TopicName};
+use model::{Acks, Offset, PartitionIndex, ProducerIdAndEpoch, TopicName};
 use rpc::v1;
 
 use crate::topic_partition::TopicPartition;
@@ -16,6 +17,24 @@ pub struct OutgoingBatch {
     topic: TopicName,
     target: BatchTarget,
     expected: Option<Offset>,
+    pub(crate) transaction: Option<Arc<TransactionEpoch>>,
+}
+
+/// A producer in one transaction.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct TransactionEpoch {
+    pub(crate) id: String,
+    pub(crate) producer: ProducerIdAndEpoch,
+}
+
+impl TransactionEpoch {
+    pub(crate) fn message(&self) -> v1::TransactionalProducer {
+        v1::TransactionalProducer {
+            transactional_id: self.id.clone(),
+            producer_id: rpc::wire_producer(self.producer.id),
+            epoch: self.producer.epoch.into(),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -33,6 +52,7 @@ impl OutgoingBatch {
             topic,
             target,
             expected: None,
+            transaction: None,
         }
     }
 
@@ -54,6 +74,7 @@ impl OutgoingBatch {
             topic,
             target,
             expected: None,
+            transaction: None,
         }
     }
 
@@ -117,7 +138,10 @@ impl OutgoingBatch {
     /// Sets the producer id, epoch and base sequence.
     pub(super) fn stamp(&mut self, stamp: ProducerStamp) {
         if let BatchTarget::Partition(_, batch) = &mut self.target {
-            batch.set_producer(stamp);
+            match self.transaction {
+                Some(_) => batch.set_transactional_producer(stamp),
+                None => batch.set_producer(stamp),
+            }
         }
     }
 
@@ -136,7 +160,17 @@ impl OutgoingBatch {
         let (partition, payload) = match &self.target {
             BatchTarget::Partition(partition, batch) => (
                 Some(rpc::wire_partition(*partition)),
-                v1::produce_batch::Payload::Encoded(batch.to_bytes()),
+                match &self.transaction {
+                    Some(transaction) => {
+                        v1::produce_batch::Payload::Transactional(v1::TransactionalBatch {
+                            transactional_id: transaction.id.clone(),
+                            payload: Some(v1::transactional_batch::Payload::Encoded(
+                                batch.to_bytes(),
+                            )),
+                        })
+                    }
+                    None => v1::produce_batch::Payload::Encoded(batch.to_bytes()),
+                },
             ),
             BatchTarget::Anywhere(record, codec) => (
                 None,

@@ -114,7 +114,12 @@ impl IdempotentDriver {
     /// Waits for the first batch, then requests a producer id with retries. `None` if there is nothing to produce.
     async fn producer_id(&mut self) -> Option<ProducerId> {
         let first = self.queue.recv().await?;
+        let granted = first.batch.transaction.as_ref().map(|it| it.producer.id);
         self.take(first);
+        // A producer's batches are either all transactional, or none is.
+        if granted.is_some() {
+            return granted;
+        }
         let mut backoff = BACKOFF_MIN;
         loop {
             let cause = match self.init_producer().await? {

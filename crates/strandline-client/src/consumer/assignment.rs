@@ -30,6 +30,9 @@ impl Consumer {
                 return Err(trouble.into());
             }
         }
+        if std::mem::take(&mut self.transaction.needs_lookup) {
+            self.look_up_new_partitions(Duration::ZERO);
+        }
         self.release_revoked();
         Ok(())
     }
@@ -65,12 +68,13 @@ impl Consumer {
     }
 
     /// Commits and releases the revoked partitions whose returned records are all processed.
-    fn release_revoked(&mut self) {
+    pub(super) fn release_revoked(&mut self) {
         if self.leaving.is_empty() || self.commits.is_in_flight() {
             return;
         }
         let leaving = self.leaving.iter();
-        let finished = leaving.filter(|of| self.progress.is_finished(of));
+        let finished =
+            leaving.filter(|of| self.progress.is_finished(of) && !self.transaction.has_read(of));
         let finished: BTreeSet<_> = finished.cloned().collect();
         let commits = !finished.is_empty() && self.settings.commit_interval.is_some();
         if !commits || !self.begin_commit(|of| finished.contains(of)) {

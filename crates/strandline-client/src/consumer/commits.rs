@@ -30,6 +30,10 @@ impl OffsetCommitter {
         }
     }
 
+    pub(super) fn stop_timer(&mut self) {
+        self.every = None;
+    }
+
     pub(super) fn is_in_flight(&self) -> bool {
         self.under_way.is_some()
     }

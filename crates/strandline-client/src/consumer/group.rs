@@ -129,18 +129,7 @@ impl CoordinatorClient {
         grant: &MemberGrant,
         offsets: &BTreeMap<TopicPartition, Offset>,
     ) -> Result<(), ConsumeError> {
-        let offset = |(of, offset): (&TopicPartition, &Offset)| v1::CommitOffset {
-            topic: of.topic.to_string(),
-            partition: rpc::wire_partition(of.partition),
-            offset: rpc::wire_offset(*offset),
-            ..v1::CommitOffset::default()
-        };
-        let request = v1::CommitOffsetsRequest {
-            group: self.name.clone(),
-            member: grant.member.clone(),
-            generation: grant.generation,
-            offsets: offsets.iter().map(offset).collect(),
-        };
+        let request = self.commit_request(grant, offsets);
         let answer = self
             .client
             .call(RetryPolicy::Always, request, Groups::commit_offsets)
@@ -156,12 +145,42 @@ impl CoordinatorClient {
         Ok(())
     }
 
+    pub(super) fn commit_request(
+        &self,
+        grant: &MemberGrant,
+        offsets: &BTreeMap<TopicPartition, Offset>,
+    ) -> v1::CommitOffsetsRequest {
+        v1::CommitOffsetsRequest {
+            member: grant.member.clone(),
+            generation: grant.generation,
+            ..commit_request(&self.name, offsets)
+        }
+    }
+
     fn read(
         &self,
         topics: Vec<v1::TopicPartitions>,
     ) -> Result<BTreeSet<TopicPartition>, CallError> {
         let read = read_partitions(topics);
         read.map_err(|problem| self.client.malformed(problem))
+    }
+}
+
+/// A commit from outside the group.
+pub(crate) fn commit_request(
+    group: &str,
+    offsets: &BTreeMap<TopicPartition, Offset>,
+) -> v1::CommitOffsetsRequest {
+    let offset = |(of, offset): (&TopicPartition, &Offset)| v1::CommitOffset {
+        topic: of.topic.to_string(),
+        partition: rpc::wire_partition(of.partition),
+        offset: rpc::wire_offset(*offset),
+        ..v1::CommitOffset::default()
+    };
+    v1::CommitOffsetsRequest {
+        group: group.to_owned(),
+        offsets: offsets.iter().map(offset).collect(),
+        ..v1::CommitOffsetsRequest::default()
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -19,6 +20,7 @@ use super::accumulator::{AcceptedRecord, Accumulated, Accumulator};
 use super::delivery::{RecordMetadata, Undelivered};
 use super::flushes::Flushes;
 use super::topic::{CachedTopic, TopicShape};
+use super::transaction::TransactionScope;
 use crate::batch_producer::{BatchProducer, Delivered, OutgoingBatch, ProduceError};
 use crate::call_error::CallError;
 use crate::client::Client;
@@ -34,6 +36,8 @@ pub(super) enum ProducerInput {
     Record(AcceptedRecord),
     /// Notified once all earlier records have a result.
     Flush(oneshot::Sender<()>),
+    /// The following records belong to this transaction. All earlier ones are acknowledged.
+    Begin(Arc<TransactionScope>),
     /// Closes the queue.
     Close,
 }
@@ -49,6 +53,7 @@ pub(super) struct ProducerDriver {
     topics: HashMap<TopicName, CachedTopic>,
     accumulator: Accumulator,
     flushes: Flushes,
+    transaction: Option<Arc<TransactionScope>>,
     batches: BatchProducer,
     under_way: BoxedFutures<SentBatch>,
     asked: BoxedFutures<(TopicName, Result<TopicShape, CallError>)>,
@@ -76,6 +81,7 @@ impl ProducerDriver {
             has_ended: false,
             topics: HashMap::new(),
             flushes: Flushes::default(),
+            transaction: None,
             under_way: FuturesUnordered::new(),
             asked: FuturesUnordered::new(),
         }
@@ -109,6 +115,7 @@ impl ProducerDriver {
                 self.add_to_batch(accepted);
             }
             ProducerInput::Flush(done) => self.flushes.flush(done),
+            ProducerInput::Begin(scope) => self.transaction = Some(scope),
             // Inputs already queued are still received.
             ProducerInput::Close => self.queue.close(),
         }
@@ -171,7 +178,11 @@ impl ProducerDriver {
 
     async fn send_ready(&mut self) {
         let at_once = self.has_ended || self.flushes.is_awaited();
-        for ready in self.accumulator.take_ready(Instant::now(), at_once) {
+        let all = self.accumulator.take_ready(Instant::now(), at_once);
+        if let Some(transaction) = &self.transaction {
+            transaction.announce(&self.client, all.iter().map(|it| &it.partition));
+        }
+        for ready in all {
             self.send(ready).await;
         }
     }
@@ -181,7 +192,8 @@ impl ProducerDriver {
         let delivery = match ready.builder.build() {
             Ok(batch) => {
                 let topic = partition.topic.clone();
-                let batch = OutgoingBatch::encoded(topic, partition.partition, &batch);
+                let mut batch = OutgoingBatch::encoded(topic, partition.partition, &batch);
+                batch.transaction = self.transaction.as_ref().map(|it| it.epoch.clone());
                 let sent = self.batches.send_by(batch, ready.deadline).await;
                 sent.map_err(|_| ProduceError::Abandoned)
             }
@@ -245,6 +257,9 @@ impl ProducerDriver {
     }
 
     fn complete(&mut self, record: Undelivered, result: Result<RecordMetadata, ProduceError>) {
+        if let (Some(transaction), Err(error)) = (&self.transaction, &result) {
+            transaction.failure.get_or_init(|| error.clone());
+        }
         let span = record.span;
         record.complete(result);
         self.flushes.finish(span);

@@ -10,11 +10,14 @@
 //! Otherwise the epoch is bumped and sequences restart at 0 (KIP-360). A batch that may have been written is never
 //! renumbered, which could write it twice; its outcome is unknown. After the last epoch nothing is sent, because the
 //! broker would treat a reused number as a duplicate.
+//!
+//! A transaction brings its own epoch, and the next epoch is that of the next transaction. So its batches are never
+//! renumbered: the first failure stops the queue.
 
 use std::collections::VecDeque;
 
-use model::ProducerId;
 use model::batch::ProducerStamp;
+use model::{ProducerId, ProducerIdAndEpoch};
 use rpc::{Reason, v1};
 use tokio::time::Instant;
 
@@ -34,6 +37,8 @@ pub(super) struct SequencedQueue {
     /// In order, in-flight batches first.
     batches: VecDeque<SequencedBatch>,
     next_id: u64,
+    /// The producer of the last transaction.
+    transaction: Option<ProducerIdAndEpoch>,
     epoch: i16,
     next_sequence: i32,
     /// Whether the partition has acknowledged a batch of this epoch.
@@ -77,6 +82,17 @@ impl SequencedQueue {
     }
 
     pub(super) fn push(&mut self, in_flight: InFlight) {
+        // Only a transaction whose batches were all acknowledged is followed by another.
+        if let Some(next) = &in_flight.batch.transaction
+            && self.transaction != Some(next.producer)
+        {
+            *self = Self {
+                next_id: self.next_id,
+                transaction: Some(next.producer),
+                epoch: next.producer.epoch,
+                ..Self::new(true)
+            };
+        }
         if self.is_used_up {
             return in_flight.complete(Err(ProduceError::UsedUp));
         }
@@ -131,7 +147,7 @@ impl SequencedQueue {
         if batch.stamp.is_none() {
             batch.stamp = Some((epoch, sequence));
             batch.in_flight.batch.stamp(ProducerStamp {
-                id: producer,
+                id: self.transaction.map_or(producer, |granted| granted.id),
                 epoch,
                 base_sequence: sequence,
             });
@@ -177,7 +193,7 @@ impl SequencedQueue {
             self.is_stalled = true;
             return true;
         }
-        if is_out_of_order {
+        if is_out_of_order && (is_behind_another || self.transaction.is_none()) {
             // The previous batch was not written: either it is retried or there is a gap.
             batch.in_flight.last_error = Some(CallError::Refused(refusal));
             self.is_stalled = true;

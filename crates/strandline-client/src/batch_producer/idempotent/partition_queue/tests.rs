@@ -269,3 +269,18 @@ async fn sequences_wrap_after_the_maximum() {
     assert_eq!(send(&mut lane), [(1, 0, i32::MAX), (2, 0, 2)]);
     drop(deliveries);
 }
+
+#[tokio::test]
+async fn a_gap_in_a_transaction_fails_its_batches_and_never_takes_the_next_epoch() {
+    let mut lane = known_lane(true).await;
+    lane.transaction = Some(ProducerIdAndEpoch {
+        id: PRODUCER,
+        epoch: 0,
+    });
+    let first = push(&mut lane, 1).await;
+    assert_eq!(send(&mut lane), [(1, 0, 1)]);
+    lane.settle(1, refused(Reason::OutOfOrderSequence)).unwrap();
+    let second = push(&mut lane, 1).await;
+    assert_eq!(send(&mut lane), []);
+    assert!(first.await.is_err() && second.await.is_err());
+}
