@@ -9,10 +9,11 @@ mod security;
 mod sequences;
 mod stage;
 mod table;
+mod transactions;
 
 use std::collections::BTreeSet;
 
-use rpc::Reason;
+use rpc::{ExtendedReason, Reason};
 
 use stage::{Seen, Stage};
 use table::{Row, rows};
@@ -25,6 +26,7 @@ fn every_line_of_the_readmes_table_of_errors_is_what_happens() {
         provocations::PROVOCATIONS,
         security::PROVOCATIONS,
         queues::PROVOCATIONS,
+        transactions::PROVOCATIONS,
     ]
     .concat();
     let provoked: BTreeSet<_> = provocations.iter().map(|(what, _)| *what).collect();
@@ -67,8 +69,10 @@ fn differs(row: &Row, seen: &Seen) -> Option<String> {
             reason: seen_reason,
             ..
         } => {
-            let known =
-                Reason::of_name(reason).map(|reason| i32::from(reason.exit_class().exit_code()));
+            let known = Reason::of_name(reason)
+                .map(Reason::exit_class)
+                .or(ExtendedReason::of_name(reason).map(ExtendedReason::exit_class))
+                .map(|class| i32::from(class.exit_code()));
             code.as_ref() == Some(seen_code) && reason == seen_reason && known == Some(*exit)
         }
         Seen::Exit {

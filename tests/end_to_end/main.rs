@@ -28,4 +28,5 @@ mod retention;
 mod security;
 mod shared_client;
 mod system_calls;
+mod transactions;
 mod typed_values;

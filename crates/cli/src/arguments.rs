@@ -18,7 +18,7 @@ pub(crate) use parsers::{
 
 use crate::commands::{
     bench, broker, cluster, completions, consume, dev, exchange, group, log, produce, queue,
-    security, topic,
+    security, topic, transaction,
 };
 use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
@@ -64,6 +64,7 @@ pub(crate) enum CliCommand {
     Produce(produce::ProduceArgs),
     Consume(consume::ConsumeArgs),
     Group(group::GroupCommand),
+    Transaction(transaction::TransactionCommand),
     Queue(queue::QueueCliCommand),
     Exchange(exchange::ExchangeCommand),
     Cluster(cluster::ClusterCommand),

@@ -13,6 +13,7 @@ pub(crate) mod produce;
 pub(crate) mod queue;
 pub(crate) mod security;
 pub(crate) mod topic;
+pub(crate) mod transaction;
 
 use strandline_client::Operation;
 use tokio::runtime::Builder;
@@ -71,6 +72,7 @@ fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError
                 (consume::run(args, &session).await).map_err(|error| error.needing(Operation::Read))
             }
             CliCommand::Group(command) => group::run(command, &session).await,
+            CliCommand::Transaction(command) => transaction::run(command, &session).await,
             CliCommand::Queue(command) => queue::run(command, &session).await,
             CliCommand::Exchange(command) => exchange::run(command, &session).await,
             CliCommand::Cluster(command) => cluster::run(command, &session).await,

@@ -257,7 +257,7 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
     ("a batch with a forged control bit", |stage| {
         vec![stage.encoded(Batch::with_control_bit())]
     }),
-    ("a batch of a transaction", |stage| {
+    ("a transactional batch without its id", |stage| {
         vec![stage.encoded(Batch::of_a_transaction())]
     }),
     ("a record without a key on a compacted topic", |stage| {

@@ -92,6 +92,7 @@ fn health_json(found: &ClusterFindings) -> Value {
             "group": finding.group,
             "queue": finding.queue,
             "vhost": finding.vhost,
+            "transactional_id": finding.transactional_id,
             "broker": finding.broker.map(BrokerId::get),
         })
     });
