@@ -12,6 +12,7 @@ from brokers import Cluster, cluster
 from chromium import Chromium, chromium
 from tab import DESKTOP_WIDTH, PHONE_WIDTH, Tab
 from texts import FIXED, NUMBERS, hostile_texts
+from transactions import open_transaction
 from visitors import KeyboardVisitor, MouseVisitor, Visitor
 
 # The ways in which each journey is made.
@@ -29,7 +30,7 @@ atexit.register(RESOURCES.close)
 
 
 class FilledCluster:
-    """`texts` are each the name of a group, queue, exchange and user, and key, value and header of a record in `texts`."""
+    """`texts` each name a group, transaction, queue, exchange and user, and are key, value and header of a record in `texts`."""
 
     def __init__(self, brokers: Cluster) -> None:
         self.brokers, self.texts = brokers, [PLAIN_TEXT, *hostile_texts()]
@@ -83,6 +84,7 @@ class FilledCluster:
     def add_names(self, text: str) -> None:
         run = self.brokers.run
         run("group reset-offsets --topic texts --to-earliest --", text)
+        open_transaction(self.brokers, text, "texts")
         run("queue create --", text)
         self.brokers.add_dead_letter(text, text, f"--key={text}", f"--header=name={text}")
         run("exchange create --", text)

@@ -12,7 +12,7 @@ from shared import filled
 
 ROUTES = Path(__file__).parents[2] / "crates/web-console/src/routes.rs"
 # They change with time.
-DRIFTING = {"oldest_age_ms"}
+DRIFTING = {"oldest_age_ms", "open_ms"}
 
 
 def routed_kinds() -> set[str]:
@@ -47,6 +47,7 @@ def state(brokers: Cluster) -> dict[str, Any]:
     lists = [
         "queue list",
         "queue list --vhost shop",
+        "transaction list",
         "exchange list",
         "exchange bindings",
         "security user list",

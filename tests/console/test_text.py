@@ -14,12 +14,14 @@ ELEMENTS = """[...new Set([...document.querySelectorAll('*')]
     .map(e => [e.localName, ...e.getAttributeNames()].join(' ')))]"""
 # What the texts would make if they were markup.
 PLANTED = "document.querySelector('img, marquee, body script, [planted], [onerror], [onload]')?.outerHTML"
-LISTS = ["/groups?show=all", "/topics/texts/groups", "/topics/texts", "/queues", "/exchanges", "/users"]
+LISTS = ["/groups?show=all", "/topics/texts/groups", "/topics/texts", "/queues", "/exchanges", "/users", "/transactions"]
 # The pages that show a name, with its parameter.
 NAMED = {
     "/group": "name",
     "/group/reset": "name",
     "/group/delete": "name",
+    "/transaction": "name",
+    "/transaction/abort": "name",
     "/queue": "name",
     "/queue/send": "name",
     "/queue/purge": "name",

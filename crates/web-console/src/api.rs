@@ -14,6 +14,7 @@ use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::queue_client::QueueClient;
 use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
+use rpc::v1::transaction_client::TransactionClient;
 use tonic::body::Body;
 use tonic::service::Routes;
 use tower::Service;
@@ -55,6 +56,7 @@ clients! {
     queue: QueueClient,
     security: SecurityClient,
     topic: TopicClient,
+    transaction: TransactionClient,
 }
 
 impl Service<Request<Body>> for VisitorApi {

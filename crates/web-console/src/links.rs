@@ -63,6 +63,10 @@ pub(crate) fn skip_record(group: &str, topic: &str, partition: i32, offset: i64)
         .with("offset", offset.saturating_add(1))
 }
 
+pub(crate) fn transaction(id: &str) -> PageAddress {
+    page("transaction").with("name", id)
+}
+
 /// A broker's row in the list of brokers.
 pub(crate) fn broker(id: i32) -> String {
     format!("{}#broker-{id}", page("brokers"))

@@ -7,4 +7,5 @@ pub(crate) mod overview;
 pub(crate) mod queues;
 pub(crate) mod topic;
 pub(crate) mod topics;
+pub(crate) mod transactions;
 pub(crate) mod users;

@@ -3,7 +3,7 @@
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
-use crate::pages::{brokers, find, groups, overview, queues, topic, topics, users};
+use crate::pages::{brokers, find, groups, overview, queues, topic, topics, transactions, users};
 use crate::reply::{PageError, PageResult};
 use crate::visit::Visit;
 
@@ -27,6 +27,8 @@ pub(crate) const FIRST_SEGMENTS: &[&str] = &[
     "queues",
     "rebalance",
     "topics",
+    "transaction",
+    "transactions",
     "undrain",
     "user",
     "users",
@@ -60,6 +62,10 @@ pub(crate) fn show<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, Page
         ["group"] => groups::detail::show(visit).boxed(),
         ["group", "reset"] => groups::reset::show(visit).boxed(),
         ["group", "delete"] => groups::delete::show(visit).boxed(),
+
+        ["transactions"] => transactions::list::show(visit).boxed(),
+        ["transaction"] => transactions::detail::show(visit).boxed(),
+        ["transaction", "abort"] => transactions::abort::show(visit).boxed(),
 
         ["brokers"] => brokers::list::show(visit).boxed(),
         ["drain"] => brokers::drain::show(visit).boxed(),
@@ -97,6 +103,7 @@ pub(crate) fn act<'a>(visit: &'a Visit, path: &[&str]) -> BoxFuture<'a, PageResu
         ["write"] => topic::write::act(visit).boxed(),
         ["group", "reset"] => groups::reset::act(visit).boxed(),
         ["group", "delete"] => groups::delete::act(visit).boxed(),
+        ["transaction", "abort"] => transactions::abort::act(visit).boxed(),
         ["drain"] => brokers::drain::act(visit).boxed(),
         ["undrain"] => brokers::undrain::act(visit).boxed(),
         ["rebalance"] => brokers::rebalance::act(visit).boxed(),

@@ -68,6 +68,10 @@ pub(crate) fn on_group(operation: Operation, group: &str) -> v1::AccessQuery {
     query(operation, ResourceType::Group, Some(group))
 }
 
+pub(crate) fn on_transactional_id(operation: Operation, id: &str) -> v1::AccessQuery {
+    query(operation, ResourceType::TransactionalId, Some(id))
+}
+
 fn query(operation: Operation, kind: ResourceType, name: Option<&str>) -> v1::AccessQuery {
     v1::AccessQuery {
         operation: operation.into(),

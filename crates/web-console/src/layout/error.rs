@@ -23,6 +23,9 @@ pub(crate) fn error_page(error: &PageError, address: &PageAddress, is_post: bool
         "drain" | "undrain" | "rebalance" | "decommission" => {
             (ConsoleArea::Brokers, "/brokers", "All brokers")
         }
+        "transaction" | "transactions" => {
+            (ConsoleArea::Topics, "/transactions", "All transactions")
+        }
         "user" => (ConsoleArea::Users, "/users", "All users"),
         _ => (ConsoleArea::Other, "/", ""),
     };

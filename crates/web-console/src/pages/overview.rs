@@ -115,6 +115,9 @@ pub(super) fn is_complete(coverage: Option<&v1::SampleCoverage>) -> bool {
 
 fn link(found: &v1::HealthFinding) -> (String, &'static str) {
     let brokers = || links::page("brokers").to_string();
+    if let Some(id) = &found.transactional_id {
+        return (links::transaction(id).to_string(), "See the transaction");
+    }
     if let Some(queue) = &found.queue {
         let letters = links::in_vhost("dead-letters", found.vhost()).with("queue", queue);
         return match found.kind() {

@@ -38,6 +38,7 @@ pub(crate) async fn show(visit: &Visit, topic: &str) -> PageResult {
         th scope="col" { "Replicas" }
         th.later scope="col" { "In sync" }
         th.n.late scope="col" { "Log start" }
+        th.n.late scope="col" title="Readers of committed records wait here for an open transaction" { "Last stable" }
         th.n scope="col" { "End" }
         th.n.late scope="col" { "Size" }
         th.n.later scope="col" { "Last record" }
@@ -102,11 +103,22 @@ fn row(
             td.wrap { (broker_ids(&partition.replicas)) (notes(partition, samples)) }
             td.later { @if partition.in_sync.is_empty() { (none()) } @else { (broker_ids(&partition.in_sync)) } }
             td.n.late { (known(leader.map(|leader| count(leader.log_start)))) }
+            td.n.late { (known(leader.and_then(last_stable))) }
             td.n { (known(leader.map(|leader| count(leader.high_watermark)))) }
             td.n.late { (known(leader.map(|leader| size(leader.bytes)))) }
             td.n.later { (known(last_record)) }
         }
     }
+}
+
+/// Links to the open transactions if one holds the offset back.
+fn last_stable(leader: &v1::ReplicaSample) -> Option<Markup> {
+    let offset = leader.last_stable?;
+    Some(html! {
+        @if offset < leader.high_watermark {
+            a href=(links::page("transactions")) title="A transaction is open from here" { (count(offset)) }
+        } @else { (count(offset)) }
+    })
 }
 
 fn notes(partition: &v1::PartitionInfo, samples: &[v1::ReplicaSample]) -> Markup {

@@ -94,6 +94,7 @@ fn heading(visit: &Visit, broker: Option<i32>, may_create: bool) -> Markup {
             }
         },
         actions: html! {
+            a.button href=(links::page("transactions")) { "Transactions" }
             @if may_create { a.button.primary href=(links::page("create-topic")) { "Create a topic" } }
         },
         ..PageHeading::default()
