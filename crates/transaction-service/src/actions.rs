@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use boxed::boxed;
 use broker::{Broker, ChangeError, CommitError, CommitOffsets, GroupError};
 use groups::{CommitPendingOffsets, PENDING_COMMIT_TIME_MAX};
-use metadata::command::{Command, RaisedFormat};
 use metadata::format::TRANSACTIONS_SINCE;
 use model::{ProducerIdAndEpoch, TransactionNumber, TransactionalId};
 use tokio::time::timeout;
@@ -58,10 +57,8 @@ pub async fn enable(broker: &Broker, id: &TransactionalId) -> Result<(), ChangeE
     if is_enabled(broker) {
         return Ok(());
     }
-    let raised = broker
-        .change(Command::RaiseFormat(RaisedFormat(TRANSACTIONS_SINCE)))
-        .await;
-    raised.map(drop).inspect_err(|error| {
+    let raised = broker.require_format(TRANSACTIONS_SINCE).await;
+    raised.inspect_err(|error| {
         tracing::warn!(transactional_id = %id, %error, "transactions cannot be enabled yet");
     })
 }

@@ -39,13 +39,16 @@ pub(crate) async fn call<R: DeserializeOwned>(
     let to = broker
         .state(|state| Some(state.broker(to?)?.replica))
         .ok_or("no leader is known")?;
-    let queued = broker
-        .replication()
-        .call_service(to, encode(&call), CALL_TIMEOUT);
+    let queued =
+        broker
+            .replication()
+            .call_service(to, ServiceMessage::encode(FORMAT, &call), CALL_TIMEOUT);
     let reply = async { queued.await?.await }
         .await
         .map_err(|error| error.to_string())?;
-    decode(&reply).ok_or_else(|| format!("malformed response from replica {to}"))
+    reply
+        .decode(FORMAT)
+        .ok_or_else(|| format!("malformed response from replica {to}"))
 }
 
 pub(crate) struct TransactionPeerService {
@@ -64,7 +67,7 @@ impl TransactionPeerService {
 
 impl PeerService for TransactionPeerService {
     fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
-        let Some(call) = decode(&request) else {
+        let Some(call) = request.decode(FORMAT) else {
             return reply.refuse("this broker cannot read the call; upgrade it");
         };
         let Some(broker) = self.broker.upgrade() else {
@@ -74,10 +77,10 @@ impl PeerService for TransactionPeerService {
             let answering = async {
                 match call {
                     TransactionCall::Act(id, action) => {
-                        encode(&coordinate(&broker, &id, action).await)
+                        ServiceMessage::encode(FORMAT, &coordinate(&broker, &id, action).await)
                     }
                     TransactionCall::Mark(decision, to) => {
-                        encode(&write_here(&broker, decision, to).await)
+                        ServiceMessage::encode(FORMAT, &write_here(&broker, decision, to).await)
                     }
                 }
             };
@@ -86,17 +89,4 @@ impl PeerService for TransactionPeerService {
             }
         });
     }
-}
-
-fn encode(value: &impl Serialize) -> ServiceMessage {
-    // Encoding into memory cannot fail.
-    let head = postcard::to_extend(value, vec![FORMAT]).unwrap_or_default();
-    ServiceMessage {
-        head: head.into(),
-        bodies: Vec::new(),
-    }
-}
-
-fn decode<T: DeserializeOwned>(message: &ServiceMessage) -> Option<T> {
-    postcard::from_bytes(message.head.strip_prefix(&[FORMAT])?).ok()
 }
