@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use serde_json::json;
-use strandline_tests::harness::{Cluster, Ran, TIMEOUT, eventually, run};
+use strandline_tests::harness::{Cluster, Ran, TIMEOUT, eventually, get, run};
 
 use crate::released::LAST_RELEASE;
 
@@ -65,6 +65,13 @@ fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
     );
     assert_eq!((0..4).find(|id| has_on_disk(&cluster, *id, "hush-")), None);
     assert_eq!(strand(&cluster, CONSUME, "").ok().text().trim(), "kept");
+
+    eventually("the console shows how far it is compacted", || {
+        let page = get(&cluster.http(0), "/topics/t/partitions")?;
+        page.body
+            .contains("0 B to compact, from offset 3")
+            .then_some(())
+    });
 
     strand(&cluster, "topic create plain", "").ok();
     let refused = strand(&cluster, "topic compact plain", "").exits(4).stderr;

@@ -7,7 +7,9 @@ mod transport;
 use std::time::Duration;
 
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, TIMEOUT, fault_cycles, runs_shipped_binary, skip};
+use strandline_tests::harness::{
+    Cluster, TIMEOUT, eventually, fault_cycles, runs_shipped_binary, skip,
+};
 use strandline_tests::transactions::{COMPACTED_TOPIC, LoadSettings, TransactionLoad};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
@@ -92,6 +94,9 @@ fn inject(test: &str, faults: [Fault; 2]) {
         }
         cluster.await_all_ready();
     }
+    eventually("the cleaner has removed records", || {
+        (load.removed().superseded > 0).then_some(())
+    });
     let report = runtime.block_on(load.conclude(TIMEOUT));
     println!("{:?}", report.counts);
     assert!(report.violations.is_empty(), "{:#?}", report.violations);

@@ -98,8 +98,8 @@ pub use services::{LeaveHook, ServiceTask, StartingBroker, StateGroupFounding, S
 pub use settings::{BrokerIdentity, BrokerSettings, Formation};
 pub use start::{StateGroupId, registered_replica, registration};
 pub use stats::{
-    BrokerStats, PartitionStats, PartitionTotals, ReplicaFailure, ReplicaStats, TopicReplicas,
-    TrafficCounts,
+    BrokerStats, CleaningStats, PartitionStats, PartitionTotals, ReplicaFailure, ReplicaStats,
+    TopicReplicas, TrafficCounts,
 };
 pub use throttles::Throttle;
 pub use topics::{

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use crate::Broker;
 use crate::cluster::expected_in_sync;
 use crate::partitions::{LocalPartition, OpenTopic};
-pub use replicas::{ReplicaFailure, ReplicaStats, TopicReplicas};
+pub use replicas::{CleaningStats, ReplicaFailure, ReplicaStats, TopicReplicas};
 
 /// One partition's traffic counters. Relaxed, since they order no other memory access.
 #[derive(Debug, Default)]
@@ -113,6 +113,8 @@ pub struct PartitionStats {
     pub high_watermark: Offset,
     /// The offset below which no transaction is open.
     pub last_stable: Offset,
+    /// `None` unless it is or was compacted.
+    pub cleaning: Option<CleaningStats>,
     /// The end of the local log (exclusive).
     pub log_end: Offset,
     /// How many voters are in sync; `None` where this replica does not lead.
@@ -273,6 +275,7 @@ impl Broker {
             high_watermark: status.high_watermark,
             last_stable: local.group.ends().last_stable.min(status.high_watermark),
             log_end: status.log_end,
+            cleaning: local.cleaning_stats(),
             in_sync: leads.then_some(status.in_sync.len() as u64),
             follower_lags: lags.collect(),
             elections: status.elections,

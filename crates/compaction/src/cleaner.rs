@@ -54,10 +54,7 @@ pub(crate) async fn run(broker: &Broker, wake: &Arc<Notify>) {
     let mut pending: BTreeMap<_, PendingWork> = BTreeMap::new();
     loop {
         let mut replicas = broker.open_partitions();
-        replicas.retain(|it| {
-            let (group, log) = (&it.partition.group, it.partition.group.log());
-            log.settings().is_compacted || log.settled().is_some() || group.cleaning().is_some()
-        });
+        replicas.retain(|it| it.partition.group.is_cleaned());
         let interval = broker.settings().retention_interval;
         let interval = if replicas.is_empty() {
             interval

@@ -1,6 +1,7 @@
 //! The sizes and traffic of the local replicas, topic by topic. Reads only memory, and wakes no hibernating group.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::{Offset, PartitionIndex, Timestamp, TopicId, TopicName};
 
@@ -38,6 +39,36 @@ pub struct ReplicaStats {
     pub last_record: Option<Timestamp>,
     /// Why it has stopped or could not be opened.
     pub stopped: Option<String>,
+    /// `None` unless it is or was compacted.
+    pub cleaning: Option<CleaningStats>,
+}
+
+/// How far a replica is compacted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CleaningStats {
+    /// The first offset that is neither compacted nor deleted.
+    pub dirty_from: Offset,
+    /// The bytes from there on.
+    pub dirty_bytes: u64,
+    /// For how long the cleaner has had work left on one order.
+    pub behind_for: Duration,
+    /// What that work waits for, or why it failed.
+    pub problem: Option<String>,
+}
+
+impl LocalPartition {
+    pub(super) fn cleaning_stats(&self) -> Option<CleaningStats> {
+        let group = Some(&self.group).filter(|it| it.is_cleaned())?;
+        let report = group.cleaner_report();
+        Some(CleaningStats {
+            dirty_from: group.dirty_from(),
+            dirty_bytes: group.dirty_bytes(),
+            behind_for: report
+                .behind_since
+                .map_or(Duration::ZERO, |since| since.elapsed()),
+            problem: report.problem,
+        })
+    }
 }
 
 /// A local replica that has stopped or could not be opened.
@@ -137,6 +168,7 @@ fn stats(
         last_stable: Offset::ZERO,
         bytes: 0,
         last_record: None,
+        cleaning: None,
         stopped: failure(state).map(|error| error.explain(topic, partition)),
     };
     match state {
@@ -158,6 +190,7 @@ fn with_log(closed: ReplicaStats, local: &LocalPartition) -> ReplicaStats {
         high_watermark: status.high_watermark,
         last_stable: local.group.ends().last_stable.min(status.high_watermark),
         bytes: local.bytes(),
+        cleaning: local.cleaning_stats(),
         last_record: readable.filter_map(|segment| segment.max_timestamp).max(),
         ..closed
     }

@@ -172,6 +172,10 @@ fn sample_page(
             bytes += hanging.encoded_len() + FRAMING_BYTES;
             shown.hanging.push(hanging.clone());
         }
+        for replica in sample.uncleaned.iter().filter(|one| is_visible(&one.topic)) {
+            bytes += replica.encoded_len() + FRAMING_BYTES;
+            shown.uncleaned.push(replica.clone());
+        }
         for stopped in sample.stopped.iter().filter(|one| is_visible(&one.topic)) {
             bytes += stopped.encoded_len() + FRAMING_BYTES;
             if bytes > bytes_max {

@@ -4,6 +4,7 @@
 
 mod affected;
 mod brokers;
+mod cleaner;
 mod groups;
 mod observed;
 mod partitions;
@@ -27,6 +28,7 @@ use super::cache::SampleCache;
 use super::cluster::joint_coverage;
 use super::groups::{may_describe_group, name_of};
 use super::{MonitorService, PEER_TIMEOUT};
+pub(super) use cleaner::uncleaned;
 use observed::{HealthCondition, HealthEvidence, HealthObservation};
 use queue_service::QueueRights;
 use starts::ConditionStarts;
@@ -65,6 +67,7 @@ impl MonitorService {
             starts,
             transient_max: self.interval,
             stopped: Vec::new(),
+            uncleaned: Vec::new(),
             disks: Vec::new(),
             queues: Vec::new(),
             transactions: self.old_transactions(caller),
@@ -102,6 +105,9 @@ impl MonitorService {
             evidence
                 .stopped
                 .extend(sample.stopped.iter().map(|replica| (broker, replica)));
+            evidence
+                .uncleaned
+                .extend(sample.uncleaned.iter().map(|replica| (broker, replica)));
             evidence
                 .disks
                 .extend(sample.disk.as_ref().map(|disk| (broker, disk)));
@@ -221,6 +227,7 @@ fn assess(evidence: &HealthEvidence<'_>) -> (Vec<v1::HealthFinding>, i64) {
         of_cluster(brokers::unreachable(evidence)),
         transactions::hanging(evidence),
         transactions::open_for_long(evidence),
+        cleaner::behind(evidence),
         groups::stuck(evidence),
         groups::falling_back(evidence),
         groups::abandoned(evidence),

@@ -63,6 +63,13 @@ impl LogGroup {
         self.group.shared.applied.read().machine.cleaning()
     }
 
+    /// Whether the partition is or was compacted.
+    pub fn is_cleaned(&self) -> bool {
+        self.log().settings().is_compacted
+            || self.log().settled().is_some()
+            || self.cleaning().is_some()
+    }
+
     /// Returns the order's number once it and all before it are on a quorum's disks. Every member must read such entries.
     #[boxed]
     pub async fn order_cleaning(&self, order: CleaningOrder) -> Result<u64, ProposeError> {

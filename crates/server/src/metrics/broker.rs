@@ -130,7 +130,7 @@ const FETCHED_RECORDS: SummedMetric = (
     |sums| sums.fetched_records,
 );
 
-const OF_PARTITION: [PartitionMetric; 14] = [
+const OF_PARTITION: [PartitionMetric; 16] = [
     (
         "strandline_partition_log_start_offset",
         "gauge",
@@ -148,6 +148,18 @@ const OF_PARTITION: [PartitionMetric; 14] = [
         "gauge",
         "The offset below which no transaction is open.",
         |stats| Some(stats.last_stable.get()),
+    ),
+    (
+        "strandline_partition_dirty_bytes",
+        "gauge",
+        "Bytes of a compacted partition that are not compacted yet.",
+        |stats| Some(stats.cleaning.as_ref()?.dirty_bytes),
+    ),
+    (
+        "strandline_partition_cleaner_behind_seconds",
+        "gauge",
+        "For how long the cleaner has had work left on one order.",
+        |stats| Some(stats.cleaning.as_ref()?.behind_for.as_secs()),
     ),
     (
         "strandline_partition_log_end_offset",

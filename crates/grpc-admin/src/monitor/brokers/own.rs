@@ -15,6 +15,7 @@ use super::disk::{DiskHistory, disk_space};
 use super::queues::QueueHistory;
 use super::traffic::TrafficHistory;
 use crate::monitor::MonitorService;
+use crate::monitor::findings::uncleaned;
 
 /// A file system that takes longer to report its size counts as unknown.
 const DISK_TIMEOUT: Duration = Duration::from_millis(500);
@@ -89,6 +90,7 @@ impl MonitorService {
             disk: disk.map(|disk| history.disk.complete(now_ms, disk)),
             rates: history.traffic.rates(Instant::now()),
             stopped: history.stopped(failures, now_ms),
+            uncleaned: uncleaned(&local, now_ms),
             queues: Some(history.queues.observe(&queues, now_ms)),
             ..v1::GetBrokerSampleResponse::default()
         };
@@ -183,6 +185,11 @@ fn replica_sample(broker: i32, replica: &ReplicaStats) -> v1::ReplicaSample {
         high_watermark: wire_offset(replica.high_watermark),
         last_stable: Some(wire_offset(replica.last_stable)),
         bytes: count(replica.bytes),
+        dirty_from: replica
+            .cleaning
+            .as_ref()
+            .map(|it| wire_offset(it.dirty_from)),
+        dirty_bytes: replica.cleaning.as_ref().map(|it| count(it.dirty_bytes)),
         last_record_ms: last_record_ms(replica),
         stopped: replica.stopped.clone().unwrap_or_default(),
     }

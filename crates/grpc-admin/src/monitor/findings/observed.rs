@@ -85,6 +85,8 @@ pub(super) struct HealthEvidence<'a> {
     /// The transactions that have been open for too long, as far as the caller may see them.
     pub(super) transactions: Vec<v1::DescribeTransactionResponse>,
     pub(super) hanging: Vec<&'a v1::HangingTransactionSample>,
+    /// The replicas whose cleaner is behind, with their brokers.
+    pub(super) uncleaned: Vec<(i32, &'a v1::StoppedReplica)>,
     /// Whether the caller may learn about brokers, disks and moves.
     pub(super) sees_cluster: bool,
 }
@@ -102,6 +104,8 @@ impl HealthEvidence<'_> {
         self.observed
             .blocked_moves
             .retain(|one| is_topic_visible(&one.topic));
+        self.uncleaned
+            .retain(|(_, one)| is_topic_visible(&one.topic));
         self.hanging.retain(|one| is_topic_visible(&one.topic));
         self.stopped.retain(|(_, one)| is_topic_visible(&one.topic));
         self.queues

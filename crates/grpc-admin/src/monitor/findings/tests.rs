@@ -57,6 +57,7 @@ fn after<'a>(seconds: i64, mut observed: HealthObservation) -> HealthEvidence<'a
         groups: Vec::new(),
         transactions: Vec::new(),
         hanging: Vec::new(),
+        uncleaned: Vec::new(),
         sees_cluster: true,
     }
 }
@@ -340,4 +341,45 @@ fn a_queue_is_a_finding_once_its_messages_or_dead_letters_wait() {
     );
     evidence.hide(|resource| resource == "/queues/mail", |_| true);
     assert_eq!(headlines(&evidence), [all[0]]);
+}
+
+#[test]
+fn a_cleaner_is_behind_after_ten_minutes_for_callers_that_see_the_topic() {
+    let zero = model::Offset::ZERO;
+    let replica = |(partition, seconds)| broker::ReplicaStats {
+        partition: PartitionIndex::new(partition),
+        serves: false,
+        log_start: zero,
+        high_watermark: zero,
+        last_stable: zero,
+        bytes: 0,
+        last_record: None,
+        stopped: None,
+        cleaning: Some(broker::CleaningStats {
+            dirty_from: zero,
+            dirty_bytes: 0,
+            behind_for: std::time::Duration::from_secs(seconds),
+            problem: Some("no space".to_owned()),
+        }),
+    };
+    let topic = broker::TopicReplicas {
+        id: model::TopicId::from_bytes([1; 16]),
+        name: TopicName::new("users").unwrap(),
+        is_internal: false,
+        replicas: [(0, 599), (1, 600)].map(replica).into(),
+    };
+    let sampled = super::uncleaned(&[topic], HOUR_MS);
+    let mut evidence = after(3_600, HealthObservation::default());
+    evidence.uncleaned.extend(sampled.iter().map(|it| (2, it)));
+    assert_eq!(
+        headlines(&evidence),
+        ["The cleaner of broker 2 is behind in partition 1 of `users`."]
+    );
+    assert!(
+        assess(&evidence).0[0]
+            .detail
+            .ends_with("reports: no space.")
+    );
+    evidence.hide(|_| false, |_| true);
+    assert!(headlines(&evidence).is_empty());
 }

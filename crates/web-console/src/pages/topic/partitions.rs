@@ -105,7 +105,12 @@ fn row(
             td.n.late { (known(leader.map(|leader| count(leader.log_start)))) }
             td.n.late { (known(leader.and_then(last_stable))) }
             td.n { (known(leader.map(|leader| count(leader.high_watermark)))) }
-            td.n.late { (known(leader.map(|leader| size(leader.bytes)))) }
+            td.n.late {
+                (known(leader.map(|leader| size(leader.bytes))))
+                @if let Some((from, bytes)) = leader.and_then(|it| it.dirty_from.zip(it.dirty_bytes)) {
+                    span.note { (size(bytes)) " to compact, from offset " (count(from)) }
+                }
+            }
             td.n.later { (known(last_record)) }
         }
     }
