@@ -129,7 +129,7 @@ async fn read(group: LogGroup, from: u64, bytes: usize, confirmed: bool) -> Poll
             return Polled::BelowLogStart(log_start.get());
         }
         Err(ReadFromError::AboveEnd { .. }) => return Polled::Nothing,
-        Err(ReadFromError::Stored(error)) => return Polled::Unreadable(error.to_string()),
+        Err(error) => return Polled::Unreadable(error.to_string()),
     };
     let records = match records_in(fetched.batches, from.max(before.log_start.get())) {
         Ok(records) => records,

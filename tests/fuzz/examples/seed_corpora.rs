@@ -17,12 +17,13 @@ use prost::Message;
 use rpc::v1;
 use rpc::v1::produce_batch::Payload;
 
-const KINDS: [ControlKind; 5] = [
+const KINDS: [ControlKind; 6] = [
     ControlKind::Blank,
     ControlKind::Membership,
     ControlKind::LogStart,
     ControlKind::Answer,
     ControlKind::Command,
+    ControlKind::Clean,
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -8,12 +8,13 @@ use replication::fuzzing;
 
 use crate::replication_decode::Cluster;
 
-const KINDS: [ControlKind; 5] = [
+const KINDS: [ControlKind; 6] = [
     ControlKind::Blank,
     ControlKind::Membership,
     ControlKind::LogStart,
     ControlKind::Answer,
     ControlKind::Command,
+    ControlKind::Clean,
 ];
 
 /// One input.

@@ -148,6 +148,7 @@ fn every_kind_of_internal_entry_keeps_its_number() {
         (ControlKind::LogStart, 3),
         (ControlKind::Answer, 4),
         (ControlKind::Command, 5),
+        (ControlKind::Clean, 6),
     ];
     for (kind, number) in kinds {
         let batch = control::encode(kind, b"", Timestamp::default());
