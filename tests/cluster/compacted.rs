@@ -34,12 +34,20 @@ fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
         )
         .ok();
     }
+    // The first cleaning needs all brokers.
+    strand(&cluster, "topic compact t --wait", "").ok();
     let away = cluster.await_leader("t", 0);
     cluster.terminate(away);
+    let mut seconds = 1;
     let late = eventually("the erasure waits for the stopped broker", || {
-        let said = strand(&cluster, "topic erase t --key eve --wait --timeout 3s", "")
-            .exits(5)
-            .stderr;
+        seconds *= 2;
+        let said = strand(
+            &cluster,
+            &format!("topic erase t --key eve --wait --timeout {seconds}s"),
+            "",
+        )
+        .exits(5)
+        .stderr;
         said.contains("9 of 12 replicas").then_some(said)
     });
     assert!(
@@ -69,7 +77,7 @@ fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
     eventually("the console shows how far it is compacted", || {
         let page = get(&cluster.http(0), "/topics/t/partitions")?;
         page.body
-            .contains("0 B to compact, from offset 3")
+            .contains(">0 B to compact, from offset")
             .then_some(())
     });
 

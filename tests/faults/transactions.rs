@@ -94,8 +94,8 @@ fn inject(test: &str, faults: [Fault; 2]) {
         }
         cluster.await_all_ready();
     }
-    eventually("the cleaner has removed records", || {
-        (load.removed().superseded > 0).then_some(())
+    eventually("the cleaner has removed a tombstone", || {
+        (load.removed().tombstones > 0).then_some(())
     });
     let report = runtime.block_on(load.conclude(TIMEOUT));
     println!("{:?}", report.counts);

@@ -202,6 +202,7 @@ found_in_transactions! {
     offsets_of_an_aborted_transaction_are_found: CommitAbortedOffsets in 1 by 5,
     a_last_value_lost_to_an_aborted_record_is_found: SupersedeByAborted in 1 by 6,
     a_tombstone_that_goes_too_early_is_found: DropTombstonesEarly in 1 by 7,
+    a_key_revived_by_a_replica_that_was_away_is_found: CopyOnlyNewOffsets in 1 by 7,
     a_hanging_transaction_is_found: OpenAfterMarker in 3 by 8,
 }
 

@@ -45,8 +45,15 @@ impl WaitArgs {
         &self,
         asking: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CliError> {
+        self.limited(answered(asking)).await
+    }
+
+    /// Awaits a response, limited by `--timeout`.
+    pub(crate) async fn limited<T>(
+        &self,
+        asking: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<T, CliError> {
         let began = Instant::now();
-        let asking = answered(asking);
         let answer = match self.timeout {
             None => asking.await,
             Some(timeout) => timeout_at(began + timeout, asking).await.map_err(|_| {

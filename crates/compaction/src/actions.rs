@@ -20,8 +20,8 @@ use tokio::time::{Instant, sleep};
 use crate::calls::{CALL_TIMEOUT, CompactionCall, FORMAT, KeySearch};
 use crate::orders::ORDERS_AT_ONCE;
 
-/// How long a partition may be without a leader that answers.
-const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
+/// How long a partition may be without a leader that answers. It is below the usual deadline of a call.
+const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 const LEADER_RETRY: Duration = Duration::from_millis(100);
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(2);
 const SEARCHES_AT_ONCE: usize = 4;
@@ -193,8 +193,9 @@ async fn order(
     partition: PartitionIndex,
     key: Option<&[u8]>,
 ) -> Result<OrderedCleaning, CompactionError> {
-    let (mut next, mut had_key) = (Some(Offset::ZERO), false);
-    while let Some((key, from)) = key.zip(next) {
+    // Up to the first high watermark: producers may be faster than the search.
+    let (mut from, mut end, mut had_key) = (Offset::ZERO, None, false);
+    while let Some(key) = key.filter(|_| end.is_none_or(|end| from < end)) {
         let search = CompactionCall::Search(topic.id(), partition, key.to_vec(), from);
         let found: KeySearch = call_leader(broker, topic, partition, search).await?;
         if let Some(end) = found.undecodable {
@@ -204,7 +205,8 @@ async fn order(
                 end,
             ));
         }
-        (next, had_key) = (found.next, had_key || found.is_found);
+        end.get_or_insert(found.high_watermark);
+        (from, had_key) = (found.next, had_key || found.is_found);
     }
     let tombstone = key.filter(|_| had_key).map(<[u8]>::to_vec);
     let is_all = topic.config().compaction_lag_min.is_zero();

@@ -15,7 +15,7 @@ use replication::{
 };
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
 use crate::ReplicaProgress;
@@ -44,8 +44,8 @@ pub(crate) enum CompactionCall {
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct KeySearch {
     pub(crate) is_found: bool,
-    /// `None` at the high watermark.
-    pub(crate) next: Option<Offset>,
+    pub(crate) next: Offset,
+    pub(crate) high_watermark: Offset,
     /// The end of a batch whose keys cannot be read.
     pub(crate) undecodable: Option<Offset>,
 }
@@ -53,6 +53,8 @@ pub(crate) struct KeySearch {
 pub(crate) struct CompactionPeerService {
     broker: Weak<Broker>,
     cleaner: Arc<Notify>,
+    /// Bounds the memory of decompressed batches.
+    searches: Arc<Semaphore>,
     runtime: Handle,
 }
 
@@ -61,6 +63,7 @@ impl CompactionPeerService {
         Self {
             broker: Arc::downgrade(broker),
             cleaner: cleaner.clone(),
+            searches: Arc::new(Semaphore::new(2)),
             runtime: Handle::current(),
         }
     }
@@ -71,18 +74,26 @@ impl PeerService for CompactionPeerService {
         let (Some(call), Some(broker)) = (request.decode(FORMAT), self.broker.upgrade()) else {
             return reply.refuse("this broker cannot read the call, or is shutting down");
         };
-        let cleaner = self.cleaner.clone();
+        let (cleaner, searches) = (self.cleaner.clone(), self.searches.clone());
         spawn_on(&self.runtime, async move {
-            if let Ok(answer) = timeout(CALL_TIMEOUT, answer(&broker, call, &cleaner)).await {
+            if let Ok(answer) =
+                timeout(CALL_TIMEOUT, answer(&broker, call, &cleaner, &searches)).await
+            {
                 reply.send(answer);
             }
         });
     }
 }
 
-async fn answer(broker: &Broker, call: CompactionCall, cleaner: &Notify) -> ServiceMessage {
+async fn answer(
+    broker: &Broker,
+    call: CompactionCall,
+    cleaner: &Notify,
+    searches: &Semaphore,
+) -> ServiceMessage {
     let answer = match call {
         CompactionCall::Search(topic, partition, key, from) => {
+            let _turn = searches.acquire().await;
             return ServiceMessage::encode(
                 FORMAT,
                 &search(broker, (topic, partition), key, from).await,
@@ -181,7 +192,7 @@ async fn search(
     from: Offset,
 ) -> Result<KeySearch, String> {
     let (local, _) = led(broker, partition).await?;
-    let _turn = broker.decompression_permits().acquire().await;
+
     let group = local.group.clone();
     let found = in_background(move || search_from(&group, &key, from)).await;
     let explain = |error| {
@@ -197,19 +208,20 @@ fn search_from(group: &LogGroup, key: &[u8], from: Offset) -> Result<KeySearch, 
     let ends = group.ends();
     let from = from.max(ends.log_start);
     let read = group.read_records(Isolation::ReadUncommitted, from, SEARCH_BYTES)?;
-    let next = Some(read.next_offset).filter(|next| *next < ends.high_watermark);
+
     let (mut search, mut plain_bytes) = (
         KeySearch {
-            next,
+            next: read.next_offset,
+            high_watermark: ends.high_watermark,
             ..KeySearch::default()
         },
         0,
     );
     for batch in read.batches.into_iter().flat_map(Batch::split_all) {
-        let end = Some(batch.header().end_offset());
+        let end = batch.header().end_offset();
         let Some(keyed) = KeyedBatch::of(&batch) else {
             return Ok(KeySearch {
-                undecodable: end,
+                undecodable: Some(end),
                 ..search
             });
         };

@@ -21,8 +21,9 @@ use crate::pass::{CleaningPass, has_expired};
 
 /// How often replicas are checked for orders, while any is compacted.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// A failed pass is repeated after this many times its duration, and at least after `CHECK_INTERVAL`.
+/// A failed pass is repeated after this many times its duration, from `CHECK_INTERVAL` up to a limit.
 const RETRY_FACTOR: u32 = 4;
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
 /// How long a pass waits for the space of the segments that it has settled.
 const SPACE_WAIT: Duration = Duration::from_millis(200);
 const SPACE_WAITS_MAX: u32 = 10;
@@ -53,14 +54,7 @@ pub(crate) async fn run(broker: &Broker, wake: &Arc<Notify>) {
     };
     let mut pending: BTreeMap<_, PendingWork> = BTreeMap::new();
     loop {
-        let mut replicas = broker.open_partitions();
-        replicas.retain(|it| it.partition.group.is_cleaned());
-        let interval = broker.settings().retention_interval;
-        let interval = if replicas.is_empty() {
-            interval
-        } else {
-            interval.min(CHECK_INTERVAL)
-        };
+        let (mut replicas, interval) = cleaned_replicas(broker);
         let known: BTreeSet<_> = replicas.iter().map(key_of).collect();
         pending.retain(|key, _| known.contains(key));
         replicas.retain(|it| note_if_behind(&it.partition.group));
@@ -86,6 +80,19 @@ pub(crate) async fn run(broker: &Broker, wake: &Arc<Notify>) {
     }
 }
 
+/// The replicas that are or were compacted, and when to look again.
+pub(crate) fn cleaned_replicas(broker: &Broker) -> (Vec<Located>, Duration) {
+    let (mut replicas, interval) = (
+        broker.open_partitions(),
+        broker.settings().retention_interval,
+    );
+    replicas.retain(|it| it.partition.group.is_cleaned());
+    match replicas.is_empty() {
+        true => (replicas, interval),
+        false => (replicas, interval.min(CHECK_INTERVAL)),
+    }
+}
+
 pub(crate) fn key_of(replica: &Located) -> (TopicId, PartitionIndex) {
     (replica.topic_id(), replica.partition.partition)
 }
@@ -107,10 +114,7 @@ fn note_if_behind(group: &LogGroup) -> bool {
 
 /// Whether a leader refuses reads until it has cleaned.
 pub(crate) fn blocks_readers(group: &LogGroup) -> bool {
-    group
-        .cleaning()
-        .is_some_and(|it| group.dirty_from() < it.order.barrier)
-        && group.serves()
+    group.awaits_cleaning(group.ends().log_start) && group.serves()
 }
 
 fn needs_pass(group: &LogGroup, order: CleaningOrder) -> bool {
@@ -149,7 +153,8 @@ impl Cleaner<'_> {
             Err(_) if local.group.stopped().is_some() => {}
             Err(error) => {
                 self.meters.failures.increment(1);
-                let retry_at = Instant::now() + CHECK_INTERVAL.max(began.elapsed() * RETRY_FACTOR);
+                let retry_at = Instant::now()
+                    + (began.elapsed() * RETRY_FACTOR).clamp(CHECK_INTERVAL, RETRY_DELAY_MAX);
                 if work.retry_at.replace(retry_at).is_none() {
                     tracing::warn!(topic = %local.topic, partition = %local.partition, %error, "compaction failed, retrying");
                 }
@@ -218,9 +223,10 @@ impl Cleaner<'_> {
         let Some((config, writer)) = config.zip(log.settled_or_empty().writer()) else {
             return Ok(false);
         };
+        let headroom = broker.replication().measure_headroom();
         let sizes = (
             log.stored_bytes(),
-            broker.replication().headroom().of(SpacePriority::Moving),
+            headroom.map_or(0, |it| it.of(SpacePriority::Moving)),
         );
         let layout = SettledLayout::new(
             &config,

@@ -14,6 +14,8 @@ const FILES_USUAL: u64 = 256;
 pub(crate) struct SettledLayout {
     /// A file is full at this size.
     pub(crate) file_bytes: u64,
+    /// A larger segment is settled whole or not at all: a part of it would take space and free none.
+    pub(crate) headroom: u64,
     retention: Option<Duration>,
     producer_expiry: Duration,
     pub(crate) now: Timestamp,
@@ -32,6 +34,7 @@ impl SettledLayout {
             file_bytes: wanted
                 .min(headroom / 16)
                 .clamp(FILE_BYTES_MIN, FILE_BYTES_MAX),
+            headroom,
             retention: config.retention.filter(|_| config.cleanup.delete),
             producer_expiry,
             now,

@@ -10,6 +10,7 @@ mod actions;
 mod background;
 mod calls;
 mod cleaner;
+mod handover;
 mod key_map;
 mod layout;
 mod meters;
@@ -36,6 +37,7 @@ pub fn register(starting: &mut StartingBroker) {
             () = broker.wait_for_shutdown() => {}
             () = orders::run(&broker, &wake) => {}
             () = cleaner::run(&broker, &wake) => {}
+            () = handover::run(&broker) => {}
         }
     }));
 }

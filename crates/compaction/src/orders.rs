@@ -1,19 +1,18 @@
 //! Proposes the orders that are due in the partitions that this broker leads.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{Broker, LocalPartition};
+use broker::{Broker, Located};
 use futures_util::{StreamExt, stream};
+use metadata::TopicConfig;
 use metadata::format::COMPACTION_SINCE;
 use model::SpacePriority;
-use replication::process::random_u64;
 use replication::{CleaningOrder, LogGroup};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::cleaner::{blocks_readers, key_of};
+use crate::cleaner::key_of;
 use crate::policy::{CleaningCause, CleaningFacts};
 
 /// How long a cleaning waits for a member that lags, which would otherwise have to copy all settled records.
@@ -22,8 +21,6 @@ const MEMBER_WAIT_MAX: Duration = Duration::from_secs(60 * 60);
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// Each order wakes its partition on all replicas.
 pub(crate) const ORDERS_AT_ONCE: usize = 32;
-/// How long a leader may be behind with a cleaning that its readers wait for.
-const READER_WAIT_MAX: Duration = Duration::from_secs(3);
 /// On a full disk a proposal may wait for ever.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -34,19 +31,9 @@ pub(crate) async fn run(broker: &Broker, cleaner: &Notify) {
         sleep(broker.settings().retention_interval).await;
         let headroom = broker.replication().headroom().of(SpacePriority::Producing);
         let (mut waited, mut due) = (std::mem::take(&mut waiting), BTreeMap::new());
-        let mut stuck = Vec::new();
         for replica in broker.open_partitions() {
             let (group, key) = (&replica.partition.group, key_of(&replica));
-            if is_stuck(group) {
-                stuck.push(replica.partition.clone());
-            }
-            let config = broker.state(|state| {
-                let config = state
-                    .topic(key.0)
-                    .filter(|_| !state.is_internal(key.0))?
-                    .config();
-                config.cleanup.compact.then(|| config.clone())
-            });
+            let config = compacted_config(broker, &replica);
             // Before registration the configs may be stale.
             let Some(config) = config.filter(|_| group.serves() && broker.is_registered()) else {
                 continue;
@@ -65,11 +52,8 @@ pub(crate) async fn run(broker: &Broker, cleaner: &Notify) {
             if facts.needs_roll(&config) {
                 broker.roll(&replica.partition).await;
             }
-            due.extend(order.map(|order| (key, (replica.partition, order))));
+            due.extend(order.map(|order| (key, (replica, config, order))));
         }
-        stream::iter(stuck)
-            .for_each_concurrent(ORDERS_AT_ONCE, |it| hand_over(broker, it))
-            .await;
         if due.is_empty() {
             continue;
         }
@@ -78,31 +62,9 @@ pub(crate) async fn run(broker: &Broker, cleaner: &Notify) {
             continue;
         }
         stream::iter(due.into_values())
-            .for_each_concurrent(ORDERS_AT_ONCE, propose)
+            .for_each_concurrent(ORDERS_AT_ONCE, |it| propose(broker, it))
             .await;
         cleaner.notify_one();
-    }
-}
-
-fn is_stuck(group: &LogGroup) -> bool {
-    blocks_readers(group)
-        && group
-            .cleaner_report()
-            .behind_since
-            .is_none_or(|since| since.elapsed() >= READER_WAIT_MAX)
-}
-
-/// The replica that set the barrier can serve.
-async fn hand_over(broker: &Broker, local: Arc<LocalPartition>) {
-    let mut heirs = local.group.followers();
-    heirs.retain(|it| it.is_voter && it.is_in_sync);
-    // By chance, so that two replicas that are behind do not keep choosing each other.
-    if let Some(heir) = heirs.get(random_u64() as usize % heirs.len().max(1)) {
-        let to = broker.broker_of(heir.replica);
-        let outcome = broker
-            .transfer_leadership(&local.topic, local.partition, to)
-            .await;
-        tracing::warn!(topic = %local.topic, partition = %local.partition, ?outcome, "readers wait for compaction, transferring leadership");
     }
 }
 
@@ -116,8 +78,57 @@ fn waits_for_member(group: &LogGroup, cause: CleaningCause) -> bool {
     }
 }
 
-async fn propose((local, order): (Arc<LocalPartition>, CleaningOrder)) {
+fn compacted_config(broker: &Broker, replica: &Located) -> Option<TopicConfig> {
+    broker.state(|state| {
+        let topic = state
+            .topic(replica.topic_id())
+            .filter(|it| !state.is_internal(it.id()))?;
+        topic
+            .config()
+            .cleanup
+            .compact
+            .then(|| topic.config().clone())
+    })
+}
+
+/// The decision may have waited behind other orders.
+async fn propose(
+    broker: &Broker,
+    (replica, config, mut order): (Located, TopicConfig, CleaningOrder),
+) {
+    if compacted_config(broker, &replica) != Some(config) {
+        return;
+    }
+    order.barrier_time = broker.clock().now();
+    let local = replica.partition;
     let outcome = timeout(ORDER_TIMEOUT, local.group.order_cleaning(order)).await;
     // After a failure the next round decides again, here or at another leader.
     tracing::debug!(topic = %local.topic, partition = %local.partition, ?order, ?outcome, "cleaning ordered");
+}
+
+#[cfg(test)]
+mod tests {
+    use broker_fixture::{name, partition, start};
+    use segment_log::disk::SimulatedDisk;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_decision_is_dropped_if_the_configs_have_changed_since() {
+        let node = start(SimulatedDisk::new(1).mount()).await;
+        node.create("t", 1, &[("cleanup.policy", "compact")]).await;
+        let replica = node.broker.locate(&name("t"), partition(0)).await.unwrap();
+        replica.partition.group.serving().await;
+        let config = compacted_config(&node.broker, &replica).unwrap();
+        for (policy, is_ordered) in [("delete", false), ("compact", true)] {
+            node.set("t", "cleanup.policy", policy).await;
+            propose(
+                &node.broker,
+                (replica.clone(), config.clone(), CleaningOrder::default()),
+            )
+            .await;
+            assert_eq!(replica.partition.group.cleaning().is_some(), is_ordered);
+        }
+        node.stop().await;
+    }
 }

@@ -12,7 +12,8 @@ use model::batch::{Batch, KeyedBatch, KeyedRecord};
 use model::{Isolation, Offset, Timestamp};
 use replication::planted::{self, Bug};
 use replication::{
-    CleaningOrder, LogGroup, SettleError, SettledEnd, SettledEntry, SettledFiles, SettledWriter,
+    CleaningOrder, LogGroup, ReadFromError, SettleError, SettledEnd, SettledEntry, SettledFiles,
+    SettledWriter,
 };
 
 use crate::key_map::KeyMap;
@@ -47,6 +48,8 @@ struct PassInput {
     file: Option<SettledEntry>,
     /// The file stays as it is below this offset. `None` once it is known to be rewritten.
     unchanged_below: Option<Offset>,
+    /// Where its offsets begin, if they must all go into one file.
+    whole_from: Option<Offset>,
 }
 
 /// Whether a file has records that go whatever follows them.
@@ -80,6 +83,7 @@ impl CleaningPass {
             offsets: file.first_offset.max(ends.log_start)..file.end.offset,
             last_append: file.last_append,
             file: Some(file),
+            whole_from: Some(file.first_offset),
             unchanged_below: (!has_expired(&file, ends.log_start, order.horizon))
                 .then_some(file.first_offset),
         });
@@ -90,6 +94,7 @@ impl CleaningPass {
                 offsets: segment.base_offset..segment.end_offset,
                 last_append: segment.last_append.unwrap_or(layout.now),
                 file: None,
+                whole_from: (segment.bytes > layout.headroom).then_some(segment.base_offset),
                 unchanged_below: None,
             });
         let mut pass = Self {
@@ -112,6 +117,32 @@ impl CleaningPass {
 
     /// Returns whether the pass is complete. A step can be repeated after [`SettleError::NoSpace`].
     pub(crate) fn step(&mut self) -> Result<bool, SettleError> {
+        match self.advance() {
+            Err(SettleError::Read(ReadFromError::BelowLogStart { .. })) => {
+                self.skip_deleted().map(|()| false)
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Retention has overtaken the pass. Beginning again, with a new map, might never get further.
+    fn skip_deleted(&mut self) -> Result<(), SettleError> {
+        let start = self.group.ends().log_start;
+        if start <= self.log_start || self.output.is_some_and(|(end, _)| end.offset > start) {
+            return Err(self.failure("its segments were deleted meanwhile".to_owned()));
+        }
+        self.group.log().sync()?;
+        self.writer.trim(start)?;
+        (self.log_start, self.output) = (start, None);
+        self.unmapped.start = self.unmapped.start.max(start);
+        for input in &mut self.inputs {
+            input.offsets.start = input.offsets.start.max(start);
+        }
+        self.end_at(self.unmapped.end);
+        Ok(())
+    }
+
+    fn advance(&mut self) -> Result<bool, SettleError> {
         self.writer.flush()?;
         match (self.inputs.front().cloned(), self.output) {
             _ if !self.unmapped.is_empty() => self.map_next()?,
@@ -137,9 +168,8 @@ impl CleaningPass {
     }
 
     /// Deletes the unfinished file. After a failure, the next pass does.
-    pub(crate) fn abandon(self) {
-        drop(self.writer);
-        if let Some(Err(error)) = self.files.writer().map(|mut it| it.trim(self.log_start)) {
+    pub(crate) fn abandon(mut self) {
+        if let Err(error) = self.writer.trim(self.log_start) {
             tracing::debug!(%error, "an unfinished settled file is not deleted yet");
         }
     }
@@ -164,11 +194,11 @@ impl CleaningPass {
         });
     }
 
-    /// Whether `next` goes into a file of this size and age. An old file is never split.
+    /// Whether `next` goes into a file of this size and age.
     fn joins(&self, bytes: u64, last_append: Timestamp, next: &PassInput) -> bool {
         let is_begun = next
-            .file
-            .is_some_and(|it| next.offsets.start > it.first_offset);
+            .whole_from
+            .is_some_and(|from| next.offsets.start > from);
         let fits = bytes + next.file.map_or(0, |it| it.bytes) < self.layout.file_bytes;
         is_begun || (fits && self.layout.is_same_age(last_append, next.last_append))
     }

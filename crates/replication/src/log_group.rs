@@ -243,8 +243,8 @@ impl LogGroup {
             // Entries of the failed sync may be lost at a restart.
             up_to = up_to.min(log.ends().durable_offset);
         }
-        let barrier = self.barrier();
-        if from < barrier && log.settled_end() < barrier {
+        if self.awaits_cleaning(from) {
+            let barrier = self.barrier();
             return Err(ReadFromError::NotCleaned { barrier });
         }
         loop {
@@ -273,6 +273,11 @@ impl LogGroup {
             read.aborted = self.log().aborted_ranges(offsets.start..read.next_offset)?;
         }
         Ok(read)
+    }
+
+    /// Whether this replica refuses a read from here until it has cleaned.
+    pub fn awaits_cleaning(&self, from: Offset) -> bool {
+        from.max(self.log().settled_end()) < self.barrier()
     }
 
     fn barrier(&self) -> Offset {

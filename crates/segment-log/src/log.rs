@@ -280,8 +280,9 @@ impl Log {
 
     /// Changes the settings for later appends.
     pub fn update_settings(&self, settings: LogSettings) {
-        self.inner.state.lock().settings = settings;
-        self.inner.keep_for_cleaner();
+        let mut state = self.inner.state.lock();
+        state.settings = settings;
+        self.inner.keep_for_cleaner(&state, 0);
     }
 
     /// The term of the entry at `index`; `None` where there is no such entry. The last purged one still has one.

@@ -53,11 +53,13 @@ pub enum Bug {
     SupersedeByAborted,
     /// The horizon follows the barrier at once.
     DropTombstonesEarly,
+    /// A replica keeps its old settled files when it copies later records.
+    CopyOnlyNewOffsets,
 }
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::AcknowledgeBeforeSync,
         Self::SkipVoteSync,
         Self::SaveVoteWithoutAppends,
@@ -83,6 +85,7 @@ impl Bug {
         Self::OpenAfterMarker,
         Self::SupersedeByAborted,
         Self::DropTombstonesEarly,
+        Self::CopyOnlyNewOffsets,
     ];
 }
 

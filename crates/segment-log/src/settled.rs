@@ -28,6 +28,7 @@ pub use writer::{SettleError, SettledWriter};
 
 use crate::directory::DirectoryContext;
 use crate::disk::DirectoryEntry;
+use crate::space::CleanedFile;
 use manifest::{MANIFEST_FILE, SettledManifest, file_id, file_name};
 
 /// The settled files of one log.
@@ -121,7 +122,7 @@ impl SettledFiles {
             .map_or(0, |(id, _)| id.saturating_add(1));
         shared
             .budget
-            .keep_for_cleaner(path, manifest.largest_bytes());
+            .keep_for_cleaner(path, CleanedFile::Settled, manifest.largest_bytes());
         let files = Self::empty(shared, path);
         *files.state.lock() = SettledState {
             manifest: Arc::new(manifest),

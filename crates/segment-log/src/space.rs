@@ -118,8 +118,15 @@ struct LogAccount {
     demand: LogDemand,
     /// The first index and the number of sealed segments for which the largest segment is known.
     sealed: Option<(LogIndex, usize)>,
-    /// The largest file that it has had for the cleaner since it was opened.
-    cleaned_bytes: u64,
+    /// The size of its largest file of each [`CleanedFile`] kind.
+    cleaned_bytes: [u64; 2],
+}
+
+/// What the cleaner copies records out of.
+#[derive(Clone, Copy)]
+pub(crate) enum CleanedFile {
+    Segment,
+    Settled,
 }
 
 impl SpaceBudget {
@@ -239,12 +246,14 @@ impl SpaceBudget {
         }
     }
 
-    /// Keeps the space to clean a file of this size.
-    pub(crate) fn keep_for_cleaner(&self, log: &Path, bytes: u64) {
-        if bytes >= LARGE_STATE_BYTES {
-            let mut state = self.state.lock();
-            state.change(log, |it| it.cleaned_bytes = it.cleaned_bytes.max(bytes));
-            state.floors.cleaned_bytes = state.floors.cleaned_bytes.max(bytes);
+    /// Keeps the space to clean a log's largest file of this kind.
+    pub(crate) fn keep_for_cleaner(&self, log: &Path, kind: CleanedFile, bytes: u64) {
+        let (mut state, mut old) = (self.state.lock(), 0);
+        if bytes >= LARGE_STATE_BYTES || state.accounts.contains_key(log) {
+            state.change(log, |it| {
+                old = std::mem::replace(&mut it.cleaned_bytes[kind as usize], bytes)
+            });
+            state.replace_cleaned(old, bytes);
         }
     }
 
@@ -333,10 +342,8 @@ impl SpaceBudget {
         state.overdrafts.forget(log);
         if let Some(account) = state.accounts.remove(log) {
             state.floors.replace(account.demand, LogDemand::default());
-            if account.cleaned_bytes > 0 && account.cleaned_bytes == state.floors.cleaned_bytes {
-                let others = state.accounts.values().map(|it| it.cleaned_bytes);
-                state.floors.cleaned_bytes = others.max().unwrap_or(0);
-            }
+            let [segment, settled] = account.cleaned_bytes;
+            state.replace_cleaned(segment.max(settled), 0);
         }
     }
 
@@ -372,6 +379,20 @@ impl SpaceBudget {
 }
 
 impl BudgetState {
+    /// Keeps the maximum over all accounts, one of which has changed.
+    fn replace_cleaned(&mut self, old: u64, new: u64) {
+        let largest = &mut self.floors.cleaned_bytes;
+        *largest = match new < old && old == *largest {
+            true => self
+                .accounts
+                .values()
+                .flat_map(|it| it.cleaned_bytes)
+                .max()
+                .unwrap_or(0),
+            false => new.max(*largest),
+        };
+    }
+
     fn has(&self, bytes: u64, kept_back: u64) -> bool {
         let needed = self.claimed.saturating_add(bytes);
         needed.saturating_add(kept_back) <= self.free

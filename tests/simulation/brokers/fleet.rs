@@ -67,7 +67,7 @@ pub(super) struct Member {
     id: BrokerId,
     seed: u64,
     pub(super) clock: Arc<NodeClock>,
-    disk: SimulatedDisk,
+    pub(super) disk: SimulatedDisk,
     disk_id: u8,
     /// `None` until the cluster has issued one for a new disk.
     pub(super) replica: Option<ReplicaId>,

@@ -9,8 +9,9 @@ use broker::CreateTopic;
 use model::TopicName;
 use strandline_tests::chance::Chance;
 use strandline_tests::transactions::{LoadSettings, Protocol, TransactionLoad};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
+use super::fleet::Fleet;
 use super::harm::{harm, jump_clocks, operate, wanted};
 use super::{create, heal, launch, outcome};
 use crate::run::Outcome;
@@ -34,6 +35,7 @@ pub(crate) const EXPECTED_ACTIONS: &[&str] = &[
     "repeated lookup or marker",
     "superseded record removed",
     "tombstone removed",
+    "damaged settled file",
     "power cut of all",
     "new disk",
     "reassign",
@@ -89,10 +91,12 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     }
     let clocks = tokio::spawn(jump_clocks(fleet.clone(), next(), error_max));
     let operator = tokio::spawn(operate(fleet.clone(), next(), topics, false));
+    let damage = tokio::spawn(damage_settled(fleet.clone(), next()));
     let lasts = Duration::from_secs(6 + next().below(8));
     harm(&fleet, next(), lasts).await;
     operator.abort();
     clocks.abort();
+    damage.abort();
 
     heal(&fleet).await;
     let mut report = load.conclude(PATIENCE).await;
@@ -109,4 +113,30 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
         fleet.lock().done.insert(what.to_owned(), count);
     }
     outcome(seed, &fleet, batches)
+}
+
+/// Flips bits in the settled files of one broker, until aborted. With a replaced disk, one intact replica is still left.
+async fn damage_settled(fleet: Fleet, mut chance: Chance) {
+    let victim = chance.below(fleet.lock().members.len() as u64) as usize;
+    loop {
+        sleep(chance.duration(Duration::from_secs(1), Duration::from_secs(6))).await;
+        let mut replicas = fleet
+            .up()
+            .into_iter()
+            .flat_map(|it| it.broker.open_partitions());
+        let Some(replica) = replicas.find(|it| it.partition.group.is_cleaned()) else {
+            continue;
+        };
+        let mut state = fleet.lock();
+        let disk = &state.members[victim].disk;
+        let mut files = disk
+            .files(replica.partition.group.log().path(), "settled")
+            .unwrap_or_default();
+        files.retain(|(_, bytes)| !bytes.is_empty());
+        if let Some((file, bytes)) = files.get(chance.below(files.len().max(1) as u64) as usize) {
+            disk.flip_bit(file, chance.below(bytes.len() as u64), 0)
+                .unwrap();
+            state.count("damaged settled file");
+        }
+    }
 }

@@ -103,7 +103,9 @@ impl Broker {
             && self.partitions.find(topic, partition).is_ok_and(|found| {
                 let group = &found.partition.group;
                 let held = group.ends().log_start..=group.log().ends().end_offset;
-                group.is_current_follower() && held.contains(&offset)
+                group.is_current_follower()
+                    && held.contains(&offset)
+                    && !group.awaits_cleaning(offset)
             })
     }
 

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_fixture::{Node, START, eventually_some, keyed_as, keyed_records, replica_of, start};
+use broker_fixture::{
+    Node, START, eventually, eventually_some, keyed_as, keyed_records, name, partition, replica_of,
+    start,
+};
 use metadata::TopicConfig;
 use model::batch::Codec;
 use rand::rngs::StdRng;
@@ -13,27 +16,33 @@ use segment_log::disk::SimulatedDisk;
 
 use super::*;
 
-/// Cleans everything, and drops all tombstones. Returns the number of passes.
-async fn clean(group: &LogGroup, keys_max: usize) -> Result<usize, SettleError> {
+/// A pass that cleans everything, and drops all tombstones.
+async fn begin(group: &LogGroup, keys_max: usize) -> Result<CleaningPass, SettleError> {
     let end = group.ends().high_watermark;
     let order = CleaningOrder {
         target: end,
         horizon: end,
         ..CleaningOrder::default()
     };
-    let mut layout = SettledLayout::new(&TopicConfig::default(), (0, 0), Duration::MAX, START);
+    let mut layout =
+        SettledLayout::new(&TopicConfig::default(), (0, u64::MAX), Duration::MAX, START);
     layout.file_bytes = 600;
+    let writer =
+        eventually_some("a writer", async || group.log().settled_or_empty().writer()).await;
+    CleaningPass::begin(
+        group.clone(),
+        writer,
+        order,
+        (layout, keys_max),
+        CleanerMeters::new(),
+    )
+}
+
+/// Returns the number of passes.
+async fn clean(group: &LogGroup, keys_max: usize) -> Result<usize, SettleError> {
     let mut passes = 0;
-    while group.dirty_from() < end {
-        let writer =
-            eventually_some("a writer", async || group.log().settled_or_empty().writer()).await;
-        let mut pass = CleaningPass::begin(
-            group.clone(),
-            writer,
-            order,
-            (layout, keys_max),
-            CleanerMeters::new(),
-        )?;
+    while group.dirty_from() < group.ends().high_watermark {
+        let mut pass = begin(group, keys_max).await?;
         while !pass.step()? {}
         passes += 1;
     }
@@ -125,4 +134,33 @@ async fn a_power_cut_at_any_write_loses_no_last_value_and_revives_no_key() {
             break;
         }
     }
+}
+
+#[tokio::test]
+async fn a_pass_goes_on_when_the_log_start_overtakes_it() {
+    let mut random = StdRng::seed_from_u64(test_features::seed());
+    let (node, mut written) = (start(SimulatedDisk::new(1).mount()).await, Vec::new());
+    node.create("t", 1, &[]).await;
+    let (group, topic) = (replica_of(&node.broker, "t").await, name("t"));
+    for steps in (0..30).step_by(3) {
+        write(&node, &mut random, 100, &mut written).await;
+        let end = group.ends().high_watermark;
+        write(&node, &mut random, 100, &mut written).await;
+        let mut pass = begin(&group, 1000).await.unwrap();
+        (0..steps).for_each(|_| drop(pass.step()));
+        node.broker
+            .delete_records(&topic, partition(0), Some(end))
+            .await
+            .unwrap();
+        eventually("the segment is purged", async || {
+            group.log().ends().first_offset >= end
+        })
+        .await;
+        while !pass.step().unwrap() {}
+        assert_eq!(
+            keyed_records(&group).unwrap(),
+            table(&written[end.get() as usize..])
+        );
+    }
+    node.stop().await;
 }

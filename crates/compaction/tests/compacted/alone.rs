@@ -284,3 +284,49 @@ async fn an_order_completes_although_a_later_one_waits() {
     await_cleaning(&node.broker, "t", &first, 1).await;
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_segment_that_does_not_fit_the_free_space_takes_none_of_it() {
+    let disk = SimulatedDisk::new(1);
+    let node = start(disk.mount()).await;
+    let group = create(&node, &[]).await;
+    let record = |key| keyed(&[format!("{key}={}", "v".repeat(100_000))]);
+    node.produce_all("t", (0..100).map(record).collect()).await;
+    disk.leave_free(7 << 20);
+    let orders = compaction::compact(&node.broker, &name("t")).await.unwrap();
+    eventually("the cleaner fails", async || {
+        group
+            .cleaner_report()
+            .problem
+            .is_some_and(|it| it.contains("enlarge the disk"))
+    })
+    .await;
+    assert_eq!(group.log().settled_end(), Offset::ZERO);
+    disk.leave_free(20 << 20);
+    await_cleaning(&node.broker, "t", &orders, 1).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn orders_and_log_starts_are_synced_whatever_the_durability() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let (group, topic) = (
+        create(&node, &[("durability", "page-cache")]).await,
+        name("t"),
+    );
+    let _held = group.log().settled_or_empty().writer();
+    for end in [1, 2].map(Offset::new) {
+        node.produce("t", keyed(&["a=1", "a=2"])).await.unwrap();
+        match end.get() {
+            1 => drop(
+                node.broker
+                    .delete_records(&topic, partition(0), Some(end))
+                    .await,
+            ),
+            _ => drop(group.order_cleaning(Default::default()).await),
+        }
+        let ends = group.log().ends();
+        assert_eq!(ends.durable_index, ends.end_index);
+    }
+    node.stop().await;
+}

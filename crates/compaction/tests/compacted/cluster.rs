@@ -5,7 +5,7 @@ use broker_fixture::{
     Stage, await_cleaning, compact, eventually, eventually_some, keyed, keyed_records, name,
     partition, replica_of,
 };
-use model::BrokerId;
+use model::{BrokerId, Offset};
 use std::time::Duration;
 
 use crate::{comes_to_hold, files_with};
@@ -198,6 +198,8 @@ async fn a_follower_whose_segments_fill_its_disk_deletes_them_while_it_copies() 
         .broker(leader)
         .require_format(metadata::format::COMPACTION_SINCE);
     enabled.await.unwrap();
+    // Its open files would keep their space.
+    drop(group);
     stage.stop(full).await;
     stage.leave_free(full, 10 << 20);
     stage
@@ -214,4 +216,27 @@ async fn a_follower_whose_segments_fill_its_disk_deletes_them_while_it_copies() 
             .len(),
         41
     );
+}
+
+#[tokio::test]
+async fn a_follower_that_has_not_cleaned_leaves_old_offsets_to_its_leader() {
+    let stage = settle(Stage::on_racks(3, &["a"]).await, "fsync").await;
+    let leader = stage.leader("t").await;
+    let slow = stage.broker((leader + 1) % 3);
+    let group = replica_of(slow, "t").await;
+    let _held = eventually_some("the cleaner is idle", async || {
+        group.log().settled()?.writer()
+    })
+    .await;
+    stage.produce("t", keyed(&["a"])).await;
+    eventually("the tombstone has arrived", async || {
+        group.ends().high_watermark.get() > 2
+    })
+    .await;
+    eventually("it serves only from the barrier on", async || {
+        compact(stage.broker(leader), "t", 2).await;
+        let serves = |offset| slow.follows_near("a", &name("t"), partition(0), offset);
+        !serves(Offset::ZERO) && serves(group.ends().high_watermark)
+    })
+    .await;
 }

@@ -131,3 +131,26 @@ async fn the_offline_repair_keeps_all_that_it_can_and_names_the_rest() {
         node.stop().await;
     }
 }
+
+#[tokio::test]
+async fn replicas_that_are_damaged_in_different_blocks_repair_each_other() {
+    let mut stage = settled(3, "fsync").await;
+    for key in 0..3 {
+        stage
+            .produce("t", keyed(&[format!("{key}={}", "v".repeat(300_000))]))
+            .await;
+    }
+    compact(stage.broker(0), "t", 3).await;
+    let (leader, expected) = (stage.leader("t").await, stage.values("t").await);
+    let group = replica_of(stage.broker(leader), "t").await;
+    stage.stop((leader + 2) % 3).await;
+    for (damaged, byte) in [(leader, 1_000), ((leader + 1) % 3, 800_000)] {
+        harm(
+            stage.disk(damaged),
+            group.log().path(),
+            ".settled",
+            FileHarm::Flip(byte),
+        );
+    }
+    assert!(stage.values("t").await == expected);
+}

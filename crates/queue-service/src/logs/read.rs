@@ -326,22 +326,30 @@ impl ServedLog {
     }
 
     /// The base offset of the last batch before `end` that is no marker.
-    async fn batch_before(&self, mut end: Offset) -> Option<Offset> {
+    async fn batch_before(&self, mut end: Offset) -> Result<Offset, LeaderFault> {
         for _ in 0..TRAILING_MARKERS_MAX {
-            let header = self.header_before(end).await?;
+            let Some(header) = self.header_before(end).await? else {
+                break;
+            };
             end = header.base_offset();
             if !header.is_marker() {
                 break;
             }
         }
-        Some(end)
+        Ok(end)
     }
 
     /// The last batch or marker that begins below `end`. A read in a gap gives the next batch, so it bisects there.
-    async fn header_before(&self, end: Offset) -> Option<BatchHeader> {
-        let (mut unknown, mut at, mut found) = (self.ends().log_start..end, end.previous()?, None);
+    async fn header_before(&self, end: Offset) -> Result<Option<BatchHeader>, LeaderFault> {
+        let (mut unknown, mut at, mut found) = (
+            self.ends().log_start..end,
+            end.previous().unwrap_or(end),
+            None,
+        );
         while !unknown.is_empty() {
-            match self.read_header(at).await? {
+            let unreadable =
+                || LeaderFault::Unavailable(format!("offset {at} cannot be read; try again"));
+            match self.read_header(at).await.ok_or_else(unreadable)? {
                 header if header.base_offset() < end => {
                     (unknown.start, found) = (header.end_offset(), Some(header))
                 }
@@ -349,7 +357,7 @@ impl ServedLog {
             }
             at = unknown.start.plus(unknown.end.since(unknown.start) / 2);
         }
-        found
+        Ok(found)
     }
 
     pub(super) async fn offset(self, at: LogPoint) -> LeaderResult {
@@ -359,8 +367,8 @@ impl ServedLog {
             LogPoint::Start => Some(ends.log_start),
             LogPoint::End => None,
             LogPoint::LastBatch => {
-                let last = self.batch_before(ends.last_stable).await;
-                last.map(|base| base.max(ends.log_start))
+                let last = self.batch_before(ends.last_stable).await?;
+                Some(last.max(ends.log_start))
             }
             LogPoint::Time(time) => {
                 let query = OffsetQuery {

@@ -95,19 +95,29 @@ impl DecidedEntries {
             drop(promised);
             on_durable(outcome);
         });
-        let is_final = |batch: &Batch| batch.header().is_marker() || order_in(batch).is_some();
+
         let appended = match new_segment_at(shared, &batches) {
             Some(at) => append_split(&shared.log, first, batches, at, on_durable),
             // Membership is always synced: after a power cut, a sole voter starts on the evidence of its own log.
-            // So are markers: their coordinator sends them no second time. So are orders to clean: a power cut must
-            // not take the record that has superseded a removed one.
-            None if changes_members || batches.iter().any(is_final) => {
+            None if changes_members || batches.iter().any(|it| is_final(&shared.log, it)) => {
                 shared.log.append_synced(first, batches, on_durable)
             }
             None if is_transient => shared.log.append_unsynced(first, batches, on_durable),
             None => shared.log.append(first, batches, on_durable),
         };
         appended.map(drop).map_err(io::Error::other)
+    }
+}
+
+/// Whether a power cut must not take this entry or any before it, whatever the log's durability.
+fn is_final(log: &Log, batch: &Batch) -> bool {
+    match control::decode(batch) {
+        // Replicas remove the records that those entries supersede.
+        Ok((ControlKind::Clean, _)) => true,
+        // Settled files keep a log start for good, so the offsets below it must not be used again.
+        Ok((ControlKind::LogStart, _)) => log.settled().is_some() || log.settings().is_compacted,
+        // Its coordinator sends a marker no second time.
+        _ => batch.header().is_marker(),
     }
 }
 
@@ -128,14 +138,10 @@ pub(crate) fn append_split(
 
 /// Whether this is an order to clean all records before it.
 pub(crate) fn cleans_all(batch: &Batch) -> bool {
-    order_in(batch).is_some_and(|order| order.target >= batch.header().base_offset())
-}
-
-fn order_in(batch: &Batch) -> Option<CleaningOrder> {
-    match control::decode(batch) {
-        Ok((ControlKind::Clean, payload)) => CleaningOrder::decode(payload),
-        _ => None,
-    }
+    let Ok((ControlKind::Clean, payload)) = control::decode(batch) else {
+        return false;
+    };
+    CleaningOrder::decode(payload).is_some_and(|order| order.target >= batch.header().base_offset())
 }
 
 /// The last entry that deletes or cleans all records before it. It begins a segment on every replica, so that the earlier

@@ -84,7 +84,13 @@ impl SettledCopier {
     async fn run(&self, mut copy: SettledCopy) -> Result<(), String> {
         let mut sources = (self.others.replicas)();
         while let Some(wanted) = copy.wanted() {
-            let part = self.others.settled(&mut sources, wanted).await?;
+            let part = match self.others.settled(&mut sources, wanted).await {
+                // The others may be damaged where this file is not.
+                Err(reason) if !wanted.extends => read(Some(self.files.clone()), wanted)
+                    .await
+                    .map_err(|_| reason)?,
+                part => part?,
+            };
             let bytes = part.batches.iter().map(|run| run.len() as u64).sum();
             self.pace.take(bytes).await;
             if self.is_move {
@@ -106,13 +112,16 @@ pub(crate) async fn serve(
     wanted: WantedPart,
     lent: impl FnOnce(&SettledPart),
 ) -> Result<PeerReply, String> {
+    let part = read(files, wanted).await?;
+    lent(&part);
+    Ok(encode_settled(part))
+}
+
+async fn read(files: Option<Arc<SettledFiles>>, wanted: WantedPart) -> Result<SettledPart, String> {
     let lacks = || format!("the offsets below {} are not settled here", wanted.reach);
     let files = files.ok_or_else(lacks)?;
     let read = blocking(move || files.read_part(wanted).map_err(io::Error::other));
-    let part = read
-        .await
+    read.await
         .map_err(|error| error.to_string())?
-        .ok_or_else(lacks)?;
-    lent(&part);
-    Ok(encode_settled(part))
+        .ok_or_else(lacks)
 }

@@ -245,7 +245,7 @@ impl LogInner {
         let (budget, is_compacted) = (&self.shared.budget, state.settings.is_compacted);
         let is_checked = after / SMALL_SEGMENT_BYTES > before / SMALL_SEGMENT_BYTES;
         if is_checked && is_compacted {
-            budget.keep_for_cleaner(&self.path, after);
+            self.keep_for_cleaner(state, after);
         }
         // Messages and last values are copied out of a segment before it is deleted, which must still fit when the disk is full.
         let is_large = is_checked

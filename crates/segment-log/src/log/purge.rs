@@ -31,7 +31,9 @@ impl Log {
         if let Err(failed) = &outcome {
             self.inner.latch(failed);
         }
-        Ok(outcome?)
+        outcome?;
+        self.inner.keep_for_cleaner(&self.inner.state.lock(), 0);
+        Ok(())
     }
 }
 

@@ -131,7 +131,7 @@ impl Log {
             inner.record_end(synced);
         }
         inner.count_file(&mut inner.writer.lock());
-        inner.keep_for_cleaner();
+        inner.keep_for_cleaner(&inner.state.lock(), 0);
         Ok(Self { inner })
     }
 }

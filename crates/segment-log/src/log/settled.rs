@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use model::{LogIndex, Offset};
 
+use super::state::LogMemoryState;
 use super::{Log, LogInner, SegmentInfo};
 use crate::segment::SegmentName;
+use crate::space::CleanedFile;
 use crate::{JournalMark, SettledFiles};
 
 impl Log {
@@ -97,15 +99,15 @@ impl LogInner {
             .get_or_init(|| SettledFiles::empty(&self.shared, &self.path))
     }
 
-    /// Keeps the space to settle the largest segment, if the log is compacted.
-    pub(super) fn keep_for_cleaner(&self) {
-        let state = self.state.lock();
-        if state.settings.is_compacted {
-            let largest = state.facts().map(|facts| facts.bytes).max();
-            self.shared
-                .budget
-                .keep_for_cleaner(&self.path, largest.unwrap_or(0));
-        }
+    /// Keeps the space to settle the largest segment, or one of `bytes`, if the log is compacted.
+    pub(super) fn keep_for_cleaner(&self, state: &LogMemoryState, bytes: u64) {
+        let largest = match state.settings.is_compacted {
+            true => state.facts().map(|facts| facts.bytes).fold(bytes, u64::max),
+            false => 0,
+        };
+        self.shared
+            .budget
+            .keep_for_cleaner(&self.path, CleanedFile::Segment, largest);
     }
 }
 

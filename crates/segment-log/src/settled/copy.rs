@@ -14,6 +14,7 @@ use model::{Offset, Term, Timestamp};
 
 use super::{SettleError, SettledEnd, SettledFiles, SettledWriter};
 use crate::ReadFromError;
+use crate::planted::{self, Bug};
 
 const PART_BYTES: usize = 1 << 20;
 
@@ -89,7 +90,10 @@ impl SettledFiles {
         } else {
             Offset::ZERO
         };
-        let first = manifest.above(resumed).first();
+        let first = manifest
+            .above(resumed)
+            .first()
+            .filter(|_| !planted::has(Bug::CopyOnlyNewOffsets));
         let from = first.map_or(manifest.end(), |it| it.first_offset);
         Some(SettledCopy::new(writer, from, end, end.offset))
     }
@@ -160,6 +164,10 @@ impl SettledCopy {
             // Another source may have a longer form of the last batch.
             if self.writer.encoder.accepts(&batch) {
                 let header = batch.header();
+                if header.base_offset() < self.writer.encoder.first_offset {
+                    // It may have records below the log start, which the cleaner then sees.
+                    self.writer.seek(header.base_offset());
+                }
                 if let Some(term) = header
                     .term()
                     .filter(|_| replaced.is_none() && self.writer.bytes() >= file_bytes)

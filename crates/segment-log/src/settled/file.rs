@@ -130,7 +130,7 @@ impl SettledFooter {
 
 /// Builds a file from ascending batches.
 pub(crate) struct SettledEncoder {
-    first_offset: Offset,
+    pub(super) first_offset: Offset,
     blocks: Vec<SettledBlock>,
     block: SettledBlock,
     /// The last bytes of the file so far. The caller may write and clear them at any time.

@@ -14,6 +14,7 @@ use super::file::SettledEncoder;
 use super::manifest::{MANIFEST_FILE, SettledManifest, file_id};
 use super::{SettledEnd, SettledEntry, SettledFiles};
 use crate::disk::{Disk, DiskFile, durable};
+use crate::space::CleanedFile;
 use crate::{NoSpace, ReadFromError, SyncFailed};
 
 /// A file is synced at each multiple of this size, so that no sync holds up those of producers for long.
@@ -72,9 +73,10 @@ impl Drop for SettledWriter {
 }
 
 impl SettledWriter {
-    /// Deletes the files that end at or below the log start, which must be durable, and what earlier writers have left.
+    /// Deletes the files that end at or below the log start, which must be durable, and unfinished ones.
     pub fn trim(&mut self, log_start: Offset) -> Result<(), SettleError> {
-        debug_assert!(self.created.is_none(), "an unfinished file");
+        (self.created, self.first_tombstone) = (None, None);
+        self.encoder = SettledEncoder::new(self.encoder.first_offset);
         let old = self.files.manifest();
         let files = old.above(log_start).to_vec();
         let start = files
@@ -173,7 +175,7 @@ impl SettledWriter {
             shared.with_ballast(|| durable::replace_file_durably(disk, file, &bytes))?;
             shared
                 .budget
-                .keep_for_cleaner(path, manifest.largest_bytes());
+                .keep_for_cleaner(path, CleanedFile::Settled, manifest.largest_bytes());
             Ok(())
         })?;
         let named: BTreeSet<_> = manifest.files.iter().map(|it| it.id).collect();

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use model::batch::Batch;
-use model::{Offset, Term, Timestamp};
+use model::{LogIndex, Offset, Term, Timestamp};
 use segment_log::disk::SimulatedDisk;
 use segment_log::fuzzing::framed;
 use segment_log::{
     Log, LogSettings, ReadFromError, SettleError, SettledCopy, SettledEnd, SettledFiles,
 };
 
-use crate::harness::{directory, open, path, records};
+use crate::harness::{directory, ignore, open, path, records};
 
 fn end(offset: u64) -> SettledEnd {
     SettledEnd {
@@ -210,4 +210,35 @@ fn the_writer_of_a_released_log_changes_nothing() {
     let mut writer = log.settled_or_empty().writer().unwrap();
     assert!(writer.commit(end(1), Timestamp::default()).is_err());
     assert_eq!(disk.files(path(), "settled").unwrap(), []);
+}
+
+#[test]
+fn a_copied_batch_that_begins_below_the_log_start_shows_in_the_manifest() {
+    let (_source_log, source) = reopen(&SimulatedDisk::new(1), 0);
+    let mut writer = source.writer().unwrap();
+    writer.push(&records(2, 1, 5, 1, 0), None);
+    writer.commit(end(7), Timestamp::default()).unwrap();
+    let (_log, files) = reopen(&SimulatedDisk::new(1), 0);
+    files.writer().unwrap().trim(Offset::new(4)).unwrap();
+    copy_from(&source, files.extend_to(end(7)).unwrap()).unwrap();
+    assert_eq!(files.entries()[0].first_offset, Offset::new(2));
+}
+
+#[test]
+fn space_is_kept_for_the_cleaner_only_while_it_has_such_a_segment() {
+    let disk = SimulatedDisk::new(1);
+    let log = open(&disk, &LogSettings::default()).unwrap();
+    log.append(LogIndex::ZERO, vec![records(0, 1, 1, 4 << 20, 0)], ignore())
+        .unwrap();
+    log.roll().unwrap();
+    disk.leave_free(16 << 20);
+    for is_compacted in [true, false, true] {
+        log.update_settings(LogSettings {
+            is_compacted,
+            ..LogSettings::default()
+        });
+        assert_eq!(log.reserve(2 << 20).is_err(), is_compacted);
+    }
+    log.purge(log.ends().last.unwrap(), Offset::new(1)).unwrap();
+    assert!(log.reserve(2 << 20).is_ok());
 }

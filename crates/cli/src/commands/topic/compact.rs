@@ -93,7 +93,7 @@ pub(crate) async fn erase(args: EraseArgs, session: &CliSession) -> Result<(), C
         .or(args.key.as_deref().map(str::as_bytes));
     let began = Instant::now();
     let orders = wait
-        .answered(session.admin().erase_key(name, key.unwrap_or_default()))
+        .limited(session.admin().erase_key(name, key.unwrap_or_default()))
         .await?;
     await_replicas(&args.topic, began, &orders, session).await?;
     let found = Vec::from_iter(
