@@ -8,7 +8,6 @@ mod session;
 mod stream;
 mod transactional;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use broker::Broker;
@@ -110,18 +109,19 @@ impl ProducerService {
         let (submitter, mut answers) = open(&self.broker, &self.preparer, passer, caller);
         let batches = request.batches.iter().enumerate();
         let asked = batches.map(|(position, batch)| blank_result(position, batch));
-        let mut not_submitted: VecDeque<_> = asked.collect();
+        let (asked, mut taken): (Vec<_>, usize) = (asked.collect(), 0);
         let submit = async {
             // Moved in, so that the session ends after the last batch.
             let mut submitter = submitter;
             for (position, batch) in request.batches.into_iter().enumerate() {
                 // Earlier batches may be written, so the end of the client's session does not fail the whole call.
                 if let Err(error) = submitter.submit(position, batch, acks).await {
-                    let asked = not_submitted.front().cloned().unwrap_or_default();
+                    let asked = asked.get(position).cloned().unwrap_or_default();
                     submitter.refuse(asked, error).await;
                 }
-                not_submitted.pop_front();
+                taken += 1;
             }
+            submitter.flush().await;
         };
         let mut results = Vec::new();
         let collect = async {
@@ -136,8 +136,14 @@ impl ProducerService {
         if deadline.bound(both).await.is_none() {
             results.extend(answers.abandon());
             if acks == Acks::Quorum {
-                // The first of them may have been submitted in part.
-                results.extend(not_submitted.into_iter().map(outcome_unknown));
+                // Held batches have no result yet. The first that was not taken may have been submitted in part.
+                let answered = results.last().map_or(0, |last| last.batch as usize + 1);
+                results.extend(
+                    asked
+                        .into_iter()
+                        .skip(taken.min(answered))
+                        .map(outcome_unknown),
+                );
             }
         }
         Ok(v1::ProduceResponse { results })

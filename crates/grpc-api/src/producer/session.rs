@@ -7,19 +7,25 @@ use std::iter::repeat_n;
 use std::sync::Arc;
 
 use broker::{Broker, Destination, ProduceResults, ProduceSession};
-use model::{Acks, PartitionIndex, TopicName};
+use model::batch::Batch;
+use model::{Acks, Offset, PartitionIndex, TopicName};
 use rpc::v1;
 use tonic::Status;
-use transaction_service::TicketSession;
+use transaction_service::{BatchTicket, Enlistment, TicketSession};
 
 use super::answer::{ProduceSlotTag, blank_result, failed};
 use super::leader_streams::{LeaderStreams, outgoing};
 use super::prepare::{Prepared, Preparer};
+use super::transactional::BatchOwner;
 use crate::access::{GrpcCaller, ends_call};
 use crate::forward::{ForwardTarget, LeaderHints};
 
 /// Most results in one message.
 const RESULTS_MAX: usize = 1_000;
+
+/// A transaction's batches are held back up to these limits, so that they share one request to its coordinator.
+const HELD_BATCHES_MAX: usize = 256;
+const HELD_BYTES_MAX: usize = 1 << 20;
 
 /// Opens a session at the broker.
 pub(super) fn open(
@@ -34,6 +40,7 @@ pub(super) fn open(
         session,
         broker: Arc::clone(broker),
         tickets: TicketSession::default(),
+        held: None,
         preparer: preparer.clone(),
         passer,
         caller,
@@ -50,14 +57,32 @@ pub(super) struct Submitter {
     session: ProduceSession<ProduceSlotTag>,
     broker: Arc<Broker>,
     tickets: TicketSession,
+    held: Option<HeldBatches>,
     preparer: Preparer,
     passer: Option<LeaderStreams>,
     caller: GrpcCaller,
 }
 
+/// Successive batches of one transaction, which have no result slots yet.
+struct HeldBatches {
+    owner: BatchOwner,
+    batches: Vec<(TopicName, RoutedBatch)>,
+    bytes: usize,
+}
+
+struct RoutedBatch {
+    partition: PartitionIndex,
+    /// `None` if it is not forwarded.
+    leader: Option<ForwardTarget>,
+    batch: Batch,
+    expected: Option<Offset>,
+    acks: Acks,
+    asked: v1::ProduceResult,
+}
+
 impl Submitter {
     /// Submits one batch; waits while there is no slot for it, or no memory. Fails, and queues no result, only if the
-    /// caller may do nothing any more.
+    /// caller may do nothing any more. A transactional batch may be held until [`Submitter::flush`].
     pub(super) async fn submit(
         &mut self,
         position: usize,
@@ -69,7 +94,7 @@ impl Submitter {
             topic,
             parts,
             expected,
-            owner,
+            mut owner,
         } = match self.preparer.prepare(&self.caller, batch, acks).await {
             Ok(prepared) => prepared,
             Err(error) if ends_call(&error) => return Err(error),
@@ -78,36 +103,106 @@ impl Submitter {
                 return Ok(());
             }
         };
+        if self
+            .held
+            .as_ref()
+            .is_some_and(|held| Some(&held.owner) != owner.as_ref())
+        {
+            self.flush().await;
+        }
         let asked = repeat_n(asked, parts.len());
         for ((partition, batch), mut asked) in parts.into_iter().zip(asked) {
             asked.partition = rpc::wire_partition(partition);
             let leader = self.remote_leader(&topic, partition).await;
-            if let Some((passer, leader)) = self.passer.as_mut().zip(leader) {
-                let request = outgoing(&topic, partition, &batch, owner.as_ref(), expected, acks);
-                passer
-                    .forward_batch(&mut self.session, asked, leader, request)
-                    .await;
-                continue;
-            }
-            let ticket = match &owner {
-                Some(owner) => {
-                    owner
-                        .ticket(&self.broker, &mut self.tickets, &topic, partition)
-                        .await
-                }
-                None => None,
-            };
-            let to = Destination {
-                transaction: ticket.as_ref().map(|it| &it.ticket),
-                topic: &topic,
-                id: ticket.as_ref().and_then(|it| it.topic),
+            let routed = RoutedBatch {
                 partition,
-                offset: expected,
+                leader,
+                batch,
+                expected,
+                acks,
+                asked,
             };
-            let asked = ProduceSlotTag::Pending(asked);
-            self.session.submit_to(to, batch, acks, asked).await;
+            // A transactional batch has one part.
+            let Some(owner) = owner.take() else {
+                self.send(&topic, routed, None, None).await;
+                continue;
+            };
+            let held = self.held.get_or_insert(HeldBatches {
+                owner,
+                batches: Vec::new(),
+                bytes: 0,
+            });
+            held.bytes += routed.batch.total_bytes();
+            held.batches.push((topic.clone(), routed));
+            if held.batches.len() >= HELD_BATCHES_MAX || held.bytes >= HELD_BYTES_MAX {
+                self.flush().await;
+            }
         }
         Ok(())
+    }
+
+    pub(super) fn holds_batches(&self) -> bool {
+        self.held.is_some()
+    }
+
+    /// Submits the held batches.
+    pub(super) async fn flush(&mut self) {
+        if let Some(held) = self.held.take() {
+            // Boxed, so that it does not enlarge the future of every batch.
+            Box::pin(self.send_held(held)).await;
+        }
+    }
+
+    async fn send_held(&mut self, HeldBatches { owner, batches, .. }: HeldBatches) {
+        let mut wanted = Vec::new();
+        for (topic, routed) in batches.iter().filter(|(_, it)| it.leader.is_none()) {
+            wanted.push(owner.ticket_request(topic, routed.partition));
+        }
+        let tickets = self
+            .tickets
+            .tickets(&self.broker, &owner.id, Enlistment::Implicit, &wanted);
+        let mut tickets = tickets.await.into_iter();
+        for (topic, routed) in batches {
+            let ticket = match routed.leader {
+                Some(_) => None,
+                None => tickets.next(),
+            };
+            self.send(&topic, routed, Some(&owner), ticket.as_ref())
+                .await;
+        }
+    }
+
+    async fn send(
+        &mut self,
+        topic: &TopicName,
+        routed: RoutedBatch,
+        owner: Option<&BatchOwner>,
+        ticket: Option<&BatchTicket>,
+    ) {
+        let RoutedBatch {
+            partition,
+            leader,
+            batch,
+            expected,
+            acks,
+            asked,
+        } = routed;
+        if let Some((passer, leader)) = self.passer.as_mut().zip(leader) {
+            let request = outgoing(topic, partition, &batch, owner, expected, acks);
+            passer
+                .forward_batch(&mut self.session, asked, leader, request)
+                .await;
+            return;
+        }
+        let to = Destination {
+            transaction: ticket.map(|it| &it.ticket),
+            topic,
+            id: ticket.and_then(|it| it.topic),
+            partition,
+            offset: expected,
+        };
+        let asked = ProduceSlotTag::Pending(asked);
+        self.session.submit_to(to, batch, acks, asked).await;
     }
 
     /// The remote leader to forward to, if there is one and forwarding is allowed.
@@ -127,6 +222,7 @@ impl Submitter {
 
     /// Fails a batch without submitting it.
     pub(super) async fn refuse(&mut self, asked: v1::ProduceResult, error: v1::Error) {
+        self.flush().await;
         answer(
             &mut self.session,
             ProduceSlotTag::Final(failed(asked, error)),
@@ -141,6 +237,7 @@ impl Submitter {
 
     /// Ends the session with a status, after the results of submitted batches.
     pub(super) async fn end(mut self, status: Status) {
+        self.flush().await;
         answer(&mut self.session, ProduceSlotTag::Broken(status)).await;
     }
 }

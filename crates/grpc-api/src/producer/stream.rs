@@ -1,8 +1,9 @@
 //! ProduceStream: a task submits batches while the response stream yields results.
 
-use std::pin::pin;
+use std::pin::{Pin, pin};
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::stream::Peekable;
+use futures_util::{FutureExt, Stream, StreamExt, stream};
 use model::access::QuotaKey;
 use rpc::v1;
 use tokio::time::sleep;
@@ -29,11 +30,12 @@ pub(super) async fn read(
 }
 
 async fn read_each(
-    mut requests: impl Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Unpin,
+    requests: impl Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Unpin,
     mut submitter: Submitter,
     caller: GrpcCaller,
     mut stop: StopSignal,
 ) {
+    let mut requests = requests.peekable();
     for position in 0.. {
         if !caller.debt(QUOTA).is_zero() {
             let gone = submitter.abandoned();
@@ -57,7 +59,15 @@ async fn read_each(
         };
         let gone = submitter.abandoned();
         let submitted = {
-            let submitting = pin!(submit(&mut submitter, &caller, position, request));
+            let submitting = pin!(async {
+                let submitted = submit(&mut submitter, &caller, position, request).await;
+                if submitter.holds_batches()
+                    && !(caller.debt(QUOTA).is_zero() && has_next(&mut requests))
+                {
+                    submitter.flush().await;
+                }
+                submitted
+            });
             tokio::select! {
                 biased;
                 submitted = caller.metered(submitting) => submitted,
@@ -68,6 +78,11 @@ async fn read_each(
             return submitter.end(error.into()).await;
         }
     }
+}
+
+/// Whether another request has arrived already.
+fn has_next(requests: &mut Peekable<impl Stream + Unpin>) -> bool {
+    Pin::new(requests).peek().now_or_never().flatten().is_some()
 }
 
 async fn submit(

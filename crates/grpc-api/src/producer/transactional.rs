@@ -1,20 +1,20 @@
-//! Checks the batches of transactions, and gets their coordinator's verdict.
+//! Checks the batches of transactions.
 
-use broker::Broker;
 use model::access::Operation;
 use model::batch::{Batch, InvalidBatch, ProducerStamp};
 use model::{Acks, PartitionIndex, ProducerIdAndEpoch, TopicName, TransactionalId};
 use rpc::v1::transactional_batch::Payload;
 use rpc::{InvalidField, Reason, v1};
-use transaction_service::{BatchTicket, Enlistment, TicketRequest, TicketSession};
+use transaction_service::TicketRequest;
 
 use super::prepare::{Preparer, stamp};
 use crate::access::GrpcCaller;
 use crate::transaction::allowed_id;
 
 /// The producer of a transactional batch.
+#[derive(PartialEq, Eq)]
 pub(super) struct BatchOwner {
-    id: TransactionalId,
+    pub(super) id: TransactionalId,
     producer: ProducerIdAndEpoch,
 }
 
@@ -74,21 +74,16 @@ impl Preparer {
 }
 
 impl BatchOwner {
-    /// Adds the partition to the transaction, unless that is open there.
-    pub(super) async fn ticket(
+    pub(super) fn ticket_request(
         &self,
-        broker: &Broker,
-        session: &mut TicketSession,
         topic: &TopicName,
         partition: PartitionIndex,
-    ) -> Option<BatchTicket> {
-        let wanted = [TicketRequest {
+    ) -> TicketRequest {
+        TicketRequest {
             topic: topic.clone(),
             partition,
             producer: self.producer,
-        }];
-        let tickets = session.tickets(broker, &self.id, Enlistment::Implicit, &wanted);
-        tickets.await.pop()
+        }
     }
 
     /// The batch as it is forwarded.
