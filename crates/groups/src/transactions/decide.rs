@@ -189,15 +189,16 @@ impl TransactionRequest {
             _ if number.is_some_and(|number| number != record.number) => {
                 return self.fail(NotOngoing);
             }
-            Ongoing => {
-                record.fence();
-                record.previous = None;
-            }
-            // A repeated request.
+            Ongoing => record.fence(),
+            // A repeated request, or the producer has just aborted and kept its epoch.
             Ending(TransactionOutcome::Abort, _) | Ended(TransactionOutcome::Abort)
-                if record.previous.is_none() => {}
+                if record.previous.is_none() =>
+            {
+                record.raise_epoch()
+            }
             _ => return self.fail(NotOngoing),
         }
+        record.previous = None;
         Ok(record)
     }
 

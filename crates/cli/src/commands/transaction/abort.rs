@@ -3,7 +3,7 @@
 use clap::Args;
 use model::{PartitionIndex, TopicName};
 use serde_json::json;
-use strandline_client::TopicPartition;
+use strandline_client::{ExtendedReason, TopicPartition};
 
 use crate::confirm::require_confirmation;
 use crate::failure::{CliError, ExitKind};
@@ -62,6 +62,14 @@ pub(crate) async fn run(args: AbortTransactionArgs, session: &CliSession) -> Res
     let id = args.id.unwrap_or_default();
     let found = answered(admin.describe_transaction(&id)).await?;
     let what = format!("the transaction of {}", escaped(&id));
+    if found.listing.state != "ongoing" {
+        let state = escaped(&found.listing.state);
+        return Err(CliError::new(
+            ExitKind::Refused,
+            ExtendedReason::InvalidTransactionState.as_str(),
+            format!("{what} is {state}; only an ongoing one can be aborted"),
+        ));
+    }
     require_confirmation(
         args.yes,
         &format!("Abort {what} and fence its producer?"),
