@@ -1,6 +1,7 @@
 //! Finds the earliest offset, the latest, or the first at a timestamp.
 
 mod by_time;
+mod known_gaps;
 mod record_from;
 
 use std::sync::Arc;
@@ -8,6 +9,8 @@ use std::sync::Arc;
 use boxed::boxed;
 use futures_util::future::join_all;
 use model::{Isolation, Offset, PartitionIndex, Term, Timestamp, TopicName};
+
+pub(crate) use known_gaps::KnownGaps;
 
 use crate::partitions::LocalPartition;
 use crate::{At, Broker, ListOffsetsError};
@@ -92,10 +95,17 @@ impl Broker {
         match at {
             OffsetAt::Earliest => Ok(found(partition.group.status().log_start)),
             OffsetAt::Latest => Ok(found(latest)),
-            OffsetAt::RecordFrom(wanted) => {
-                let found = record_from::first_from(partition, wanted, isolation).await;
-                found.map_err(|error| self.repair_on_damage(&topic, index, error).into())
-            }
+            OffsetAt::RecordFrom(wanted) => match partition.pass_gap(isolation, wanted).await {
+                Ok((reached, None)) if wanted < reached && reached < latest => {
+                    Err(ListOffsetsError::Unfinished { reached })
+                }
+                Ok((offset, header)) => Ok(header.map(|header| FoundOffset {
+                    offset,
+                    timestamp: Some(header.base_timestamp()),
+                    leader_epoch: None,
+                })),
+                Err(error) => Err(self.repair_on_damage(&topic, index, error).into()),
+            },
             OffsetAt::Timestamp(_) | OffsetAt::LargestTimestamp => {
                 let found = match at {
                     OffsetAt::Timestamp(wanted) => by_time::first_at(partition, wanted).await,

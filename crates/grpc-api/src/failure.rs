@@ -151,6 +151,7 @@ fn not_read(failed: &At<impl Explain>, error: &FetchError) -> v1::Error {
 pub(crate) fn list_offsets(failed: &At<ListOffsetsError>) -> v1::Error {
     match &failed.error {
         ListOffsetsError::Read(error) => not_read(failed, error),
+        ListOffsetsError::Unfinished { .. } => located(Reason::NotReady, failed),
         ListOffsetsError::Records { reason } => {
             v1::Error::from(reason).in_partition(&failed.topic, failed.partition)
         }

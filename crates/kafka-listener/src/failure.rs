@@ -127,6 +127,7 @@ pub(crate) const fn fetch(error: &FetchError) -> ErrorCode {
 pub(crate) const fn list_offsets(failed: &At<ListOffsetsError>) -> ErrorCode {
     match &failed.error {
         ListOffsetsError::Read(reason) => fetch(reason),
+        ListOffsetsError::Unfinished { .. } => ErrorCode::RequestTimedOut,
         ListOffsetsError::Records { .. } => ErrorCode::CorruptMessage,
     }
 }

@@ -74,12 +74,17 @@ pub enum ListOffsetsError {
     Read(FetchError),
     /// The batch at the time asked for has records that cannot be decoded.
     Records { reason: RecordError },
+    /// A search for a record has reached its limit. The next one resumes it.
+    Unfinished { reached: Offset },
 }
 
 impl Explain for ListOffsetsError {
     fn explain(&self, topic: &TopicName, partition: PartitionIndex) -> String {
         match self {
             Self::Read(error) => error.explain(topic, partition),
+            Self::Unfinished { reached } => format!(
+                "partition {partition} of topic `{topic}`: the search has passed about 20 MiB without a record, up to offset {reached}; try again to continue it"
+            ),
             Self::Records { reason } => {
                 format!("partition {partition} of topic `{topic}`: {reason}")
             }

@@ -11,7 +11,6 @@ use model::{Isolation, Offset};
 use replication::ReadFromError;
 use replication::process::blocking;
 
-use super::FoundOffset;
 use crate::fetch::read_error;
 use crate::partitions::LocalPartition;
 use crate::{FetchError, PartitionError};
@@ -22,34 +21,21 @@ const HOT_BATCHES_MAX: usize = 4;
 /// The limits of one search's reads there. One byte gives one batch.
 const READ_BYTES: [usize; 6] = [1, 1 << 10, 32 << 10, 1 << 20, 4 << 20, 16 << 20];
 
-/// The first committed record with the offset `from` or a later one, with the first timestamp of its batch.
-pub(super) async fn first_from(
-    partition: Arc<LocalPartition>,
-    mut from: Offset,
-    isolation: Isolation,
-) -> Result<Option<FoundOffset>, FetchError> {
-    loop {
-        let (offset, header) = partition.pass_gap(isolation, from).await?;
-        if header.is_some() || offset == from {
-            return Ok(header.map(|header| FoundOffset {
-                offset,
-                timestamp: Some(header.base_timestamp()),
-                leader_epoch: None,
-            }));
-        }
-        from = offset;
-    }
-}
+/// A gap is remembered once a read of this size has not ended it.
+const LONG_GAP_BYTES: usize = 32 << 10;
 
 impl LocalPartition {
     /// Passes the offsets without a record from `from` on, for about 20 MiB at most. Returns the offset that it has
-    /// reached, and the header of the batch there if that ended the search.
+    /// reached, and the header of the batch there if that ended the search. The next search skips a long gap, even if this
+    /// one is cancelled.
     #[boxed]
     pub async fn pass_gap(
         self: &Arc<Self>,
         isolation: Isolation,
-        mut from: Offset,
+        start: Offset,
     ) -> Result<(Offset, Option<BatchHeader>), FetchError> {
+        let scope = (isolation, self.group.leader().1);
+        let mut from = self.gaps.skip(scope, start);
         match self.pass_hot_gap(isolation, from) {
             (reached, None) if reached < self.group.ends().end_for(isolation) => from = reached,
             ended => return Ok(ended),
@@ -69,6 +55,9 @@ impl LocalPartition {
                 Ok(_) | Err(ReadFromError::AboveEnd { .. }) => break,
                 Err(error) => return Err(read_error(error)),
             };
+            if bytes_max >= LONG_GAP_BYTES {
+                self.gaps.add(scope, start..from);
+            }
         }
         Ok((from, None))
     }

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use replication::{GroupStatus, LogGroup, LogSettings, ReadIndexError};
 
 use super::ReplicaNames;
+use crate::list_offsets::KnownGaps;
 use crate::stats::Traffic;
 use crate::{At, PartitionError};
 
@@ -29,6 +30,7 @@ pub struct LocalPartition {
     /// Whether the last leader reported this replica in sync.
     kept_up: AtomicBool,
     pub(crate) traffic: Traffic,
+    pub(crate) gaps: KnownGaps,
     /// Whether an append may be acknowledged before it is synced.
     is_page_cache: AtomicBool,
     /// How many elections were counted.
@@ -55,6 +57,7 @@ impl LocalPartition {
             durable_at_start,
             kept_up: AtomicBool::new(false),
             traffic: Traffic::default(),
+            gaps: KnownGaps::default(),
             elections: AtomicU64::default(),
             is_page_cache: AtomicBool::new(durability == Durability::PageCache),
             moving_problem: Mutex::default(),
