@@ -185,8 +185,9 @@ impl MonitorService {
             let (skipped, wanted): (Vec<&GroupPositions>, Vec<&GroupPositions>) =
                 (found.groups.iter())
                     .partition(|group| skips_idle && !has_members(group, as_of_ms));
+            let first_ends = self.groups.tracker.lock().await.first_ends();
             let mut current =
-                LeaderOffsets::look_up(service, &self.broker, &wanted, &offsets).await;
+                LeaderOffsets::look_up(service, &self.broker, &wanted, first_ends, &offsets).await;
             current.keep_records(&offsets, &skipped);
             *offsets = current;
             let lacks_idle = !skipped.is_empty();

@@ -23,9 +23,6 @@ pub struct UnreadRecord {
 }
 
 impl UnreadRecord {
-    /// How to look for it. A group does not say what it reads, so only a record that every reader gets counts.
-    pub const ISOLATION: v1::IsolationLevel = v1::IsolationLevel::ReadCommitted;
-
     /// The result of a `RecordFrom` query; `None` if there is no such record.
     pub fn of(found: &v1::OffsetResult) -> Option<Self> {
         Some(Self {
@@ -76,7 +73,7 @@ impl GroupService {
         }
         let (ends, firsts) = tokio::join!(
             self.find(ends, deadline),
-            self.find_as(UnreadRecord::ISOLATION, firsts, deadline)
+            self.find_unread(firsts, deadline)
         );
         let mut owners = BTreeMap::new();
         for (id, member) in &group.members {
@@ -112,8 +109,44 @@ impl GroupService {
             .collect()
     }
 
-    /// Like [`GroupService::find_as`], up to the high watermark.
-    pub(super) async fn find(
+    /// Like [`GroupService::find`], for `RecordFrom` queries at groups' offsets. A group does not say what it reads, so only
+    /// committed records count, unless it is past the last stable offset.
+    #[boxed]
+    pub async fn find_unread(
+        &self,
+        queries: Vec<v1::OffsetQuery>,
+        deadline: Deadline,
+    ) -> Vec<v1::OffsetResult> {
+        let mut both = queries.clone();
+        for query in &mut both {
+            query.position = Some(Position::Latest(v1::Latest {}));
+        }
+        both.extend_from_slice(&queries);
+        let mut ends = self
+            .find_as(v1::IsolationLevel::ReadCommitted, both, deadline)
+            .await;
+        let mut found = ends.split_off(queries.len());
+        let (mut again, mut results) = (Vec::new(), Vec::new());
+        for ((query, end), result) in queries.into_iter().zip(ends).zip(&mut found) {
+            match (query.position, end.offset) {
+                (_, None) => *result = end,
+                (Some(Position::RecordFrom(next)), Some(stable)) if next > stable => {
+                    again.push(query);
+                    results.push(result);
+                }
+                _ => {}
+            }
+        }
+        let uncommitted = self.find(again, deadline).await;
+        for (result, first) in results.into_iter().zip(uncommitted) {
+            *result = first;
+        }
+        found
+    }
+
+    /// Queries the partition leaders with this broker's own rights. Returns one result per query, in order.
+    #[boxed]
+    pub async fn find(
         &self,
         queries: Vec<v1::OffsetQuery>,
         deadline: Deadline,
@@ -122,9 +155,7 @@ impl GroupService {
             .await
     }
 
-    /// Queries the partition leaders with this broker's own rights. Returns one result per query, in order.
-    #[boxed]
-    pub async fn find_as(
+    async fn find_as(
         &self,
         isolation: v1::IsolationLevel,
         queries: Vec<v1::OffsetQuery>,

@@ -134,8 +134,11 @@ fn counts_of(led: &LedLog, queues: &[QueueNumber]) -> Vec<Option<QueueCounts>> {
 impl LedLog {
     /// Continues the last search if the window has not moved. `None` for a list, and for a window without messages.
     fn search_in_memory(&self, queue: QueueNumber, counts: &QueueCounts) -> Option<WindowSearch> {
-        let start =
-            (counts.window_start).filter(|_| counts.ready + counts.delayed + counts.held > 0)?;
+        let start = counts.window_start?;
+        if counts.ready + counts.delayed + counts.held == 0 {
+            self.window_searches.lock().remove(&queue);
+            return None;
+        }
         let isolation = self.served.service.topology(|it| {
             let group = it.queue_by_number(queue)?.declared.share_group.as_ref()?;
             Some(share_group_isolation(&it.share_group_configs(group)))
@@ -149,12 +152,17 @@ impl LedLog {
         let from = last.map_or(start, |it| it.reached);
         let (reached, header) = self.served.partition.pass_hot_gap(isolation, from);
         let time = header.map(|it| it.base_timestamp());
-        Some(WindowSearch {
+        let search = WindowSearch {
             start,
             isolation,
             reached,
             time,
-        })
+        };
+        if last.is_none() && self.is_over(&search) {
+            // Its time would otherwise stand in for that of a much later search.
+            self.window_searches.lock().remove(&queue);
+        }
+        Some(search)
     }
 
     /// Does a bounded part of the search. The next count goes on from there.

@@ -29,7 +29,7 @@ pub(super) type PartitionOfId = (TopicId, PartitionIndex);
 #[derive(Debug, Default)]
 pub(super) struct LeaderOffsets {
     pub(super) ends: HashMap<PartitionOfId, i64>,
-    /// The first record from each committed offset that is below its end; `None` if there is none.
+    /// The first record from each wanted offset that is below its end; `None` if there is none.
     pub(super) firsts: HashMap<(PartitionOfId, i64), Option<UnreadRecord>>,
     /// The partitions of share groups, sorted. A group without any is missing.
     pub(super) shared: HashMap<GroupName, Vec<SharedPartitionLag>>,
@@ -55,15 +55,17 @@ struct WantedPartition {
 
 impl LeaderOffsets {
     /// Looks up the partitions of `groups`, at all leaders concurrently. Reuses the records that `previous` knows.
+    /// `first_ends` are the offsets that count in place of missing commits.
     pub(super) async fn look_up(
         service: &GroupService,
         broker: &Broker,
         groups: &[&GroupPositions],
+        first_ends: Vec<(PartitionOfId, i64)>,
         previous: &Self,
     ) -> Self {
         let deadline = Deadline::within(LOOKUP_TIMEOUT);
         let mut lookups = Vec::new();
-        for wanted in by_leader(broker, groups).into_values() {
+        for wanted in by_leader(broker, groups, first_ends).into_values() {
             lookups.push(Self::at_leader(service, wanted, previous, deadline));
         }
         let (found, shared) = join(join_all(lookups), shared_lags(service, groups)).await;
@@ -120,8 +122,7 @@ impl LeaderOffsets {
             }
         }
         let mut bounds = ask(
-            service,
-            v1::IsolationLevel::ReadUncommitted,
+            |queries, deadline| service.find(queries, deadline),
             bounds,
             ENDS_AT_ONCE,
             deadline,
@@ -147,8 +148,7 @@ impl LeaderOffsets {
             }
         }
         let records = ask(
-            service,
-            UnreadRecord::ISOLATION,
+            |queries, deadline| service.find_unread(queries, deadline),
             records,
             RECORDS_AT_ONCE,
             deadline,
@@ -225,6 +225,7 @@ pub(super) fn next_read(position: &CommitPosition) -> (PartitionOfId, i64) {
 fn by_leader(
     broker: &Broker,
     groups: &[&GroupPositions],
+    first_ends: Vec<(PartitionOfId, i64)>,
 ) -> BTreeMap<Option<BrokerId>, Vec<WantedPartition>> {
     let mut wanted = BTreeMap::new();
     for position in groups
@@ -238,6 +239,11 @@ fn by_leader(
             offsets: BTreeSet::new(),
         });
         one.offsets.insert(offset);
+    }
+    for (id, offset) in first_ends {
+        if let Some(one) = wanted.get_mut(&id) {
+            one.offsets.insert(offset);
+        }
     }
     let unreachable = broker.brokers_out_of_contact();
     let mut by_leader: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -254,9 +260,8 @@ fn by_leader(
 type OffsetAnswer = Result<Option<UnreadRecord>, ()>;
 
 /// The answers in order, up to the first request that times out.
-async fn ask(
-    service: &GroupService,
-    isolation: v1::IsolationLevel,
+async fn ask<F: Future<Output = Vec<v1::OffsetResult>>>(
+    find: impl Fn(Vec<v1::OffsetQuery>, Deadline) -> F,
     queries: Vec<(&NamedPartition, Position)>,
     at_once: usize,
     deadline: Deadline,
@@ -272,10 +277,7 @@ async fn ask(
             request.push(offset_query(name, *position));
         }
         let deadline = Deadline::within(timeout);
-        let Some(results) = deadline
-            .bound(service.find_as(isolation, request, deadline))
-            .await
-        else {
+        let Some(results) = deadline.bound(find(request, deadline)).await else {
             break;
         };
         answers.extend(results.iter().map(|found| match found.error {

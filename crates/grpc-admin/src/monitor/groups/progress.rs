@@ -34,7 +34,7 @@ pub(super) struct ProgressWatch {
     trend: VecDeque<(i64, f64)>,
     /// The offsets at which records wait, and since when; sorted.
     waiting: Vec<((PartitionOfId, i64), i64)>,
-    /// For each partition without a commit: the end that was first seen, and when it was first seen to have moved.
+    /// For each partition without a commit: the end that was first seen, and when a later record was first seen.
     uncommitted: BTreeMap<PartitionOfId, (i64, Option<i64>)>,
 }
 
@@ -133,6 +133,11 @@ impl ProgressWatch {
         }
     }
 
+    /// The end that was first seen in each partition without a commit. The next sample needs the first record from there.
+    pub(super) fn first_ends(&self) -> impl Iterator<Item = (PartitionOfId, i64)> {
+        self.uncommitted.iter().map(|(id, (end, _))| (*id, *end))
+    }
+
     fn note_attendance(&mut self, is_attended: bool, now_ms: i64) {
         let is_unbroken = |(_, last_ms): &(i64, i64)| (now_ms - last_ms).abs() <= PATIENCE_MS;
         self.attended = self.attended.filter(is_unbroken);
@@ -186,11 +191,9 @@ impl ProgressWatch {
         if first.is_none_or(|first| first.offset >= *first_end) {
             return Some((lag, first));
         }
-        if end <= *first_end {
-            return None;
-        }
+        let newer = (*offsets.firsts.get(&(id, *first_end))?)?;
         let first = Some(UnreadRecord {
-            offset: *first_end,
+            offset: newer.offset,
             timestamp_ms: Some(*moved_ms.get_or_insert(now_ms)),
         });
         Some((LagAmount::of(first, end, now_ms), first))

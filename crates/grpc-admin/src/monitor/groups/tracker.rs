@@ -6,7 +6,7 @@ use broker::CoordinatedGroups;
 use model::GroupName;
 use rpc::v1;
 
-use super::lookup::LeaderOffsets;
+use super::lookup::{LeaderOffsets, PartitionOfId};
 use super::progress::{ProgressWatch, is_behind};
 use crate::monitor::series::{SampleHistory, SeriesPoint};
 
@@ -91,6 +91,14 @@ impl LagTracker {
             }
         }
         summaries
+    }
+
+    /// [`ProgressWatch::first_ends`] of all groups.
+    pub(super) fn first_ends(&self) -> Vec<(PartitionOfId, i64)> {
+        self.0
+            .values()
+            .flat_map(|one| one.watch.first_ends())
+            .collect()
     }
 
     /// A group's history, oldest first.

@@ -12,6 +12,16 @@ use crate::stage::batch;
 use crate::transactions::{Payer, committed};
 
 impl LagStage {
+    async fn join(&self) {
+        let join = v1::JoinGroupRequest {
+            group: "g".to_owned(),
+            topics: vec!["orders".to_owned()],
+            session_timeout_ms: 600_000,
+            ..Default::default()
+        };
+        self.groups().join_group(join).await.unwrap();
+    }
+
     /// Waits until the findings are of these kinds, and returns them.
     async fn findings(&self, kinds: &[Kind]) -> Vec<v1::HealthFinding> {
         broker_fixture::eventually_some(&format!("the findings are {kinds:?}"), async || {
@@ -58,13 +68,7 @@ async fn a_group_before_only_markers_and_uncommitted_records_has_no_lag_and_is_n
     payer.send("orders", "read").await;
     payer.finish(true).await;
     stage.commit("g", 6).await;
-    let join = v1::JoinGroupRequest {
-        group: "g".to_owned(),
-        topics: vec!["orders".to_owned()],
-        session_timeout_ms: 600_000,
-        ..Default::default()
-    };
-    stage.groups().join_group(join).await.unwrap();
+    stage.join().await;
     assert_eq!(stage.later_lags().await, [Some(0); 2]);
     for _ in 0..3 {
         payer.send("orders", "aborted").await;
@@ -77,6 +81,34 @@ async fn a_group_before_only_markers_and_uncommitted_records_has_no_lag_and_is_n
     stage.findings(&[]).await;
     payer.finish(true).await;
     assert_eq!(stage.later_lags().await, [Some(2); 2]);
+}
+
+#[tokio::test]
+async fn a_group_that_reads_past_an_open_transaction_has_lag() {
+    let stage = LagStage::open().await;
+    let payer = Payer::start(&stage.channel, "payer").await;
+    payer.send("orders", "open").await;
+    stage
+        .stage
+        .produce(vec![plain("orders", 0, &["f", "g"])])
+        .await;
+    for (offset, lag) in [(5, 0), (6, 2)] {
+        stage.commit("g", offset).await;
+        assert_eq!(stage.later_lags().await, [Some(lag); 2]);
+    }
+}
+
+#[tokio::test]
+async fn a_member_without_a_commit_lags_only_once_a_record_follows_the_markers() {
+    let stage = LagStage::open().await;
+    let mut payer = Payer::start(&stage.channel, "payer").await;
+    stage.join().await;
+    assert_eq!(stage.later_lags().await[1], None);
+    for (commit, lag) in [(false, None), (true, Some(2))] {
+        payer.send("orders", "new").await;
+        payer.finish(commit).await;
+        assert_eq!(stage.later_lags().await[1], lag);
+    }
 }
 
 #[tokio::test]

@@ -1,11 +1,14 @@
 //! Windows and streams: queues over a topic's records.
 
+use std::time::Duration;
+
 use broker_fixture::{
-    PATIENCE, START, TransactionalProducer, batch, compact, keyed, name, numbered, start,
+    PATIENCE, START, TransactionalProducer, batch, batch_at, compact, eventually, keyed, name,
+    numbered, start,
 };
-use model::GroupName;
 use model::TransactionOutcome::{Abort, Commit};
 use model::batch::{Batch, BatchBuilder, Codec};
+use model::{GroupName, Timestamp};
 use queue_service::{DeathReason, QueueError, StreamStart, TopologyChange};
 use segment_log::disk::SimulatedDisk;
 use tokio::time::timeout;
@@ -142,6 +145,56 @@ async fn markers_and_aborted_records_alone_are_no_backlog() {
     node.produce("t", batch(&["plain"])).await.unwrap();
     window.reaches((41, 0, 0)).await;
     assert_eq!(window.consume(1).await, ["plain"]);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn the_age_of_a_consumed_record_does_not_stand_in_for_a_later_one() {
+    const HOUR: Duration = Duration::from_secs(3_600);
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let window = TestQueue::declare(&node.queues, "q", &[("x-strandline-topic", "t".into())]).await;
+    let brokers = [&node.broker];
+    let mut producer = TransactionalProducer::start(&brokers, "payer").await;
+    // More batches than a search passes in memory.
+    let mut write_after_gap = async |time| {
+        for _ in 0..8 {
+            producer.send(&brokers, "t", &["aborted"]).await;
+        }
+        producer.end(&brokers, Abort).await;
+        eventually("the marker is written", async || {
+            let found = node
+                .broker
+                .find_partition(&name("t"), broker_fixture::partition(0));
+            let ends = found.unwrap().partition.group.ends();
+            ends.last_stable == ends.high_watermark
+        })
+        .await;
+        node.produce("t", batch_at(&["far"], time)).await.unwrap();
+    };
+    for is_seen_empty in [true, false] {
+        write_after_gap(Timestamp::from_millis(START.as_millis() - 3_600_000)).await;
+        eventually("the old record is found", async || {
+            window.counts().await.oldest_age >= Some(HOUR)
+        })
+        .await;
+        window.consume(1).await;
+        if is_seen_empty {
+            window.reaches((0, 0, 0)).await;
+        } else {
+            node.produce("t", batch(&["near"])).await.unwrap();
+            window.reaches((1, 0, 0)).await;
+            window.consume(1).await;
+        }
+        write_after_gap(START).await;
+        eventually("the new record is found", async || {
+            let age = node.queues.queue_stats()[0].counts.oldest_age;
+            assert!(age < Some(HOUR), "{age:?}");
+            age.is_some()
+        })
+        .await;
+        window.consume(1).await;
+    }
     node.stop().await;
 }
 

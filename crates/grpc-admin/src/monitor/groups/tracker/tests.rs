@@ -373,6 +373,11 @@ fn a_partition_without_a_commit_counts_from_the_end_first_seen_once_that_has_mov
             .offsets
             .ends
             .insert(id, END + if round < 10 { 0 } else { 3 });
+        let newer = (round >= 10).then_some(UnreadRecord {
+            offset: END,
+            timestamp_ms: None,
+        });
+        stage.offsets.firsts.insert((id, END), newer);
         let expected = match round {
             0..10 => (Unspecified, None),
             10..17 => (KeepsUp, Some(3)),
