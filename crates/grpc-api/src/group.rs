@@ -226,18 +226,23 @@ impl GroupService {
         let group = GroupName::new(&call.message.group)?;
         let asked = requests::topic_partitions("partitions", &call.message.partitions)?;
         let partitions = (!asked.is_empty()).then_some(asked);
-        let deadline = call.deadline;
+        let (deadline, require_stable) = (call.deadline, call.message.require_stable);
         let here = async {
             let (group, partitions) = (group.clone(), partitions.clone());
-            let found =
-                stable::offsets(&self.broker, FetchOffsets { group, partitions }, deadline).await?;
-            Ok(found.map(responses::offsets))
+            let request = FetchOffsets { group, partitions };
+            match require_stable {
+                true => stable::offsets(&self.broker, request, deadline).await,
+                false => self
+                    .broker
+                    .committed_offsets(request)
+                    .await
+                    .map(responses::offsets),
+            }
         };
         self.at_coordinator(&group, call, here, |mut api, request| async move {
-            Ok(api.fetch_offsets(request).await?.map(Some))
+            api.fetch_offsets(request).await
         })
-        .await?
-        .ok_or_else(|| stable::still_pending(&group))
+        .await
     }
 
     async fn describe(

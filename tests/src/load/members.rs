@@ -136,6 +136,7 @@ impl MemberTransport for Remote {
     async fn committed(&mut self, partition: u32) -> Result<Option<u64>, Setback> {
         let request = FetchOffsetsRequest {
             group: GROUP.to_owned(),
+            require_stable: false,
             partitions: self.holds([partition]),
         };
         let mut api = self.api.group.clone();

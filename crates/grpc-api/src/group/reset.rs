@@ -108,6 +108,7 @@ impl GroupService {
     ) -> Result<BTreeMap<NamedPartition, i64>, v1::Error> {
         let request = v1::FetchOffsetsRequest {
             group: group.to_string(),
+            require_stable: false,
             partitions: Vec::new(),
         };
         let found = self.fetch_unchecked(call.with(request)).await?;

@@ -60,6 +60,7 @@ pub(super) fn offsets(found: Vec<CommittedOffset>) -> v1::FetchOffsetsResponse {
             offset: kept.as_ref().map(|kept| wire_offset(kept.offset)),
             leader_epoch: kept.as_ref().and_then(|kept| kept.leader_epoch).map(number),
             metadata: kept.map(|kept| kept.metadata).unwrap_or_default(),
+            is_pending: false,
         });
     v1::FetchOffsetsResponse {
         offsets: offsets.collect(),

@@ -1,11 +1,12 @@
 //! Transactions with plain messages: their records and offsets, bad input, and what operators see.
 
+mod coordinator;
+mod offsets;
+
 use broker_fixture::{eventually, eventually_some};
-use futures_util::FutureExt;
 use model::ProducerId;
 use model::batch::{Codec, ProducerStamp};
 use rpc::v1;
-use rpc::v1::group_client::GroupClient;
 use rpc::v1::produce_batch::Payload;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::transaction_client::TransactionClient;
@@ -199,46 +200,6 @@ async fn records_show_only_once_committed_and_every_call_may_be_repeated() {
         assert_eq!(committed(&stage, topic).await, ["paid"]);
     }
     assert_eq!(reason(payer.end(true).await), "INVALID_TRANSACTION_STATE");
-}
-
-#[tokio::test]
-async fn a_committed_offset_is_not_handed_out_while_a_transaction_has_a_newer_one() {
-    let stage = Stage::open().await;
-    stage.create("in", 2, &[]).await;
-    let fetch = async |partitions: &[i32]| {
-        let partitions = vec![v1::TopicPartitions {
-            topic: "in".to_owned(),
-            partitions: partitions.to_vec(),
-        }];
-        let request = v1::FetchOffsetsRequest {
-            group: "g".to_owned(),
-            partitions,
-        };
-        GroupClient::new(stage.channel.clone())
-            .fetch_offsets(request)
-            .await
-    };
-    let mut payer = Payer::start(&stage.channel, "payer").await;
-    payer.add_offset("g", "in", 5).await.unwrap();
-    let (one, all) = tokio::join!(fetch(&[0]), fetch(&[]));
-    assert_eq!([reason(one), reason(all)], ["CONFLICT"; 2]);
-    assert_eq!(
-        fetch(&[1]).await.unwrap().into_inner().offsets[0].offset,
-        None
-    );
-    for commit in [true, false] {
-        let waiting = repeated(async || fetch(&[1, 0]).await);
-        let (found, ()) = tokio::join!(waiting, payer.end(commit).map(Result::unwrap));
-        assert_eq!(
-            Vec::from_iter(found.unwrap().offsets.iter().map(|it| it.offset)),
-            [None, Some(5)]
-        );
-        payer.add_offset("g", "in", 9).await.unwrap();
-    }
-    assert_eq!(
-        reason(payer.add_offset("g", "missing", 1).await),
-        "UNKNOWN_PARTITION"
-    );
 }
 
 #[tokio::test]

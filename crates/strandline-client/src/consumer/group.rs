@@ -98,14 +98,15 @@ impl CoordinatorClient {
         left.map(drop)
     }
 
-    /// Fetches the committed offsets, omitting partitions that have none.
+    /// Fetches the committed offsets; `None` for a partition without one. Omits those that a transaction has pending.
     pub(super) async fn committed(
         &self,
         partitions: &BTreeSet<TopicPartition>,
-    ) -> Result<BTreeMap<TopicPartition, Offset>, CallError> {
+    ) -> Result<BTreeMap<TopicPartition, Option<Offset>>, CallError> {
         let request = v1::FetchOffsetsRequest {
             group: self.name.clone(),
             partitions: by_topic(partitions),
+            require_stable: true,
         };
         let answer = self
             .client
@@ -113,15 +114,12 @@ impl CoordinatorClient {
             .await?;
         let read = |one: v1::CommittedOffset| {
             let of = read_topic_partition(&one.topic, one.partition)?;
-            Ok(one
-                .offset
-                .map(|offset| wire::offset("offset", offset))
-                .transpose()?
-                .map(|offset| (of, offset)))
+            let offset = one.offset.map(|offset| wire::offset("offset", offset));
+            Ok((of, offset.transpose()?))
         };
-        let found: Result<Vec<_>, Problem> = answer.offsets.into_iter().map(read).collect();
-        let found = found.map_err(|problem| self.client.malformed(problem))?;
-        Ok(found.into_iter().flatten().collect())
+        let stable = answer.offsets.into_iter().filter(|one| !one.is_pending);
+        let found: Result<_, Problem> = stable.map(read).collect();
+        found.map_err(|problem| self.client.malformed(problem))
     }
 
     pub(super) async fn commit(

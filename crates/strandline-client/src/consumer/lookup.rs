@@ -89,7 +89,12 @@ impl StartOffsetTask {
             let trouble = match self.attempt().await {
                 Err(error) => error,
                 Ok(()) if self.missing.is_empty() => return,
-                Ok(()) => continue,
+                // The others wait for a transaction, until its timeout at most. That is no failure.
+                Ok(()) => {
+                    sleep(RETRY_AFTER).await;
+                    since = Instant::now();
+                    continue;
+                }
             };
             let is_transient = trouble.is_transient();
             let should_report = !is_transient || since.elapsed() >= self.settings.retry_for;
@@ -110,10 +115,13 @@ impl StartOffsetTask {
     /// Runs one lookup attempt.
     async fn attempt(&mut self) -> Result<(), ConsumeError> {
         let committed = self.group.committed(&self.missing).await?;
+        let mut unknown = Vec::new();
         for (partition, offset) in committed {
-            self.find(partition, offset, Some(offset)).await;
+            match offset {
+                Some(at) => self.find(partition, at, offset).await,
+                None => unknown.push(partition),
+            }
         }
-        let unknown: Vec<_> = self.missing.iter().cloned().collect();
         if self.settings.start_at == StartAt::Earliest {
             // If the first records are deleted, the first read reports the log start.
             for partition in unknown {

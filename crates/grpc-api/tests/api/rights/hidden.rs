@@ -103,6 +103,7 @@ async fn a_group_shows_only_visible_topics() {
     let describe = app.request(v1::DescribeGroupRequest { group: group() });
     let fetch = app.request(v1::FetchOffsetsRequest {
         group: group(),
+        require_stable: false,
         partitions: Vec::new(),
     });
     let reset = app.request(v1::ResetOffsetsRequest {

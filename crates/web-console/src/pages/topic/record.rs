@@ -214,6 +214,7 @@ async fn committed(
 ) -> Result<Option<i64>, PageError> {
     let request = v1::FetchOffsetsRequest {
         group: group.to_owned(),
+        require_stable: false,
         partitions: vec![v1::TopicPartitions {
             topic: topic.to_owned(),
             partitions: vec![partition],

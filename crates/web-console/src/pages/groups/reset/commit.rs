@@ -132,6 +132,7 @@ async fn check_unchanged(
 ) -> Result<(), PageError> {
     let request = v1::FetchOffsetsRequest {
         group: group.to_owned(),
+        require_stable: false,
         partitions: Vec::new(),
     };
     let found = visit.api.group().fetch_offsets(request).await?.into_inner();
