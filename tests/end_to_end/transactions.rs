@@ -1,6 +1,7 @@
 //! The client's transactions, and `strand transaction`.
 
 mod lost_responses;
+mod positions;
 mod reading;
 
 use std::time::Duration;
@@ -193,6 +194,7 @@ async fn an_operator_sees_an_open_transaction_and_aborts_it() {
             .exits(2);
     }
     broker.strand(&["transaction", "abort", ID]).ok();
+    broker.strand(&["transaction", "abort", ID]).exits(4);
     assert!(matches!(
         transaction.commit().await,
         Err(TransactionFailure::Fenced(_))

@@ -143,8 +143,10 @@ impl Consumer {
     ///
     /// # Errors
     /// The consumer stays usable: call `next` again to read other partitions and retry unreachable ones. To skip a
-    /// damaged record, call [`Consumer::seek`].
+    /// damaged record, call [`Consumer::seek`]. Without a group, that is also needed after a
+    /// [transaction with an unknown outcome](crate::Transaction::reading).
     pub async fn next(&mut self) -> Result<Option<ConsumedRecord>, ConsumeError> {
+        self.transaction.check_positions()?;
         self.finish_last();
         loop {
             self.apply_assignment()?;
@@ -217,6 +219,7 @@ impl Consumer {
 
     /// Moves the position of a partition that is being read. The next commit stores it.
     pub fn seek(&mut self, partition: &TopicPartition, offset: Offset) {
+        self.transaction.note_seek(partition, offset);
         if !self.progress.contains(partition) {
             return;
         }
@@ -271,6 +274,7 @@ impl Consumer {
         match ready.next() {
             Some(Ok(record)) => {
                 self.progress.mark_returned(&partition, record.offset);
+                self.transaction.note_returned(&partition, record.offset);
                 self.last = Some(partition.clone());
                 Ok(Some(ConsumedRecord::new(partition, record)))
             }

@@ -73,5 +73,8 @@ async fn the_commit_is_repeated_and_succeeds() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_producer_that_is_fenced_meanwhile_does_not_report_an_abort() {
     let error = commit_unanswered(true).await.unwrap_err();
-    assert!(!error.certainly_not_committed(), "{error:?}");
+    assert!(
+        !error.certainly_not_committed() && !error.is_transient(),
+        "{error:?}"
+    );
 }

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::*;
 
-fn join(client: &Client) -> Consumer {
+pub(super) fn join(client: &Client) -> Consumer {
     let topics = Subscription::to([TopicName::new("in").unwrap()]);
     // Automatic commits would be due all the time.
     let settings = ConsumerSettings {
@@ -19,7 +19,7 @@ fn join(client: &Client) -> Consumer {
 }
 
 /// Writes one input to each partition.
-fn feed(broker: &Broker, values: [&str; 2]) {
+pub(super) fn feed(broker: &Broker, values: [&str; 2]) {
     for (partition, value) in ["0", "1"].into_iter().zip(values) {
         broker
             .strand_in(
@@ -30,7 +30,7 @@ fn feed(broker: &Broker, values: [&str; 2]) {
     }
 }
 
-async fn copied<'a>(
+pub(super) async fn copied<'a>(
     producer: &'a Producer,
     consumer: &'a mut Consumer,
     count: usize,

@@ -68,7 +68,9 @@ impl Consumer {
         if !self.settings.processed_by_hand {
             self.progress.finish_all();
         }
-        self.commit_all().await
+        self.commit_all().await?;
+        self.transaction.note_committed(self.progress.unfinished());
+        Ok(())
     }
 
     /// Commits all processed records.

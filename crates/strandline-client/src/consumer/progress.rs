@@ -123,6 +123,16 @@ impl OffsetTracker {
             .is_none_or(TrackedOffsets::is_finished)
     }
 
+    /// Where the returned but unprocessed records begin, in the partitions that have any.
+    pub(super) fn unfinished(&self) -> BTreeMap<TopicPartition, Offset> {
+        let open = self
+            .partitions
+            .iter()
+            .filter(|(_, tracked)| !tracked.is_finished());
+        open.map(|(partition, tracked)| (partition.clone(), tracked.done))
+            .collect()
+    }
+
     /// Returns the processed but uncommitted offsets of the selected partitions. Start offsets are included, so a group
     /// that starts at the end resumes there even if it has read nothing.
     pub(super) fn uncommitted(

@@ -85,6 +85,7 @@ impl Producer {
             scope,
             consumer: None,
             offsets: Vec::new(),
+            is_in_doubt: false,
         })
     }
 }
@@ -109,6 +110,7 @@ impl Producer {
 ///     let invoice = OutgoingRecord::new(TopicName::new("invoices")?);
 ///     transaction.send(invoice.value(order.value.unwrap_or_default())).await?;
 ///     match transaction.commit().await {
+///         Err(TransactionFailure::OutcomeUnknown(_)) => {} // The group knows where to go on.
 ///         Err(error) if error.is_transient() => eprintln!("reading on from the last commit: {error}"),
 ///         outcome => outcome?,
 ///     }
@@ -125,14 +127,20 @@ pub struct Transaction<'a> {
     scope: Arc<TransactionScope>,
     consumer: Option<&'a mut Consumer>,
     offsets: Vec<v1::CommitOffsetsRequest>,
+    /// Whether a commit may have been sent and taken effect.
+    is_in_doubt: bool,
 }
 
 impl<'a> Transaction<'a> {
     /// Takes the transaction's input from a consumer, through [`Transaction::next`]. A commit also commits the consumer's
-    /// offsets. After any other end the consumer returns to its group's committed offsets, or without a group to the
-    /// transaction's first records.
+    /// offsets. After an abort the consumer returns to the transaction's first records.
     ///
-    /// Turns the consumer's automatic commits off for good. A revoked partition stays with it until the transaction ends.
+    /// After a commit that is cancelled or has an unknown outcome, a group's consumer looks its partitions up as if they were
+    /// newly assigned. One without a group fails in `next` until [`Consumer::seek`] is called for each partition that was read.
+    ///
+    /// Turns the consumer's automatic commits off for good. From then on, records of [`Consumer::next`] belong to the next
+    /// transaction, and a revoked partition stays until that ends. Before the first transaction the consumer may have returned one
+    /// record since [`Consumer::commit`]; after more, commits fail with [`TransactionFailure::ReadOutside`].
     ///
     /// # Panics
     /// If the transaction has a consumer already.
@@ -147,10 +155,10 @@ impl<'a> Transaction<'a> {
     }
 
     /// Like [`Consumer::next`]; `None` without [a consumer](Transaction::reading). Cancel safe. Limit the wait once a record
-    /// is sent, because the transaction's timeout runs from then.
+    /// is read: a rebalance waits for the transaction from then, and its timeout runs from the first record sent.
     pub async fn next(&mut self) -> Result<Option<ConsumedRecord>, ConsumeError> {
         match &mut self.consumer {
-            Some(consumer) => consumer.next_in_transaction().await,
+            Some(consumer) => consumer.next().await,
             None => Ok(None),
         }
     }
@@ -186,6 +194,7 @@ impl<'a> Transaction<'a> {
             Err(unknown @ TransactionFailure::OutcomeUnknown(_)) => return Err(unknown),
             Err(failure) => failure,
         };
+        self.is_in_doubt = false;
         // Only the attempt to go on tells a timeout from a newer producer.
         match self.abort().await {
             Err(fenced @ TransactionFailure::Fenced(_)) => Err(fenced),
@@ -221,6 +230,7 @@ impl<'a> Transaction<'a> {
         for commit in self.offsets.drain(..) {
             session.add_offsets(commit).await?;
         }
+        self.is_in_doubt = true;
         session.commit().await?;
         if let Some(consumer) = self.consumer.take() {
             consumer.transaction_committed();
@@ -231,8 +241,10 @@ impl<'a> Transaction<'a> {
 
 impl Drop for Transaction<'_> {
     fn drop(&mut self) {
-        if let Some(consumer) = &mut self.consumer {
-            consumer.rewind_transaction();
+        match &mut self.consumer {
+            Some(consumer) if self.is_in_doubt => consumer.transaction_in_doubt(),
+            Some(consumer) => consumer.transaction_aborted(),
+            None => {}
         }
         // Otherwise the next transaction or the timeout aborts it.
         if let Some(mut session) = self.session.take().filter(|it| it.is_open)

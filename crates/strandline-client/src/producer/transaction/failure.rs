@@ -28,6 +28,11 @@ pub enum TransactionFailure {
         "the consumer has lost a partition that the transaction read; its next owner reads those records again"
     )]
     PartitionLost,
+    /// The consumer returned records before its first transaction, which an abort could not take back.
+    #[error(
+        "the consumer returned records before its first transaction; read them with `Transaction::next`, or call `Consumer::commit` if they do not belong to it"
+    )]
+    ReadOutside,
     /// A call failed, for example because the transaction has timed out.
     #[error(transparent)]
     Call(#[from] CallError),
@@ -42,7 +47,7 @@ impl TransactionFailure {
         !matches!(self, Self::OutcomeUnknown(_))
     }
 
-    /// Whether another transaction of this producer may succeed with the same work.
+    /// Whether nothing was committed, and another transaction of this producer may succeed with the same work.
     pub fn is_transient(&self) -> bool {
         // A timeout or a rebalance.
         let ending_one = [
@@ -52,7 +57,11 @@ impl TransactionFailure {
             Reason::PartitionNotOwned,
         ];
         match self {
-            Self::NoTransactionalId | Self::Closed(_) | Self::Fenced(_) => false,
+            Self::NoTransactionalId
+            | Self::Closed(_)
+            | Self::Fenced(_)
+            | Self::ReadOutside
+            | Self::OutcomeUnknown(_) => false,
             Self::Record(ProduceError::Refused(refusal))
             | Self::Call(CallError::Refused(refusal)) => {
                 refusal.is_transient()
@@ -61,7 +70,7 @@ impl TransactionFailure {
                     || refusal.reason == ExtendedReason::InvalidTransactionState.as_str()
             }
             Self::Call(error) => error.is_transient(),
-            Self::Record(_) | Self::PartitionLost | Self::OutcomeUnknown(_) => true,
+            Self::Record(_) | Self::PartitionLost => true,
         }
     }
 }

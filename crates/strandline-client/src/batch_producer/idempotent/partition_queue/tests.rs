@@ -1,5 +1,6 @@
 //! Tests of sequence numbering, and of how each result affects a batch and later ones.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,20 +8,34 @@ use model::batch::{Batch, BatchBuilder, Codec};
 use model::{PartitionIndex, Timestamp, TopicName};
 
 use super::*;
-use crate::batch_producer::batch::OutgoingBatch;
+use crate::batch_producer::batch::{OutgoingBatch, TransactionEpoch};
 use crate::batch_producer::delivery::BatchDelivery;
 use crate::batch_producer::window::InFlightWindow;
 
 const PRODUCER: ProducerId = ProducerId::new(7);
 
 async fn push(lane: &mut SequencedQueue, records: usize) -> BatchDelivery {
+    push_in(lane, records, None).await
+}
+
+/// With an epoch, the batch is of a transaction.
+async fn push_in(lane: &mut SequencedQueue, records: usize, epoch: Option<i16>) -> BatchDelivery {
     let mut builder = BatchBuilder::new(Codec::None);
     for _ in 0..records {
         builder.push(Timestamp::default(), None, Some(&Bytes::new()), &[]);
     }
     let topic = TopicName::new("t").unwrap();
     let batch = builder.build().unwrap();
-    let batch = OutgoingBatch::encoded(topic, PartitionIndex::new(0), &batch);
+    let mut batch = OutgoingBatch::encoded(topic, PartitionIndex::new(0), &batch);
+    batch.transaction = epoch.map(|epoch| {
+        Arc::new(TransactionEpoch {
+            id: "payer".to_owned(),
+            producer: ProducerIdAndEpoch {
+                id: PRODUCER,
+                epoch,
+            },
+        })
+    });
     let room = InFlightWindow::new(10, 1000).acquire(1).await;
     let (in_flight, delivery) = InFlight::new(batch, room, Duration::from_secs(30));
     lane.push(in_flight);
@@ -32,7 +47,14 @@ fn send(lane: &mut SequencedQueue) -> Vec<(u64, i16, i32)> {
     let mut sent = Vec::new();
     while let Some((id, message)) = lane.send(PRODUCER) {
         let payload = message.batch.unwrap().payload;
-        let Some(v1::produce_batch::Payload::Encoded(bytes)) = payload else {
+        let Some(
+            v1::produce_batch::Payload::Encoded(bytes)
+            | v1::produce_batch::Payload::Transactional(v1::TransactionalBatch {
+                payload: Some(v1::transactional_batch::Payload::Encoded(bytes)),
+                ..
+            }),
+        ) = payload
+        else {
             panic!("a numbered batch is encoded");
         };
         let batch = Batch::parse(bytes).unwrap();
@@ -272,15 +294,11 @@ async fn sequences_wrap_after_the_maximum() {
 
 #[tokio::test]
 async fn a_gap_in_a_transaction_fails_its_batches_and_never_takes_the_next_epoch() {
-    let mut lane = known_lane(true).await;
-    lane.transaction = Some(ProducerIdAndEpoch {
-        id: PRODUCER,
-        epoch: 0,
-    });
-    let first = push(&mut lane, 1).await;
-    assert_eq!(send(&mut lane), [(1, 0, 1)]);
-    lane.settle(1, refused(Reason::OutOfOrderSequence)).unwrap();
-    let second = push(&mut lane, 1).await;
+    let mut lane = SequencedQueue::new(false);
+    let first = push_in(&mut lane, 1, Some(3)).await;
+    assert_eq!(send(&mut lane), [(0, 3, 0)]);
+    lane.settle(0, refused(Reason::OutOfOrderSequence)).unwrap();
+    let second = push_in(&mut lane, 1, Some(3)).await;
     assert_eq!(send(&mut lane), []);
     assert!(first.await.is_err() && second.await.is_err());
 }
