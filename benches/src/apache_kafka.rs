@@ -65,6 +65,7 @@ pub(crate) struct ApacheKafka {
     version: String,
     java: String,
     class_path: OsString,
+    settings: &'static str,
 }
 
 impl ApacheKafka {
@@ -75,7 +76,13 @@ impl ApacheKafka {
             version: version.to_owned(),
             java,
             class_path: jars(version)?.join("*").into(),
+            settings: "",
         })
+    }
+
+    /// Adds lines to `server.properties`.
+    pub(crate) fn with_settings(self, settings: &'static str) -> Self {
+        Self { settings, ..self }
     }
 
     /// The Kafka and Java versions, for the report.
@@ -114,7 +121,7 @@ impl ApacheKafka {
                 voters.join(","),
                 data.display()
             );
-            fs::write(&settings, text).context("writing Kafka's settings")?;
+            fs::write(&settings, text + self.settings).context("writing Kafka's settings")?;
             self.format(&settings)?;
             let mut command = self.java();
             command.args(JVM_OPTIONS).arg("kafka.Kafka").arg(&settings);

@@ -9,6 +9,9 @@ use anyhow::{Context, Result, bail, ensure};
 use kafka_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
+use kafka_wire::messages::incremental_alter_configs::{
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource, IncrementalAlterableConfig,
+};
 use kafka_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 
 use crate::wire::KafkaConnection;
@@ -16,6 +19,7 @@ use crate::wire::KafkaConnection;
 /// Timeout for a new partition's leader election.
 const LED_WITHIN: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const TOPIC_RESOURCE: i8 = 2;
 
 /// Creates a topic with a replica on every broker, and waits until each partition has a leader.
 pub(crate) fn create_topic(
@@ -50,6 +54,28 @@ pub(crate) fn create_topic(
         }
         thread::sleep(POLL_INTERVAL);
     }
+    Ok(())
+}
+
+/// Sets one config of a topic.
+pub(crate) fn set_config(server: SocketAddr, topic: &str, name: &str, value: &str) -> Result<()> {
+    let config = IncrementalAlterableConfig {
+        name: name.to_owned(),
+        value: Some(value.to_owned()),
+        ..IncrementalAlterableConfig::default()
+    };
+    let resource = IncrementalAlterConfigsResource {
+        resource_type: TOPIC_RESOURCE,
+        resource_name: topic.to_owned(),
+        configs: vec![config],
+    };
+    let altered = KafkaConnection::open(server)?.call(&IncrementalAlterConfigsRequest {
+        resources: vec![resource],
+        validate_only: false,
+    })?;
+    let result = altered.responses.first().context("an empty response")?;
+    let (code, message) = (result.error_code, &result.error_message);
+    ensure!(code == 0, "cannot set {name}: error {code} {message:?}");
     Ok(())
 }
 

@@ -3,10 +3,12 @@
 mod batches;
 mod closed_loop;
 mod connects;
+mod dirty_log;
 mod kafka_clients;
 mod kafka_consumer;
 mod kafka_open_loop;
 mod kafka_producer;
+mod kafka_retry;
 mod keyed;
 mod one_batch;
 mod open_loop;
@@ -16,10 +18,12 @@ mod raw_tcp;
 mod subscriber;
 mod tailing;
 mod through;
+mod transactional;
 
 pub(crate) use batches::{ORDER_TEXT, batch_of, encoded_batch, order_batch, produce_frame};
 pub(crate) use closed_loop::{ClosedLoop, Until};
 pub(crate) use connects::Connects;
+pub(crate) use dirty_log::DirtyLog;
 pub(crate) use kafka_clients::KafkaClients;
 pub(crate) use kafka_open_loop::KafkaOpenLoop;
 pub(crate) use keyed::KeyedProducer;
@@ -33,6 +37,7 @@ pub(crate) use queue::{
 pub(crate) use raw_tcp::{raw_ping_pong, receive_all, send_batches};
 pub(crate) use tailing::TailingClients;
 pub(crate) use through::through;
+pub(crate) use transactional::{SequencedLoad, SequencedProducer};
 
 use std::future::Future;
 

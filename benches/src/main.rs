@@ -33,6 +33,8 @@
 //! | `one-partition` | P13, P14: the same loads on Apache Kafka; a lone 1 KiB batch | Kafka; a bare sink | the broker's own work on a request |
 //! | `keyed`, `keyed-cluster` | 1 KiB batches for 100 and 1,000 partitions, many in a request: rate, CPU, p99, memory | Kafka | a write per batch; with replicas, a Raft round per batch |
 //! | `tailing` | Kafka's Java clients over 1,000 partitions: CPU, time from send to poll | Kafka | the producer's `linger.ms`; the consumer's own work |
+//! | `transactions` | commits of one and 64 producers, in bulk, and committed reads | Kafka; the same without transactions | – |
+//! | `cleaner`, `cleaner-memory` | a compaction: speed, a neighbour's p99, memory | Kafka; undisturbed | – |
 //! | `quiet-partitions` | 100 partitions on three brokers, each written once a second: CPU | – | a Raft round per write |
 //! | `rabbitmq` | request and reply, single workers, large messages, pipelined messages | RabbitMQ 4 | a sync per round |
 //! | `disturbed` | produce at 100 MB/s while segments are sealed, deleted, scrubbed: p99.9; topics created meanwhile | undisturbed | the disk, which all share |
@@ -136,6 +138,8 @@ fn run(options: Options) -> Result<()> {
         gigabytes: options.gigabytes,
         before: options.before,
         without_peer: options.without_peer,
+        without_warm_up: options.without_warm_up,
+        keys: options.keys,
         only: options.only,
         kafka_version: options.kafka_version,
         seconds: options.seconds,

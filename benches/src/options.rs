@@ -58,7 +58,15 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) without_peer: bool,
 
-    /// In `keyed`, `keyed-cluster`, `tailing` and `rabbitmq`, run only the loads whose name contains one of these texts.
+    /// Skip the warm-up of `transactions` and `cleaner`. This shows that they run; the figures are unfair to a JVM.
+    #[arg(long)]
+    pub(crate) without_warm_up: bool,
+
+    /// Number of keys in `cleaner` (default: a million) and `cleaner-memory` (default: 100 million).
+    #[arg(long)]
+    pub(crate) keys: Option<usize>,
+
+    /// In `keyed`, `keyed-cluster`, `tailing`, `transactions` and `rabbitmq`, run only the loads whose name contains one of these texts.
     #[arg(long, value_name = "TEXT")]
     pub(crate) only: Vec<String>,
 
@@ -66,7 +74,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "VERSION", default_value = "4.4.0")]
     pub(crate) kafka_version: String,
 
-    /// How long each pass of `queues` and `rabbitmq` publishes.
+    /// How long each pass of `queues` and `rabbitmq` publishes. Those of `transactions` take five times as long.
     #[arg(long, default_value_t = 1.0)]
     pub(crate) seconds: f64,
 
@@ -151,6 +159,12 @@ pub(crate) enum Target {
     KeyedCluster,
     /// A Java consumer that follows 1,000 partitions, beside Apache Kafka. Needs a JDK and Maven.
     Tailing,
+    /// Transactions and committed reads, beside Apache Kafka. Needs Java and Maven.
+    Transactions,
+    /// Speed of compaction, beside Apache Kafka, and its effect on a producer. Needs Java and Maven.
+    Cleaner,
+    /// Memory of compaction, per key and for 100 million keys.
+    CleanerMemory,
     /// CPU of three brokers with 100 partitions that are written once a second.
     QuietPartitions,
     /// Request and reply, single workers, large and pipelined messages, beside RabbitMQ 4. Needs micromamba.
@@ -206,7 +220,7 @@ pub(crate) enum Target {
     Storage,
     /// The floors alone, without a broker.
     Floors,
-    /// All targets except `floors`, `profile`, `versus`, and those that need Apache Kafka or RabbitMQ.
+    /// All targets except `floors`, `profile`, `versus`, `cleaner-memory`, and those that need Apache Kafka or RabbitMQ.
     All,
 }
 
@@ -226,6 +240,9 @@ impl Target {
                     | Self::Keyed
                     | Self::KeyedCluster
                     | Self::Tailing
+                    | Self::Transactions
+                    | Self::Cleaner
+                    | Self::CleanerMemory
                     | Self::Rabbitmq
                     | Self::Profile
                     | Self::Versus

@@ -40,6 +40,7 @@ use std::path::PathBuf;
 
 use anyhow::{Result, bail};
 
+use crate::apache_kafka::ApacheKafka;
 use crate::harness::Figure;
 use crate::options::Target;
 
@@ -60,6 +61,9 @@ pub(crate) struct Setup {
     /// Other broker binaries to compare with.
     pub(crate) before: Vec<PathBuf>,
     pub(crate) without_peer: bool,
+    pub(crate) without_warm_up: bool,
+    /// Overrides the default number of keys for the cleaner.
+    pub(crate) keys: Option<usize>,
     pub(crate) only: Vec<String>,
     pub(crate) kafka_version: String,
     /// How long each pass of `queues` publishes.
@@ -96,6 +100,10 @@ pub(crate) fn method(target: Target, setup: &Setup) -> Result<Option<String>> {
         Target::OnePartition | Target::Keyed | Target::KeyedCluster | Target::Tailing => {
             kafka::method(setup).map(Some)
         }
+        Target::Transactions | Target::Cleaner if !setup.without_peer => {
+            let kafka = ApacheKafka::find(&setup.kafka_version)?.describe();
+            Ok(Some(format!("{kafka} and Strandline ran in turns.")))
+        }
         Target::Queues => queues::method(setup).map(Some),
         _ => Ok(None),
     }
@@ -123,6 +131,9 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::Keyed => kafka::keyed::measure(setup, false),
         Target::KeyedCluster => kafka::keyed::measure(setup, true),
         Target::Tailing => kafka::tailing::measure(setup),
+        Target::Transactions => kafka::transactions::measure(setup),
+        Target::Cleaner => kafka::cleaner::measure(setup),
+        Target::CleanerMemory => kafka::cleaner::memory(setup),
         Target::QuietPartitions => quiet_partitions::measure(setup),
         Target::Rabbitmq => rabbitmq::measure(setup),
         Target::Hibernation => hibernation::measure(setup),

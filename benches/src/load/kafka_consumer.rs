@@ -2,13 +2,14 @@
 //!
 //! Like Kafka's own client, it keeps one fetch in flight, and it uses that client's default size limits.
 
+use std::net::SocketAddr;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use kafka_wire::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData,
 };
-use model::batch::{BatchHeader, HEADER_BYTES};
+use model::batch::{Batch, BatchHeader, HEADER_BYTES};
 
 use super::CatchUp;
 use crate::harness::Pass;
@@ -22,16 +23,32 @@ const RESPONSE_BYTES: i32 = 50 << 20;
 const WAIT_MS: i32 = 500;
 /// Upper bound on a response's overhead around a partition's batches.
 const AROUND_BYTES: usize = 4 << 10;
+const READ_UNCOMMITTED: i8 = 0;
+const READ_COMMITTED: i8 = 1;
 
 /// Reads until `load.bytes` are received.
 pub(super) fn run(load: &CatchUp<'_>, server: Route) -> Result<Pass> {
+    read(load, server, READ_UNCOMMITTED)
+}
+
+impl CatchUp<'_> {
+    /// Reads with `read_committed` on the Kafka port. Aborted batches count, since it is the client that drops them.
+    pub(crate) fn run_committed(&self, server: SocketAddr) -> Result<Pass> {
+        read(self, server.into(), READ_COMMITTED)
+    }
+}
+
+fn read(load: &CatchUp<'_>, server: Route, isolation_level: i8) -> Result<Pass> {
     let partitions = usize::try_from(load.partitions)?;
     let most_bytes = (partitions * PARTITION_BYTES as usize).min(RESPONSE_BYTES as usize);
     let mut connection = KafkaConnection::open_for(server, most_bytes + AROUND_BYTES)?;
     let (mut received, mut offsets) = (0, vec![0; partitions]);
     let start = Instant::now();
     while received < load.bytes {
-        let response = connection.call(&request(load.topic, &offsets))?;
+        let response = connection.call(&FetchRequest {
+            isolation_level,
+            ..request(load.topic, &offsets)
+        })?;
         let before = received;
         for partition in partitions_of(response)? {
             let offset = offsets.get_mut(usize::try_from(partition.partition_index)?);
@@ -57,6 +74,33 @@ pub(super) fn run(load: &CatchUp<'_>, server: Route) -> Result<Pass> {
         bytes: received,
         ..Pass::default()
     })
+}
+
+/// The number of records in partition 0, without markers.
+pub(super) fn count_records(server: SocketAddr, topic: &str) -> Result<usize> {
+    let mut connection = KafkaConnection::open_for(server, PARTITION_BYTES as usize)?;
+    let (mut records, mut offset) = (0, 0);
+    loop {
+        let response = connection.call(&request(topic, &[offset]))?;
+        let partition = partitions_of(response)?.pop().context("no partition")?;
+        let mut batches = partition
+            .records
+            .unwrap_or_default()
+            .0
+            .pop()
+            .unwrap_or_default();
+        let before = offset;
+        while let Ok(batch) = Batch::split_off(&mut batches) {
+            offset = i64::try_from(batch.header().end_offset().get())?;
+            if !batch.header().is_control() {
+                records += usize::try_from(batch.header().record_count())?;
+            }
+        }
+        if offset >= partition.high_watermark {
+            return Ok(records);
+        }
+        ensure!(offset > before, "no batch follows offset {offset}");
+    }
 }
 
 /// A fetch request from `offsets`, indexed by partition.

@@ -66,6 +66,10 @@ pub(super) fn produce_request_to(
     partitions: &[i32],
     batch: &Bytes,
 ) -> Result<Vec<u8>> {
+    kafka_frame(&unframed_request(topic, partitions, batch))
+}
+
+pub(super) fn unframed_request(topic: &str, partitions: &[i32], batch: &Bytes) -> ProduceRequest {
     let batch = |index: &i32| PartitionProduceData {
         index: *index,
         records: Some(batch.clone()),
@@ -75,12 +79,12 @@ pub(super) fn produce_request_to(
         partition_data: partitions.iter().map(batch).collect(),
         ..TopicProduceData::default()
     };
-    kafka_frame(&ProduceRequest {
+    ProduceRequest {
         acks: ACKS_ALL,
         timeout_ms: TIMEOUT_MS,
         topic_data: vec![topic],
         ..ProduceRequest::default()
-    })
+    }
 }
 
 /// Fails if the response contains an error or no partition.

@@ -38,6 +38,9 @@ pub(crate) const RESIDENT: Metric = metric("memory and mapped files", "MiB", |pa
 /// The target's id, the name of a load, a metric of its pass, and the bound on the ratio to the peer.
 pub(crate) type Comparison = (&'static str, &'static str, Metric, Bound);
 
+/// A comparison with another load of this build, instead of with the peer.
+pub(crate) type OwnComparison = (Comparison, &'static str);
+
 /// A pass of each load, by the load's name.
 pub(crate) type Turn = Vec<(&'static str, Pass)>;
 
@@ -72,6 +75,17 @@ pub(crate) fn compare(
     rows: &[Comparison],
     turn: &dyn Fn(Option<&Path>) -> Result<Turn>,
 ) -> Result<Vec<Figure>> {
+    compare_also_with_own(setup, peer, rows, &[], turn)
+}
+
+/// Like `compare`, with more rows. A turn must run the other load of each of these that `--only` leaves in.
+pub(crate) fn compare_also_with_own(
+    setup: &Setup,
+    peer: &'static str,
+    rows: &[Comparison],
+    own_rows: &[OwnComparison],
+    turn: &dyn Fn(Option<&Path>) -> Result<Turn>,
+) -> Result<Vec<Figure>> {
     ensure!(
         rows.iter().any(|row| setup.runs(row.1)),
         "--only matches no load"
@@ -87,13 +101,17 @@ pub(crate) fn compare(
         lines.collect()
     })?;
     let mut figures = Vec::new();
+    let of_load = |turns: &[Turn], load: &str| -> Vec<Pass> {
+        let passes = turns.iter().flatten().filter(|(name, _)| *name == load);
+        passes.map(|(_, pass)| pass.clone()).collect()
+    };
     for &row in rows.iter().filter(|row| setup.runs(row.1)) {
-        let of_load = |turns: &Vec<Turn>| {
-            let passes = turns.iter().flatten().filter(|(name, _)| *name == row.1);
-            passes.map(|(_, pass)| pass.clone()).collect()
-        };
-        let rounds = Rounds::new(turns.iter().map(of_load).collect());
+        let rounds = Rounds::new(turns.iter().map(|its| of_load(its, row.1)).collect());
         figures.extend(ratios(&servers, &rounds, row, false));
+    }
+    for &(row, other) in own_rows.iter().filter(|(row, _)| setup.runs(row.1)) {
+        let rounds = Rounds::new([row.1, other].map(|load| of_load(&turns[0], load)).into());
+        figures.extend(ratios(&[servers[0], (other, None)], &rounds, row, false));
     }
     Ok(figures)
 }

@@ -3,12 +3,14 @@
 //! Only one broker runs at a time. Each turn starts a new process and warms it up, because the JVM's compiled code
 //! differs between starts.
 
+pub(super) mod cleaner;
 pub(super) mod keyed;
 mod life;
 pub(super) mod profile;
 mod rows;
 mod server;
 pub(super) mod tailing;
+pub(super) mod transactions;
 mod warm_up;
 
 use anyhow::Result;
