@@ -9,6 +9,7 @@ import tempfile
 from ports import free_port
 
 READY_S = 60
+COMMAND_S = 240
 LOG_LEVEL = "error,audit=off"
 READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), kafka ([^,]+), http ([^,]+), ")
 
@@ -39,22 +40,24 @@ class Broker:
 
 
 class Cluster:
-    """Three brokers that are ready; each keeps its ports and its data when it is killed and started again."""
+    """Brokers that are ready, by default three; each keeps its ports and its data when it is killed and started again."""
 
-    def __init__(self, *flags, links=None, racks=()):
+    def __init__(self, *flags, links=None, racks=(), size=3, advertised_kafka=()):
         """With `links`, the brokers reach each other through those `PeerLinks`."""
         self.home = tempfile.TemporaryDirectory(prefix="strandline-clients-")
-        peers, grpc, kafka = (free_addresses(3) for _ in range(3))
+        peers, grpc, kafka = (free_addresses(size) for _ in range(3))
         listened, advertised = (links.listened, links.advertised) if links else (peers, peers)
-        self.kafka = ",".join(kafka)
+        self.grpc, self.kafka = ",".join(grpc), ",".join(kafka)
         shared = ["--cluster-peers", ",".join(advertised), *flags]
         self.flags = [
             ["--id", str(id), "--peer", listened[id], "--advertise-peer", advertised[id], "--grpc", grpc[id], "--kafka", kafka[id], *shared]
-            for id in range(3)
+            for id in range(size)
         ]
         for own, rack in zip(self.flags, racks, strict=False):
             own.append(f"--rack={rack}")
-        self.processes = [self.start(id) for id in range(3)]
+        for own, address in zip(self.flags, advertised_kafka, strict=False):
+            own.append(f"--advertise-kafka={address}")
+        self.processes = [self.start(id) for id in range(size)]
         try:
             # No broker is ready until all have started.
             self.http = [wait_until_ready(process)[2] for process in self.processes]
@@ -85,6 +88,15 @@ def start(home, *flags, log_level=LOG_LEVEL, log=None):
     settings = ["--http", "127.0.0.1:0", "--log-level", log_level, "--data", os.path.join(home, "data")]
     command = [os.environ["STRAND"], "broker", *settings, *flags]
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True, env=without_settings())
+
+
+def strand(server, *arguments):
+    """Runs a command against a gRPC address, and returns its output."""
+    command = [os.environ["STRAND"], *arguments, "--server", server]
+    done = subprocess.run(command, capture_output=True, text=True, env=without_settings(), timeout=COMMAND_S, check=False)
+    if done.returncode:
+        raise AssertionError(f"{command} ended with {done.returncode}: {done.stderr}")
+    return done.stdout
 
 
 def without_settings():

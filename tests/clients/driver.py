@@ -9,10 +9,16 @@ the client cannot do has code `NOT_IN_CLIENT`. A driver has at most one producer
                                                   TLS for what is opened afterwards. Three paths of PEM files, then the SASL
                                                   login with a password or token; all but `ca` may be null
     use_file       path                           instead: a client file of `strand security`; only kcat and kafkajs
-    open_producer  acks codec idempotent          acks: "0", "1", "all"
+    open_producer  acks codec idempotent          acks: "0", "1", "all". Optional: transactional_id
     send           topic records                  offsets, once all are acknowledged; null where the client reports none
+    begin_transaction
+    send_offsets   topic group offset             of partition 0, for the open consumer's group
+    end_transaction  commit                       false: abort
+    open_session   topic group transactional_id   only franz-go, whose producer of offsets must also be the consumer
     close_producer
     open_consumer  topic group reset protocol     without a group it reads all partitions from offset 0; those in Go also take a rack
+                                                  Optional: isolation, as `isolation.level`; fetch_bytes, for each partition
+    position       topic partition                offset: where the consumer reads next, or null
     poll           max_wait_ms                    records, errors: as soon as there are any
     commit                                        what was polled; the answer comes once it is done
     assignment                                    partitions; only drivers of clients with both group protocols

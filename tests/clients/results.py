@@ -20,6 +20,10 @@ COLUMNS = {
     "topic created again": "producer and consumer continue after the topic is deleted and recreated",
     "records deleted": "an idempotent producer and a group continue after their records are deleted",
     "producer forgotten": "an idempotent producer continues after the partition has dropped its state",
+    "transactions": "commits and aborts with each codec, read at both isolation levels; a successor fences the producer",
+    "offsets in transactions": "a group's offset moves with a commit, and stays with an abort",
+    "aborted runs": "a consumer crosses long runs of aborted batches and markers, also at a partition's end",
+    "compacted runs": "the client's batches of each codec are compacted; it reads across the gaps, and resumes inside them",
     "leaders killed": "three brokers are killed in turn; every acknowledged record is read once and in order",
 }
 SECURITY_COLUMNS = [
@@ -48,8 +52,8 @@ def clients_table(noted):
     """One row per client, in order of appearance, followed by a legend."""
     rows = {}
     for client, version, column, outcome in noted:
-        if column in COLUMNS:
-            rows.setdefault((client, version), {})[column] = outcome
+        if column in COLUMNS and rows.setdefault((client, version), {}).get(column) != FAILED:
+            rows[client, version][column] = outcome
     body = [[f"`{client}`", version, *(found.get(name, "–") for name in COLUMNS)] for (client, version), found in rows.items()]
     legend = "".join(f"- {name}: {what}\n" for name, what in COLUMNS.items())
     return table(["client", "version", *COLUMNS], body) + "\n" + legend

@@ -49,9 +49,9 @@ class Scenarios(unittest.TestCase):
         """A unique topic name."""
         return f"{self._testMethodName}-{os.getpid()}-{next(numbers)}"
 
-    def create_topic(self, partitions=1):
+    def create_topic(self, partitions=1, configs=None):
         topic = self.name_topic()
-        reference().do("create_topic", topic=topic, partitions=partitions, configs={})
+        reference().do("create_topic", topic=topic, partitions=partitions, configs=configs or {})
         return topic
 
     def read(self, client, count):

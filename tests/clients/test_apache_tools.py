@@ -4,7 +4,9 @@ import json
 import re
 import unittest
 
-from apache.jvm import Jvm, require_installed
+from confluent_kafka import KafkaException, Producer
+
+from apache.jvm import WAIT_S, Jvm, require_installed
 from apache.tools import Tools
 from broker import Cluster
 
@@ -161,6 +163,44 @@ class KafkaTools(unittest.TestCase):
         self.tools.eventually("kafka-transactions list", r"^payer \d \d+ CompleteCommit")
         self.tools.succeed("kafka-transactions describe --transactional-id payer", " CompleteCommit 60000 ")
         self.tools.succeed("kafka-transactions find-hanging --topic paid", r"\ATopic .*\n\Z")
+
+    def open_transaction(self, name):
+        """Writes to a new topic. The topic and the transactional id have this name."""
+        self.create(name)
+        producer = Producer({"bootstrap.servers": self.tools.bootstrap, "transactional.id": name, "transaction.timeout.ms": 900_000})
+        producer.init_transactions(WAIT_S)
+        producer.begin_transaction()
+        producer.produce(name, "open")
+        self.assertEqual(producer.flush(WAIT_S), 0)
+        self.tools.succeed(f"kafka-console-producer --topic {name}", stdin="held back\n")
+        return producer
+
+    def check_aborted(self, topic):
+        reader = f"kafka-console-consumer --topic {topic} --partition 0 --offset 0 --isolation-level read_committed --max-messages 1"
+        self.tools.succeed(reader, "^held back$")
+        self.tools.succeed(f"kafka-transactions describe-producers --topic {topic} --partition 0", r"\A.*\n(.* None ?\n)+\Z")
+
+    def test_an_open_transaction_is_shown_and_terminated(self):
+        tools, producer = self.tools, self.open_transaction("stuck")
+        listed = r"(?m)^stuck \d (\d+) Ongoing"
+        producer_id = re.search(listed, tools.succeed("kafka-transactions list --duration-filter 0", listed))[1]
+        self.assertNotIn("stuck", tools.succeed("kafka-transactions list --duration-filter 900000"))
+        tools.succeed("kafka-transactions describe --transactional-id stuck", f" {producer_id} 0 Ongoing 900000 .* stuck-0")
+        tools.succeed("kafka-transactions describe-producers --topic stuck --partition 0", rf"^{producer_id} 0 .* 0 ?$")
+        # Its coordinator knows it, so it does not hang, whatever its age.
+        tools.succeed("kafka-transactions find-hanging --topic stuck --max-transaction-timeout 0", r"\ATopic .*\n\Z")
+        tools.fail("kafka-transactions describe --transactional-id unknown", "could not be found")
+        tools.succeed("kafka-transactions forceTerminateTransaction --transactionalId stuck")
+        self.check_aborted("stuck")
+        with self.assertRaisesRegex(KafkaException, "FENCED"):
+            producer.commit_transaction(WAIT_S)
+
+    def test_a_transaction_is_aborted_in_one_partition(self):
+        producer = self.open_transaction("dropped")
+        self.tools.fail("kafka-transactions abort --topic dropped --partition 0 --start-offset 1", "Could not find any open")
+        self.tools.succeed("kafka-transactions abort --topic dropped --partition 0 --start-offset 0")
+        self.check_aborted("dropped")
+        producer.abort_transaction(WAIT_S)
 
     def test_tools_for_what_is_not_there_fail_and_say_so(self):
         self.tools.fail("kafka-metadata-quorum describe --status", "does not support DESCRIBE_QUORUM")

@@ -16,7 +16,7 @@ def absent_apis(*names: str) -> dict[str, str]:
 # Each key is a phrase from "Where it differs from Kafka" in proto/KAFKA.md. Its value maps the calls that show the difference to
 # Strandline's response. Calls and responses are shell patterns.
 KNOWN: dict[str, dict[str, str]] = {
-    "no compaction": {"delete records of a compacted topic": "starts at 1"},
+    "compaction": {"delete records of a compacted topic": "starts at 1"},
     "no GSSAPI (Kerberos) or delegation tokens": {"describe delegation tokens": UNSUPPORTED, **absent_apis("*DelegationToken")},
     "no `ip` quotas": {"quotas: set one of an address": INVALID_REQUEST},
     "principals are `User:NAME` or `Role:NAME`": {"acls: create for another type of principal": INVALID_REQUEST},

@@ -42,12 +42,13 @@ class AioKafka:
     async def secure(self, **security):
         self.connection = self.plain | for_pure_python(Token, **security)
 
-    async def open_producer(self, acks, codec, idempotent):
+    async def open_producer(self, acks, codec, idempotent, transactional_id=None):
         self.producer = AIOKafkaProducer(
             **self.connection,
             acks=acks if acks == "all" else int(acks),
             compression_type=None if codec == "none" else codec,
             enable_idempotence=idempotent,
+            transactional_id=transactional_id,
         )
         await self.producer.start()
 
@@ -66,16 +67,27 @@ class AioKafka:
         sent = await asyncio.gather(*futures)
         return {"offsets": [at.offset if at and at.offset >= 0 else None for at in sent]}
 
+    async def begin_transaction(self):
+        await self.producer.begin_transaction()
+
+    async def send_offsets(self, topic, group, offset):
+        await self.producer.send_offsets_to_transaction({TopicPartition(topic, 0): offset}, group)
+
+    async def end_transaction(self, commit):
+        await (self.producer.commit_transaction() if commit else self.producer.abort_transaction())
+
     async def close_producer(self):
         await self.producer.stop()
 
-    async def open_consumer(self, topic, group, reset, protocol):
+    async def open_consumer(self, topic, group, reset, protocol, isolation="read_uncommitted", fetch_bytes=1 << 20):
         self.consumer = AIOKafkaConsumer(
             **self.connection,
             group_id=group,
             auto_offset_reset=reset,
             enable_auto_commit=False,
             check_crcs=True,
+            isolation_level=isolation,
+            max_partition_fetch_bytes=fetch_bytes,
             session_timeout_ms=6_000,
             heartbeat_interval_ms=500,
             # aiokafka looks for a briefly missing topic only at this interval. The default is five minutes.
@@ -102,6 +114,9 @@ class AioKafka:
             for r in part
         ]
         return {"records": records, "errors": []}
+
+    async def position(self, topic, partition):
+        return {"offset": await self.consumer.position(TopicPartition(topic, partition))}
 
     async def commit(self):
         await self.consumer.commit()

@@ -61,10 +61,14 @@ class ConfluentKafka:
         if security["mechanism"] == "OAUTHBEARER":
             self.connection["oauth_cb"] = lambda _: (security["secret"], time.time() + TOKEN_LIFETIME_S)
 
-    def open_producer(self, acks, codec, idempotent):
+    def open_producer(self, acks, codec, idempotent, transactional_id=None):
         settings = {"acks": acks, "compression.type": codec, "enable.idempotence": idempotent}
+        if transactional_id:
+            settings["transactional.id"] = transactional_id
         self.producer_events = Events()
         self.producer = Producer(self.connection | self.producer_events.callbacks | settings)
+        if transactional_id:
+            self.producer.init_transactions()
 
     def send(self, topic, records):
         reports = [None] * len(records)
@@ -92,6 +96,18 @@ class ConfluentKafka:
                 raise KafkaException(error)
         return {"offsets": [None if offset is None or offset < 0 else offset for _, offset in reports]}
 
+    def begin_transaction(self):
+        self.producer.begin_transaction()
+
+    def send_offsets(self, topic, group, offset):
+        self.producer.send_offsets_to_transaction([TopicPartition(topic, 0, offset)], self.consumer.consumer_group_metadata())
+
+    def end_transaction(self, commit):
+        if commit:
+            self.producer.commit_transaction()
+        else:
+            self.producer.abort_transaction()
+
     def producer_throttle(self):
         return {"max_ms": self.producer_events.throttle_max_s * 1000}
 
@@ -99,8 +115,9 @@ class ConfluentKafka:
         self.producer.flush()
         del self.producer
 
-    def open_consumer(self, topic, group, reset, protocol):
+    def open_consumer(self, topic, group, reset, protocol, isolation="read_committed", fetch_bytes=1 << 20):
         settings = {"enable.auto.commit": False, "check.crcs": True, "group.id": group or "none"}
+        settings |= {"isolation.level": isolation, "max.partition.fetch.bytes": fetch_bytes}
         settings["auto.offset.reset"] = "error" if reset == "none" else reset
         if protocol == "consumer":
             settings["group.protocol"] = "consumer"
@@ -133,6 +150,10 @@ class ConfluentKafka:
 
     def assignment(self):
         return {"partitions": [place.partition for place in self.consumer.assignment()]}
+
+    def position(self, topic, partition):
+        [place] = self.consumer.position([TopicPartition(topic, partition)])
+        return {"offset": place.offset if place.offset >= 0 else None}
 
     def commit(self):
         try:

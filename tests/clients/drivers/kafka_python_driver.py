@@ -4,7 +4,7 @@ import logging
 import sys
 
 import kafka
-from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
+from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.admin import ConfigResource
 from kafka.errors import KafkaError, for_code
 from kafka.net.sasl.oauth import AbstractTokenProvider
@@ -40,14 +40,17 @@ class KafkaPython:
     def secure(self, **security):
         self.connection = self.plain | for_pure_python(Token, **security)
 
-    def open_producer(self, acks, codec, idempotent):
+    def open_producer(self, acks, codec, idempotent, transactional_id=None):
         self.is_told_offsets = acks != "0"  # With acks=0, kafka-python invents offsets.
         self.producer = KafkaProducer(
             **self.connection,
             acks=acks if acks == "all" else int(acks),
             compression_type=None if codec == "none" else codec,
             enable_idempotence=idempotent,
+            transactional_id=transactional_id,
         )
+        if transactional_id:
+            self.producer.init_transactions()
 
     def send(self, topic, records):
         futures = [
@@ -64,16 +67,30 @@ class KafkaPython:
         offsets = [future.get(TIMEOUT_S).offset for future in futures]
         return {"offsets": offsets if self.is_told_offsets else [None] * len(offsets)}
 
+    def begin_transaction(self):
+        self.producer.begin_transaction()
+
+    def send_offsets(self, topic, group, offset):
+        self.producer.send_offsets_to_transaction({TopicPartition(topic, 0): OffsetAndMetadata(offset, "", -1)}, self.consumer.group_metadata())
+
+    def end_transaction(self, commit):
+        if commit:
+            self.producer.commit_transaction()
+        else:
+            self.producer.abort_transaction()
+
     def close_producer(self):
         self.producer.close(TIMEOUT_S)
 
-    def open_consumer(self, topic, group, reset, protocol):
+    def open_consumer(self, topic, group, reset, protocol, isolation="read_uncommitted", fetch_bytes=1 << 20):
         self.consumer = KafkaConsumer(
             **self.connection,
             group_id=group,
             auto_offset_reset=reset,
             enable_auto_commit=False,
             check_crcs=True,
+            isolation_level=isolation,
+            max_partition_fetch_bytes=fetch_bytes,
             session_timeout_ms=6_000,
             heartbeat_interval_ms=500,
         )
@@ -96,6 +113,9 @@ class KafkaPython:
             for r in part
         ]
         return {"records": records, "errors": []}
+
+    def position(self, topic, partition):
+        return {"offset": self.consumer.position(TopicPartition(topic, partition))}
 
     def commit(self):
         self.consumer.commit()

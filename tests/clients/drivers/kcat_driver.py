@@ -47,13 +47,18 @@ class Kcat:
             raise RuntimeError(said)
         return done.stdout.decode("latin-1") + said
 
-    def open_producer(self, acks, codec, idempotent):
+    def open_producer(self, acks, codec, idempotent, transactional_id=None):
         settings = [f"acks={acks}", f"compression.codec={codec}", f"enable.idempotence={json.dumps(idempotent)}"]
+        self.is_transactional = bool(transactional_id)
+        if transactional_id:
+            settings.append(f"transactional.id={transactional_id}")
         self.producing = ["-P", "-vvv", "-K", KEY_END, "-D", RECORD_END, *flags("-X", settings)]
         self.is_told_offsets = acks != "0"
 
     def send(self, topic, records):
         """Runs kcat once for each sequence of records that need the same flags."""
+        if self.is_transactional:
+            return self.send_in_transaction(topic, records)
         offsets = []
         for (partition, headers, is_null), run in itertools.groupby(records, flags_of):
             place = ["-t", topic, "-p", str(partition), *(["-Z"] if is_null else [])]
@@ -62,16 +67,38 @@ class Kcat:
             offsets += [int(offset) for offset in re.findall(r"delivered to partition \d+ \(offset (-?\d+)\)", said)]
         return {"offsets": offsets if self.is_told_offsets else [None] * len(records)}
 
+    def begin_transaction(self):
+        """A transaction is one run of kcat, so it has one send, to one partition."""
+
+    def send_in_transaction(self, topic, records):
+        """Does not wait for acknowledgements: kcat reports them only when it has more input."""
+        [partition] = {record["partition"] for record in records}
+        command = [*self.kcat, *self.producing, "-m", str(TIMEOUT_S), "-t", topic, "-p", str(partition)]
+        self.transaction = subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+        # kcat waits for whole blocks of input, and skips empty records.
+        self.transaction.stdin.write(b"".join(map(line_of, records)) + to_bytes(RECORD_END) * 300)
+        self.transaction.stdin.flush()
+        return {"offsets": [None] * len(records)}
+
+    def end_transaction(self, commit):
+        if not commit:
+            self.transaction.terminate()
+        said = self.transaction.communicate(timeout=TIMEOUT_S)[1].decode("latin-1")
+        if self.transaction.returncode:
+            raise RuntimeError(said)
+
     def close_producer(self):
         pass
 
-    def open_consumer(self, topic, group, reset, protocol):
+    def open_consumer(self, topic, group, reset, protocol, isolation="read_committed", fetch_bytes=1 << 20):
         settings = ["check.crcs=true", f"auto.offset.reset={'error' if reset == 'none' else reset}"]
         settings += ["session.timeout.ms=6000", "heartbeat.interval.ms=500"]
+        settings += [f"isolation.level={isolation}", f"max.partition.fetch.bytes={fetch_bytes}"]
         mode = ["-G", group, topic] if group else ["-C", "-t", topic, "-o", "0"]
         command = [*self.kcat, "-J", "-u", "-E", *flags("-X", settings), *mode]
         self.consumer = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.records, self.errors = queue.Queue(), queue.Queue()
+        self.ends = {}
         for read in (self.read_records, self.read_errors):
             threading.Thread(target=read, daemon=True).start()
 
@@ -87,6 +114,8 @@ class Kcat:
         for line in self.consumer.stderr:
             line = line.decode("latin-1").strip()
             print(line, file=sys.stderr)
+            if end := re.search(r"Reached end of topic \S+ \[(\d+)\] at offset (\d+)", line):
+                self.ends[int(end[1])] = int(end[2])
             if "ERROR" in line:
                 self.errors.put({"code": "ERROR", "message": line})
 
@@ -97,6 +126,10 @@ class Kcat:
         except queue.Empty:
             pass
         return {"records": records + all_of(self.records), "errors": all_of(self.errors)}
+
+    def position(self, topic, partition):
+        """kcat reports it only at a partition's end."""
+        return {"offset": self.ends.get(partition)}
 
     def close_consumer(self):
         """It commits what it has printed, and leaves its group."""

@@ -39,9 +39,13 @@ func (franz) about() object {
 }
 
 func (f franz) connect(options ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(f.withConnection(options...)...)
+}
+
+func (f franz) withConnection(options ...kgo.Opt) []kgo.Opt {
 	logger := kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, nil)
 	options = append(options, f.security.franzOptions()...)
-	return kgo.NewClient(append(options, kgo.SeedBrokers(f.bootstrap...), kgo.WithLogger(logger))...)
+	return append(options, kgo.SeedBrokers(f.bootstrap...), kgo.WithLogger(logger))
 }
 
 type franzProducer struct {
@@ -58,6 +62,9 @@ func (f franz) openProducer(c command) (_ producer, err error) {
 		if !c.Idempotent {
 			options = append(options, kgo.DisableIdempotentWrite())
 		}
+	}
+	if c.TransactionalID != "" {
+		options = append(options, kgo.TransactionalID(c.TransactionalID))
 	}
 	if p.client, err = f.connect(options...); err != nil {
 		return nil, err
@@ -121,6 +128,12 @@ func (f franz) openConsumer(c command) (consumer, error) {
 		"none":     kgo.NoResetOffset().AtStart(),
 	}
 	options := []kgo.Opt{kgo.ConsumeTopics(c.Topic), kgo.ConsumeResetOffset(resets[c.Reset]), kgo.Rack(c.Rack)}
+	if c.Isolation == "read_committed" {
+		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	if c.FetchBytes != 0 {
+		options = append(options, kgo.FetchMaxPartitionBytes(c.FetchBytes))
+	}
 	if c.Group != "" {
 		options = append(options, kgo.ConsumerGroup(c.Group), kgo.DisableAutoCommit())
 		if c.Protocol == "consumer" {

@@ -55,6 +55,12 @@ type command struct {
 	Before     int64
 	ValueBytes int `json:"value_bytes"`
 
+	TransactionalID string `json:"transactional_id"`
+	Commit          bool
+	Offset          int64
+	Isolation       string
+	FetchBytes      int32 `json:"fetch_bytes"`
+
 	CA, Certificate, Key, Mechanism, User, Secret string
 }
 
@@ -70,6 +76,9 @@ type client interface {
 type producer interface {
 	// Returns the records' offsets once all are acknowledged.
 	send(topic string, records []record) ([]int64, error)
+	beginTransaction() error
+	sendOffsets(c command) error
+	endTransaction(commit bool) error
 	largestRequestBytes() int64
 	close() error
 }
@@ -136,6 +145,20 @@ func (d *driver) carryOut(c command) (answer object, err error) {
 		return d.send(c)
 	case "send_random":
 		return d.sendRandom(c)
+	case "open_session":
+		f, isFranz := d.client.(franz)
+		if !isFranz {
+			return nil, errNotInClient
+		}
+		d.producer, d.consumer, err = f.openSession(c)
+	case "begin_transaction":
+		err = d.producer.beginTransaction()
+	case "send_offsets":
+		err = d.producer.sendOffsets(c)
+	case "end_transaction":
+		err = d.producer.endTransaction(c.Commit)
+	case "position":
+		err = errNotInClient
 	case "close_producer":
 		err = d.producer.close()
 		d.producer = nil

@@ -54,6 +54,7 @@ func (s saramaClient) openProducer(c command) (producer, error) {
 		// Sarama refuses idempotence with more.
 		config.Net.MaxOpenRequests = 1
 	}
+	config.Producer.Transaction.ID = c.TransactionalID
 	opened, err := sarama.NewSyncProducer(s.bootstrap, config)
 	if err != nil {
 		return nil, err

@@ -38,6 +38,12 @@ func (s saramaClient) openConsumer(c command) (consumer, error) {
 	config.Consumer.Group.Session.Timeout = sessionTimeout
 	config.Consumer.Group.Heartbeat.Interval = heartbeatInterval
 	config.RackID = c.Rack
+	if c.Isolation == "read_committed" {
+		config.Consumer.IsolationLevel = sarama.ReadCommitted
+	}
+	if c.FetchBytes != 0 {
+		config.Consumer.Fetch.Default = c.FetchBytes
+	}
 	if c.Reset == "earliest" {
 		config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	}

@@ -26,6 +26,7 @@ import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.admin.RecordsToDelete;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
@@ -87,6 +88,16 @@ public final class Driver {
             case "secure" -> security = Security.settingsOf(command);
             case "open_producer" -> openProducer(command);
             case "send" -> send(topic, command.get("records"), answer.putArray("offsets"));
+            case "begin_transaction" -> producer.beginTransaction();
+            case "send_offsets" -> producer.sendOffsetsToTransaction(
+                    Map.of(place, new OffsetAndMetadata(command.get("offset").asLong())), consumer.groupMetadata());
+            case "end_transaction" -> {
+                if (command.get("commit").asBoolean()) {
+                    producer.commitTransaction();
+                } else {
+                    producer.abortTransaction();
+                }
+            }
             case "producer_throttle" -> answer.put("max_ms", metric(producer.metrics(), "produce-throttle-time-max"));
             case "consumer_throttle" -> answer.put("max_ms", metric(consumer.metrics(), "fetch-throttle-time-max"));
             case "close_producer" -> producer.close();
@@ -96,6 +107,7 @@ public final class Driver {
                 ArrayNode partitions = answer.putArray("partitions");
                 consumer.assignment().forEach(owned -> partitions.add(owned.partition()));
             }
+            case "position" -> answer.put("offset", consumer.position(place));
             case "commit" -> consumer.commitSync();
             case "close_consumer" -> consumer.close();
             case "create_topic" -> {
@@ -161,7 +173,11 @@ public final class Driver {
         settings.put("acks", command.get("acks").asText());
         settings.put("compression.type", command.get("codec").asText());
         settings.put("enable.idempotence", command.get("idempotent").asBoolean());
+        command.optional("transactional_id").ifPresent(id -> settings.put("transactional.id", id.asText()));
         producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
+        if (command.has("transactional_id")) {
+            producer.initTransactions();
+        }
     }
 
     private void send(String topic, JsonNode records, ArrayNode offsets) throws Exception {
@@ -191,6 +207,8 @@ public final class Driver {
         settings.put("check.crcs", true);
         settings.put("allow.auto.create.topics", false);
         settings.put("auto.offset.reset", command.get("reset").asText());
+        settings.put("isolation.level", command.path("isolation").asText("read_uncommitted"));
+        settings.put("max.partition.fetch.bytes", command.path("fetch_bytes").asInt(1 << 20));
         boolean isAlone = command.get("group").isNull();
         if (!isAlone) {
             settings.put("group.id", command.get("group").asText());

@@ -53,7 +53,7 @@ function toHeaders(pairs) {
 const toPairs = headers =>
   Object.entries(headers).flatMap(([name, values]) => [values].flat().map(value => [name, toText(value)]))
 
-let producer, settings, consumer, topicRead, polled, notify
+let producer, transaction, settings, consumer, topicRead, polled, notify
 let records = []
 let lazyAdmin
 
@@ -84,9 +84,9 @@ const commands = {
     kafka = newKafka(JSON.parse(fs.readFileSync(path, 'utf8')))
   },
 
-  async open_producer({ acks, codec, idempotent }) {
+  async open_producer({ acks, codec, idempotent, transactional_id }) {
     settings = { acks: ACKS[acks], compression: CompressionTypes[CODECS[codec]] }
-    producer = kafka.producer({ idempotent, allowAutoTopicCreation: false })
+    producer = kafka.producer({ idempotent, transactionalId: transactional_id, allowAutoTopicCreation: false })
     await producer.connect()
   },
 
@@ -98,7 +98,7 @@ const commands = {
       value: toBuffer(value),
       headers: toHeaders(headers),
     }))
-    const results = await producer.send({ topic, messages, ...settings })
+    const results = await (transaction ?? producer).send({ topic, messages, ...settings })
     // kafkajs returns only the first offset of each partition.
     const next = new Map(results?.map(({ partition, baseOffset }) => [partition, Number(baseOffset)]))
     const offsets = records.map(({ partition }) => {
@@ -109,11 +109,26 @@ const commands = {
     return { offsets }
   },
 
+  async begin_transaction() {
+    transaction = await producer.transaction()
+  },
+
+  send_offsets: ({ topic, group, offset }) =>
+    transaction.sendOffsets({ consumerGroupId: group, topics: [{ topic, partitions: [{ partition: 0, offset: String(offset) }] }] }),
+
+  async end_transaction({ commit }) {
+    const ending = transaction
+    transaction = undefined
+    await (commit ? ending.commit() : ending.abort())
+  },
+
   close_producer: () => producer.disconnect(),
 
-  async open_consumer({ topic, group }) {
+  async open_consumer({ topic, group, isolation, fetch_bytes }) {
     consumer = kafka.consumer({
       groupId: group ?? `alone-${randomUUID()}`,
+      readUncommitted: isolation === 'read_uncommitted',
+      maxBytesPerPartition: fetch_bytes,
       sessionTimeout: 6000,
       heartbeatInterval: 500,
       allowAutoTopicCreation: false,

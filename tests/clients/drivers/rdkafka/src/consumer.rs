@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
-use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
+use anyhow::{Context, Result};
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerGroupMetadata};
 use rdkafka::error::KafkaError;
 use rdkafka::types::RDKafkaErrorCode;
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::record::Record;
@@ -15,20 +16,32 @@ use crate::security::Callbacks;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const RECORDS_MAX: usize = 1_000;
 
+#[derive(Deserialize)]
+pub struct ReaderSettings {
+    topic: String,
+    group: Option<String>,
+    reset: String,
+    protocol: String,
+    isolation: Option<String>,
+    fetch_bytes: Option<u32>,
+}
+
 pub struct Reader {
     consumer: BaseConsumer<Callbacks>,
 }
 
 impl Reader {
     /// Without a group it reads all partitions from the first offset.
-    pub fn open(
-        config: &ClientConfig,
-        topic: &str,
-        group: Option<&str>,
-        reset: &str,
-        protocol: &str,
-    ) -> Result<Self> {
+    pub fn open(config: &ClientConfig, settings: &ReaderSettings) -> Result<Self> {
+        let (topic, reset) = (settings.topic.as_str(), settings.reset.as_str());
+        let group = settings.group.as_deref();
         let mut config = config.clone();
+        if let Some(isolation) = &settings.isolation {
+            config.set("isolation.level", isolation);
+        }
+        if let Some(bytes) = settings.fetch_bytes {
+            config.set("max.partition.fetch.bytes", bytes.to_string());
+        }
         config.set("enable.auto.commit", "false");
         config.set("check.crcs", "true");
         config.set(
@@ -36,7 +49,7 @@ impl Reader {
             if reset == "none" { "error" } else { reset },
         );
         config.set("group.id", group.unwrap_or("none"));
-        if protocol == "consumer" {
+        if settings.protocol == "consumer" {
             config.set("group.protocol", "consumer");
         } else {
             config
@@ -76,6 +89,17 @@ impl Reader {
             }
         }
         json!({ "records": records, "errors": errors })
+    }
+
+    pub fn position(&self, topic: &str, partition: i32) -> Result<Value> {
+        let positions = self.consumer.position()?;
+        let found = positions.find_partition(topic, partition);
+        let offset = found.and_then(|found| found.offset().to_raw());
+        Ok(json!({ "offset": offset.filter(|&offset| offset >= 0) }))
+    }
+
+    pub fn group(&self) -> Result<ConsumerGroupMetadata> {
+        self.consumer.group_metadata().context("it has no group")
     }
 
     pub fn commit(&self) -> Result<Value> {

@@ -16,8 +16,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::admin::{Admin, AdminCommand};
-use crate::consumer::Reader;
-use crate::producer::Sender;
+use crate::consumer::{Reader, ReaderSettings};
+use crate::producer::{Sender, SenderSettings};
 use crate::record::Record;
 use crate::security::Security;
 
@@ -26,21 +26,24 @@ use crate::security::Security;
 enum Command {
     About,
     Secure(Security),
-    OpenProducer {
-        acks: String,
-        codec: String,
-        idempotent: bool,
-    },
+    OpenProducer(SenderSettings),
     Send {
         topic: String,
         records: Vec<Record>,
     },
-    CloseProducer,
-    OpenConsumer {
+    BeginTransaction,
+    SendOffsets {
         topic: String,
-        group: Option<String>,
-        reset: String,
-        protocol: String,
+        offset: i64,
+    },
+    EndTransaction {
+        commit: bool,
+    },
+    CloseProducer,
+    OpenConsumer(ReaderSettings),
+    Position {
+        topic: String,
+        partition: i32,
     },
     Poll {
         max_wait_ms: u64,
@@ -96,31 +99,30 @@ impl Driver {
                 security.apply(&mut self.config);
                 Ok(Value::Null)
             }
-            Command::OpenProducer {
-                acks,
-                codec,
-                idempotent,
-            } => {
-                self.sender = Some(Sender::open(&self.config, &acks, &codec, idempotent)?);
+            Command::OpenProducer(settings) => {
+                self.sender = Some(Sender::open(&self.config, &settings)?);
                 Ok(Value::Null)
             }
             Command::Send { topic, records } => opened(&mut self.sender)?.send(&topic, &records),
+            Command::BeginTransaction => opened(&mut self.sender)?.begin_transaction(),
+            Command::SendOffsets { topic, offset } => {
+                let group = opened(&mut self.reader)?.group()?;
+                opened(&mut self.sender)?.send_offsets(&topic, offset, &group)
+            }
+            Command::EndTransaction { commit } => opened(&mut self.sender)?.end_transaction(commit),
             Command::CloseProducer => {
                 self.sender = None;
                 Ok(Value::Null)
             }
-            Command::OpenConsumer {
-                topic,
-                group,
-                reset,
-                protocol,
-            } => {
-                let reader =
-                    Reader::open(&self.config, &topic, group.as_deref(), &reset, &protocol)?;
+            Command::OpenConsumer(settings) => {
+                let reader = Reader::open(&self.config, &settings)?;
                 self.reader = Some(reader);
                 Ok(Value::Null)
             }
             Command::Poll { max_wait_ms } => Ok(opened(&mut self.reader)?.poll(max_wait_ms)),
+            Command::Position { topic, partition } => {
+                opened(&mut self.reader)?.position(&topic, partition)
+            }
             Command::Commit => opened(&mut self.reader)?.commit(),
             Command::CloseConsumer => {
                 self.reader = None;
