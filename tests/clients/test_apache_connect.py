@@ -1,36 +1,12 @@
 """Kafka Connect in distributed mode, at least once: a file goes through a topic into another file."""
 
-import http.client
-import json
 import pathlib
 import tempfile
 import unittest
 
-from apache.jvm import WAIT_S, Jvm, require_installed
+from apache.connect import SETTINGS, WORKER, rest
+from apache.jvm import Jvm, require_installed
 from broker import Broker, free_addresses
-
-WORKER = "org.apache.kafka.connect.cli.ConnectDistributed"
-SETTINGS = """\
-bootstrap.servers={broker}
-listeners=http://{rest}
-group.id=connect
-key.converter=org.apache.kafka.connect.storage.StringConverter
-value.converter=org.apache.kafka.connect.storage.StringConverter
-config.storage.topic=connect-configs
-config.storage.replication.factor=1
-offset.storage.topic=connect-offsets
-offset.storage.replication.factor=1
-offset.storage.partitions=2
-status.storage.topic=connect-status
-status.storage.replication.factor=1
-status.storage.partitions=2
-offset.flush.interval.ms=200
-offset.flush.timeout.ms=60000
-task.shutdown.graceful.timeout.ms=60000
-session.timeout.ms=60000
-scheduled.rebalance.max.delay.ms=0
-plugin.discovery=service_load
-"""
 
 
 class KafkaConnect(unittest.TestCase):
@@ -78,15 +54,4 @@ class KafkaConnect(unittest.TestCase):
         return [task["state"] for task in self.rest("GET", f"{connector}/status").get("tasks", [])]
 
     def rest(self, method, path, body=None):
-        """The worker's answer; empty while it starts or rebalances."""
-        connection = http.client.HTTPConnection(self.rest_address, timeout=WAIT_S)
-        try:
-            connection.request(method, f"/connectors/{path}", body and json.dumps(body), {"Content-Type": "application/json"})
-            response = connection.getresponse()
-            answer = response.read()
-        except ConnectionError:
-            return {}
-        finally:
-            connection.close()
-        self.assertNotEqual(response.status, http.HTTPStatus.BAD_REQUEST, answer)
-        return json.loads(answer) if response.status < http.HTTPStatus.MULTIPLE_CHOICES else {}
+        return rest(self.rest_address, method, path, body)

@@ -33,13 +33,13 @@ class Jvm:
     """A Java program that runs in the background; use it as a context manager. A failure inside it shows the program's log."""
 
     def __init__(self, main: str, *arguments: str, jars: str = "kafka") -> None:
-        """`jars` names a POM beside this file: `kafka` or `connect`."""
+        """`jars` names a POM beside this file, such as `connect`."""
         self.main = main
         self.home = tempfile.TemporaryDirectory(prefix="strandline-jvm-")
         self.output = pathlib.Path(self.home.name, "output")
         self.log = pathlib.Path(self.home.name, "log")
         # Native libraries are unpacked into the temporary directory, and a killed JVM leaves them there.
-        places = [f"-Djava.io.tmpdir={self.home.name}", "-cp", f"{TARGET}/classes:{TARGET}/{jars}/*"]
+        places = [f"-Djava.io.tmpdir={self.home.name}", "-cp", f"{TARGET}/classes:{TARGET}/{jars}/classes:{TARGET}/{jars}/*"]
         with self.output.open("w") as output, self.log.open("w") as log:
             command = ["java", *OPTIONS, *places, main, *arguments]
             self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=output, stderr=log)

@@ -8,7 +8,7 @@ import org.apache.kafka.streams.kstream.Materialized;
 
 /**
  * Counts the values of the topic `words` into the topic `counts` with Kafka Streams, until a line comes on standard input.
- * The arguments are the broker's address, the directory for local state and the processing guarantee.
+ * The arguments are the broker's address, the directory for local state, the processing guarantee, and any settings as NAME=VALUE.
  */
 public final class WordCount {
     public static void main(String[] arguments) throws Exception {
@@ -20,6 +20,10 @@ public final class WordCount {
         settings.put("commit.interval.ms", "200");
         settings.put("default.key.serde", Serdes.StringSerde.class);
         settings.put("default.value.serde", Serdes.StringSerde.class);
+        for (int index = 3; index < arguments.length; index++) {
+            String[] setting = arguments[index].split("=", 2);
+            settings.put(setting[0], setting[1]);
+        }
 
         var topology = new StreamsBuilder();
         topology.<String, String>stream("words")
