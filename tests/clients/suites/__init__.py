@@ -1,0 +1,1 @@
+"""Runs other projects' own tests, unmodified."""
