@@ -224,10 +224,8 @@ impl Cleaner<'_> {
             return Ok(false);
         };
         let headroom = broker.replication().measure_headroom();
-        let sizes = (
-            log.stored_bytes(),
-            headroom.map_or(0, |it| it.of(SpacePriority::Moving)),
-        );
+        let headroom = headroom.unwrap_or_else(|| broker.replication().headroom());
+        let sizes = (log.stored_bytes(), headroom.of(SpacePriority::Moving));
         let layout = SettledLayout::new(
             &config,
             sizes,

@@ -1,5 +1,6 @@
 //! A leader whose readers wait for its cleaner gives up its leadership.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,19 +8,24 @@ use broker::{Broker, LocalPartition};
 use futures_util::{StreamExt, stream};
 use replication::LogGroup;
 use replication::process::random_u64;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use crate::cleaner::{blocks_readers, cleaned_replicas};
+use crate::cleaner::{blocks_readers, cleaned_replicas, key_of};
 use crate::orders::ORDERS_AT_ONCE;
 
 /// How long a leader may be behind with a cleaning that its readers wait for.
 const READER_WAIT_MAX: Duration = Duration::from_secs(3);
+/// If all replicas are behind, each transfer only disturbs producers.
+const REPEAT_AFTER: Duration = Duration::from_secs(15);
 
 /// Never returns.
 pub(crate) async fn run(broker: &Broker) {
+    let mut recent: BTreeMap<_, Instant> = BTreeMap::new();
     loop {
         let (mut replicas, interval) = cleaned_replicas(broker);
-        replicas.retain(|it| is_stuck(&it.partition.group));
+        recent.retain(|_, at| at.elapsed() < REPEAT_AFTER);
+        replicas.retain(|it| is_stuck(&it.partition.group) && !recent.contains_key(&key_of(it)));
+        recent.extend(replicas.iter().map(|it| (key_of(it), Instant::now())));
         stream::iter(replicas)
             .for_each_concurrent(ORDERS_AT_ONCE, |it| hand_over(broker, it.partition))
             .await;

@@ -14,7 +14,7 @@ const FILES_USUAL: u64 = 256;
 pub(crate) struct SettledLayout {
     /// A file is full at this size.
     pub(crate) file_bytes: u64,
-    /// A larger segment is settled whole or not at all: a part of it would take space and free none.
+    /// A segment up to this size fits, whatever stays of it.
     pub(crate) headroom: u64,
     retention: Option<Duration>,
     producer_expiry: Duration,

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use model::batch::{Batch, KeyedBatch, KeyedRecord};
-use model::{Isolation, Offset, Timestamp};
+use model::{Isolation, Offset, SpacePriority, Timestamp};
 use replication::planted::{self, Bug};
 use replication::{
     CleaningOrder, LogGroup, ReadFromError, SettleError, SettledEnd, SettledEntry, SettledFiles,
@@ -48,8 +48,8 @@ struct PassInput {
     file: Option<SettledEntry>,
     /// The file stays as it is below this offset. `None` once it is known to be rewritten.
     unchanged_below: Option<Offset>,
-    /// Where its offsets begin, if they must all go into one file.
-    whole_from: Option<Offset>,
+    /// The end of a segment, until its records are known to fit the free space.
+    unmeasured_end: Option<Offset>,
 }
 
 /// Whether a file has records that go whatever follows them.
@@ -83,7 +83,7 @@ impl CleaningPass {
             offsets: file.first_offset.max(ends.log_start)..file.end.offset,
             last_append: file.last_append,
             file: Some(file),
-            whole_from: Some(file.first_offset),
+            unmeasured_end: None,
             unchanged_below: (!has_expired(&file, ends.log_start, order.horizon))
                 .then_some(file.first_offset),
         });
@@ -94,7 +94,8 @@ impl CleaningPass {
                 offsets: segment.base_offset..segment.end_offset,
                 last_append: segment.last_append.unwrap_or(layout.now),
                 file: None,
-                whole_from: (segment.bytes > layout.headroom).then_some(segment.base_offset),
+                unmeasured_end: (segment.bytes > layout.headroom)
+                    .then_some(segment.end_offset.min(ends.last_stable)),
                 unchanged_below: None,
             });
         let mut pass = Self {
@@ -154,6 +155,14 @@ impl CleaningPass {
                 self.output = None;
                 self.group.purge_settled();
             }
+            (
+                Some(PassInput {
+                    offsets,
+                    unmeasured_end: Some(end),
+                    ..
+                }),
+                None,
+            ) => self.measure(offsets.start..end)?,
             (Some(input), None) => match input.unchanged_below.filter(|_| !self.takes_next(&input))
             {
                 Some(from) => self.probe(input, from)?,
@@ -194,13 +203,16 @@ impl CleaningPass {
         });
     }
 
-    /// Whether `next` goes into a file of this size and age.
+    /// Whether `next` goes into a file of this size and age. An old file is never split.
     fn joins(&self, bytes: u64, last_append: Timestamp, next: &PassInput) -> bool {
         let is_begun = next
-            .whole_from
-            .is_some_and(|from| next.offsets.start > from);
+            .file
+            .is_some_and(|it| next.offsets.start > it.first_offset);
         let fits = bytes + next.file.map_or(0, |it| it.bytes) < self.layout.file_bytes;
-        is_begun || (fits && self.layout.is_same_age(last_append, next.last_append))
+        is_begun
+            || (fits
+                && next.unmeasured_end.is_none()
+                && self.layout.is_same_age(last_append, next.last_append))
     }
 
     /// Whether a file is worth rewriting only to join the next input.
@@ -210,6 +222,24 @@ impl CleaningPass {
             .filter(|it| it.bytes < self.layout.file_bytes / 4);
         (small.zip(self.inputs.get(1)))
             .is_some_and(|(file, next)| self.joins(file.bytes, file.last_append, next))
+    }
+
+    /// Fails unless what stays of the next segment fits the disk. Settling a part of it would take space and free none.
+    fn measure(&mut self, mut offsets: Range<Offset>) -> Result<(), SettleError> {
+        let mut bytes = 0;
+        while !offsets.is_empty() {
+            let (batches, next) = self.read(offsets.clone(), false)?;
+            bytes += batches
+                .iter()
+                .map(|it| self.map.kept_bytes(it.header()))
+                .sum::<u64>();
+            offsets.start = next;
+        }
+        self.group.log().reserve_as(SpacePriority::Moving, bytes)?;
+        if let Some(input) = self.inputs.front_mut() {
+            input.unmeasured_end = None;
+        }
+        Ok(())
     }
 
     /// Looks for a record to remove, so that a file without any is only read.

@@ -291,7 +291,8 @@ async fn a_segment_that_does_not_fit_the_free_space_takes_none_of_it() {
     let node = start(disk.mount()).await;
     let group = create(&node, &[]).await;
     let record = |key| keyed(&[format!("{key}={}", "v".repeat(100_000))]);
-    node.produce_all("t", (0..100).map(record).collect()).await;
+    node.produce_all("t", (0..100).chain(0..100).map(record).collect())
+        .await;
     disk.leave_free(7 << 20);
     let orders = compaction::compact(&node.broker, &name("t")).await.unwrap();
     eventually("the cleaner fails", async || {
@@ -302,8 +303,10 @@ async fn a_segment_that_does_not_fit_the_free_space_takes_none_of_it() {
     })
     .await;
     assert_eq!(group.log().settled_end(), Offset::ZERO);
-    disk.leave_free(20 << 20);
+    // Enough for the half that stays, in files that the disk can rewrite.
+    disk.leave_free(15 << 20);
     await_cleaning(&node.broker, "t", &orders, 1).await;
+    assert!(group.log().extents().iter().all(|it| it.bytes < 2 << 20));
     node.stop().await;
 }
 
