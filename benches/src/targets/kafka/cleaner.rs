@@ -4,14 +4,15 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
+use rpc::v1::{CompactTopicRequest, DescribeCompactionRequest};
 
 use super::server::{Contender, Server};
 use crate::apache_kafka::ApacheKafka;
+use crate::broker::with_topics;
 use crate::harness::Bound::{self, AtLeast, AtMost};
 use crate::harness::{Figure, Pass, Resident, Scratch, Spread, WarmPages};
 use crate::kafka_topics::set_config;
@@ -129,18 +130,16 @@ fn peak_growth(program: &Path, keys: usize) -> Result<f64> {
     Ok(peak - before)
 }
 
-struct CleanerBench<'a> {
-    contender: Contender<'a>,
+struct CleanerBench {
     server: Server,
     scratch: Scratch,
     log: DirtyLog,
 }
 
-impl<'a> CleanerBench<'a> {
-    fn start(contender: Contender<'a>, log: DirtyLog) -> Result<Self> {
+impl CleanerBench {
+    fn start(contender: Contender<'_>, log: DirtyLog) -> Result<Self> {
         let scratch = Scratch::new()?;
         Ok(Self {
-            contender,
             server: contender.start(scratch.path(), false)?,
             scratch,
             log,
@@ -213,17 +212,34 @@ impl<'a> CleanerBench<'a> {
 
     fn clean(&self, topic: &str) -> Result<()> {
         set_config(self.server.address()?, topic, "cleanup.policy", "compact")?;
-        let (Contender::Strand(program), Server::Strand(broker)) = (self.contender, &self.server)
-        else {
+        let Server::Strand(broker) = &self.server else {
             return self.await_checkpoint(topic);
         };
-        let done = Command::new(program)
-            .args(["topic", "compact", topic, "--wait", "--server"])
-            .arg(broker.address().to_string())
-            .output()?;
-        let words = String::from_utf8_lossy(&done.stderr);
-        ensure!(done.status.success(), "cannot compact {topic}: {words}");
-        Ok(())
+        let (name, deadline) = (|| topic.to_owned(), Instant::now() + CLEANED_WITHIN);
+        with_topics(broker.address(), async |mut topics| {
+            let ordered = topics
+                .compact_topic(CompactTopicRequest { name: name() })
+                .await?;
+            let order = ordered.into_inner().cleanings.pop().context("no order")?;
+            loop {
+                let state = topics
+                    .describe_compaction(DescribeCompactionRequest { name: name() })
+                    .await?;
+                let replica = state.into_inner().replicas.pop().context("no replica")?;
+                if replica
+                    .progress
+                    .is_some_and(|it| it.completed >= order.number)
+                {
+                    return Ok(());
+                }
+                ensure!(
+                    Instant::now() < deadline,
+                    "{topic} is not cleaned after {CLEANED_WITHIN:?}: {}",
+                    replica.problem
+                );
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        })
     }
 
     /// Kafka writes how far it has cleaned into a file.

@@ -48,8 +48,11 @@ const OWN_ROWS: &[OwnComparison] = &[
     (("X5", READ, CPU, AtMost(1.05)), READ_PLAIN),
 ];
 
+/// The default of 20 delays a transaction that follows another at once.
+const KAFKA_RETRIES: &str = "add.partitions.to.txn.retry.backoff.ms=1\n";
 /// Unlike a topic's config, this also syncs the transaction log.
-const KAFKA_SYNCS: &str = "log.flush.interval.messages=1\n";
+const KAFKA_SYNCS: &str =
+    "log.flush.interval.messages=1\nadd.partitions.to.txn.retry.backoff.ms=1\n";
 /// A measured pass is this many times `--seconds`.
 const MEASURED_LENGTHS: u32 = 5;
 /// More than a synced partition takes in a second.
@@ -59,7 +62,7 @@ const READ_TRANSACTIONS: f64 = 1_000.0;
 const READ_BATCHES_EACH: u64 = 16;
 
 pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
-    let unsynced = ApacheKafka::find(&setup.kafka_version)?;
+    let unsynced = ApacheKafka::find(&setup.kafka_version)?.with_settings(KAFKA_RETRIES);
     let synced = ApacheKafka::find(&setup.kafka_version)?.with_settings(KAFKA_SYNCS);
     let (single, ten) = (batch_of(1, 100, 100)?, batch_of(10, 100, 100)?);
     let large = encoded_batch(64 << 10, 64)?;
