@@ -139,8 +139,8 @@ impl<'a> Transaction<'a> {
     /// newly assigned. One without a group fails in `next` until [`Consumer::seek`] is called for each partition that was read.
     ///
     /// Turns the consumer's automatic commits off for good. From then on, records of [`Consumer::next`] belong to the next
-    /// transaction, and a revoked partition stays until that ends. Before the first transaction the consumer may have returned one
-    /// record since [`Consumer::commit`]; after more, commits fail with [`TransactionFailure::ReadOutside`].
+    /// transaction, and a revoked partition stays until that ends. Before the first transaction `next` may have been called
+    /// once since [`Consumer::commit`]; after more, commits fail with [`TransactionFailure::ReadOutside`].
     ///
     /// # Panics
     /// If the transaction has a consumer already.
