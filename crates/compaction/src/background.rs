@@ -1,31 +1,65 @@
 //! Runs the cleaner's work at a low priority, so that clients get the processors first.
 
+use std::sync::mpsc::{Sender, channel};
 use std::{io, thread};
 
 use replication::process::{blocking, is_simulated};
 
-/// Runs `act` on a thread of its own: a pool's thread could not raise its priority again.
-pub(crate) async fn in_background<T: Send + 'static>(
-    act: impl FnOnce() -> T + Send + 'static,
-) -> io::Result<T> {
-    if is_simulated() {
-        return Ok(blocking(act).await?);
-    }
-    let lowered = || {
-        // Only Linux has a nice value per thread.
-        #[cfg(target_os = "linux")]
-        if let Err(error) = rustix::process::nice(10) {
-            tracing::debug!(%error, "cannot lower the priority of the cleaner");
+type BackgroundJob = Box<dyn FnOnce() + Send>;
+
+/// A thread that starts with its first job, and ends when this is dropped. A pool's thread could not raise its priority again,
+/// and a thread for each job would leave freed buffers in all of glibc's arenas.
+#[derive(Default)]
+pub(crate) struct BackgroundThread(Option<Sender<BackgroundJob>>);
+
+impl BackgroundThread {
+    pub(crate) async fn run<T: Send + 'static>(
+        &mut self,
+        act: impl FnOnce() -> T + Send + 'static,
+    ) -> io::Result<T> {
+        if is_simulated() {
+            return Ok(blocking(act).await?);
         }
-        act()
-    };
-    let run = || {
-        let thread = thread::Builder::new()
-            .name("cleaner".to_owned())
-            .spawn(lowered)?;
-        thread
-            .join()
-            .map_err(|_| io::Error::other("the cleaner has crashed"))
-    };
-    blocking(run).await?
+        let jobs = self.0.take().map_or_else(start, Ok)?;
+        // The runtime's shutdown waits for a blocking call, and so for the job.
+        let done = blocking(move || {
+            let (reply, result) = channel();
+            jobs.send(Box::new(move || drop(reply.send(act())))).ok()?;
+            Some((jobs, result.recv().ok()?))
+        });
+        let (jobs, result) = done
+            .await?
+            .ok_or_else(|| io::Error::other("the cleaner has crashed"))?;
+        self.0 = Some(jobs);
+        Ok(result)
+    }
+}
+
+fn start() -> io::Result<Sender<BackgroundJob>> {
+    let (jobs, queue) = channel::<BackgroundJob>();
+    thread::Builder::new()
+        .name("cleaner".to_owned())
+        .spawn(|| {
+            // Only Linux has a nice value per thread.
+            #[cfg(target_os = "linux")]
+            if let Err(error) = rustix::process::nice(10) {
+                tracing::debug!(%error, "cannot lower the priority of the cleaner");
+            }
+            queue.into_iter().for_each(|job| job());
+        })?;
+    Ok(jobs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn jobs_share_a_thread_until_one_crashes() {
+        let (mut background, id) = (BackgroundThread::default(), || thread::current().id());
+        let first = background.run(id).await.unwrap();
+        assert_eq!(background.run(id).await.unwrap(), first);
+        assert!(background.run::<()>(|| panic!("a bug")).await.is_err());
+        assert_ne!(background.run(id).await.unwrap(), first);
+    }
 }

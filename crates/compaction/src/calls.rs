@@ -19,7 +19,7 @@ use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
 use crate::ReplicaProgress;
-use crate::background::in_background;
+use crate::background::BackgroundThread;
 use crate::policy::CleaningFacts;
 
 pub(crate) const FORMAT: u8 = 32;
@@ -194,7 +194,9 @@ async fn search(
     let (local, _) = led(broker, partition).await?;
 
     let group = local.group.clone();
-    let found = in_background(move || search_from(&group, &key, from)).await;
+    let found = BackgroundThread::default()
+        .run(move || search_from(&group, &key, from))
+        .await;
     let explain = |error| {
         local
             .at(broker.failed_read(&local.topic, local.partition, error))

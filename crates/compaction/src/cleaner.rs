@@ -13,7 +13,7 @@ use replication::{
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::background::in_background;
+use crate::background::BackgroundThread;
 use crate::key_map::KEYS_MAX;
 use crate::layout::SettledLayout;
 use crate::meters::CleanerMeters;
@@ -41,6 +41,7 @@ struct PendingWork {
 struct Cleaner<'a> {
     broker: &'a Broker,
     meters: CleanerMeters,
+    thread: BackgroundThread,
     /// Whether anything has completed in this round, so that more may be due.
     has_cleaned: bool,
 }
@@ -50,6 +51,7 @@ pub(crate) async fn run(broker: &Broker, wake: &Arc<Notify>) {
     let mut cleaner = Cleaner {
         broker,
         meters: CleanerMeters::new(),
+        thread: BackgroundThread::default(),
         has_cleaned: false,
     };
     let mut pending: BTreeMap<_, PendingWork> = BTreeMap::new();
@@ -233,13 +235,13 @@ impl Cleaner<'_> {
             broker.clock().now(),
         );
         let (group, meters) = (local.group.clone(), self.meters.clone());
-        let begun = in_background(move || {
-            CleaningPass::begin(group, writer, order, (layout, KEYS_MAX), meters)
-        });
+        let begun = self
+            .thread
+            .run(move || CleaningPass::begin(group, writer, order, (layout, KEYS_MAX), meters));
         let mut pass = begun.await.map_err(SettleError::at(log.path()))??;
         let mut waits = 0;
         loop {
-            let stepped = in_background(move || (pass.step(), pass)).await;
+            let stepped = self.thread.run(move || (pass.step(), pass)).await;
             let outcome;
             (outcome, pass) = stepped.map_err(SettleError::at(log.path()))?;
             match outcome {
@@ -251,7 +253,7 @@ impl Cleaner<'_> {
                 }
                 Err(error) => {
                     // Its unfinished file would keep the space that other replicas need.
-                    let _ = in_background(move || pass.abandon()).await;
+                    let _ = self.thread.run(move || pass.abandon()).await;
                     return Err(error);
                 }
             }
