@@ -89,12 +89,12 @@ impl<'a> KeyedBatch<'a> {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn take_record<'a>(block: &mut &'a [u8], base: Offset) -> Option<KeyedRecord<'a>> {
     let before = *block;
     let (_attributes, mut body) = take_nullable(block)??.split_first()?;
-    let timestamp_delta = take_varint(&mut body)?;
-    let offset = base.plus(u64::try_from(take_varint(&mut body)?).ok()?);
+    let timestamp_delta = take_number(&mut body)?;
+    let offset = base.plus(u64::try_from(take_number(&mut body)?).ok()?);
     let (key, value) = (take_nullable(&mut body)?, take_nullable(&mut body)?);
     Some(KeyedRecord {
         offset,
@@ -106,18 +106,31 @@ fn take_record<'a>(block: &mut &'a [u8], base: Offset) -> Option<KeyedRecord<'a>
     })
 }
 
+#[inline(always)]
 fn check_headers(mut bytes: &[u8]) -> Option<()> {
-    for _ in 0..usize::try_from(take_varint(&mut bytes)?).ok()? {
+    for _ in 0..usize::try_from(take_number(&mut bytes)?).ok()? {
         take_nullable(&mut bytes)??;
         take_nullable(&mut bytes)?;
     }
     bytes.is_empty().then_some(())
 }
 
+/// Like [`take_varint`], without a call for the usual one or two bytes.
+#[inline(always)]
+fn take_number(bytes: &mut &[u8]) -> Option<i64> {
+    let zigzag;
+    (zigzag, *bytes) = match *bytes {
+        [low @ ..0x80, rest @ ..] => (i64::from(*low), rest),
+        [low, high @ ..0x80, rest @ ..] => (i64::from(low & 0x7f) | i64::from(*high) << 7, rest),
+        _ => return take_varint(bytes),
+    };
+    Some(zigzag >> 1 ^ -(zigzag & 1))
+}
+
 /// `None` where the bytes end early; `Some(None)` for a null.
-#[inline]
+#[inline(always)]
 fn take_nullable<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
-    match take_varint(bytes)? {
+    match take_number(bytes)? {
         -1 => Some(None),
         length => bytes.split_off(..usize::try_from(length).ok()?).map(Some),
     }
