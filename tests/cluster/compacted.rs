@@ -1,5 +1,6 @@
 //! `strand topic compact` and `erase`, also during an upgrade.
 
+use std::fs;
 use std::process::Command;
 
 use serde_json::json;
@@ -87,6 +88,55 @@ fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
         refused.contains("--config cleanup.policy=compact"),
         "{refused}"
     );
+}
+
+#[test]
+fn an_operator_sees_how_far_a_topic_is_compacted_and_verifies_its_files() {
+    let mut cluster = Cluster::start(1);
+    strand(&cluster, &format!("{CREATE} --partitions 1"), "").ok();
+    strand(&cluster, "produce t --key-separator :", "a:1\nb:1\na:2\n").ok();
+    strand(&cluster, "topic compact t --wait", "").ok();
+    assert!(
+        strand(&cluster, "topic describe t --wide", "")
+            .ok()
+            .text()
+            .contains("DIRTY FROM")
+    );
+    let topic = &strand(&cluster, "topic describe t --wide --json", "")
+        .ok()
+        .json_lines()[0];
+    assert_eq!(topic["compaction"][0]["dirty_from"], 3);
+
+    cluster.terminate(0);
+    let directory = format!("partitions/{}/0", topic["id"].as_str().expect("an id"));
+    let mut files = fs::read_dir(cluster.data(0).join(directory))
+        .expect("the partition")
+        .flatten()
+        .map(|it| it.path());
+    let file = files
+        .find(|it| it.extension().is_some_and(|it| it == "settled"))
+        .expect("a settled file");
+    let dump = || strand(&cluster, &format!("log dump {} --json", file.display()), "");
+    let rows = dump().ok().json_lines();
+    assert_eq!(
+        rows.iter()
+            .map(|it| it["records"].as_u64())
+            .sum::<Option<u64>>(),
+        Some(2)
+    );
+    let intact = fs::read(&file).expect("it is read");
+    // A batch's own checksum does not cover its offset.
+    for (at, problem) in [
+        (7, "the block from byte 0"),
+        (intact.len() - 9, "its footer"),
+        (intact.len() - 4, "no footer"),
+    ] {
+        let mut bytes = intact.clone();
+        bytes[at] ^= 1;
+        fs::write(&file, bytes).expect("it is written");
+        let said = dump().exits(7).stderr;
+        assert!(said.contains(problem), "{said}");
+    }
 }
 
 #[test]

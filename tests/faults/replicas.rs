@@ -106,7 +106,7 @@ fn read(data: &Path, partition: u32) -> ReplicaEntries {
             let from = usize::try_from(batch.position.get()).expect("segments are small");
             let mut hasher = DefaultHasher::new();
             bytes[from..from + batch.batch.total_bytes()].hash(&mut hasher);
-            entries.insert(batch.index.get(), hasher.finish());
+            entries.insert(batch.index.expect("a segment").get(), hasher.finish());
         }
     }
     entries

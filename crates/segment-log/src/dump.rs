@@ -1,7 +1,9 @@
-//! Reads a segment file offline, read-only through `std::fs`, and reports each batch with its position and problems.
+//! Reads a segment or settled file offline, read-only through `std::fs`, and reports each batch with its position and problems.
 
+use std::collections::VecDeque;
 use std::fs::File;
-use std::io::{self, BufReader, Read};
+use std::io::{self, BufReader, Read, Seek, SeekFrom};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -10,12 +12,14 @@ use model::{FilePosition, LogIndex, Offset};
 use thiserror::Error;
 
 use crate::segment::SegmentName;
+use crate::settled::file::{SettledBlock, SettledFooter, TRAILER_BYTES};
+use crate::settled::manifest::file_id;
 
 /// Why a dump fails or ends early.
 #[allow(missing_docs)]
 #[derive(Debug, Error)]
 pub enum DumpError {
-    #[error("{} is not named like a segment: <20-digit base offset>.<base log index>.log", path.display())]
+    #[error("{} is not named like a segment: <20-digit base offset>.<base log index>.log, or like a settled file: <number>.settled", path.display())]
     NotASegment { path: PathBuf },
     #[error("{}: {source}", path.display())]
     Io { path: PathBuf, source: io::Error },
@@ -33,37 +37,45 @@ pub enum DumpError {
 #[derive(Clone, Debug)]
 pub struct DumpedBatch {
     pub position: FilePosition,
-    pub index: LogIndex,
+    /// `None` in a settled file.
+    pub index: Option<LogIndex>,
     pub batch: Batch,
     /// A checksum or offset mismatch, if any.
     pub problem: Option<String>,
 }
 
-/// Iterates over the batches of the segment file at `path`, up to its end or its preallocated zeros. A
+/// Iterates over the batches of the file at `path`, up to its end, its footer or its preallocated zeros. A
 /// [`DumpError::Damaged`] item ends the iteration.
 pub fn dump(
     path: &Path,
 ) -> Result<impl Iterator<Item = Result<DumpedBatch, DumpError>> + use<>, DumpError> {
     let name = path.file_name().and_then(|name| name.to_str());
-    let Some(name) = name.and_then(SegmentName::parse) else {
+    let segment = name.and_then(SegmentName::parse);
+    if segment.is_none() && name.and_then(file_id).is_none() {
         return Err(DumpError::NotASegment {
             path: path.to_owned(),
         });
-    };
+    }
     let file = File::open(path).and_then(|file| Ok((file.metadata()?.len(), file)));
     let (length, file) = file.map_err(|source| DumpError::Io {
         path: path.to_owned(),
         source,
     })?;
-    Ok(Dump {
+    let mut dump = Dump {
         path: path.to_owned(),
         file: BufReader::new(file),
         length,
         position: 0,
-        index: name.base_index,
-        offset: name.base_offset,
+        index: segment.map(|it| it.base_index),
+        offset: segment.map_or(Offset::ZERO, |it| it.base_offset),
+        blocks: VecDeque::new(),
+        block_crc: crc32fast::Hasher::new(),
         done: false,
-    })
+    };
+    if segment.is_none() {
+        dump.read_footer()?;
+    }
+    Ok(dump)
 }
 
 struct Dump {
@@ -71,8 +83,11 @@ struct Dump {
     file: BufReader<File>,
     length: u64,
     position: u64,
-    index: LogIndex,
+    index: Option<LogIndex>,
     offset: Offset,
+    /// The blocks of a settled file that are not verified yet.
+    blocks: VecDeque<SettledBlock>,
+    block_crc: crc32fast::Hasher,
     done: bool,
 }
 
@@ -90,11 +105,21 @@ impl Iterator for Dump {
 }
 
 impl Dump {
+    fn read_footer(&mut self) -> Result<(), DumpError> {
+        let trailer = self.read_at(self.length.saturating_sub(TRAILER_BYTES)..self.length)?;
+        let place = SettledFooter::locate(self.length, &trailer)
+            .ok_or_else(|| self.damaged("it has no footer".to_owned()))?;
+        let footer = SettledFooter::decode(&self.read_at(place.clone())?)
+            .map_err(|error| self.damaged(format!("its footer: {error}")))?;
+        (self.length, self.blocks) = (place.start, footer.blocks.into());
+        self.seek(0)
+    }
+
     fn read_batch(&mut self) -> Result<Option<DumpedBatch>, DumpError> {
         let room = self.length - self.position;
         let mut bytes = vec![0; room.min(HEADER_BYTES as u64) as usize];
         self.fill(&mut bytes)?;
-        if bytes.iter().all(|byte| *byte == 0) {
+        if self.index.is_some() && bytes.iter().all(|byte| *byte == 0) {
             return Ok(None);
         }
         let header = BatchHeader::parse(&bytes).map_err(|e| self.damaged(e.to_string()))?;
@@ -113,15 +138,43 @@ impl Dump {
             batch,
         };
         self.position += total as u64;
-        self.index = self.index.next();
+        self.index = self.index.map(LogIndex::next);
         self.offset = header.end_offset();
         Ok(Some(dumped))
     }
 
-    fn problem(&self, batch: &Batch) -> Option<String> {
-        if let Err(error) = batch.check_crc() {
-            return Some(error.to_string());
+    fn problem(&mut self, batch: &Batch) -> Option<String> {
+        let misplaced = match self.index {
+            Some(_) => self.check_offset(batch),
+            None => self.check_block(batch),
+        };
+        batch
+            .check_crc()
+            .err()
+            .map(|error| error.to_string())
+            .or(misplaced)
+    }
+
+    /// Verifies a block at its last batch.
+    fn check_block(&mut self, batch: &Batch) -> Option<String> {
+        for part in batch.parts() {
+            self.block_crc.update(part);
         }
+        let end = self.position + batch.total_bytes() as u64;
+        self.blocks.front().filter(|it| it.bytes.end <= end)?;
+        let (block, crc) = (
+            self.blocks.pop_front()?,
+            std::mem::take(&mut self.block_crc).finalize(),
+        );
+        (crc != block.crc).then(|| {
+            format!(
+                "the block from byte {} on has a wrong checksum",
+                block.bytes.start
+            )
+        })
+    }
+
+    fn check_offset(&self, batch: &Batch) -> Option<String> {
         let found = batch.header().base_offset();
         (found != self.offset).then(|| {
             format!(
@@ -131,13 +184,31 @@ impl Dump {
         })
     }
 
+    fn read_at(&mut self, place: Range<u64>) -> Result<Vec<u8>, DumpError> {
+        let mut bytes = vec![0; (place.end - place.start) as usize];
+        self.seek(place.start)?;
+        self.fill(&mut bytes).map(|()| bytes)
+    }
+
+    fn seek(&mut self, to: u64) -> Result<(), DumpError> {
+        self.position = self
+            .file
+            .seek(SeekFrom::Start(to))
+            .map_err(|error| self.unreadable(error))?;
+        Ok(())
+    }
+
     fn fill(&mut self, buffer: &mut [u8]) -> Result<(), DumpError> {
         self.file
             .read_exact(buffer)
-            .map_err(|source| DumpError::Io {
-                path: self.path.clone(),
-                source,
-            })
+            .map_err(|error| self.unreadable(error))
+    }
+
+    fn unreadable(&self, source: io::Error) -> DumpError {
+        DumpError::Io {
+            path: self.path.clone(),
+            source,
+        }
     }
 
     fn damaged(&self, reason: String) -> DumpError {

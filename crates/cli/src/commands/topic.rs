@@ -4,6 +4,7 @@ mod accept_loss;
 mod alter;
 mod apply_retention;
 mod compact;
+mod compaction;
 mod create;
 mod delete;
 mod delete_records;

@@ -1,4 +1,4 @@
-//! `strand log dump`: prints and verifies a segment file.
+//! `strand log dump`: prints and verifies a segment or settled file.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ If the file is damaged, reports the byte position and exits with code 7.";
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct DumpArgs {
-    /// The segment file
+    /// The segment file, or a compacted topic's settled file
     file: PathBuf,
 }
 

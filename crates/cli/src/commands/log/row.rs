@@ -10,7 +10,8 @@ use serde::Serialize;
 pub(super) struct DumpRow {
     position: u64,
     bytes: usize,
-    index: u64,
+    /// `None` in a settled file.
+    index: Option<u64>,
     term: Option<u64>,
     base_offset: u64,
     /// End offset of the batch (exclusive).
@@ -49,7 +50,7 @@ impl DumpRow {
         Self {
             position: dumped.position.get(),
             bytes: dumped.batch.total_bytes(),
-            index: dumped.index.get(),
+            index: dumped.index.map(model::LogIndex::get),
             term: header.term().map(model::Term::get),
             base_offset: header.base_offset().get(),
             end_offset: header.end_offset().get(),
@@ -79,13 +80,11 @@ impl DumpRow {
             Some(last) if self.records > 0 => format!("{}-{last}", self.base_offset),
             _ => "-".to_owned(),
         };
-        let term = self
-            .term
-            .map_or_else(|| "-".to_owned(), |term| term.to_string());
+        let [index, term] = [self.index, self.term]
+            .map(|it| it.map_or_else(|| "-".to_owned(), |it| it.to_string()));
         let line = format!(
-            "{:<14} {:<5} {term:<9} {offsets:<23} {:<7} {:<9} {:<6} {:<10} {:<24} {}",
+            "{:<14} {index:<5} {term:<9} {offsets:<23} {:<7} {:<9} {:<6} {:<10} {:<24} {}",
             self.position,
-            self.index,
             self.records,
             self.bytes,
             self.codec,

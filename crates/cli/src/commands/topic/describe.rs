@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::show;
+use super::{compaction, show};
 use crate::failure::CliError;
 use crate::session::CliSession;
 use crate::waiting::answered;
@@ -22,7 +22,7 @@ pub(crate) struct DescribeTopicArgs {
     /// The topic
     name: String,
 
-    /// Also show the cluster-wide size, rates, groups and trouble; asks every broker
+    /// Also show the cluster-wide size, rates, groups and trouble, and how far each replica is compacted; asks every broker
     #[arg(long)]
     wide: bool,
     /// Show every config, not only those that are set and the main ones; JSON always has all
@@ -36,5 +36,19 @@ pub(crate) async fn run(args: DescribeTopicArgs, session: &CliSession) -> Result
         true => Some(answered(session.admin().topic_usage(&args.name)).await?),
         false => None,
     };
-    show::topic_with_usage(&topic, usage.as_ref(), args.all_configs, session)
+    let is_compacted = topic
+        .topic
+        .configs
+        .iter()
+        .any(|it| it.name == "cleanup.policy" && it.value.contains("compact"));
+    let compaction = match args.wide && is_compacted {
+        true => compaction::read(&args.name, session).await,
+        false => None,
+    };
+    show::topic_with_usage(
+        &topic,
+        (usage.as_ref(), compaction.as_deref()),
+        args.all_configs,
+        session,
+    )
 }

@@ -6,10 +6,11 @@ use model::{BrokerId, Offset};
 use serde::Serialize;
 use serde_json::Value;
 use strandline_client::{
-    DoubtState, LogStart, MeasuredTopic, PartitionDescription, PartitionIndex, ReplicaDoubt,
-    TopicDescription, TopicUsage,
+    CompactedReplica, DoubtState, LogStart, MeasuredTopic, PartitionDescription, PartitionIndex,
+    ReplicaDoubt, TopicDescription, TopicUsage,
 };
 
+use super::compaction;
 use super::usage::{usage_json, usage_line};
 use crate::failure::CliError;
 use crate::output::{notice, quantity, write_json, write_line, write_table};
@@ -42,6 +43,8 @@ struct DescribedTopicJson<'a> {
     #[serde(flatten)]
     topic: TopicJson<'a>,
     usage: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    compaction: Option<Value>,
 }
 
 #[derive(Serialize)]
@@ -152,7 +155,7 @@ pub(super) fn warn_of_configs(topic: &TopicDescription, typed: &BTreeMap<String,
 /// Shows one topic with its partitions and configs, and with `usage` its cluster-wide size and rates.
 pub(super) fn topic_with_usage(
     described: &MeasuredTopic,
-    usage: Option<&TopicUsage>,
+    (usage, replicas): (Option<&TopicUsage>, Option<&[CompactedReplica]>),
     all_configs: bool,
     session: &CliSession,
 ) -> Result<(), CliError> {
@@ -161,9 +164,11 @@ pub(super) fn topic_with_usage(
         return write_json(&DescribedTopicJson {
             topic: topic_json(&described.topic, &described.unknown, true),
             usage: usage.map(usage_json),
+            compaction: replicas.map(compaction::json),
         });
     }
     topic(described, all_configs)?;
+    replicas.map(compaction::write).transpose()?;
     match usage {
         Some(usage) => write_line(&format!("\n{}", usage_line(usage))),
         None => Ok(()),
