@@ -120,6 +120,7 @@ step_rust() {
   prepare_tests
   lengthen_tests
   alone cargo test --workspace --no-fail-fast -- --skip the_deployed_binary
+  [ "$tier" != full ] || alone cargo test --workspace --test faults planted -- --ignored
   if find target/debug/deps -name '*.rlib' -newer target/tests-built | grep .; then
     echo "these were compiled again after the step build; CARGO_LOG=cargo::core::compiler::fingerprint=info says why"
     return 1

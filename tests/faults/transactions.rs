@@ -1,6 +1,7 @@
 //! Transactions and a compacted topic over Kafka's protocol, while brokers are killed, lose power and are cut off.
 
 mod connection;
+mod planted;
 mod requests;
 mod transport;
 
@@ -57,6 +58,15 @@ fn settings() -> LoadSettings {
     }
 }
 
+fn create_topics(cluster: &Cluster) {
+    for (name, partitions, configs) in settings().topics() {
+        let configs: Vec<_> = configs.iter().map(String::as_str).collect();
+        cluster
+            .create_topic(name, partitions, BROKERS, &configs)
+            .ok();
+    }
+}
+
 /// Injects the faults in turn. `test` is the test's full name.
 #[track_caller]
 fn inject(test: &str, faults: [Fault; 2]) {
@@ -68,12 +78,7 @@ fn inject(test: &str, faults: [Fault; 2]) {
     let (mut chance, mut locations) = (Chance::seeded(), fixture.locations());
     locations.truncate(BROKERS as usize);
     let mut cluster = Cluster::start_at(locations, &FLAGS);
-    for (name, partitions, configs) in settings().topics() {
-        let configs: Vec<_> = configs.iter().map(String::as_str).collect();
-        cluster
-            .create_topic(name, partitions, BROKERS, &configs)
-            .ok();
-    }
+    create_topics(&cluster);
     let runtime = Runtime::new().expect("a runtime starts");
     let _entered = runtime.enter();
     let load = TransactionLoad::start(KafkaTransport::to(&cluster), settings(), chance.next_u64());

@@ -26,7 +26,7 @@ use crate::run::{BY_CHECKER, SOLE_SEEDS};
 const SEEDS_MAX: u64 = 300;
 
 pub(crate) fn plant_by_name(name: &str) {
-    if let Some(bug) = Bug::ALL.into_iter().find(|bug| format!("{bug:?}") == name) {
+    if let Some(bug) = Bug::named(name) {
         plant(bug);
     }
     let mut of_queues = QueueBug::ALL.into_iter();

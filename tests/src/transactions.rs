@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use checker::transactions::{Partition, Removed, check_transactions, removed};
+use checker::transactions::{Content, Partition, Removed, check_transactions, removed};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -50,6 +50,8 @@ pub struct LoadReport {
     pub violations: Vec<String>,
     /// How often each thing happened.
     pub counts: BTreeMap<&'static str, u64>,
+    /// What was sent to the compacted topic, committed or not.
+    pub compacted: Vec<Content>,
 }
 
 impl<T: TransactionTransport> TransactionLoad<T> {
@@ -96,6 +98,25 @@ impl<T: TransactionTransport> TransactionLoad<T> {
         removed(&self.stage.state().history)
     }
 
+    /// The rules that are broken now, and still once the open transactions have ended: until then, an outcome that the clients
+    /// do not know yet can look like an anomaly. To be called when the faults have ended.
+    pub async fn broken_rules(&self) -> BTreeSet<u8> {
+        let check = || {
+            let history = &mut self.stage.state().history;
+            history.healed.get_or_insert(self.stage.now());
+            BTreeSet::from_iter(check_transactions(
+                history,
+                self.stage.settings.expectations(),
+            ))
+        };
+        let suspected = check();
+        sleep(self.stage.settings.timeout_max).await;
+        suspected
+            .intersection(&check())
+            .map(|it| it.rule())
+            .collect()
+    }
+
     /// To be called when the faults have ended. Stops the clients, reads every replica and group, and checks the history.
     /// Each step may take `patience`.
     pub async fn conclude(mut self, patience: Duration) -> LoadReport {
@@ -119,6 +140,13 @@ impl<T: TransactionTransport> TransactionLoad<T> {
                 .chain(state.violations.iter().take(10).cloned())
                 .collect(),
             counts,
+            compacted: state
+                .history
+                .writes
+                .iter()
+                .filter(|it| matches!(it.partition, Partition::Compacted(_)))
+                .map(|it| it.content.clone())
+                .collect(),
         }
     }
 

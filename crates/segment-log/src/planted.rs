@@ -55,11 +55,15 @@ pub enum Bug {
     DropTombstonesEarly,
     /// A replica keeps its old settled files when it copies later records.
     CopyOnlyNewOffsets,
+    /// Partition 1 of each topic is told that every transaction was aborted.
+    AbortInSecondPartition,
+    /// Partitions are not told of aborts.
+    SkipAbortMarkers,
 }
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 28] = [
         Self::AcknowledgeBeforeSync,
         Self::SkipVoteSync,
         Self::SaveVoteWithoutAppends,
@@ -86,11 +90,15 @@ impl Bug {
         Self::SupersedeByAborted,
         Self::DropTombstonesEarly,
         Self::CopyOnlyNewOffsets,
+        Self::AbortInSecondPartition,
+        Self::SkipAbortMarkers,
     ];
-}
 
-/// Whether bugs can be planted in this build.
-pub const PRESENT: bool = cfg!(feature = "testing");
+    /// The bug with this name in the source.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|bug| format!("{bug:?}") == name)
+    }
+}
 
 #[cfg(feature = "testing")]
 static PLANTED: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();

@@ -201,6 +201,7 @@ async fn write(broker: &Broker, decision: TransactionDecision, to: &Participant)
             let ended = broker.end_pending_offsets(request).await;
             ended.map_err(|error| error.to_string())
         }
+        _ if planted::has(Bug::SkipAbortMarkers) && outcome == TransactionOutcome::Abort => Ok(()),
         Participant::Partition(of) => {
             let topic = broker.topic_of_id(of.topic);
             let topic = topic.ok_or("its leader does not know the topic")?;
@@ -209,7 +210,11 @@ async fn write(broker: &Broker, decision: TransactionDecision, to: &Participant)
             located.check_id(Some(of.topic)).map_err(explain)?;
             let marker = TransactionMarker {
                 producer,
-                outcome,
+                outcome: match planted::has(Bug::AbortInSecondPartition) && of.partition.get() == 1
+                {
+                    true => TransactionOutcome::Abort,
+                    false => outcome,
+                },
                 number: Some(number),
                 first_offset: None,
             };

@@ -1,5 +1,6 @@
 //! Transactions and a compacted topic, while brokers fail, partitions move, and requests come late or twice.
 
+mod erasures;
 mod session;
 mod transport;
 
@@ -36,6 +37,7 @@ pub(crate) const EXPECTED_ACTIONS: &[&str] = &[
     "superseded record removed",
     "tombstone removed",
     "damaged settled file",
+    "erasure",
     "power cut of all",
     "new disk",
     "reassign",
@@ -92,14 +94,19 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let clocks = tokio::spawn(jump_clocks(fleet.clone(), next(), error_max));
     let operator = tokio::spawn(operate(fleet.clone(), next(), topics, false));
     let damage = tokio::spawn(damage_settled(fleet.clone(), next()));
+    let erasing = tokio::spawn(erasures::order_some(fleet.clone(), next()));
     let lasts = Duration::from_secs(6 + next().below(8));
     harm(&fleet, next(), lasts).await;
     operator.abort();
     clocks.abort();
     damage.abort();
+    erasing.abort();
 
     heal(&fleet).await;
     let mut report = load.conclude(PATIENCE).await;
+    if let Err(what) = erasures::complete_one(&fleet, next(), &report.compacted).await {
+        fleet.violation(format!("an erasure: {what}"));
+    }
     supervisor.abort();
     let echoes = fleet.world.network.stop_echoes().filter(|count| *count > 0);
     report

@@ -162,7 +162,8 @@ impl SimulatedDisk {
         let state = self.state.lock();
         let names = &state.names;
         let listed = names.directory(names.find(directory)?)?.cached.iter();
-        let wanted = listed.filter(|(name, _)| name.ends_with(suffix));
+        let wanted =
+            listed.filter(|(name, node)| name.ends_with(suffix) && names.file(**node).is_ok());
         wanted
             .map(|(name, node)| {
                 let content = &names.file(*node)?.content;

@@ -1,0 +1,60 @@
+//! Each rule finds a planted bug in real brokers. These bugs need no race; the simulation has those that do.
+
+use std::collections::BTreeSet;
+
+use strandline_tests::chance::Chance;
+use strandline_tests::harness::{Cluster, TIMEOUT, Turn, example_binary};
+use strandline_tests::transactions::TransactionLoad;
+use tokio::runtime::Runtime;
+use tokio::time::Instant;
+
+use super::{BROKERS, FLAGS, KafkaTransport, create_topics, settings};
+
+macro_rules! found {
+    ($($name:ident: $bug:ident by $($rule:literal)+,)*) => {
+        $(#[test]
+        #[ignore = "run by `.ci/full rust`"]
+        fn $name() {
+            assert_found(stringify!($bug), BTreeSet::from([$($rule),+]));
+        })*
+    };
+}
+
+found! {
+    torn_and_lost_transactions_are_found: AbortInSecondPartition by 1 4,
+    a_read_into_an_open_transaction_is_found: StableOffByOne by 2,
+    a_stable_offset_that_goes_back_is_found: StableAtNewest by 3,
+    offsets_of_an_aborted_transaction_are_found: CommitAbortedOffsets by 5,
+    a_last_value_lost_to_an_aborted_record_is_found: SupersedeByAborted by 6,
+    a_tombstone_that_goes_too_early_is_found: DropTombstonesEarly by 7,
+    a_hanging_transaction_is_found: SkipAbortMarkers by 8,
+}
+
+#[track_caller]
+fn assert_found(bug: &'static str, rules: BTreeSet<u8>) {
+    let (binary, _turn) = (example_binary("static_strand"), Turn::on_a_processor());
+    let mut cluster = Cluster::plan(BROKERS, &FLAGS);
+    cluster.set_variable("PLANTED_BUG", bug);
+    for id in 0..BROKERS {
+        cluster.run_as(id, Some(&binary));
+        cluster.launch(id);
+    }
+    cluster.await_all_ready();
+    create_topics(&cluster);
+    let broken = Runtime::new().expect("a runtime starts").block_on(async {
+        let load = TransactionLoad::start(
+            KafkaTransport::to(&cluster),
+            settings(),
+            Chance::seeded().next_u64(),
+        );
+        let (began, mut broken) = (Instant::now(), BTreeSet::new());
+        while !rules.is_subset(&broken) && began.elapsed() < 3 * TIMEOUT {
+            broken = load.broken_rules().await;
+        }
+        broken
+    });
+    assert!(
+        rules.is_subset(&broken),
+        "{bug} breaks only the rules {broken:?}"
+    );
+}
