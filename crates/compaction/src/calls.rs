@@ -15,7 +15,7 @@ use replication::{
 };
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::{Mutex, Notify};
 use tokio::time::timeout;
 
 use crate::ReplicaProgress;
@@ -27,7 +27,7 @@ pub(crate) const FORMATS: RangeInclusive<u8> = FORMAT..=47;
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// One search ends after this many stored bytes, or this many decompressed ones.
 const SEARCH_BYTES: usize = 4 << 20;
-const SEARCH_PLAIN_BYTES: usize = 64 << 20;
+const SEARCH_PLAIN_BYTES: usize = if cfg!(test) { 1 << 10 } else { 64 << 20 };
 
 /// Each reply is a `Result` with a readable reason.
 #[derive(Serialize, Deserialize)]
@@ -53,8 +53,8 @@ pub(crate) struct KeySearch {
 pub(crate) struct CompactionPeerService {
     broker: Weak<Broker>,
     cleaner: Arc<Notify>,
-    /// Bounds the memory of decompressed batches.
-    searches: Arc<Semaphore>,
+    /// One at a time, which bounds the memory of decompressed batches.
+    searches: Arc<Mutex<BackgroundThread>>,
     runtime: Handle,
 }
 
@@ -63,7 +63,7 @@ impl CompactionPeerService {
         Self {
             broker: Arc::downgrade(broker),
             cleaner: cleaner.clone(),
-            searches: Arc::new(Semaphore::new(2)),
+            searches: Arc::default(),
             runtime: Handle::current(),
         }
     }
@@ -89,14 +89,13 @@ async fn answer(
     broker: &Broker,
     call: CompactionCall,
     cleaner: &Notify,
-    searches: &Semaphore,
+    searches: &Mutex<BackgroundThread>,
 ) -> ServiceMessage {
     let answer = match call {
         CompactionCall::Search(topic, partition, key, from) => {
-            let _turn = searches.acquire().await;
             return ServiceMessage::encode(
                 FORMAT,
-                &search(broker, (topic, partition), key, from).await,
+                &search(broker, (topic, partition), key, from, searches).await,
             );
         }
         CompactionCall::Clean(topic, partition, key, is_all) => ServiceMessage::encode(
@@ -190,11 +189,14 @@ async fn search(
     partition: (TopicId, PartitionIndex),
     key: Vec<u8>,
     from: Offset,
+    thread: &Mutex<BackgroundThread>,
 ) -> Result<KeySearch, String> {
     let (local, _) = led(broker, partition).await?;
 
     let group = local.group.clone();
-    let found = BackgroundThread::default()
+    let found = thread
+        .lock()
+        .await
         .run(move || search_from(&group, &key, from))
         .await;
     let explain = |error| {
@@ -243,8 +245,27 @@ fn search_from(group: &LogGroup, key: &[u8], from: Offset) -> Result<KeySearch, 
 
 #[cfg(test)]
 mod tests {
-    use broker_fixture::{name, partition, start};
+    use broker_fixture::{START, keyed_as, name, partition, replica_of, start};
+    use model::Offset;
+    use model::batch::Codec;
     use segment_log::disk::SimulatedDisk;
+
+    #[tokio::test]
+    async fn a_search_ends_early_in_batches_that_decompress_to_much() {
+        let node = start(SimulatedDisk::new(1).mount()).await;
+        node.create("t", 1, &[]).await;
+        let batches =
+            ["a", "b"].map(|key| keyed_as(Codec::Zstd, START, &[format!("{key}={:2000}", "")]));
+        node.produce_all("t", batches.into()).await;
+        let group = replica_of(&node.broker, "t").await;
+        let searches =
+            [0, 1].map(|from| super::search_from(&group, b"b", Offset::new(from)).unwrap());
+        assert_eq!(
+            searches.map(|it| (it.is_found, it.next.get())),
+            [(false, 1), (true, 2)]
+        );
+        node.stop().await;
+    }
 
     #[tokio::test]
     async fn a_leader_orders_nothing_that_the_configs_forbid_by_now() {

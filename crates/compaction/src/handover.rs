@@ -20,17 +20,35 @@ const REPEAT_AFTER: Duration = Duration::from_secs(15);
 
 /// Never returns.
 pub(crate) async fn run(broker: &Broker) {
-    let mut recent: BTreeMap<_, Instant> = BTreeMap::new();
+    let mut recent = BTreeMap::new();
     loop {
         let (mut replicas, interval) = cleaned_replicas(broker);
-        recent.retain(|_, at| at.elapsed() < REPEAT_AFTER);
-        replicas.retain(|it| is_stuck(&it.partition.group) && !recent.contains_key(&key_of(it)));
-        recent.extend(replicas.iter().map(|it| (key_of(it), Instant::now())));
-        stream::iter(replicas)
-            .for_each_concurrent(ORDERS_AT_ONCE, |it| hand_over(broker, it.partition))
-            .await;
+        replicas.retain(|it| is_stuck(&it.partition.group));
+        let wanted = replicas
+            .into_iter()
+            .map(|it| (key_of(&it), hand_over(broker, it.partition)));
+        attempt(&mut recent, wanted.collect()).await;
         sleep(interval).await;
     }
+}
+
+/// Runs the transfers of the partitions that have not had a successful one recently.
+async fn attempt<K: Ord>(
+    recent: &mut BTreeMap<K, Instant>,
+    mut wanted: Vec<(K, impl Future<Output = bool>)>,
+) {
+    recent.retain(|_, at| at.elapsed() < REPEAT_AFTER);
+    wanted.retain(|(key, _)| !recent.contains_key(key));
+    let transfers = Vec::from_iter(
+        wanted
+            .into_iter()
+            .map(|(key, transfer)| async { transfer.await.then(|| (key, Instant::now())) }),
+    );
+    let done: Vec<_> = stream::iter(transfers)
+        .buffer_unordered(ORDERS_AT_ONCE)
+        .collect()
+        .await;
+    recent.extend(done.into_iter().flatten());
 }
 
 fn is_stuck(group: &LogGroup) -> bool {
@@ -42,15 +60,36 @@ fn is_stuck(group: &LogGroup) -> bool {
 }
 
 /// The replica that set the barrier can serve.
-async fn hand_over(broker: &Broker, local: Arc<LocalPartition>) {
+async fn hand_over(broker: &Broker, local: Arc<LocalPartition>) -> bool {
     let mut heirs = local.group.followers();
     heirs.retain(|it| it.is_voter && it.is_in_sync);
     // By chance, so that two replicas that are behind do not keep choosing each other.
-    if let Some(heir) = heirs.get(random_u64() as usize % heirs.len().max(1)) {
-        let to = broker.broker_of(heir.replica);
-        let outcome = broker
-            .transfer_leadership(&local.topic, local.partition, to)
-            .await;
-        tracing::warn!(topic = %local.topic, partition = %local.partition, ?outcome, "readers wait for compaction, transferring leadership");
+    let Some(heir) = heirs.get(random_u64() as usize % heirs.len().max(1)) else {
+        return false;
+    };
+    let to = broker.broker_of(heir.replica);
+    let outcome = broker
+        .transfer_leadership(&local.topic, local.partition, to)
+        .await;
+    tracing::warn!(topic = %local.topic, partition = %local.partition, ?outcome, "readers wait for compaction, transferring leadership");
+    outcome.is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_successful_transfer_delays_the_next() {
+        let (mut recent, mut attempts) = (BTreeMap::new(), Vec::new());
+        for second in 0..20 {
+            let transfer = async {
+                attempts.push(second);
+                second >= 2
+            };
+            attempt(&mut recent, vec![((), transfer)]).await;
+            sleep(Duration::from_secs(1)).await;
+        }
+        assert_eq!(attempts, [0, 1, 2, 17]);
     }
 }

@@ -104,17 +104,6 @@ impl KeyMap {
         header.base_offset() >= self.start && distances.all(|it| self.is_superseded(it))
     }
 
-    /// About how many bytes stay of a batch from the first offset on. It need not have been added.
-    pub(crate) fn kept_bytes(&self, header: &BatchHeader) -> u64 {
-        let (first, records) = (
-            header.base_offset().since(self.start),
-            header.record_count().max(1) as u64,
-        );
-        let known = first..(first + records).min(self.superseded.len() as u64 * 64);
-        let superseded = known.filter(|it| self.is_superseded(*it)).count() as u64;
-        header.total_bytes() as u64 * (records - superseded) / records
-    }
-
     fn insert(&mut self, mut slot: u128) {
         let mut at = self.home(slot);
         while slot != 0 {

@@ -48,8 +48,8 @@ struct PassInput {
     file: Option<SettledEntry>,
     /// The file stays as it is below this offset. `None` once it is known to be rewritten.
     unchanged_below: Option<Offset>,
-    /// The end of a segment, until its records are known to fit the free space.
-    unmeasured_end: Option<Offset>,
+    /// Until a segment is known to fit the free space: its offsets that are not measured, and the bytes that stay of the others.
+    unmeasured: Option<(Range<Offset>, u64)>,
 }
 
 /// Whether a file has records that go whatever follows them.
@@ -83,7 +83,7 @@ impl CleaningPass {
             offsets: file.first_offset.max(ends.log_start)..file.end.offset,
             last_append: file.last_append,
             file: Some(file),
-            unmeasured_end: None,
+            unmeasured: None,
             unchanged_below: (!has_expired(&file, ends.log_start, order.horizon))
                 .then_some(file.first_offset),
         });
@@ -94,8 +94,10 @@ impl CleaningPass {
                 offsets: segment.base_offset..segment.end_offset,
                 last_append: segment.last_append.unwrap_or(layout.now),
                 file: None,
-                unmeasured_end: (segment.bytes > layout.headroom)
-                    .then_some(segment.end_offset.min(ends.last_stable)),
+                unmeasured: (segment.bytes > layout.headroom).then_some((
+                    segment.base_offset..segment.end_offset.min(ends.last_stable),
+                    0,
+                )),
                 unchanged_below: None,
             });
         let mut pass = Self {
@@ -158,11 +160,11 @@ impl CleaningPass {
             (
                 Some(PassInput {
                     offsets,
-                    unmeasured_end: Some(end),
+                    unmeasured: Some((rest, bytes)),
                     ..
                 }),
                 None,
-            ) => self.measure(offsets.start..end)?,
+            ) => self.measure(rest.start.max(offsets.start)..rest.end, bytes)?,
             (Some(input), None) => match input.unchanged_below.filter(|_| !self.takes_next(&input))
             {
                 Some(from) => self.probe(input, from)?,
@@ -211,7 +213,7 @@ impl CleaningPass {
         let fits = bytes + next.file.map_or(0, |it| it.bytes) < self.layout.file_bytes;
         is_begun
             || (fits
-                && next.unmeasured_end.is_none()
+                && next.unmeasured.is_none()
                 && self.layout.is_same_age(last_append, next.last_append))
     }
 
@@ -225,20 +227,17 @@ impl CleaningPass {
     }
 
     /// Fails unless what stays of the next segment fits the disk. Settling a part of it would take space and free none.
-    fn measure(&mut self, mut offsets: Range<Offset>) -> Result<(), SettleError> {
-        let mut bytes = 0;
-        while !offsets.is_empty() {
-            let (batches, next) = self.read(offsets.clone(), false)?;
-            bytes += batches
-                .iter()
-                .map(|it| self.map.kept_bytes(it.header()))
-                .sum::<u64>();
-            offsets.start = next;
+    fn measure(&mut self, rest: Range<Offset>, mut bytes: u64) -> Result<(), SettleError> {
+        if rest.is_empty() {
+            self.group.log().reserve_as(SpacePriority::Moving, bytes)?;
+            self.inputs[0].unmeasured = None;
+            return Ok(());
         }
-        self.group.log().reserve_as(SpacePriority::Moving, bytes)?;
-        if let Some(input) = self.inputs.front_mut() {
-            input.unmeasured_end = None;
+        let (batches, next) = self.read(rest.clone(), false)?;
+        for batch in &batches {
+            bytes += self.kept(batch)?.0.map_or(0, |it| it.total_bytes() as u64);
         }
+        self.inputs[0].unmeasured = Some((next..rest.end, bytes));
         Ok(())
     }
 
@@ -289,7 +288,8 @@ impl CleaningPass {
         Ok(())
     }
 
-    fn copy_batch(&mut self, batch: &Batch) -> Result<(), SettleError> {
+    /// What stays of a batch, and the first tombstone in that.
+    fn kept(&self, batch: &Batch) -> Result<(Option<Batch>, Option<Offset>), SettleError> {
         let mut tombstone = None;
         let keeps = |record: &KeyedRecord<'_>| {
             let keeps = self.keeps(record);
@@ -304,6 +304,11 @@ impl CleaningPass {
             }
         };
         let kept = kept.map_err(|error| self.failure(error.to_string()))?;
+        Ok((kept, tombstone))
+    }
+
+    fn copy_batch(&mut self, batch: &Batch) -> Result<(), SettleError> {
+        let (kept, tombstone) = self.kept(batch)?;
         let count = |batch: &Batch| batch.header().record_count();
         let removed = u64::from(count(batch).abs_diff(kept.as_ref().map_or(0, count)));
         self.removed_records += removed;

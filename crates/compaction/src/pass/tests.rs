@@ -164,3 +164,27 @@ async fn a_pass_goes_on_when_the_log_start_overtakes_it() {
     }
     node.stop().await;
 }
+
+#[tokio::test]
+async fn what_stays_of_a_segment_is_measured_exactly_and_in_steps() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    node.create("t", 1, &[]).await;
+    let batch = |key| {
+        keyed_as(
+            Codec::None,
+            START,
+            &["hot=1", "hot=2", &format!("{key}={:5000}", "")],
+        )
+    };
+    node.produce_all("t", (0..3).map(batch).collect()).await;
+    let group = replica_of(&node.broker, "t").await;
+    let (mut pass, mut sums) = (begin(&group, 100).await.unwrap(), Vec::new());
+    pass.inputs[0].unmeasured = Some((pass.inputs[0].offsets.clone(), 0));
+    while let Some((_, bytes)) = pass.inputs[0].unmeasured {
+        sums.push(bytes / 5000);
+        pass.step().unwrap();
+    }
+    sums.dedup();
+    assert_eq!(sums, [0, 1, 2, 3]);
+    node.stop().await;
+}

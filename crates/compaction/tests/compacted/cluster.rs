@@ -110,9 +110,8 @@ async fn settled_records_move_with_their_partition() {
     assert!(stage.values("t").await == expected && expected.len() == 10);
 }
 
-#[tokio::test]
-async fn a_leader_that_has_not_cleaned_serves_no_value_whose_tombstone_is_about_to_go() {
-    let stage = settled(3, "fsync").await;
+/// Writes a tombstone. Returns the leader, a follower, and what keeps that from cleaning.
+async fn delete_beside_a_stalled_cleaner(stage: &Stage) -> (u32, u32, replication::SettledWriter) {
     let leader = stage.leader("t").await;
     let slow = (leader + 1) % 3;
     let group = replica_of(stage.broker(slow), "t").await;
@@ -120,11 +119,22 @@ async fn a_leader_that_has_not_cleaned_serves_no_value_whose_tombstone_is_about_
         group.log().settled()?.writer()
     })
     .await;
+    let end = replica_of(stage.broker(leader), "t")
+        .await
+        .ends()
+        .high_watermark;
     stage.produce("t", keyed(&["a"])).await;
     eventually("the tombstone has arrived", async || {
-        keyed_records(&group).unwrap().len() == 3
+        group.ends().high_watermark > end
     })
     .await;
+    (leader, slow, held)
+}
+
+#[tokio::test]
+async fn a_leader_that_has_not_cleaned_serves_no_value_whose_tombstone_is_about_to_go() {
+    let stage = settled(3, "fsync").await;
+    let (leader, slow, held) = delete_beside_a_stalled_cleaner(&stage).await;
     for _ in 0..2 {
         compact(stage.broker(leader), "t", 2).await;
     }
@@ -153,18 +163,7 @@ async fn a_leader_that_cannot_clean_gives_way_to_one_that_serves() {
         (it.retention_interval, it.leader_balance_after) = (Duration::from_millis(200), crate::DAY);
     });
     let stage = settle(stage.await, "fsync").await;
-    let leader = stage.leader("t").await;
-    let slow = (leader + 1) % 3;
-    let group = replica_of(stage.broker(slow), "t").await;
-    let _held = eventually_some("the cleaner is idle", async || {
-        group.log().settled()?.writer()
-    })
-    .await;
-    stage.produce("t", keyed(&["a"])).await;
-    eventually("the tombstone has arrived", async || {
-        group.ends().high_watermark.get() > 2
-    })
-    .await;
+    let (leader, slow, _held) = delete_beside_a_stalled_cleaner(&stage).await;
     compact(stage.broker(leader), "t", 2).await;
     comes_to_hold(stage.node(leader), &["1 b=1"]).await;
     stage.hand_over("t", leader, Some(slow)).await;
@@ -221,18 +220,9 @@ async fn a_follower_whose_segments_fill_its_disk_deletes_them_while_it_copies() 
 #[tokio::test]
 async fn a_follower_that_has_not_cleaned_leaves_old_offsets_to_its_leader() {
     let stage = settle(Stage::on_racks(3, &["a"]).await, "fsync").await;
-    let leader = stage.leader("t").await;
-    let slow = stage.broker((leader + 1) % 3);
+    let (leader, slow, _held) = delete_beside_a_stalled_cleaner(&stage).await;
+    let slow = stage.broker(slow);
     let group = replica_of(slow, "t").await;
-    let _held = eventually_some("the cleaner is idle", async || {
-        group.log().settled()?.writer()
-    })
-    .await;
-    stage.produce("t", keyed(&["a"])).await;
-    eventually("the tombstone has arrived", async || {
-        group.ends().high_watermark.get() > 2
-    })
-    .await;
     eventually("it serves only from the barrier on", async || {
         compact(stage.broker(leader), "t", 2).await;
         let serves = |offset| slow.follows_near("a", &name("t"), partition(0), offset);
