@@ -134,8 +134,9 @@ fn an_operator_sees_how_far_a_topic_is_compacted_and_verifies_its_files() {
         let mut bytes = intact.clone();
         bytes[at] ^= 1;
         fs::write(&file, bytes).expect("it is written");
-        let said = dump().exits(7).stderr;
-        assert!(said.contains(problem), "{said}");
+        let dumped = dump().exits(7);
+        assert!(dumped.stderr.contains(problem), "{}", dumped.stderr);
+        assert_eq!(dumped.json_lines().len(), rows.len());
     }
 }
 

@@ -70,10 +70,12 @@ pub fn dump(
         offset: segment.map_or(Offset::ZERO, |it| it.base_offset),
         blocks: VecDeque::new(),
         block_crc: crc32fast::Hasher::new(),
+        bad_footer: None,
         done: false,
     };
     if segment.is_none() {
-        dump.read_footer()?;
+        dump.bad_footer = dump.read_footer().err();
+        dump.seek(0)?;
     }
     Ok(dump)
 }
@@ -88,6 +90,8 @@ struct Dump {
     /// The blocks of a settled file that are not verified yet.
     blocks: VecDeque<SettledBlock>,
     block_crc: crc32fast::Hasher,
+    /// Reported after the batches that can be read.
+    bad_footer: Option<DumpError>,
     done: bool,
 }
 
@@ -96,23 +100,24 @@ impl Iterator for Dump {
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.done || self.position >= self.length {
-            return None;
+            return self.bad_footer.take().map(Err);
         }
         let next = self.read_batch().transpose();
         self.done = !matches!(next, Some(Ok(_)));
-        next
+        self.bad_footer.take_if(|_| self.done).map(Err).or(next)
     }
 }
 
 impl Dump {
     fn read_footer(&mut self) -> Result<(), DumpError> {
         let trailer = self.read_at(self.length.saturating_sub(TRAILER_BYTES)..self.length)?;
-        let place = SettledFooter::locate(self.length, &trailer)
-            .ok_or_else(|| self.damaged("it has no footer".to_owned()))?;
+        let place = SettledFooter::locate(self.length, &trailer).ok_or_else(|| {
+            self.damaged("it has no footer, or is still being written".to_owned())
+        })?;
         let footer = SettledFooter::decode(&self.read_at(place.clone())?)
             .map_err(|error| self.damaged(format!("its footer: {error}")))?;
         (self.length, self.blocks) = (place.start, footer.blocks.into());
-        self.seek(0)
+        Ok(())
     }
 
     fn read_batch(&mut self) -> Result<Option<DumpedBatch>, DumpError> {

@@ -20,7 +20,7 @@ Examples:
 
 If the file is damaged, reports the byte position and exits with code 7.";
 
-/// Print a segment's batches and verify them
+/// Print the batches of a segment or settled file, and verify them
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct DumpArgs {

@@ -8,10 +8,11 @@ use crate::failure::CliError;
 use crate::output::{notice, write_line, write_table};
 use crate::session::CliSession;
 use crate::stats::known_number;
+use crate::waiting::answered;
 
 /// Only warns of a failure: older brokers lack the call, but describe the topic.
 pub(super) async fn read(topic: &str, session: &CliSession) -> Option<Vec<CompactedReplica>> {
-    let replicas = session.admin().describe_compaction(topic).await;
+    let replicas = answered(session.admin().describe_compaction(topic)).await;
     replicas
         .inspect_err(|error| {
             notice(&format!(
