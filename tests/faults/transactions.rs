@@ -52,7 +52,8 @@ fn settings() -> LoadSettings {
         answer_within: Duration::from_secs(5),
         timeout_max: Duration::from_secs(8),
         abort_within,
-        delete_retention: Duration::from_secs(2),
+        // Longer than the three checks that a tombstone takes to go anyway.
+        delete_retention: Duration::from_secs(5),
         // The history's clock is monotonic, and the brokers' may be slewed.
         clocks_apart: Duration::from_millis(10),
     }

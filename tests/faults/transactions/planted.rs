@@ -1,6 +1,7 @@
 //! Each rule finds a planted bug in real brokers. These bugs need no race; the simulation has those that do.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use strandline_tests::chance::Chance;
 use strandline_tests::harness::{Cluster, TIMEOUT, Turn, example_binary};
@@ -15,7 +16,9 @@ macro_rules! found {
         $(#[test]
         #[ignore = "run by `.ci/full rust`"]
         fn $name() {
-            assert_found(stringify!($bug), BTreeSet::from([$($rule),+]));
+            let rules = BTreeSet::from([$($rule),+]);
+            let broken = broken_rules(stringify!($bug), &rules, 3 * TIMEOUT);
+            assert!(rules.is_subset(&broken), "only {broken:?} are broken");
         })*
     };
 }
@@ -30,8 +33,14 @@ found! {
     a_hanging_transaction_is_found: SkipAbortMarkers by 8,
 }
 
-#[track_caller]
-fn assert_found(bug: &'static str, rules: BTreeSet<u8>) {
+#[test]
+#[ignore = "run by `.ci/full rust`"]
+fn no_rule_is_broken_without_a_bug() {
+    assert_eq!(broken_rules("none", &(1..=8).collect(), TIMEOUT), [].into());
+}
+
+/// Runs the load until these rules are broken, or for `limit`.
+fn broken_rules(bug: &'static str, rules: &BTreeSet<u8>, limit: Duration) -> BTreeSet<u8> {
     let (binary, _turn) = (example_binary("static_strand"), Turn::on_a_processor());
     let mut cluster = Cluster::plan(BROKERS, &FLAGS);
     cluster.set_variable("PLANTED_BUG", bug);
@@ -41,20 +50,16 @@ fn assert_found(bug: &'static str, rules: BTreeSet<u8>) {
     }
     cluster.await_all_ready();
     create_topics(&cluster);
-    let broken = Runtime::new().expect("a runtime starts").block_on(async {
+    Runtime::new().expect("a runtime starts").block_on(async {
         let load = TransactionLoad::start(
             KafkaTransport::to(&cluster),
             settings(),
             Chance::seeded().next_u64(),
         );
         let (began, mut broken) = (Instant::now(), BTreeSet::new());
-        while !rules.is_subset(&broken) && began.elapsed() < 3 * TIMEOUT {
-            broken = load.broken_rules().await;
+        while !rules.is_subset(&broken) && began.elapsed() < limit {
+            broken.extend(load.broken_rules().await);
         }
         broken
-    });
-    assert!(
-        rules.is_subset(&broken),
-        "{bug} breaks only the rules {broken:?}"
-    );
+    })
 }

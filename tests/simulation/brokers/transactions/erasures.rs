@@ -19,27 +19,44 @@ pub(super) async fn order_some(fleet: Fleet, mut chance: Chance) {
     }
 }
 
-/// Erases one of the written keys. Every replica must report the end, and then have none of its values.
+/// Erases one of the written keys. A power cut meets the work. Every replica must report its end, and then have none of the
+/// values, also after another power cut.
 pub(super) async fn complete_one(
     fleet: &Fleet,
     mut chance: Chance,
     written: &[Content],
 ) -> Result<(), String> {
-    let all = Vec::from_iter(fleet.up().iter().map(|it| it.id));
-    let before = stored_bytes(fleet, &all);
+    let up = fleet.up();
+    let replica = up.iter().find_map(|it| {
+        Some((
+            it.id,
+            it.broker
+                .find_partition(&topic(), PartitionIndex::new(0))
+                .ok()?,
+        ))
+    });
+    let (first, directory) = replica
+        .map(|(id, it)| (id, it.partition.group.log().path().to_owned()))
+        .ok_or("no replica is open")?;
+    let before = stored_bytes(fleet, first, &directory);
     let Some(Content { key, .. }) = written.iter().rfind(|it| is_among(it, &before)) else {
         return Ok(());
     };
     let number = order(fleet, &mut chance, key.clone()).await?;
-    let after = stored_bytes(fleet, &await_replicas(fleet, &mut chance, number).await?);
-    fleet.lock().count("erasure");
-    match written
-        .iter()
-        .find(|it| it.key == *key && is_among(it, &after))
-    {
-        Some(left) => Err(format!("{left:?} is still on a disk")),
-        None => Ok(()),
+    sleep(chance.duration(Duration::ZERO, Duration::from_millis(600))).await;
+    fleet.kill(chance.below(up.len() as u64) as usize, true, Duration::ZERO);
+    for broker in await_replicas(fleet, &mut chance, number).await? {
+        fleet.kill(broker.get() as usize, true, PATIENCE);
+        let after = stored_bytes(fleet, broker, &directory);
+        if let Some(left) = written
+            .iter()
+            .find(|it| it.key == *key && is_among(it, &after))
+        {
+            return Err(format!("{left:?} is still on the disk of broker {broker}"));
+        }
     }
+    fleet.lock().count("erasure");
+    Ok(())
 }
 
 fn topic() -> TopicName {
@@ -65,7 +82,10 @@ async fn await_replicas(
         sleep(Duration::from_millis(100)).await;
         let found = fleet.any(chance).ok_or("no broker runs")?;
         let asking = async move { compaction::describe(&found.broker, &topic()).await };
-        let replicas = found.process.spawn(asking).await.unwrap().unwrap();
+        // A broker that has just started may not know the topic yet.
+        let Ok(replicas) = found.process.spawn(asking).await.unwrap() else {
+            continue;
+        };
         if replicas
             .iter()
             .all(|it| it.progress.as_ref().is_ok_and(|it| it.completed >= number))
@@ -80,28 +100,14 @@ async fn await_replicas(
 }
 
 /// The files of the partition and of the append journal, as text: that is quick to search.
-fn stored_bytes(fleet: &Fleet, brokers: &[BrokerId]) -> String {
-    let mut all = String::new();
-    for found in fleet.up().iter().filter(|it| brokers.contains(&it.id)) {
-        let Ok(replica) = found
-            .broker
-            .find_partition(&topic(), PartitionIndex::new(0))
-        else {
-            continue;
-        };
-        for directory in [replica.partition.group.log().path(), Path::new("")] {
-            let files = fleet.lock().members[found.id.get() as usize]
-                .disk
-                .files(directory, "");
-            all.extend(
-                files
-                    .unwrap()
-                    .iter()
-                    .map(|(_, bytes)| String::from_utf8_lossy(bytes)),
-            );
-        }
-    }
-    all
+fn stored_bytes(fleet: &Fleet, broker: BrokerId, partition: &Path) -> String {
+    let disk = &fleet.lock().members[broker.get() as usize].disk;
+    let files = [partition, Path::new("")].map(|it| disk.files(it, "").unwrap());
+    files
+        .iter()
+        .flatten()
+        .map(|(_, bytes)| String::from_utf8_lossy(bytes))
+        .collect()
 }
 
 /// Finds uncompressed values whose length takes one byte.
