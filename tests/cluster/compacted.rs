@@ -83,6 +83,15 @@ fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
     });
 
     strand(&cluster, "topic create plain", "").ok();
+    eventually("the console warns before it is compacted", || {
+        let page = get(
+            &cluster.http(0),
+            "/change-topic?topic=plain&config=cleanup.policy&value=compact",
+        )?;
+        page.body
+            .contains("deletes all but the last record")
+            .then_some(())
+    });
     let refused = strand(&cluster, "topic compact plain", "").exits(4).stderr;
     assert!(
         refused.contains("--config cleanup.policy=compact"),
