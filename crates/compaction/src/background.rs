@@ -5,14 +5,14 @@ use std::{io, thread};
 
 use replication::process::{blocking, is_simulated};
 
-type BackgroundJob = Box<dyn FnOnce() + Send>;
+type CleanerJob = Box<dyn FnOnce() + Send>;
 
 /// A thread that starts with its first job, and ends when this is dropped. A pool's thread could not raise its priority again,
 /// and a thread for each job would leave freed buffers in all of glibc's arenas.
 #[derive(Default)]
-pub(crate) struct BackgroundThread(Option<Sender<BackgroundJob>>);
+pub(crate) struct CleanerThread(Option<Sender<CleanerJob>>);
 
-impl BackgroundThread {
+impl CleanerThread {
     pub(crate) async fn run<T: Send + 'static>(
         &mut self,
         act: impl FnOnce() -> T + Send + 'static,
@@ -35,8 +35,8 @@ impl BackgroundThread {
     }
 }
 
-fn start() -> io::Result<Sender<BackgroundJob>> {
-    let (jobs, queue) = channel::<BackgroundJob>();
+fn start() -> io::Result<Sender<CleanerJob>> {
+    let (jobs, queue) = channel::<CleanerJob>();
     thread::Builder::new()
         .name("cleaner".to_owned())
         .spawn(|| {
@@ -56,7 +56,7 @@ mod tests {
 
     #[tokio::test]
     async fn jobs_share_a_thread_until_one_crashes() {
-        let (mut background, id) = (BackgroundThread::default(), || thread::current().id());
+        let (mut background, id) = (CleanerThread::default(), || thread::current().id());
         let first = background.run(id).await.unwrap();
         assert_eq!(background.run(id).await.unwrap(), first);
         assert!(background.run::<()>(|| panic!("a bug")).await.is_err());

@@ -19,7 +19,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::time::timeout;
 
 use crate::ReplicaProgress;
-use crate::background::BackgroundThread;
+use crate::background::CleanerThread;
 use crate::policy::CleaningFacts;
 
 pub(crate) const FORMAT: u8 = 32;
@@ -54,7 +54,7 @@ pub(crate) struct CompactionPeerService {
     broker: Weak<Broker>,
     cleaner: Arc<Notify>,
     /// One at a time, which bounds the memory of decompressed batches.
-    searches: Arc<Mutex<BackgroundThread>>,
+    searches: Arc<Mutex<CleanerThread>>,
     runtime: Handle,
 }
 
@@ -89,7 +89,7 @@ async fn answer(
     broker: &Broker,
     call: CompactionCall,
     cleaner: &Notify,
-    searches: &Mutex<BackgroundThread>,
+    searches: &Mutex<CleanerThread>,
 ) -> ServiceMessage {
     let answer = match call {
         CompactionCall::Search(topic, partition, key, from) => {
@@ -189,7 +189,7 @@ async fn search(
     partition: (TopicId, PartitionIndex),
     key: Vec<u8>,
     from: Offset,
-    thread: &Mutex<BackgroundThread>,
+    thread: &Mutex<CleanerThread>,
 ) -> Result<KeySearch, String> {
     let (local, _) = led(broker, partition).await?;
 

@@ -13,7 +13,7 @@ use replication::{
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::background::BackgroundThread;
+use crate::background::CleanerThread;
 use crate::key_map::KEYS_MAX;
 use crate::layout::SettledLayout;
 use crate::meters::CleanerMeters;
@@ -41,7 +41,7 @@ struct PendingWork {
 struct Cleaner<'a> {
     broker: &'a Broker,
     meters: CleanerMeters,
-    thread: BackgroundThread,
+    thread: CleanerThread,
     /// Whether anything has completed in this round, so that more may be due.
     has_cleaned: bool,
 }
@@ -51,7 +51,7 @@ pub(crate) async fn run(broker: &Broker, wake: &Arc<Notify>) {
     let mut cleaner = Cleaner {
         broker,
         meters: CleanerMeters::new(),
-        thread: BackgroundThread::default(),
+        thread: CleanerThread::default(),
         has_cleaned: false,
     };
     let mut pending: BTreeMap<_, PendingWork> = BTreeMap::new();
