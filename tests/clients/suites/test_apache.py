@@ -12,6 +12,8 @@ from suites.program import RECORDS
 
 SMOKE_TEST = "org.apache.kafka.streams.tests.StreamsSmokeTest"
 SMOKE_TOPICS = "data echo max min min-suppressed min-raw sws-raw sws-suppressed sum dif cnt avg wcnt tagg fk"
+# The driver reads a partition's end and then its last stable offset, and gives up if a transaction has ended in between.
+DRIVER_RACE = "is larger than topic endOffset"
 
 
 class ApacheSuites(unittest.TestCase):
@@ -19,6 +21,10 @@ class ApacheSuites(unittest.TestCase):
         require_installed()
 
     def test_streams_smoke_test(self):
+        self.assertTrue(any(self.run_smoke_test() for _ in range(3)), f"three times, an offset {DRIVER_RACE}")
+
+    def run_smoke_test(self):
+        """Returns whether the driver got as far as the results."""
         cluster = Cluster()
         self.addCleanup(cluster.close)
         admin = AdminClient({"bootstrap.servers": cluster.kafka})
@@ -38,7 +44,12 @@ class ApacheSuites(unittest.TestCase):
                 first.wait_until("it is under way", lambda: "processed 500 records" in first.output.read_text())
                 first.process.kill()
                 with start("process"):
-                    self.assertRegex(driver.finish(), r"(?ms)^ALL-RECORDS-DELIVERED$.*^SUCCESS$")
+                    output = driver.finish()
+                    if DRIVER_RACE in driver.log.read_text():
+                        print(f"StreamsSmokeTest verified nothing: an offset {DRIVER_RACE}")
+                        return False
+                    self.assertRegex(output, r"(?ms)^ALL-RECORDS-DELIVERED$.*^SUCCESS$")
+                    return True
 
     def test_log_compaction_tester(self):
         broker = self.enterContext(Broker())
