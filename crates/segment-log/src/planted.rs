@@ -55,9 +55,9 @@ pub enum Bug {
     DropTombstonesEarly,
     /// A replica keeps its old settled files when it copies later records.
     CopyOnlyNewOffsets,
-    /// Partition 1 of each topic is told that every transaction was aborted.
+    /// Partition 1 of each topic gets an abort marker for every transaction.
     AbortInSecondPartition,
-    /// Partitions are not told of aborts.
+    /// Partitions get no abort markers.
     SkipAbortMarkers,
 }
 
