@@ -96,6 +96,7 @@ pub(crate) struct RaftGroup {
     /// Serializes membership changes and leadership transfers.
     changing: tokio::sync::Mutex<()>,
     leadership: watch::Receiver<Leadership>,
+    lagging: followers::LaggingFollowers,
     uncommitted: ByteBudget,
     keeper: Mutex<Option<oneshot::Receiver<()>>>,
     pub(crate) id: GroupId,
@@ -158,6 +159,7 @@ impl RaftGroup {
             settings,
             changing: tokio::sync::Mutex::default(),
             leadership,
+            lagging: followers::LaggingFollowers::default(),
             uncommitted,
             keeper: Mutex::new(Some(keeper)),
             id,

@@ -52,7 +52,7 @@ pub struct Follower {
     pub lag: u64,
     /// Age of the newest request that it acknowledged; `None` if it has not responded to this leader.
     pub silent_for: Option<Duration>,
-    /// Whether it is within the bounds of lag and silence.
+    /// Whether it is within the bounds of lag and silence, makes progress, and needs no snapshot.
     pub is_in_sync: bool,
 }
 

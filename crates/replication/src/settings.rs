@@ -22,7 +22,8 @@ pub struct ReplicationSettings {
     pub in_sync_lag_max: u64,
     /// A voter that has acknowledged no request sent within this time is out of sync.
     pub in_sync_silence_max: Duration,
-    /// How long a slow follower may delay a purge before it is sent the snapshot instead.
+    /// How long a slow follower may delay a purge before it is sent the snapshot instead, and how long one may lag
+    /// without progress before it is out of sync.
     pub slow_follower_timeout: Duration,
     /// A group hibernates after one to two times this long without a proposal.
     pub hibernate_after: Duration,

@@ -56,6 +56,29 @@ async fn a_replica_that_missed_a_tombstone_does_not_revive_its_key() {
 }
 
 #[tokio::test]
+async fn a_replica_is_out_of_sync_until_it_has_copied_the_records_that_it_missed() {
+    let stage = settled(3, "fsync").await;
+    let (leader, slow, held) = delete_beside_a_stalled_cleaner(&stage).await;
+    let group = replica_of(stage.broker(leader), "t").await;
+    stage.cut_off(slow);
+    stage.produce("t", keyed(&["missed=1"])).await;
+    compact(stage.broker(leader), "t", 2).await;
+    stage.network.heal();
+    let healed = std::time::Instant::now();
+    let follower = eventually_some("it answers again", async || {
+        let mut followers = group.followers().into_iter();
+        let follower = followers.find(|it| it.replica.get() == stage.replica(slow))?;
+        (follower.silent_for? < healed.elapsed()).then_some(follower)
+    })
+    .await;
+    assert!(!follower.is_in_sync, "{follower:?}");
+    drop(held);
+    eventually("it is in sync", async || group.status().in_sync.len() == 3).await;
+    let copied = keyed_records(&replica_of(stage.broker(slow), "t").await);
+    assert!(copied.unwrap().contains(&"3 missed=1".to_owned()));
+}
+
+#[tokio::test]
 async fn an_erasure_is_complete_once_the_last_replica_is_back() {
     let mut stage = settled(4, "fsync").await;
     let (leader, replicas) = (stage.leader("t").await, stage.replicas(0, "t", 0));

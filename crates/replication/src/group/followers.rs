@@ -4,14 +4,41 @@ use std::time::Duration;
 
 use model::{LogIndex, ReplicaId};
 use openraft::async_runtime::watch::WatchReceiver;
+use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::{InstanceState, RaftGroup};
 use crate::members::Follower;
 use crate::raft::types::RaftLogId;
 
+/// Each follower that lagged when last seen, its last entry, and since when it has been seen there.
+#[derive(Default)]
+pub(super) struct LaggingFollowers(Mutex<Vec<(ReplicaId, Option<LogIndex>, Instant)>>);
+
+impl LaggingFollowers {
+    /// Marks as out of sync the followers that have lagged without progress for `limit`, such as on a full disk.
+    fn mark_stalled(&self, followers: &mut [Follower], limit: Duration) {
+        let mut lagging = self.0.lock();
+        let before = std::mem::take(&mut *lagging);
+        for follower in followers.iter_mut().filter(|it| it.lag > 0) {
+            let (replica, matched) = (follower.replica, follower.matched);
+            let seen = before.iter().find(|it| (it.0, it.1) == (replica, matched));
+            let since = seen.map_or_else(Instant::now, |it| it.2);
+            follower.is_in_sync &= since.elapsed() < limit;
+            lagging.push((replica, matched, since));
+        }
+    }
+}
+
 impl RaftGroup {
     /// The other members; empty if this replica does not lead.
     pub(crate) fn followers(&self) -> Vec<Follower> {
+        let mut followers = self.followers_now();
+        (self.lagging).mark_stalled(&mut followers, self.settings.slow_follower_timeout);
+        followers
+    }
+
+    fn followers_now(&self) -> Vec<Follower> {
         let raft = match self.instances.state() {
             InstanceState::Runs(raft) => raft,
             InstanceState::Hibernates(dormant) => {
@@ -49,6 +76,9 @@ impl RaftGroup {
     ) -> Follower {
         let end = |id: Option<RaftLogId>| id.map_or(0, |id| id.index + 1);
         let lag = end(last).saturating_sub(end(matched));
+        // However few entries it lacks, it may have to copy all settled records first.
+        let purged = self.shared.log.ends().purged;
+        let needs_snapshot = purged.is_some_and(|it| end(matched) <= it.index.get());
         let bounds = &self.settings;
         Follower {
             replica,
@@ -57,6 +87,7 @@ impl RaftGroup {
             lag,
             silent_for,
             is_in_sync: lag <= bounds.in_sync_lag_max
+                && !needs_snapshot
                 && silent_for.is_some_and(|silence| silence <= bounds.in_sync_silence_max),
         }
     }

@@ -146,8 +146,12 @@ async fn a_follower_whose_sync_fails_stops_and_the_others_continue() {
 }
 
 #[tokio::test]
-async fn a_follower_with_a_full_disk_refuses_and_resumes_once_there_is_space() {
-    let cluster = Cluster::of_three_calm(LogSettings::default()).await;
+async fn a_follower_with_a_full_disk_is_out_of_sync_and_resumes_once_there_is_space() {
+    let cluster = Cluster::found_with(&[0, 1, 2], LogSettings::default(), |settings| {
+        crate::trio::calm(settings);
+        settings.slow_follower_timeout = std::time::Duration::from_millis(200);
+    });
+    let cluster = cluster.await;
     cluster.produce(batch("before", 1)).await;
     cluster.caught_up(1).await;
     let leader = cluster.leader().await;
@@ -161,8 +165,11 @@ async fn a_follower_with_a_full_disk_refuses_and_resumes_once_there_is_space() {
     let status = cluster.group(full).status();
     assert_eq!(status.stopped, None);
     assert!(status.log_end < Offset::new(21), "{status:?}");
+    let in_sync = || cluster.group(leader).status().in_sync;
+    until(|| in_sync().iter().all(|it| it.get() != full)).await;
     disk.set_capacity(1 << 30);
     cluster.caught_up(21).await;
+    until(|| in_sync().len() == 3).await;
     assert_eq!(cluster.leader().await, leader);
     assert_eq!(read_all(cluster.group(full), Offset::ZERO).len(), 21);
     cluster.same_logs().await;
