@@ -514,16 +514,12 @@ fn remove_files(around: &GroupContext, path: &Path, key: &[u8]) -> Result<(), Re
     mark_newcomer(&**disk, path).map_err(io)?;
     around.directory.remove_log(path)?;
     around.votes.forget(key)?;
-    forget_newcomer(&**disk, path).map_err(io)?;
-    let Some(topic) = path.parent() else {
-        return Ok(());
-    };
-    let remove_if_empty = || match disk.list(topic)?.is_empty() {
-        true => disk.remove_directory(topic),
-        false => Ok(()),
-    };
-    match remove_if_empty() {
-        // Another partition of the topic was removed at the same time.
+    let removed = forget_newcomer(&**disk, path).and_then(|()| match path.parent() {
+        Some(topic) if disk.list(topic)?.is_empty() => disk.remove_directory(topic),
+        _ => Ok(()),
+    });
+    match removed {
+        // Without the mark, the removal of another partition may delete the topic's directory at any time.
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
         removed => Ok(removed.map_err(io)?),
     }

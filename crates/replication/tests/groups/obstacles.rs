@@ -21,16 +21,17 @@ struct Scarce {
     disk: Arc<dyn Disk>,
     refused: Mutex<Option<&'static str>>,
     deletes_halves: AtomicBool,
+    /// Removes a topic's directory with its last mark, as the removal of another partition may.
+    removes_topics: AtomicBool,
 }
 
 impl Scarce {
     fn new(disk: Arc<dyn Disk>) -> Arc<Self> {
-        let refused = Mutex::default();
-        let deletes_halves = AtomicBool::new(false);
         Arc::new(Self {
             disk,
-            refused,
-            deletes_halves,
+            refused: Mutex::default(),
+            deletes_halves: AtomicBool::default(),
+            removes_topics: AtomicBool::default(),
         })
     }
 
@@ -79,7 +80,11 @@ impl Disk for Scarce {
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        self.disk.remove_file(path)
+        self.disk.remove_file(path)?;
+        match self.removes_topics.load(Ordering::Relaxed) && path.ends_with("0.joining") {
+            true => self.disk.remove_directory(path.parent().unwrap()),
+            false => Ok(()),
+        }
     }
 
     fn remove_directory(&self, path: &Path) -> io::Result<()> {
@@ -256,6 +261,17 @@ async fn an_interrupted_deletion_leaves_a_non_voting_newcomer() {
     let removed = process.replication.remove_log_group(TOPIC, partition);
     removed.await.unwrap();
     assert!(!simulated.mount().exists(&marker).unwrap());
+    process.stop().await;
+}
+
+#[tokio::test]
+async fn a_deletion_succeeds_if_another_removes_the_directory_of_their_topic() {
+    let disk = Scarce::new(SimulatedDisk::new(1).mount());
+    let process = Process::start(disk.clone());
+    drop(process.serve(&small_segments()).await);
+    disk.removes_topics.store(true, Ordering::Relaxed);
+    let removed = (process.replication).remove_log_group(TOPIC, PartitionIndex::new(0));
+    removed.await.unwrap();
     process.stop().await;
 }
 
