@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use broker::CreateTopic;
 use checker::history::Action;
-use model::{PartitionIndex, TopicName};
+use model::{Durability, PartitionIndex, TopicName};
 use strandline_tests::chance::Chance;
 use strandline_tests::members::{Floor, share};
 use tokio::sync::watch;
@@ -163,7 +163,15 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let lasts = Duration::from_secs(5 + chance.below(15));
     match hands_over {
         true => hand_around(&fleet, partitions, lasts).await,
-        false => harm(&fleet, Chance::new(chance.next_u64()), lasts).await,
+        false => {
+            harm(
+                &fleet,
+                Chance::new(chance.next_u64()),
+                lasts,
+                Durability::Fsync,
+            )
+            .await
+        }
     }
     operator.abort();
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use broker::{Broker, ChangeError, CreateTopic, ReassignmentRequest};
-use model::{BrokerId, Offset, PartitionIndex, ReplicaId, TopicName};
+use broker::{Broker, ChangeError, CreateTopic, Located, ReassignmentRequest};
+use model::{BrokerId, Durability, Offset, PartitionIndex, ReplicaId, TopicName};
 use strandline_tests::chance::Chance;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -17,8 +17,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// Minimum time between disk replacements: the metadata needs a quorum too.
 const BETWEEN_DISKS: Duration = Duration::from_secs(5);
 
-/// Injects faults for `lasts`.
-pub(super) async fn harm(fleet: &Fleet, mut chance: Chance, lasts: Duration) {
+/// Injects faults for `lasts`, but none that topics of this durability need not survive.
+pub(super) async fn harm(fleet: &Fleet, mut chance: Chance, lasts: Duration, topics: Durability) {
     let end = Instant::now() + lasts;
     let count = fleet.lock().members.len() as u64;
     let mut replaced = None;
@@ -29,8 +29,16 @@ pub(super) async fn harm(fleet: &Fleet, mut chance: Chance, lasts: Duration) {
         let lasts = chance.duration(Duration::from_millis(50), Duration::from_millis(2_500));
         let may_replace = replaced.is_none_or(|at: Instant| at.elapsed() > BETWEEN_DISKS);
         let what = match chance.below(14) {
-            // Data with only two copies left must not lose another.
-            0..3 if may_replace && is_calm(fleet) => {
+            3..6 if topics == Durability::PageCache => {
+                let cuts_power = may_lose_a_copy(fleet);
+                fleet.kill(at, cuts_power, lasts);
+                if cuts_power {
+                    "power cut without syncs"
+                } else {
+                    "kill"
+                }
+            }
+            0..3 if may_replace && may_lose_a_copy(fleet) => {
                 // `replace_disk` waits for a replica id. No leader is confirmed while responses take longer than the
                 // heartbeat interval, and only this loop changes network conditions, so reset them first.
                 let fair = Weather::fair();
@@ -124,6 +132,21 @@ pub(super) async fn jump_clocks(fleet: Fleet, mut chance: Chance, error_max: i64
         state.count("clock jump");
         errors[at] = error;
     }
+}
+
+/// Data with only two copies left must not lose another. The settled files of one broker may be damaged, so being in sync
+/// is not enough for records that are ordered into such files: every replica must have them.
+fn may_lose_a_copy(fleet: &Fleet) -> bool {
+    let replicas = fleet.up().into_iter();
+    let replicas = Vec::from_iter(replicas.flat_map(|it| it.broker.open_partitions()));
+    let is_everywhere = |ordered: &Located| {
+        let target = ordered.partition.group.cleaning().map(|it| it.order.target);
+        let mut same = replicas
+            .iter()
+            .filter(|it| it.topic_id() == ordered.topic_id());
+        target.is_none_or(|target| same.all(|it| it.partition.group.status().log_end >= target))
+    };
+    is_calm(fleet) && replicas.iter().all(is_everywhere)
 }
 
 /// Whether all brokers are ready, all replicas are in sync and no move is pending.

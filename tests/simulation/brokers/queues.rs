@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use checker::queues::{Dead, QueueExpectations, check_queue};
-use model::TopicName;
 use model::name::QUEUE_LOGS_TOPIC;
+use model::{Durability, TopicName};
 use queue_service::QueueService;
 use queue_service::{
     DEFAULT_VHOST, DeadLetter, DeathReason, FieldValue, MessageId, QueueDeclaration,
@@ -88,7 +88,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
         false,
     ));
     let lasts = Duration::from_secs(8 + next().below(8));
-    harm(&fleet, next(), lasts).await;
+    harm(&fleet, next(), lasts, Durability::Fsync).await;
     operator.abort();
     clocks.abort();
 

@@ -7,7 +7,7 @@ mod transport;
 use std::time::Duration;
 
 use broker::CreateTopic;
-use model::TopicName;
+use model::{Durability, TopicName};
 use strandline_tests::chance::Chance;
 use strandline_tests::transactions::{LoadSettings, Protocol, TransactionLoad};
 use tokio::time::{sleep, timeout};
@@ -39,6 +39,7 @@ pub(crate) const EXPECTED_ACTIONS: &[&str] = &[
     "damaged settled file",
     "erasure",
     "power cut of all",
+    "power cut without syncs",
     "new disk",
     "reassign",
 ];
@@ -70,8 +71,13 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
         delete_retention: Duration::from_millis(1_000 + chance.below(2_000)),
         clocks_apart: Duration::from_millis(2 * error_max.unsigned_abs()),
     };
+    let durability = match seed % 4 {
+        3 => Durability::PageCache,
+        _ => Durability::Fsync,
+    };
     let mut topics = Vec::new();
-    for (name, partitions, configs) in settings.topics() {
+    for (name, partitions, mut configs) in settings.topics() {
+        configs.push(format!("durability={durability}"));
         let name = TopicName::new(name).unwrap();
         let configs = configs.iter().filter_map(|it| it.split_once('='));
         let topic = CreateTopic {
@@ -96,7 +102,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let damage = tokio::spawn(damage_settled(fleet.clone(), next()));
     let erasing = tokio::spawn(erasures::order_some(fleet.clone(), next()));
     let lasts = Duration::from_secs(6 + next().below(8));
-    harm(&fleet, next(), lasts).await;
+    harm(&fleet, next(), lasts, durability).await;
     operator.abort();
     clocks.abort();
     damage.abort();

@@ -83,12 +83,10 @@ async fn await_replicas(
         let found = fleet.any(chance).ok_or("no broker runs")?;
         let asking = async move { compaction::describe(&found.broker, &topic()).await };
         // A broker that has just started may not know the topic yet.
-        let Ok(replicas) = found.process.spawn(asking).await.unwrap() else {
-            continue;
-        };
-        if replicas
-            .iter()
-            .all(|it| it.progress.as_ref().is_ok_and(|it| it.completed >= number))
+        let replicas = found.process.spawn(asking).await.unwrap();
+        if let Ok(replicas) = &replicas
+            && (replicas.iter())
+                .all(|it| it.progress.as_ref().is_ok_and(|it| it.completed >= number))
         {
             return Ok(replicas.iter().filter_map(|it| it.broker).collect());
         }
