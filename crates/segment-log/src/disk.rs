@@ -19,6 +19,7 @@ mod inner_path;
 mod linux;
 mod mapped_ranges;
 mod mapping;
+pub(crate) mod pace;
 mod real;
 #[cfg(feature = "testing")]
 mod simulated;

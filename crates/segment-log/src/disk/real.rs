@@ -17,13 +17,9 @@ use parking_lot::Mutex;
 use self::file::RealFile;
 pub(super) use self::open_files::OpenFile;
 use self::open_files::OpenFiles;
+use super::pace::next_step_bytes;
 use super::traits::{CacheId, DirectoryEntry, Disk, DiskFile};
 use super::{inner_path, linux};
-
-/// Large files are truncated in steps at multiples of this, in bytes, because a filesystem syncs nothing during a
-/// truncation. Whole pages leave the page cache unchanged; a partial page would be zeroed, even in a socket that
-/// received it through `sendfile`.
-const CUT_BYTES: u64 = 16 << 20;
 
 /// A directory of the real filesystem. Nothing is touched before the first call; `create_directory` of the
 /// empty path makes the root itself.
@@ -178,13 +174,16 @@ impl Disk for RealDisk {
         if metadata.nlink() > 0 || self.open_files.may_have(metadata.ino()) {
             return Ok(());
         }
-        while length > CUT_BYTES {
-            length = (length - 1) / CUT_BYTES * CUT_BYTES;
+        let unit = cut_unit_bytes();
+        let mut step = unit;
+        while length > step {
+            length = (length - step).next_multiple_of(unit);
             let began = Instant::now();
             if file.set_len(length).is_err() {
                 // Closing the handle frees the rest.
                 break;
             }
+            step = next_step_bytes(unit, began.elapsed());
             // Let other threads sync.
             thread::sleep(began.elapsed());
         }
@@ -216,6 +215,14 @@ impl Disk for RealDisk {
     fn cache_id(&self) -> io::Result<Option<CacheId>> {
         linux::cache_id(&self.root)
     }
+}
+
+/// Large files are truncated in steps at multiples of this, in bytes, because a filesystem syncs nothing during a
+/// truncation. It is a huge page, the largest unit of the page cache: the rest of a partly cut one would be zeroed, even in a
+/// socket that received it through `sendfile`.
+fn cut_unit_bytes() -> u64 {
+    let page = rustix::param::page_size() as u64;
+    page * (page / 8)
 }
 
 fn sync_real_directory(path: &Path) -> io::Result<()> {

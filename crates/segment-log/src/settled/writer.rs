@@ -5,20 +5,22 @@ use std::io::{self, IoSlice};
 use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::batch::Batch;
-use model::{FilePosition, Offset, Timestamp};
+use model::{Clock, FilePosition, Offset, Timestamp};
 use thiserror::Error;
 
 use super::file::SettledEncoder;
 use super::manifest::{MANIFEST_FILE, SettledManifest, file_id};
 use super::{SettledEnd, SettledEntry, SettledFiles};
+use crate::disk::pace::next_step_bytes;
 use crate::disk::{Disk, DiskFile, durable};
 use crate::space::CleanedFile;
 use crate::{NoSpace, ReadFromError, SyncFailed};
 
-/// A file is synced at each multiple of this size, so that no sync holds up those of producers for long.
-const SYNC_BYTES: u64 = 4 << 20;
+/// A file is synced in steps of at least this size, so that no sync holds up those of producers for long.
+const SYNC_BYTES_MIN: u64 = 256 << 10;
 
 /// Why records were not settled. What was committed before stays valid.
 #[allow(missing_docs)]
@@ -51,6 +53,8 @@ pub struct SettledWriter {
     pub(super) encoder: SettledEncoder,
     first_tombstone: Option<Offset>,
     created: Option<(u64, Arc<dyn DiskFile>)>,
+    /// The bytes that are written before the next sync.
+    step_left: u64,
 }
 
 impl SettledFiles {
@@ -62,6 +66,7 @@ impl SettledFiles {
             encoder: SettledEncoder::new(self.manifest().end()),
             first_tombstone: None,
             created: None,
+            step_left: SYNC_BYTES_MIN,
         })
     }
 }
@@ -109,7 +114,7 @@ impl SettledWriter {
 
     /// Writes the batches that are in memory.
     pub fn flush(&mut self) -> Result<(), SettleError> {
-        let (end, bytes) = (self.bytes(), self.encoder.unwritten.len() as u64);
+        let bytes = self.encoder.unwritten.len() as u64;
         if bytes == 0 {
             return Ok(());
         }
@@ -118,8 +123,8 @@ impl SettledWriter {
             .budget
             .reserve(&*shared.disk, &self.files.path, bytes)?;
         let (id, file) = self.file()?;
-        let syncs = end / SYNC_BYTES > (end - bytes) / SYNC_BYTES;
-        let written = append(&*file, &self.encoder.unwritten, syncs);
+        let (clock, unwritten) = (&*self.files.shared.clock, &self.encoder.unwritten);
+        let written = append_in_steps(&*file, unwritten, &mut self.step_left, clock);
         self.encoder.unwritten.clear();
         written.map_err(SettleError::at(&self.files.file_path(id)))
     }
@@ -142,7 +147,8 @@ impl SettledWriter {
         let manifest =
             manifest.ok_or_else(|| io::Error::other("its offsets do not fit the other files"));
         let manifest = manifest.map_err(SettleError::at(&path))?;
-        append(&*file, &rest, true).map_err(SettleError::at(&path))?;
+        let written = append(&*file, &rest).and_then(|()| file.sync());
+        written.map_err(SettleError::at(&path))?;
         self.change(&self.files.path, |disk, path| disk.sync_directory(path))?;
         self.store(manifest)
     }
@@ -219,7 +225,23 @@ impl SettledWriter {
     }
 }
 
-fn append(file: &dyn DiskFile, bytes: &[u8], syncs: bool) -> io::Result<()> {
-    file.write_at(FilePosition::new(file.length()), &[IoSlice::new(bytes)])?;
-    if syncs { file.sync() } else { Ok(()) }
+fn append_in_steps(
+    file: &dyn DiskFile,
+    mut bytes: &[u8],
+    step_left: &mut u64,
+    clock: &dyn Clock,
+) -> io::Result<()> {
+    while let Some(step) = bytes.split_off(..*step_left as usize) {
+        append(file, step)?;
+        let began = clock.now().as_millis();
+        file.sync()?;
+        let took = Duration::from_millis(clock.now().as_millis().abs_diff(began));
+        *step_left = next_step_bytes(SYNC_BYTES_MIN, took);
+    }
+    *step_left -= bytes.len() as u64;
+    append(file, bytes)
+}
+
+fn append(file: &dyn DiskFile, bytes: &[u8]) -> io::Result<()> {
+    file.write_at(FilePosition::new(file.length()), &[IoSlice::new(bytes)])
 }

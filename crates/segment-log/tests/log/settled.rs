@@ -242,3 +242,18 @@ fn space_is_kept_for_the_cleaner_only_while_it_has_such_a_segment() {
     log.purge(log.ends().last.unwrap(), Offset::new(1)).unwrap();
     assert!(log.reserve(2 << 20).is_ok());
 }
+
+#[test]
+fn an_unfinished_file_has_little_that_is_not_synced() {
+    let disk = SimulatedDisk::new(1);
+    let (_log, files) = reopen(&disk, 0);
+    let mut writer = files.writer().unwrap();
+    for (offset, bytes) in (0..).zip([100_000, 200_000, 1_500_000, 10, 250_000]) {
+        writer.push(&records(offset, 1, 1, bytes, 0), None);
+        writer.flush().unwrap();
+        disk.mount().sync_directory(path()).unwrap();
+        let (file, written) = disk.files(path(), ".settled").unwrap().remove(0);
+        let unsynced = written.len() - disk.durable_bytes(&file).unwrap().len();
+        assert!(unsynced < 256 << 10, "{unsynced} of {}", written.len());
+    }
+}

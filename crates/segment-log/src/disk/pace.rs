@@ -1,0 +1,28 @@
+//! The size of each step of background work on a disk. A producer's sync may have to wait for one step.
+
+use std::time::Duration;
+
+/// A step that takes several times this long is followed by one of as many times the least size.
+const STEP_TIME: Duration = Duration::from_millis(3);
+const FACTOR_MAX: u128 = 8;
+
+/// A multiple of `least`. Steps stay small on a fast disk, and grow where their fixed cost would let work pile up.
+pub(crate) fn next_step_bytes(least: u64, last_step: Duration) -> u64 {
+    least * (last_step.as_micros() / STEP_TIME.as_micros()).clamp(1, FACTOR_MAX) as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steps_shrink_again_after_a_stall_and_grow_only_with_their_fixed_cost() {
+        for (fixed_ms, settles_at) in [(0, 1), (2, 1), (10, 5), (500, 8)] {
+            let mut step = next_step_bytes(1, Duration::from_secs(60));
+            for _ in 0..5 {
+                step = next_step_bytes(1, Duration::from_millis(fixed_ms + step));
+            }
+            assert_eq!(step, settles_at, "{fixed_ms} ms");
+        }
+    }
+}
