@@ -56,8 +56,7 @@ impl<'a> KeyedBatch<'a> {
 
     /// The records, by offset.
     pub fn records(&self) -> impl Iterator<Item = KeyedRecord<'_>> {
-        let (mut rest, base) = (&self.block[..], self.batch.header().base_offset());
-        std::iter::from_fn(move || take_record(&mut rest, base))
+        KeyedRecords(&self.block, self.batch.header().base_offset())
     }
 
     /// The batch with only the records that `keeps` accepts; `None` without any. It keeps its codec and base offset, and
@@ -86,6 +85,18 @@ impl<'a> KeyedBatch<'a> {
         }
         let block = codec::compress(self.codec, block.into())?;
         Ok(Some(Batch::assemble(header, block)))
+    }
+}
+
+/// The rest of a block, and its base offset. Unlike `iter::from_fn`, it is inlined, so unused fields cost nothing.
+struct KeyedRecords<'a>(&'a [u8], Offset);
+
+impl<'a> Iterator for KeyedRecords<'a> {
+    type Item = KeyedRecord<'a>;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Self::Item> {
+        take_record(&mut self.0, self.1)
     }
 }
 
