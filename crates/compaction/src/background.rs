@@ -20,18 +20,19 @@ impl CleanerThread {
         if is_simulated() {
             return Ok(blocking(act).await?);
         }
+        // Kept here, so that the next job waits for one whose caller has given up.
         let jobs = self.0.take().map_or_else(start, Ok)?;
+        let jobs = self.0.insert(jobs).clone();
         // The runtime's shutdown waits for a blocking call, and so for the job.
         let done = blocking(move || {
             let (reply, result) = channel();
             jobs.send(Box::new(move || drop(reply.send(act())))).ok()?;
-            Some((jobs, result.recv().ok()?))
+            result.recv().ok()
         });
-        let (jobs, result) = done
-            .await?
-            .ok_or_else(|| io::Error::other("the cleaner has crashed"))?;
-        self.0 = Some(jobs);
-        Ok(result)
+        done.await?.ok_or_else(|| {
+            self.0 = None;
+            io::Error::other("the cleaner has crashed")
+        })
     }
 }
 
@@ -58,6 +59,11 @@ mod tests {
     async fn jobs_share_a_thread_until_one_crashes() {
         let (mut background, id) = (CleanerThread::default(), || thread::current().id());
         let first = background.run(id).await.unwrap();
+        let (release, released) = channel::<()>();
+        let abandoned =
+            futures_util::FutureExt::now_or_never(background.run(move || released.recv()));
+        assert!(abandoned.is_none());
+        drop(release);
         assert_eq!(background.run(id).await.unwrap(), first);
         assert!(background.run::<()>(|| panic!("a bug")).await.is_err());
         assert_ne!(background.run(id).await.unwrap(), first);

@@ -225,8 +225,9 @@ impl Cleaner<'_> {
         let Some((config, writer)) = config.zip(log.settled_or_empty().writer()) else {
             return Ok(false);
         };
-        let headroom = broker.replication().measure_headroom();
-        let headroom = headroom.unwrap_or_else(|| broker.replication().headroom());
+        let headroom = broker.replication().measure_headroom().ok_or_else(|| {
+            SettleError::at(log.path())(std::io::Error::other("the disk's free space is unknown"))
+        })?;
         let sizes = (log.stored_bytes(), headroom.of(SpacePriority::Moving));
         let layout = SettledLayout::new(
             &config,

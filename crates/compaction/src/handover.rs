@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use broker::{Broker, LocalPartition};
 use futures_util::{StreamExt, stream};
+use model::ReplicaId;
 use replication::LogGroup;
-use replication::process::random_u64;
 use tokio::time::{Instant, sleep};
 
 use crate::cleaner::{blocks_readers, cleaned_replicas, key_of};
@@ -61,13 +61,12 @@ fn is_stuck(group: &LogGroup) -> bool {
 
 /// The replica that set the barrier can serve.
 async fn hand_over(broker: &Broker, local: Arc<LocalPartition>) -> bool {
-    let mut heirs = local.group.followers();
-    heirs.retain(|it| it.is_voter && it.is_in_sync);
-    // By chance, so that two replicas that are behind do not keep choosing each other.
-    let Some(heir) = heirs.get(random_u64() as usize % heirs.len().max(1)) else {
+    let followers = local.group.followers();
+    let able = followers.iter().filter(|it| it.is_voter && it.is_in_sync);
+    let Some(heir) = next_after(broker.replica(), able.map(|it| it.replica)) else {
         return false;
     };
-    let to = broker.broker_of(heir.replica);
+    let to = broker.broker_of(heir);
     let outcome = broker
         .transfer_leadership(&local.topic, local.partition, to)
         .await;
@@ -75,9 +74,22 @@ async fn hand_over(broker: &Broker, local: Arc<LocalPartition>) -> bool {
     outcome.is_ok()
 }
 
+/// In a ring, so that leadership returns to a replica only after all others have had it.
+fn next_after(here: ReplicaId, others: impl Iterator<Item = ReplicaId>) -> Option<ReplicaId> {
+    others.min_by_key(|other| (*other < here, *other))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn leadership_passes_every_replica_before_it_returns() {
+        let all = [7, 2, 4, 9].map(ReplicaId::new);
+        let next = |here: &ReplicaId| next_after(*here, all.into_iter().filter(|it| it != here));
+        let leaders = std::iter::successors(Some(all[0]), next).map(ReplicaId::get);
+        assert_eq!(Vec::from_iter(leaders.take(5)), [7, 9, 2, 4, 7]);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_successful_transfer_delays_the_next() {

@@ -94,10 +94,12 @@ impl CleaningPass {
                 offsets: segment.base_offset..segment.end_offset,
                 last_append: segment.last_append.unwrap_or(layout.now),
                 file: None,
-                unmeasured: (segment.bytes > layout.headroom).then_some((
-                    segment.base_offset..segment.end_offset.min(ends.last_stable),
-                    0,
-                )),
+                unmeasured: match segment.end_offset <= ends.last_stable {
+                    _ if segment.bytes <= layout.headroom => None,
+                    true => Some((segment.base_offset..segment.end_offset, 0)),
+                    // An open transaction keeps all of it.
+                    false => Some((Range::default(), segment.bytes)),
+                },
                 unchanged_below: None,
             });
         let mut pass = Self {

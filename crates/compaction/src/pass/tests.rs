@@ -173,7 +173,11 @@ async fn what_stays_of_a_segment_is_measured_exactly_and_in_steps() {
         keyed_as(
             Codec::None,
             START,
-            &["hot=1", "hot=2", &format!("{key}={:5000}", "")],
+            &[
+                format!("hot={:5000}", ""),
+                "hot=2".to_owned(),
+                format!("{key}={:5000}", ""),
+            ],
         )
     };
     node.produce_all("t", (0..3).map(batch).collect()).await;

@@ -311,6 +311,47 @@ async fn a_segment_that_does_not_fit_the_free_space_takes_none_of_it() {
 }
 
 #[tokio::test]
+async fn a_segment_that_an_open_transaction_keeps_is_not_settled_in_part_on_a_full_disk() {
+    let disk = SimulatedDisk::new(1);
+    let node = start(disk.mount()).await;
+    let (group, brokers) = (create(&node, &[]).await, [&node.broker]);
+    let record = |key| keyed(&[format!("{key}={}", "v".repeat(100_000))]);
+    node.produce("t", record(0)).await.unwrap();
+    let mut producer = TransactionalProducer::start(&brokers, "payer").await;
+    producer.send_batch(&brokers, "t", record(1)).await;
+    node.produce_all("t", vec![record(2); 200]).await;
+    disk.leave_free(15 << 20);
+    let orders = compaction::compact(&node.broker, &name("t")).await.unwrap();
+    eventually("it waits", async || {
+        group.cleaner_report().problem.is_some()
+    })
+    .await;
+    assert_eq!(group.log().settled_end(), Offset::ZERO);
+    producer.end(&brokers, Commit).await;
+    await_cleaning(&node.broker, "t", &orders, 1).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn no_pass_begins_while_the_free_space_is_unknown() {
+    let disk = SimulatedDisk::new(1);
+    let node = start(disk.mount()).await;
+    let group = create(&node, &[]).await;
+    node.produce("t", keyed(&["a=1", "a=2"])).await.unwrap();
+    let held = group.log().settled_or_empty().writer();
+    let orders = compaction::compact(&node.broker, &name("t")).await.unwrap();
+    disk.hide_free_bytes();
+    drop(held);
+    eventually("the cleaner says why", async || {
+        (group.cleaner_report().problem).is_some_and(|it| it.contains("free space is unknown"))
+    })
+    .await;
+    disk.heal();
+    await_cleaning(&node.broker, "t", &orders, 1).await;
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn orders_and_log_starts_are_synced_whatever_the_durability() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     let (group, topic) = (

@@ -113,10 +113,15 @@ impl SimulatedDisk {
         self.state.lock().capacity = Some(bytes);
     }
 
+    /// Makes queries of the free space fail with `EIO`.
+    pub fn hide_free_bytes(&self) {
+        self.state.lock().hides_free_bytes = true;
+    }
+
     /// Clears all pending faults and the capacity limit. Past failures keep their effects.
     pub fn heal(&self) {
         let mut state = self.state.lock();
-        state.capacity = None;
+        (state.capacity, state.hides_free_bytes) = (None, false);
         state.failing_syncs.clear();
         state.operations_left = None;
         state.without_handle = 0..0;

@@ -153,6 +153,9 @@ impl Disk for SimulatedDisk {
     fn free_bytes(&self) -> io::Result<u64> {
         let state = self.state.lock();
         state.check_alive(self.epoch())?;
+        if state.hides_free_bytes {
+            return Err(Errno::IO.into());
+        }
         Ok(state.free_bytes().unwrap_or(FREE_BYTES_UNLIMITED))
     }
 

@@ -20,6 +20,7 @@ pub(super) struct SimulatedDiskState {
     /// Mutating operations so far, failed ones included.
     pub(super) operations: u64,
     pub(super) capacity: Option<u64>,
+    pub(super) hides_free_bytes: bool,
     /// Suffixes of paths whose next sync fails.
     pub(super) failing_syncs: Vec<String>,
     pub(super) sync_delay: Duration,
@@ -40,6 +41,7 @@ impl SimulatedDiskState {
             boot: 0,
             operations: 0,
             capacity: None,
+            hides_free_bytes: false,
             failing_syncs: Vec::new(),
             sync_delay: Duration::ZERO,
             operations_left: None,
