@@ -21,7 +21,7 @@ COLUMNS = {
     "records deleted": "an idempotent producer and a group continue after their records are deleted",
     "producer forgotten": "an idempotent producer continues after the partition has dropped its state",
     "transactions": "commits and aborts with each codec, read at both isolation levels; a successor fences the producer",
-    "offsets in transactions": "a group's offset moves with a commit, and stays with an abort",
+    "offsets in transactions": "a group's offset moves with a commit, and stays with an abort (not checked with franz-go)",
     "aborted runs": "a consumer crosses long runs of aborted batches and markers, also at a partition's end",
     "compacted runs": "the client's batches of each codec are compacted; it reads across the gaps, and resumes inside them",
     "leaders killed": "three brokers are killed in turn; every acknowledged record is read once and in order",
