@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::json;
 use strandline_tests::harness::{Cluster, Ran, TIMEOUT, eventually, get, run};
 
-use crate::released::LAST_RELEASE;
+use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release};
 
 const CREATE: &str = "topic create t --config cleanup.policy=compact";
 const CONSUME: &str = "consume t --from-beginning --until-end";
@@ -115,6 +115,10 @@ fn an_operator_sees_how_far_a_topic_is_compacted_and_verifies_its_files() {
         .ok()
         .json_lines()[0];
     assert_eq!(topic["compaction"][0]["dirty_from"], 3);
+    let counted = |what| cluster.metric(0, &format!("strandline_cleaner_{what}_total"));
+    assert_eq!(["removed_records", "failures"].map(counted), [1, 0]);
+    assert!(counted("passes") > 0);
+    assert!((1..counted("dirty_bytes")).contains(&counted("written_bytes")));
 
     cluster.terminate(0);
     let directory = format!("partitions/{}/0", topic["id"].as_str().expect("an id"));
@@ -151,8 +155,14 @@ fn an_operator_sees_how_far_a_topic_is_compacted_and_verifies_its_files() {
 
 #[test]
 fn compaction_waits_until_the_last_broker_is_upgraded_and_old_clients_read_its_gaps() {
+    [FIRST_RELEASE, LAST_RELEASE]
+        .into_iter()
+        .for_each(upgrade_from);
+}
+
+fn upgrade_from(release: Release) {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = LAST_RELEASE.binary(&home, "compaction beside an older broker") else {
+    let Some(released) = release.binary(&home, "compaction beside an older broker") else {
         return;
     };
     let mut cluster = Cluster::plan(3, &["--retention-check-interval=200ms"]);
@@ -167,18 +177,14 @@ fn compaction_waits_until_the_last_broker_is_upgraded_and_old_clients_read_its_g
         strand(&cluster, &produce, "a:old\nb:new\nc:old\na:new\nc:-\n").ok();
     }
     eventually("a leader names the old broker", || {
-        (0..2).find(|id| {
-            cluster
-                .log(*id)
-                .contains("broker 2 reads only 10; upgrade it first")
-        })
+        (0..2).find(|id| cluster.log(*id).contains(&release.refusal(2)))
     });
     cluster.strand_at(0, &["topic", "compact", "t"]).exits(4);
     assert_eq!(
         strand(&cluster, CONSUME, "").ok().text().lines().count(),
         15
     );
-    LAST_RELEASE.await_shown(&cluster, &[2], 6);
+    release.await_shown(&cluster, &[2], 6);
 
     cluster.terminate(2);
     cluster.run_as(2, None);
@@ -191,5 +197,5 @@ fn compaction_waits_until_the_last_broker_is_upgraded_and_old_clients_read_its_g
     old.args(CONSUME.split(' '))
         .args(["--server", &cluster.servers()]);
     assert_eq!(run(old, b"", TIMEOUT).ok().text(), compacted);
-    LAST_RELEASE.await_shown(&cluster, &[], 12);
+    release.await_shown(&cluster, &[], 12);
 }

@@ -41,6 +41,12 @@ pub(crate) const LAST_RELEASE: Release = Release {
 };
 
 impl Release {
+    /// How a broker of this release is named as the obstacle to a newer format.
+    pub(crate) fn refusal(self, broker: u32) -> String {
+        let format = self.metadata_format;
+        format!("broker {broker} reads only {format}; upgrade it first")
+    }
+
     /// Unpacks its `strand` into `home`. Without the archive, reports `test` as skipped.
     #[track_caller]
     pub(crate) fn binary(self, home: &TempDir, test: &str) -> Option<PathBuf> {

@@ -13,12 +13,18 @@ use strandline_tests::harness::{Api, Cluster, eventually, kafka};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-use crate::released::LAST_RELEASE;
+use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release};
 
 #[test]
 fn transactions_wait_until_the_last_broker_is_upgraded() {
+    [FIRST_RELEASE, LAST_RELEASE]
+        .into_iter()
+        .for_each(upgrade_from);
+}
+
+fn upgrade_from(release: Release) {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = LAST_RELEASE.binary(&home, "transactions beside an older broker") else {
+    let Some(released) = release.binary(&home, "transactions beside an older broker") else {
         return;
     };
     // The last broker is no voter, so it coordinates nothing.
@@ -36,13 +42,12 @@ fn transactions_wait_until_the_last_broker_is_upgraded() {
     };
     eventually("the coordinator names the old broker", || {
         let log = cluster.log(answering(&cluster, ErrorCode::CoordinatorNotAvailable)?);
-        log.contains("broker 3 reads only 10; upgrade it first")
-            .then_some(())
+        log.contains(&release.refusal(3)).then_some(())
     });
     Runtime::new()
         .expect("a runtime")
         .block_on(grpc_is_refused(&cluster));
-    LAST_RELEASE.await_shown(&cluster, &[3], 6);
+    release.await_shown(&cluster, &[3], 6);
 
     cluster.terminate(3);
     cluster.run_as(3, None);
@@ -50,7 +55,7 @@ fn transactions_wait_until_the_last_broker_is_upgraded() {
     eventually("the first transactional id", || {
         answering(&cluster, ErrorCode::None)
     });
-    LAST_RELEASE.await_shown(&cluster, &[], 12);
+    release.await_shown(&cluster, &[], 12);
 }
 
 /// Broker 3 is old. It takes no transactional record for a plain one.

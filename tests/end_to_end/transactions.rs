@@ -11,7 +11,7 @@ use strandline_client::{
     Client, OutgoingRecord, PartitionIndex, Producer, ProducerSettings, TopicName, Transaction,
     TransactionFailure, TransactionSettings,
 };
-use strandline_tests::harness::{Broker, eventually, get};
+use strandline_tests::harness::{Broker, Running, eventually, get};
 
 const ID: &str = "payer";
 
@@ -149,6 +149,33 @@ async fn a_producer_goes_on_after_a_timeout_but_not_after_its_successor_has_star
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_reader_of_committed_records_waits_at_an_open_transaction_until_it_ends() {
+    let (broker, client) = start();
+    let producer = producer(&client);
+    let plain = |value| {
+        broker
+            .strand_in(&["produce", "out", "--partition=0"], value)
+            .ok()
+    };
+    plain(b"before");
+    let transaction = written(&producer, "open").await;
+    plain(b"after");
+    let consume = ["consume", "out", "--from-beginning", "--read-committed"];
+    let bounded = broker.strand(&[&consume[..], &["--until-end"]].concat());
+    assert_eq!(bounded.ok().text(), "before\n");
+    let output = tempfile::NamedTempFile::new().unwrap();
+    let _following = Running::spawn(broker.command(&consume).stdout(output.reopen().unwrap()));
+    let prints = |text| {
+        eventually(text, || {
+            (std::fs::read_to_string(output.path()).unwrap() == text).then_some(())
+        })
+    };
+    prints("before\n");
+    transaction.commit().await.unwrap();
+    prints("before\nopen\nafter\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_operator_sees_an_open_transaction_and_aborts_it() {
     let (broker, client) = start();
     let producer = producer(&client);
@@ -160,7 +187,18 @@ async fn an_operator_sees_an_open_transaction_and_aborts_it() {
             .lines()
             .any(|it| it == line)
     };
-    assert!(shows("/metrics", "strandline_transactions_open 1"));
+    for gauge in [
+        "transactions_open 1",
+        "transactional_ids 1",
+        "transactions_hanging 0",
+    ] {
+        assert!(shows("/metrics", &format!("strandline_{gauge}")));
+    }
+    eventually("the transaction has an age", || {
+        let page = get(broker.http(), "/metrics").unwrap().body;
+        let (_, rest) = page.split_once("\nstrandline_transaction_oldest_seconds ")?;
+        (rest.lines().next()?.parse::<f64>().unwrap() > 0.0).then_some(())
+    });
     let stable = |offset| {
         format!("strandline_partition_last_stable_offset{{topic=\"out\",partition=\"0\"}} {offset}")
     };

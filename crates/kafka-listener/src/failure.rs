@@ -251,3 +251,28 @@ pub(crate) const fn delete_offset(error: &DeleteOffsetError) -> ErrorCode {
         DeleteOffsetError::Subscribed { .. } => ErrorCode::GroupSubscribedToTopic,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use broker_fixture::{name, partition};
+    use model::{ProducerId, TransactionalId};
+
+    use super::*;
+
+    #[test]
+    fn a_limit_on_transactions_is_an_error_that_no_client_retries() {
+        let (id, limit) = (|| TransactionalId::new("payer").unwrap(), 1);
+        let producer = ProducerId::new(1);
+        let of_batch = |error| produce(&At::new(&name("t"), partition(0), error));
+        let codes = [
+            transaction(&TransactionError::TooManyIds { id: id(), limit }, true),
+            of_batch(ProduceBatchError::Transaction(
+                TransactionError::TooManyParticipants { id: id(), limit },
+            )),
+            of_batch(ProduceBatchError::Refused(
+                ProduceRefusal::TooManyTransactions { producer },
+            )),
+        ];
+        assert_eq!(codes, [ErrorCode::PolicyViolation; 3]);
+    }
+}

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, BasicProperties, FieldValue};
-use model::{Offset, PartitionIndex};
+use broker_fixture::TransactionalProducer;
+use model::{Offset, PartitionIndex, TransactionOutcome};
 use queue_service::{QueuePath, TopologyChange, TopologyPolicy};
 
 use crate::methods::{
@@ -321,6 +322,33 @@ async fn a_stream_is_read_from_an_offset_within_the_prefetch_limit() {
             client.round_trip().await;
             client.send(ack(tag, false)).await;
         }
+    }
+}
+
+#[tokio::test]
+async fn a_stream_waits_at_an_open_transaction_and_delivers_only_what_is_committed() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    client.call(declare_typed("s", "stream")).await;
+    client.put("s", &["before"]).await;
+    let brokers = [&stage.broker];
+    let mut producer = TransactionalProducer::start(&brokers, "payer").await;
+    producer.send(&brokers, "s", &["aborted"; 3]).await;
+    client.put("s", &["between"]).await;
+    client.set_prefetch(9).await;
+    let first = [("x-stream-offset", text("first"))];
+    client
+        .call(consume_as("s", "c", false, false, &first))
+        .await;
+    assert_eq!(client.next().await.body, "before");
+    client.round_trip().await;
+    producer.end(&brokers, TransactionOutcome::Abort).await;
+    producer.send(&brokers, "s", &["committed"]).await;
+    producer.end(&brokers, TransactionOutcome::Commit).await;
+    for (offset, body) in [(4, "between"), (6, "committed")] {
+        let got = client.next().await;
+        assert_eq!(got.header("x-stream-offset"), Some(FieldValue::I64(offset)));
+        assert_eq!(got.body, body);
     }
 }
 

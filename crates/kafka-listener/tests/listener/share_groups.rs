@@ -5,6 +5,7 @@ mod member;
 
 use std::collections::BTreeSet;
 
+use broker_fixture::{compact, keyed, set_compacted};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::consumer_group_heartbeat::TopicPartitions;
 use kafka_wire::messages::share_fetch::ShareFetchRequest;
@@ -12,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::stage::{Client, PATIENCE, Stage, batch, produce_request};
 use admin::set_config;
-use member::{ACCEPT, Ack, Member, REJECT, RELEASE, RENEW, acquired};
+use member::{ACCEPT, Ack, GAP, Member, REJECT, RELEASE, RENEW, acquired};
 
 const NOT_HELD: i16 = ErrorCode::InvalidRecordState as i16;
 
@@ -273,4 +274,24 @@ async fn a_member_that_takes_single_records_crosses_aborted_ones_at_once() {
         fetched.extend(a.fetch(1).await);
     }
     assert_eq!(fetched, [(0, 1), (22, 1)]);
+}
+
+#[tokio::test]
+async fn a_member_crosses_the_offsets_that_compaction_has_removed() {
+    let (stage, mut a, _) = two_members(1).await;
+    for records in [&["a=old", "b=1", "a=old"][..], &["a=old"; 5000], &["a=2"]] {
+        let written = a.client.produce("t", keyed(records).to_bytes());
+        assert_eq!(written.await.error_code, 0);
+    }
+    set_compacted(&stage.broker, "t").await;
+    compact(&stage.broker, "t", 1).await;
+    let mut fetched = Vec::new();
+    for _ in 0..8 {
+        fetched.extend(a.fetch(1).await);
+    }
+    // As in Kafka, the member reports an offset without a record inside a batch.
+    assert_eq!(fetched, [(0, 1), (1, 1), (2, 1), (5004, 1)]);
+    let acks: [Ack<'_>; 2] = [(0, 2, &[ACCEPT, GAP, ACCEPT]), (5004, 5004, &[ACCEPT])];
+    assert_eq!(a.acknowledge(&acks).await, 0);
+    assert_eq!(admin::offsets(&mut a.client).await, [(5005, 0)]);
 }

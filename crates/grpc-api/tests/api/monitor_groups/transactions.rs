@@ -1,7 +1,7 @@
 //! Transactions in lag and findings.
 
 use broker::Destination;
-use broker_fixture::{name, partition};
+use broker_fixture::{compact, name, partition, set_compacted};
 use model::batch::{Codec, ProducerStamp};
 use model::{Acks, ProducerId, TransactionNumber};
 use rpc::v1::HealthFindingKind as Kind;
@@ -81,6 +81,25 @@ async fn a_group_before_only_markers_and_uncommitted_records_has_no_lag_and_is_n
     stage.findings(&[]).await;
     payer.finish(true).await;
     assert_eq!(stage.later_lags().await, [Some(2); 2]);
+}
+
+#[tokio::test]
+async fn a_group_before_only_compacted_offsets_has_no_lag_and_is_not_stuck() {
+    let stage = LagStage::open().await;
+    let mut payer = Payer::start(&stage.channel, "payer").await;
+    for _ in 0..3 {
+        payer.send("orders", "aborted").await;
+        payer.finish(false).await;
+    }
+    stage.commit("g", 5).await;
+    stage.join().await;
+    set_compacted(&stage.stage.broker, "orders").await;
+    compact(&stage.stage.broker, "orders", 1).await;
+    for _ in 0..4 {
+        assert_eq!(stage.later_lags().await, [Some(0); 2]);
+    }
+    assert_eq!(stage.progress("g").await, v1::GroupProgress::KeepsUp);
+    stage.findings(&[]).await;
 }
 
 #[tokio::test]

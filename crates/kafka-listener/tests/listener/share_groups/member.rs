@@ -17,6 +17,7 @@ use crate::stage::{Client, Stage};
 
 pub(super) const GROUP: &str = "workers";
 
+pub(super) const GAP: i8 = 0;
 pub(super) const ACCEPT: i8 = 1;
 pub(super) const RELEASE: i8 = 2;
 pub(super) const REJECT: i8 = 3;
