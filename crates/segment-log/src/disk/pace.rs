@@ -6,7 +6,7 @@ use std::time::Duration;
 const STEP_TIME: Duration = Duration::from_millis(3);
 const FACTOR_MAX: u128 = 8;
 
-/// A multiple of `least`. Steps stay small on a fast disk, and grow where their fixed cost would let work pile up.
+/// A multiple of `least`. Steps stay small on a fast disk, and grow where each has a high fixed cost.
 pub(crate) fn next_step_bytes(least: u64, last_step: Duration) -> u64 {
     least * (last_step.as_micros() / STEP_TIME.as_micros()).clamp(1, FACTOR_MAX) as u64
 }

@@ -10,7 +10,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -174,8 +174,12 @@ impl Disk for RealDisk {
         if metadata.nlink() > 0 || self.open_files.may_have(metadata.ino()) {
             return Ok(());
         }
+        // Once three quarters of the disk are in use, deleting must keep up with writing, whatever that does to latency.
+        let space = rustix::fs::fstatvfs(&file)?;
+        let is_urgent = space.f_bavail <= space.f_blocks.saturating_sub(space.f_bfree) / 3;
         let unit = cut_unit_bytes();
-        let mut step = unit;
+        let step_after = |last| next_step_bytes(unit, if is_urgent { Duration::MAX } else { last });
+        let mut step = step_after(Duration::ZERO);
         while length > step {
             length = (length - step).next_multiple_of(unit);
             let began = Instant::now();
@@ -183,7 +187,7 @@ impl Disk for RealDisk {
                 // Closing the handle frees the rest.
                 break;
             }
-            step = next_step_bytes(unit, began.elapsed());
+            step = step_after(began.elapsed());
             // Let other threads sync.
             thread::sleep(began.elapsed());
         }

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use model::batch::Batch;
 use model::{Offset, Term, Timestamp};
 
+use super::writer::SyncSteps;
 use super::{SettleError, SettledEnd, SettledFiles, SettledWriter};
 use crate::ReadFromError;
 use crate::planted::{self, Bug};
@@ -120,6 +121,8 @@ impl SettledFiles {
 impl SettledCopy {
     fn new(mut writer: SettledWriter, from: Offset, end: SettledEnd, reach: Offset) -> Self {
         writer.seek(from);
+        // Larger than the cleaner's: a replica is missing meanwhile.
+        writer.steps = SyncSteps::of_at_least(PART_BYTES as u64);
         Self {
             writer,
             next: from,

@@ -53,8 +53,7 @@ pub struct SettledWriter {
     pub(super) encoder: SettledEncoder,
     first_tombstone: Option<Offset>,
     created: Option<(u64, Arc<dyn DiskFile>)>,
-    /// The bytes that are written before the next sync.
-    step_left: u64,
+    pub(super) steps: SyncSteps,
 }
 
 impl SettledFiles {
@@ -66,7 +65,7 @@ impl SettledFiles {
             encoder: SettledEncoder::new(self.manifest().end()),
             first_tombstone: None,
             created: None,
-            step_left: SYNC_BYTES_MIN,
+            steps: SyncSteps::of_at_least(SYNC_BYTES_MIN),
         })
     }
 }
@@ -124,7 +123,7 @@ impl SettledWriter {
             .reserve(&*shared.disk, &self.files.path, bytes)?;
         let (id, file) = self.file()?;
         let (clock, unwritten) = (&*self.files.shared.clock, &self.encoder.unwritten);
-        let written = append_in_steps(&*file, unwritten, &mut self.step_left, clock);
+        let written = self.steps.append(&*file, unwritten, clock);
         self.encoder.unwritten.clear();
         written.map_err(SettleError::at(&self.files.file_path(id)))
     }
@@ -225,21 +224,34 @@ impl SettledWriter {
     }
 }
 
-fn append_in_steps(
-    file: &dyn DiskFile,
-    mut bytes: &[u8],
-    step_left: &mut u64,
-    clock: &dyn Clock,
-) -> io::Result<()> {
-    while let Some(step) = bytes.split_off(..*step_left as usize) {
-        append(file, step)?;
-        let began = clock.now().as_millis();
-        file.sync()?;
-        let took = Duration::from_millis(clock.now().as_millis().abs_diff(began));
-        *step_left = next_step_bytes(SYNC_BYTES_MIN, took);
+/// When a file is synced, in bytes.
+pub(super) struct SyncSteps {
+    least: u64,
+    /// Until the next sync.
+    left: u64,
+}
+
+impl SyncSteps {
+    pub(super) fn of_at_least(least: u64) -> Self {
+        Self { least, left: least }
     }
-    *step_left -= bytes.len() as u64;
-    append(file, bytes)
+
+    fn append(
+        &mut self,
+        file: &dyn DiskFile,
+        mut bytes: &[u8],
+        clock: &dyn Clock,
+    ) -> io::Result<()> {
+        while let Some(step) = bytes.split_off(..self.left as usize) {
+            append(file, step)?;
+            let began = clock.now().as_millis();
+            file.sync()?;
+            let took = Duration::from_millis(clock.now().as_millis().abs_diff(began));
+            self.left = next_step_bytes(self.least, took);
+        }
+        self.left -= bytes.len() as u64;
+        append(file, bytes)
+    }
 }
 
 fn append(file: &dyn DiskFile, bytes: &[u8]) -> io::Result<()> {
