@@ -63,7 +63,8 @@ fn is_stuck(group: &LogGroup) -> bool {
 async fn hand_over(broker: &Broker, local: Arc<LocalPartition>) -> bool {
     let followers = local.group.followers();
     let able = followers.iter().filter(|it| it.is_voter && it.is_in_sync);
-    let Some(heir) = next_after(broker.replica(), able.map(|it| it.replica)) else {
+    let able = able.map(|it| (it.replica, broker.may_lead(it.replica)));
+    let Some(heir) = next_after(broker.replica(), able) else {
         return false;
     };
     let to = broker.broker_of(heir);
@@ -74,9 +75,14 @@ async fn hand_over(broker: &Broker, local: Arc<LocalPartition>) -> bool {
     outcome.is_ok()
 }
 
-/// In a ring, so that leadership returns to a replica only after all others have had it.
-fn next_after(here: ReplicaId, others: impl Iterator<Item = ReplicaId>) -> Option<ReplicaId> {
-    others.min_by_key(|other| (*other < here, *other))
+/// In a ring, so that leadership returns to a replica only after all others have had it. One that may not lead would
+/// pass it back, and comes last.
+fn next_after(
+    here: ReplicaId,
+    others: impl Iterator<Item = (ReplicaId, bool)>,
+) -> Option<ReplicaId> {
+    let next = others.min_by_key(|(other, may_lead)| (!may_lead, *other < here, *other));
+    next.map(|(other, _)| other)
 }
 
 #[cfg(test)]
@@ -85,9 +91,10 @@ mod tests {
 
     #[test]
     fn leadership_passes_every_replica_before_it_returns() {
-        let all = [7, 2, 4, 9].map(ReplicaId::new);
-        let next = |here: &ReplicaId| next_after(*here, all.into_iter().filter(|it| it != here));
-        let leaders = std::iter::successors(Some(all[0]), next).map(ReplicaId::get);
+        // Replica 8 is drained.
+        let all = [7, 2, 4, 8, 9].map(|id| (ReplicaId::new(id), id != 8));
+        let next = |here: &ReplicaId| next_after(*here, all.into_iter().filter(|it| it.0 != *here));
+        let leaders = std::iter::successors(Some(all[0].0), next).map(ReplicaId::get);
         assert_eq!(Vec::from_iter(leaders.take(5)), [7, 9, 2, 4, 7]);
     }
 

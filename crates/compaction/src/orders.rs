@@ -8,7 +8,7 @@ use futures_util::{StreamExt, stream};
 use metadata::TopicConfig;
 use metadata::format::COMPACTION_SINCE;
 use model::SpacePriority;
-use replication::{CleaningOrder, LogGroup};
+use replication::{CleaningOrder, Follower};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -41,9 +41,11 @@ pub(crate) async fn run(broker: &Broker, cleaner: &Notify) {
             let facts = CleaningFacts::of(group, broker.clock().now());
             let mut order = facts.tombstone_step(&config);
             if let Some((cause, target)) = facts.due(&config, headroom) {
-                let since = waited.remove(&key).filter(|_| !group.is_being_copied());
+                let is_copied = group.is_being_copied();
+                let since = waited.remove(&key).filter(|_| !is_copied);
                 let since: Instant = since.unwrap_or_else(Instant::now);
-                if waits_for_member(group, cause) && since.elapsed() < MEMBER_WAIT_MAX {
+                let waits = |member: &Follower| waits_for(member, is_copied, cause);
+                if group.followers().iter().any(waits) && since.elapsed() < MEMBER_WAIT_MAX {
                     waiting.insert(key, since);
                 } else {
                     order.get_or_insert_default().target = target;
@@ -68,12 +70,13 @@ pub(crate) async fn run(broker: &Broker, cleaner: &Notify) {
     }
 }
 
-fn waits_for_member(group: &LogGroup, cause: CleaningCause) -> bool {
-    let mut lagging = group.followers().into_iter().filter(|it| !it.is_in_sync);
+fn waits_for(member: &Follower, is_copied: bool, cause: CleaningCause) -> bool {
+    let answers = member.silent_for.is_some_and(|it| it < SILENCE_MAX);
     match cause {
-        CleaningCause::DirtyRatio => lagging.next().is_some(),
+        _ if member.is_in_sync => false,
+        CleaningCause::DirtyRatio => true,
         // Frequent cleanings would keep it from ever catching up.
-        CleaningCause::MaxLag => lagging.any(|it| it.silent_for.is_some_and(|it| it < SILENCE_MAX)),
+        CleaningCause::MaxLag => answers && (is_copied || !member.is_stalled),
         CleaningCause::DiskSpace => false,
     }
 }
@@ -112,6 +115,23 @@ mod tests {
     use segment_log::disk::SimulatedDisk;
 
     use super::*;
+
+    #[test]
+    fn an_overdue_cleaning_waits_only_for_a_member_that_is_catching_up() {
+        let waits = |is_stalled, is_copied| {
+            let member = Follower {
+                replica: model::ReplicaId::new(1),
+                is_voter: true,
+                matched: None,
+                lag: 1,
+                silent_for: Some(Duration::ZERO),
+                is_stalled,
+                is_in_sync: false,
+            };
+            waits_for(&member, is_copied, CleaningCause::MaxLag)
+        };
+        assert!(waits(false, false) && waits(true, true) && !waits(true, false));
+    }
 
     #[tokio::test]
     async fn a_decision_is_dropped_if_the_configs_have_changed_since() {

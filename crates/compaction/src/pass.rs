@@ -94,12 +94,8 @@ impl CleaningPass {
                 offsets: segment.base_offset..segment.end_offset,
                 last_append: segment.last_append.unwrap_or(layout.now),
                 file: None,
-                unmeasured: match segment.end_offset <= ends.last_stable {
-                    _ if segment.bytes <= layout.headroom => None,
-                    true => Some((segment.base_offset..segment.end_offset, 0)),
-                    // An open transaction keeps all of it.
-                    false => Some((Range::default(), segment.bytes)),
-                },
+                unmeasured: (segment.bytes > layout.headroom)
+                    .then_some((segment.base_offset..segment.end_offset, 0)),
                 unchanged_below: None,
             });
         let mut pass = Self {
@@ -230,6 +226,12 @@ impl CleaningPass {
 
     /// Fails unless what stays of the next segment fits the disk. Settling a part of it would take space and free none.
     fn measure(&mut self, rest: Range<Offset>, mut bytes: u64) -> Result<(), SettleError> {
+        let stable = self.group.ends().last_stable;
+        if rest.end > stable {
+            return Err(self.failure(format!(
+                "a segment does not fit the free space, and a transaction is open in it at offset {stable}; see `strand transaction list`"
+            )));
+        }
         if rest.is_empty() {
             self.group.log().reserve_as(SpacePriority::Moving, bytes)?;
             self.inputs[0].unmeasured = None;

@@ -52,7 +52,9 @@ pub struct Follower {
     pub lag: u64,
     /// Age of the newest request that it acknowledged; `None` if it has not responded to this leader.
     pub silent_for: Option<Duration>,
-    /// Whether it is within the bounds of lag and silence, makes progress, and needs no snapshot.
+    /// Whether it has lagged for long without storing an entry.
+    pub is_stalled: bool,
+    /// Whether it is within the bounds of lag and silence, is not stalled, and needs no snapshot.
     pub is_in_sync: bool,
 }
 

@@ -83,7 +83,7 @@ impl Broker {
     }
 
     /// Whether a replica's broker is reachable, not leaving, and allowed to lead.
-    pub(crate) fn may_lead(&self, replica: ReplicaId) -> bool {
+    pub fn may_lead(&self, replica: ReplicaId) -> bool {
         let known = self.state(|state| {
             let broker = state.broker_of_replica(replica)?;
             Some((broker.id, broker.state))

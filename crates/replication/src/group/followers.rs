@@ -24,7 +24,8 @@ impl LaggingFollowers {
             let (replica, matched) = (follower.replica, follower.matched);
             let seen = before.iter().find(|it| (it.0, it.1) == (replica, matched));
             let since = seen.map_or_else(Instant::now, |it| it.2);
-            follower.is_in_sync &= since.elapsed() < limit;
+            follower.is_stalled = since.elapsed() >= limit;
+            follower.is_in_sync &= !follower.is_stalled;
             lagging.push((replica, matched, since));
         }
     }
@@ -86,6 +87,7 @@ impl RaftGroup {
             matched: matched.map(|matched| LogIndex::new(matched.index)),
             lag,
             silent_for,
+            is_stalled: false,
             is_in_sync: lag <= bounds.in_sync_lag_max
                 && !needs_snapshot
                 && silent_for.is_some_and(|silence| silence <= bounds.in_sync_silence_max),
