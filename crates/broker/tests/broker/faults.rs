@@ -12,6 +12,7 @@ async fn a_full_disk_refuses_batches_serves_reads_and_recovers_without_a_restart
     let node = start(disk.mount()).await;
     node.create("t", 1, &[]).await;
     node.produce_values("t", numbered("v", 10)).await;
+    node.ready().await;
     disk.leave_free(12 << 20);
     let value = "x".repeat(900_000);
     let mut refused = None;
@@ -43,6 +44,7 @@ async fn a_batch_that_a_filling_disk_catches_on_its_way_is_acknowledged_once_the
     let node = start(disk.mount()).await;
     node.create("t", 1, &[]).await;
     node.produce_values("t", numbered("v", 10)).await;
+    node.ready().await;
     disk.set_capacity(1 << 16);
     let value = "x".repeat(500_000);
     let produced = tokio::join!(node.produce("t", batch(&[&value])), async {

@@ -27,7 +27,8 @@ async fn a_restart_on_a_real_directory_finds_every_acknowledged_record() {
         let values = numbered(&format!("round {round} "), 100);
         node.produce_values("t", values.clone()).await;
         expected.extend(values);
-        assert!(node.broker.readiness().is_ready());
+        assert_eq!(node.broker.readiness().not_ready, []);
+        node.ready().await;
         node.stop().await;
     }
 }
@@ -139,7 +140,8 @@ async fn a_damaged_partition_refuses_by_file_and_byte_and_the_others_serve() {
     );
     // Deleting the topic is a way out.
     node.broker.delete_topic(&name("bad")).await.unwrap();
-    assert!(node.broker.readiness().is_ready());
+    assert_eq!(node.broker.readiness().not_ready, []);
+    node.ready().await;
     node.stop().await;
 }
 

@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::{At, ChangeError, CreateTopic, PartitionError};
-use broker_fixture::{Node, batch, eventually, name, numbered, start};
+use broker_fixture::{Node, batch, name, numbered, start};
 use metadata::{ConfigError, ConfigSource, MetadataRefusal};
 use model::{BrokerId, Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
@@ -241,7 +241,7 @@ async fn the_cluster_describes_itself() {
     assert_eq!((described.topics, described.partitions), (1, 3));
     assert_eq!(described.brokers.len(), 1);
     assert_eq!(described.brokers[0].grpc_address, "127.0.0.1:7700");
-    eventually("it is ready", async || node.broker.readiness().is_ready()).await;
+    node.ready().await;
     assert_eq!(node.broker.readiness().partitions, 3);
     node.stop().await;
 }
