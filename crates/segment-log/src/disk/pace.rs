@@ -11,9 +11,22 @@ pub(crate) fn next_step_bytes(least: u64, last_step: Duration) -> u64 {
     least * (last_step.as_micros() / STEP_TIME.as_micros()).clamp(1, FACTOR_MAX) as u64
 }
 
+/// A step of a deletion. Once three quarters of the disk are in use, deleting must keep up with writing, whatever that does
+/// to latency.
+pub(super) fn next_cut_bytes(least: u64, last_step: Duration, used: u64, available: u64) -> u64 {
+    let is_urgent = available <= used / 3;
+    next_step_bytes(least, if is_urgent { Duration::MAX } else { last_step })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn deletions_take_the_largest_steps_on_a_filling_disk() {
+        let step = |used| next_cut_bytes(1, Duration::ZERO, used, 100 - used);
+        assert_eq!([0, 74, 75, 100].map(step), [1, 1, 8, 8]);
+    }
 
     #[test]
     fn steps_shrink_again_after_a_stall_and_grow_only_with_their_fixed_cost() {

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use self::file::RealFile;
 pub(super) use self::open_files::OpenFile;
 use self::open_files::OpenFiles;
-use super::pace::next_step_bytes;
+use super::pace::next_cut_bytes;
 use super::traits::{CacheId, DirectoryEntry, Disk, DiskFile};
 use super::{inner_path, linux};
 
@@ -174,11 +174,10 @@ impl Disk for RealDisk {
         if metadata.nlink() > 0 || self.open_files.may_have(metadata.ino()) {
             return Ok(());
         }
-        // Once three quarters of the disk are in use, deleting must keep up with writing, whatever that does to latency.
         let space = rustix::fs::fstatvfs(&file)?;
-        let is_urgent = space.f_bavail <= space.f_blocks.saturating_sub(space.f_bfree) / 3;
+        let used = space.f_blocks.saturating_sub(space.f_bfree);
         let unit = cut_unit_bytes();
-        let step_after = |last| next_step_bytes(unit, if is_urgent { Duration::MAX } else { last });
+        let step_after = |last| next_cut_bytes(unit, last, used, space.f_bavail);
         let mut step = step_after(Duration::ZERO);
         while length > step {
             length = (length - step).next_multiple_of(unit);

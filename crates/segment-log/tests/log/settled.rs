@@ -257,3 +257,18 @@ fn an_unfinished_file_has_little_that_is_not_synced() {
         assert!(unsynced < 256 << 10, "{unsynced} of {}", written.len());
     }
 }
+
+#[test]
+fn a_copy_is_synced_in_larger_steps_than_a_cleaning() {
+    let (_log, source) = settled(&SimulatedDisk::new(1), 700_000, &[(3, &[0, 1, 2])]);
+    let disk = SimulatedDisk::new(2);
+    let (_log, files) = reopen(&disk, 0);
+    let mut copy = files.extend_to(end(3)).unwrap();
+    for synced in [0, 1 << 20] {
+        let part = source.read_part(copy.wanted().unwrap()).unwrap();
+        copy = copy.store(part.unwrap()).unwrap();
+        disk.mount().sync_directory(path()).unwrap();
+        let (file, _) = disk.files(path(), ".settled").unwrap().remove(0);
+        assert_eq!(disk.durable_bytes(&file).unwrap().len(), synced);
+    }
+}
