@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -60,6 +61,8 @@ pub enum NotReadyReason {
     NoQuorum,
     /// The leader reports this replica out of sync.
     CatchingUp,
+    /// This settled file is being replaced. The group runs meanwhile, and its leader counts the replica as in sync.
+    Repairing(PathBuf),
     /// Its high watermark lies below what was durable before the start.
     Behind {
         high_watermark: Offset,
@@ -75,6 +78,11 @@ impl fmt::Display for NotReadyReason {
             Self::LeaderNotYetServing => f.write_str("its leader does not serve yet"),
             Self::NoQuorum => f.write_str("too few of its replicas answer to be a quorum"),
             Self::CatchingUp => f.write_str("the replica here is catching up with its leader"),
+            Self::Repairing(file) => write!(
+                f,
+                "{} is damaged or missing, and no other replica has sent an intact copy yet",
+                file.display()
+            ),
             Self::Behind {
                 high_watermark,
                 durable_end,
@@ -264,8 +272,16 @@ impl Broker {
                 .any(|voter| !self.is_replica_reachable(*voter))
         };
         let has_timed_out = self.started.elapsed() > OTHERS_WAIT_MAX;
+        let is_unrecoverable_here = is_lost || (!can_spare_one && has_timed_out && is_one_away());
+        let settled = partition.group.log().settled();
+        if let Some(file) = settled.and_then(|files| files.damaged_file())
+            && status.voters.len() > 1
+            && !is_unrecoverable_here
+        {
+            return Some(NotReadyReason::Repairing(file));
+        }
         judge(ReadinessInputs {
-            is_unrecoverable_here: is_lost || (!can_spare_one && has_timed_out && is_one_away()),
+            is_unrecoverable_here,
             leader: status.leader.filter(is_there),
             leads: status.leader == Some(self.replica()),
             serves: status.serves,

@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use broker_fixture::{compact, eventually, keyed, keyed_records, name, replica_of, start};
+use broker_fixture::{
+    compact, eventually, eventually_some, keyed, keyed_records, name, replica_of, start,
+};
 use salvage::{RepairPlan, RepairVerdict};
 use segment_log::disk::SimulatedDisk;
 
@@ -49,6 +51,23 @@ async fn damage_that_a_read_or_the_scrub_finds_is_repaired_while_the_group_runs(
     .await;
     assert_eq!(keyed_records(&group).unwrap(), ["0 a=secret", "1 b=1"]);
     assert_eq!(group.stopped(), None);
+}
+
+#[tokio::test]
+async fn a_broker_is_not_ready_until_its_damaged_file_is_replaced() {
+    let stage = settled(3, "fsync").await;
+    let follower = (stage.leader("t").await + 1) % 3;
+    let broker = stage.broker(follower);
+    let group = replica_of(broker, "t").await;
+    let (log, files) = (group.log().path(), group.log().settled().unwrap());
+    let held = eventually_some("no repair can begin", async || files.writer()).await;
+    harm(stage.disk(follower), log, ".settled", FileHarm::Flip(7));
+    broker.scrub_now().await;
+    let reason = broker.readiness().not_ready[0].reason.to_string();
+    assert!(reason.contains(".settled is damaged"), "{reason}");
+    drop(held);
+    stage.all_ready().await;
+    assert_eq!(keyed_records(&group).unwrap(), ["0 a=secret", "1 b=1"]);
 }
 
 #[tokio::test]
