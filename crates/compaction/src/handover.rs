@@ -76,7 +76,7 @@ async fn hand_over(broker: &Broker, local: Arc<LocalPartition>) -> bool {
 }
 
 /// In a ring, so that leadership returns to a replica only after all others have had it. One that may not lead would
-/// pass it back, and comes last.
+/// pass it back, and is chosen only if there is no other.
 fn next_after(
     here: ReplicaId,
     others: impl Iterator<Item = (ReplicaId, bool)>,

@@ -229,7 +229,7 @@ impl CleaningPass {
         let stable = self.group.ends().last_stable;
         if rest.end > stable {
             return Err(self.failure(format!(
-                "a segment does not fit the free space, and a transaction is open in it at offset {stable}; see `strand transaction list`"
+                "a segment does not fit the free space, and has an open transaction or uncommitted records at offset {stable}; see `strand transaction list`"
             )));
         }
         if rest.is_empty() {

@@ -323,7 +323,7 @@ async fn a_segment_that_an_open_transaction_keeps_is_not_settled_in_part_on_a_fu
     disk.leave_free(15 << 20);
     let orders = compaction::compact(&node.broker, &name("t")).await.unwrap();
     eventually("it waits", async || {
-        (group.cleaner_report().problem).is_some_and(|it| it.contains("open in it at offset 1;"))
+        (group.cleaner_report().problem).is_some_and(|it| it.contains("records at offset 1;"))
     })
     .await;
     assert_eq!(group.log().settled_end(), Offset::ZERO);
