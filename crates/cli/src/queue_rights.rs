@@ -1,7 +1,7 @@
-//! Queues and exchanges in access rules. Each counts as a topic whose name no real topic can have: `/queues/NAME` or
-//! `/exchanges/NAME`, after `/vhosts/VHOST` outside the default vhost. In `VHOST`, `%` and `/` are percent-encoded.
+//! The flags that name queues and exchanges in access rules.
 
 use clap::Args;
+use model::access::AmqpResource;
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct QueueResourceArgs {
@@ -19,24 +19,15 @@ pub(crate) struct QueueResourceArgs {
 impl QueueResourceArgs {
     /// The topic names that stand for the queues and exchanges.
     pub(crate) fn resource_names(&self) -> Result<Vec<String>, String> {
-        let prefix = match self.vhost.as_deref() {
-            Some(_) if self.queues.is_empty() && self.exchanges.is_empty() => {
-                return Err(
-                    "--vhost needs --queue or --exchange: topics and groups have no vhost"
-                        .to_owned(),
-                );
-            }
-            None | Some("" | "/") => String::new(),
-            Some(vhost) => format!("/vhosts/{}", vhost.replace('%', "%25").replace('/', "%2F")),
-        };
-        let queues = self
-            .queues
-            .iter()
-            .map(|name| format!("{prefix}/queues/{name}"));
-        let exchanges = self
-            .exchanges
-            .iter()
-            .map(|name| format!("{prefix}/exchanges/{name}"));
+        if self.vhost.is_some() && self.queues.is_empty() && self.exchanges.is_empty() {
+            return Err(
+                "--vhost needs --queue or --exchange: topics and groups have no vhost".to_owned(),
+            );
+        }
+        let vhost = self.vhost.as_deref().unwrap_or_default();
+        let named = |noun| move |name: &String| AmqpResource::topic_name(vhost, noun, name);
+        let queues = self.queues.iter().map(named("queue"));
+        let exchanges = self.exchanges.iter().map(named("exchange"));
         Ok(queues.chain(exchanges).collect())
     }
 }

@@ -3,6 +3,7 @@
 //! Names and codes are Kafka's ("Authorization and ACLs"; KIP-13, KIP-290, KIP-554). The `metadata` crate stores and
 //! evaluates these types.
 
+mod amqp_resource;
 mod credential;
 mod finding;
 mod flaw;
@@ -11,6 +12,7 @@ mod principal;
 mod quota;
 mod rule;
 
+pub use amqp_resource::AmqpResource;
 pub use credential::{ScramCredential, ScramMechanism, Secret, TokenId};
 pub use finding::{Finding, FindingKind};
 pub use named::UnknownName;

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use model::access::AmqpResource;
 use serde::{Deserialize, Serialize};
 
 pub use model::name::DEFAULT_VHOST;
@@ -26,7 +27,7 @@ macro_rules! path {
 
             /// The name that access rules match. No topic can have it.
             pub fn resource_name(&self) -> String {
-                resource_name(&self.vhost, $noun, &self.name)
+                AmqpResource::topic_name(&self.vhost, $noun, &self.name)
             }
         }
 
@@ -54,12 +55,4 @@ impl QueuePath {
     pub fn of_share_group(group: &str, topic: &str) -> Self {
         Self::new(DEFAULT_VHOST, format!("{group}:{topic}"))
     }
-}
-
-fn resource_name(vhost: &str, noun: &str, name: &str) -> String {
-    if vhost == DEFAULT_VHOST {
-        return ["/", noun, "s/", name].concat();
-    }
-    let vhost = vhost.replace('%', "%25").replace('/', "%2F");
-    ["/vhosts/", &vhost, "/", noun, "s/", name].concat()
 }

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use metadata::AccessDecision;
 use model::access::{
-    AccessRule, Grantee, Operation, PatternType, Permission, Principal, Resource, ResourceType,
+    AccessRule, AmqpResource, Grantee, Operation, PatternType, Permission, Principal, Resource,
+    ResourceType,
 };
-use model::name::DEFAULT_VHOST;
 use thiserror::Error;
 
 use super::LoginError;
@@ -137,70 +137,33 @@ impl AccessDenied {
 /// How the random names of server-named queues begin. Only a rule for all of them is of use.
 const GENERATED_PREFIX: &str = "amq.gen-";
 
-/// A queue or an exchange, which rules name as a topic.
-struct AmqpResource<'a> {
-    /// `queue` or `exchange`.
-    noun: &'static str,
-    name: &'a str,
-    /// `None` for the default vhost.
-    vhost: Option<String>,
+/// The random end of a server-named queue's name.
+fn generated_part<'a>(amqp: &AmqpResource<'a>) -> Option<&'a str> {
+    let random = amqp.name.strip_prefix(GENERATED_PREFIX);
+    random.filter(|_| amqp.is_queue())
 }
 
-impl<'a> AmqpResource<'a> {
-    /// Reverses [`topology::QueuePath::resource_name`]. `None` for a name that it never returns.
-    fn of(kind: ResourceType, name: &'a str) -> Option<Self> {
-        let path = name
-            .strip_prefix('/')
-            .filter(|_| kind == ResourceType::Topic)?;
-        let (vhost, path) = match path.strip_prefix("vhosts/") {
-            Some(rest) => {
-                let (encoded, path) = rest.split_once('/')?;
-                let vhost = encoded.replace("%2F", "/").replace("%25", "%");
-                let is_canonical = vhost.replace('%', "%25").replace('/', "%2F") == encoded;
-                if !is_canonical || vhost.is_empty() || vhost == DEFAULT_VHOST {
-                    return None;
-                }
-                (Some(vhost), path)
-            }
-            None => (None, path),
-        };
-        let (noun, name) = match path.split_once('/')? {
-            ("queues", name) => ("queue", name),
-            ("exchanges", name) => ("exchange", name),
-            _ => return None,
-        };
-        Some(Self { noun, name, vhost })
-    }
+fn description(amqp: &AmqpResource<'_>) -> String {
+    let name = match generated_part(amqp) {
+        Some(_) => format!("{GENERATED_PREFIX}*"),
+        None => printable(amqp.name, NAME_BYTES_MAX),
+    };
+    let in_vhost = |vhost: &str| format!(" in vhost `{}`", printable(vhost, NAME_BYTES_MAX));
+    let vhost = amqp.other_vhost().map(in_vhost).unwrap_or_default();
+    format!("{} `{name}`{vhost}", amqp.noun)
+}
 
-    /// The random end of a server-named queue's name.
-    fn generated_part(&self) -> Option<&'a str> {
-        self.name
-            .strip_prefix(GENERATED_PREFIX)
-            .filter(|_| self.noun == "queue")
-    }
-
-    fn description(&self) -> String {
-        let name = match self.generated_part() {
-            Some(_) => format!("{GENERATED_PREFIX}*"),
-            None => printable(self.name, NAME_BYTES_MAX),
-        };
-        let in_vhost = |vhost: &str| format!(" in vhost `{}`", printable(vhost, NAME_BYTES_MAX));
-        let vhost = self.vhost.as_deref().map(in_vhost).unwrap_or_default();
-        format!("{} `{name}`{vhost}", self.noun)
-    }
-
-    /// The flags that name it to `strand security`.
-    fn flags(&self) -> Option<String> {
-        let name = match self.name {
-            "" => "''".into(),
-            name => shell_word(name)?,
-        };
-        let vhost = match &self.vhost {
-            Some(vhost) => format!(" --vhost {}", shell_word(vhost)?),
-            None => String::new(),
-        };
-        Some(format!("--{} {name}{vhost}", self.noun))
-    }
+/// The flags that name it to `strand security`.
+fn flags(amqp: &AmqpResource<'_>) -> Option<String> {
+    let name = match amqp.name {
+        "" => "''".into(),
+        name => shell_word(name)?,
+    };
+    let vhost = match amqp.other_vhost() {
+        Some(vhost) => format!(" --vhost {}", shell_word(vhost)?),
+        None => String::new(),
+    };
+    Some(format!("--{} {name}{vhost}", amqp.noun))
 }
 
 fn resource_of(question: AccessQuestion<'_>) -> String {
@@ -209,8 +172,8 @@ fn resource_of(question: AccessQuestion<'_>) -> String {
         (AccessQuestionKind::Pattern, _) => format!("every topic that can match `{name}`"),
         (AccessQuestionKind::Metrics, _) => "the metrics".to_owned(),
         (_, ResourceType::Cluster) => Resource::CLUSTER.to_string(),
-        (_, kind) => match AmqpResource::of(kind, question.name) {
-            Some(resource) => resource.description(),
+        (_, kind) => match AmqpResource::of(question.right().1) {
+            Some(resource) => description(&resource),
             None => format!("{kind} `{name}`"),
         },
     }
@@ -223,8 +186,8 @@ fn remedy(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Option<Stri
         (PatternType::Prefixed, rights.hidden_prefix(question.name)?)
     } else if let AccessDecision::Denied(rule) = state.decide(user, host, operation, resource) {
         return command(rule);
-    } else if let Some(amqp) = AmqpResource::of(resource.kind, resource.name)
-        && let Some(random) = amqp.generated_part()
+    } else if let Some(amqp) = AmqpResource::of(resource)
+        && let Some(random) = generated_part(&amqp)
     {
         (
             PatternType::Prefixed,
@@ -287,8 +250,8 @@ fn command_with(verb: &str, rule: &AccessRule) -> Option<String> {
         PatternType::Literal => rule.name.clone(),
         PatternType::Prefixed => format!("{}*", rule.name),
     };
-    if let Some(resource) = AmqpResource::of(kind, &name) {
-        return Some(format!("{command} {}", resource.flags()?));
+    if let Some(resource) = AmqpResource::of(Resource { kind, name: &name }) {
+        return Some(format!("{command} {}", flags(&resource)?));
     }
     let end_of_flags = if name.starts_with('-') { " --" } else { "" };
     Some(format!(

@@ -17,6 +17,7 @@ mod settings;
 
 use maud::{Markup, html};
 use readable::{span, visible};
+use model::access::AmqpResource;
 use rpc::v1::{self, Operation};
 
 use crate::address::PageAddress;
@@ -28,15 +29,6 @@ use crate::visit::{Visit, on_cluster, on_group, on_topic};
 
 /// With more vhosts, the name is typed instead of chosen.
 const VHOST_CHOICES_MAX: usize = 100;
-
-/// The topic name that stands for a queue or exchange in rules. `kind` is `queue` or `exchange`.
-pub(super) fn resource_name(vhost: &str, kind: &str, name: &str) -> String {
-    if vhost.is_empty() || vhost == DEFAULT_VHOST {
-        return format!("/{kind}s/{name}");
-    }
-    let vhost = vhost.replace('%', "%25").replace('/', "%2F");
-    format!("/vhosts/{vhost}/{kind}s/{name}")
-}
 
 fn vhost(visit: &Visit) -> &str {
     visit.query().get("vhost").unwrap_or(DEFAULT_VHOST)
@@ -63,7 +55,7 @@ impl ShownQueue {
         let described = visit.api.queue().describe_queue(request).await?;
         let described = described.into_inner();
         let mut info = described.queue.unwrap_or_default();
-        let own = resource_name(&info.vhost, "queue", &info.name);
+        let own = AmqpResource::topic_name(&info.vhost, "queue", &info.name);
         let topic = match info.topic.as_str() {
             "" => own.as_str(),
             topic => topic,

@@ -2,10 +2,11 @@
 
 use futures_util::TryFutureExt;
 use maud::{Markup, html};
+use model::access::AmqpResource;
 use readable::counted;
 use rpc::v1::{self, Operation, queue_window::Start};
 
-use super::{millis_span, parse_millis, queue_command, queue_page, resource_name, vhost};
+use super::{millis_span, parse_millis, queue_command, queue_page, vhost};
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, unless_allowed};
@@ -115,7 +116,7 @@ async fn preview(visit: &Visit) -> Result<Markup, PageError> {
         let mut topics = visit.api.topic();
         topics.get_topic(v1::GetTopicRequest { name }).await?;
     }
-    let resource = resource_name(&request.vhost, "queue", &request.name);
+    let resource = AmqpResource::topic_name(&request.vhost, "queue", &request.name);
     let (first, [may_create]) = tokio::join!(
         queue_page(visit, &request.name, 1, ""),
         visit.may([on_topic(Operation::Create, &resource)]),

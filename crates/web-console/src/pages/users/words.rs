@@ -1,11 +1,10 @@
 //! Rules as sentences, and the form fields that name an operation on a resource.
 
 use maud::{Markup, html};
-use model::access::{Operation, ResourceType, WILDCARD};
+use model::access::{AmqpResource, Operation, Resource, ResourceType, WILDCARD};
 use rpc::v1;
 
 use crate::address::FormFields;
-use crate::pages::queues::resource_name;
 use crate::parts::preview::{text_field, word_field};
 use crate::parts::text::name;
 use crate::reply::PageError;
@@ -64,7 +63,7 @@ impl TypedAccess {
             (kind, "") => return Err(PageError::invalid(format!("the {kind} needs a name"))),
             (kind @ ("queue" | "exchange"), name) => (
                 ResourceType::Topic,
-                resource_name(values.text("vhost"), kind, name),
+                AmqpResource::topic_name(values.text("vhost"), kind, name),
             ),
             (kind, name) => (
                 kind.parse::<ResourceType>().map_err(invalid)?,
@@ -99,8 +98,11 @@ pub(super) fn rule_sentence(rule: &v1::Rule) -> Markup {
         "alter-configs" => "change the configs of",
         other => other,
     };
-    let queueing = queueing_resource(&rule.name).filter(|_| kind == "topic");
-    let (vhost, noun, shown) = queueing.unwrap_or((None, kind, rule.name.as_str()));
+    let queueing = AmqpResource::of(Resource::topic(&rule.name)).filter(|_| kind == "topic");
+    let (vhost, noun, shown) = match &queueing {
+        Some(amqp) => (amqp.other_vhost(), amqp.noun, amqp.name),
+        None => (None, kind, rule.name.as_str()),
+    };
     let every = if rule.deny { " any " } else { " every " };
     html! {
         @if rule.deny { strong { "May not" } } @else { "May" }
@@ -111,24 +113,9 @@ pub(super) fn rule_sentence(rule: &v1::Rule) -> Markup {
         } @else if rule.name == WILDCARD {
             (every) (noun) @if kind == "topic" && !rule.topics_only { ", queue and exchange" }
         } @else { " the " (noun) " " code { (name(shown)) } }
-        @if let Some(vhost) = vhost { " in the vhost " code { (name(&vhost.replace("%2F", "/").replace("%25", "%"))) } }
+        @if let Some(vhost) = vhost { " in the vhost " code { (name(vhost)) } }
         @if !rule.host.is_empty() { ", from " (rule.host) }
         "."
-    }
-}
-
-/// Splits a reserved topic name into its encoded vhost, `queue` or `exchange`, and the name.
-fn queueing_resource(topic: &str) -> Option<(Option<&str>, &str, &str)> {
-    let (vhost, rest) = match topic.strip_prefix("/vhosts/") {
-        Some(rest) => rest
-            .split_once('/')
-            .map(|(vhost, rest)| (Some(vhost), rest))?,
-        None => (None, topic.strip_prefix('/')?),
-    };
-    match rest.split_once('/')? {
-        ("queues", name) => Some((vhost, "queue", name)),
-        ("exchanges", name) => Some((vhost, "exchange", name)),
-        _ => None,
     }
 }
 
