@@ -135,6 +135,7 @@ impl From<QueueError> for AmqpFault {
             // Clients reconnect after this code, and restore their consumers.
             QueueError::SessionLost => return Self::lost_contact(error),
             QueueError::NotEnabled(_)
+            | QueueError::FormatNotRaised(_)
             | QueueError::Unavailable { .. }
             | QueueError::OutcomeUnknown { .. } => ReplyCode::InternalError,
         };

@@ -55,6 +55,7 @@ served! {
     "Publish" publish(PublishRequest) -> PublishResponse => route_and_store;
     "ExplainRoute" explain_route(ExplainRouteRequest) -> ExplainRouteResponse => hops;
     "CreateVhost" create_vhost(CreateVhostRequest) -> CreateVhostResponse => add_vhost;
+    "ConfigureVhost" configure_vhost(ConfigureVhostRequest) -> ConfigureVhostResponse => change_vhost;
     "DeleteVhost" delete_vhost(DeleteVhostRequest) -> DeleteVhostResponse => remove_vhost;
     "ListVhosts" list_vhosts(ListVhostsRequest) -> ListVhostsResponse => vhosts;
     "SetPolicy" set_policy(SetPolicyRequest) -> SetPolicyResponse => put_policy;

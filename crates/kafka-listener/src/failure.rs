@@ -218,7 +218,7 @@ pub(crate) const fn queue(error: &QueueError) -> ErrorCode {
             ErrorCode::UnknownTopicOrPartition
         }
         QueueError::Deleted { .. } => ErrorCode::UnknownTopicOrPartition,
-        QueueError::NotEnabled(reason) => change(reason),
+        QueueError::NotEnabled(reason) | QueueError::FormatNotRaised(reason) => change(reason),
         QueueError::NoSpace { .. } => ErrorCode::KafkaStorageError,
         QueueError::SessionLost
         | QueueError::Unavailable { .. }

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! message   "SM"  kind  version  item          kind: 'C' command, 'A' answer, 'S' snapshot
-//!            2     1       1                   version: 6 to 12
+//!            2     1       1                   version: 6 to 13
 //!
 //! item      'n'  number (8)                    every number, id of a broker, replica, partition …;
 //!                                              signed ones in two's complement
@@ -23,7 +23,8 @@
 //! version skipped by one replica and applied by another would make them diverge. So each message is
 //! written in the oldest version that can express it, and a command of a newer one is proposed only once
 //! every broker reads it. Version 7 adds the configs of brokers, version 8 access control, version 9 queues,
-//! version 10 sessions, version 11 paced commands in the logs of queues, version 12 transactions.
+//! version 10 sessions, version 11 paced commands in the logs of queues, version 12 transactions, version 13 the
+//! passwords, tags and permissions of RabbitMQ, and the second format of the topology.
 //!
 //! Counts are not trusted: a list is read item by item, each of at least one byte, so what is allocated is
 //! bounded by the input size. The format has no checksum; the storage layer adds one.
@@ -51,7 +52,7 @@ use stored::Encodable;
 use writer::ItemWriter;
 
 /// The newest version read.
-pub const FORMAT_VERSION: u8 = 12;
+pub const FORMAT_VERSION: u8 = 13;
 
 /// The version of the first release: every broker reads it, and no older one is written.
 pub const FORMAT_VERSION_RELEASED: u8 = 6;
@@ -76,6 +77,9 @@ pub const TRANSACTIONS_SINCE: u8 = 12;
 
 /// The version that added orders to clean, and settled files.
 pub const COMPACTION_SINCE: u8 = TRANSACTIONS_SINCE;
+
+/// The version that added the passwords, tags and permissions of RabbitMQ, hash exchanges and the settings of vhosts.
+pub const RABBITMQ_SINCE: u8 = 13;
 
 /// The oldest version read. It has no broker states or partition moves.
 pub const FORMAT_VERSION_OLDEST: u8 = 1;

@@ -17,17 +17,23 @@ pub enum ExchangeKind {
     JmsTopic,
     /// As the type in its argument `x-delayed-type`, after the milliseconds in the header `x-delay`.
     DelayedMessage,
+    /// One, by a hash of the message. A binding's key is its weight.
+    ConsistentHash,
+    /// The same by the routing key, with equal weights.
+    ModulusHash,
 }
 
 impl ExchangeKind {
     /// Every type.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 8] = [
         Self::Direct,
         Self::Fanout,
         Self::Topic,
         Self::Headers,
         Self::JmsTopic,
         Self::DelayedMessage,
+        Self::ConsistentHash,
+        Self::ModulusHash,
     ];
 
     /// The type with this name in `exchange.declare`.
@@ -44,6 +50,8 @@ impl ExchangeKind {
             Self::Headers => "headers",
             Self::JmsTopic => "x-jms-topic",
             Self::DelayedMessage => "x-delayed-message",
+            Self::ConsistentHash => "x-consistent-hash",
+            Self::ModulusHash => "x-modulus-hash",
         }
     }
 }

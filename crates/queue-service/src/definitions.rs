@@ -4,6 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use boxed::boxed;
 use futures_util::FutureExt;
+use metadata::format::RABBITMQ_SINCE;
 use replication::ProposeError;
 use tokio::time::{Instant, sleep};
 use topology::{
@@ -54,6 +55,10 @@ impl QueueService {
             // Another client may have made the same change just now.
             Box::pin(self.spread_topology()).await;
             return Ok(outcome);
+        }
+        if change.needs_second_format() {
+            let raised = self.broker.require_format(RABBITMQ_SINCE).await;
+            raised.map_err(QueueError::FormatNotRaised)?;
         }
         self.enable_queues()
             .boxed()

@@ -14,6 +14,9 @@ pub enum QueueError {
     /// The first use of queues could not switch them on.
     #[error("queues cannot be switched on: {0}")]
     NotEnabled(ChangeError),
+    /// The change needs a newer format than some broker may read.
+    #[error(transparent)]
+    FormatNotRaised(ChangeError),
     /// The queue was deleted while it was in use.
     #[error("{queue} was deleted")]
     Deleted { queue: QueuePath },

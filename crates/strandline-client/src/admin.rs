@@ -55,7 +55,7 @@ pub use topics::{AcceptedLoss, CreatedTopic, LogStart, NewTopic, TopicChange};
 pub use transactions::{TransactionDescription, TransactionListing, TransactionListings};
 pub use users::{TokenDescription, UserDescription, UserUpdate};
 pub use versions::{BrokerVersion, ClusterVersions};
-pub use vhosts::{ConnectionDescription, PolicyDescription};
+pub use vhosts::{ConnectionDescription, PolicyDescription, VhostOptions};
 
 use crate::client::Client;
 

@@ -62,7 +62,7 @@ pub use admin::{
     RoutedMessage, RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates,
     TokenDescription, TopicChange, TopicDescription, TopicSearch, TopicSearchOrder,
     TopicSearchState, TopicUsage, TransactionDescription, TransactionListing, TransactionListings,
-    UserDescription, UserUpdate,
+    UserDescription, UserUpdate, VhostOptions,
 };
 pub use admin_socket::admin_socket_path;
 pub use amqp::{AmqpEnvelope, AmqpProperties, AmqpTable, AmqpValue};

@@ -13,6 +13,7 @@ use std::{iter, mem};
 use serde::{Deserialize, Serialize};
 
 use crate::route::budget::RouteBudget;
+use crate::route::hash::weight;
 use crate::route::headers::HeadersMode;
 use crate::selector::JmsSelector;
 use crate::{ExchangeKind, ExchangePath, FieldTable, TopologyError};
@@ -33,7 +34,7 @@ pub struct ExchangeBinding {
     pub source: ExchangePath,
     /// Where they go.
     pub target: BindingTarget,
-    /// A routing key or a topic pattern.
+    /// A routing key, a topic pattern or a weight.
     pub key: Arc<str>,
     /// The headers to match, or a JMS selector.
     pub arguments: FieldTable,
@@ -98,6 +99,7 @@ impl StoredBinding {
         let filter = match kind {
             ExchangeKind::Headers => HeaderFilter::Arguments(HeadersMode::of(&binding.arguments)?),
             ExchangeKind::JmsTopic => HeaderFilter::Selector(JmsSelector::of(&binding.arguments)?),
+            ExchangeKind::ConsistentHash => weight(&binding.key).map(|_| HeaderFilter::Nothing)?,
             _ => HeaderFilter::Nothing,
         };
         let mut stored = Self::probe(binding);

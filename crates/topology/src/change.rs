@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ExchangeBinding, ExchangeDefinition, ExchangePath, QueueDeclaration, QueueStorage,
-    TopologyError, TopologyPolicy,
+    TopologyError, TopologyPolicy, VhostSettings,
 };
 
 /// A command. Each is idempotent, and deleting what does not exist succeeds.
@@ -60,6 +60,8 @@ pub enum TopologyChange {
         /// The configs that return to their defaults.
         remove: BTreeSet<String>,
     },
+    /// Replaces the settings of a virtual host.
+    ConfigureVhost(Arc<str>, VhostSettings),
 }
 
 impl TopologyChange {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::equivalence::{check_same_argument, check_same_field};
 use crate::limits::{check_argument_bytes, check_name};
+use crate::route::hash::{HASH_ARGUMENTS, HashedPart};
 use crate::{ExchangePath, FieldTable, TopologyError, TopologyPolicy};
 
 /// The argument and policy key that names the exchange for messages that match no binding.
@@ -47,8 +48,10 @@ impl ExchangeDefinition {
     /// The names of the arguments that are stored without effect.
     pub fn unused_arguments(&self) -> Vec<String> {
         let is_delayed = self.kind == ExchangeKind::DelayedMessage;
+        let is_hashing = self.routing_kind() == ExchangeKind::ConsistentHash;
         let keys = self.arguments.iter().map(|(key, _)| key);
         keys.filter(|key| key != ALTERNATE_EXCHANGE && !(is_delayed && key == DELAYED_TYPE))
+            .filter(|key| !(is_hashing && HASH_ARGUMENTS.iter().any(|known| key == known)))
             .map(|key| String::from_utf8_lossy(&key).into_owned())
             .collect()
     }
@@ -58,6 +61,14 @@ impl ExchangeDefinition {
         matches!(
             self.routing_kind(),
             ExchangeKind::Headers | ExchangeKind::JmsTopic
+        )
+    }
+
+    /// Whether it routes by a hash, which the first format cannot express.
+    pub(crate) fn is_hashing(&self) -> bool {
+        matches!(
+            self.routing_kind(),
+            ExchangeKind::ConsistentHash | ExchangeKind::ModulusHash
         )
     }
 
@@ -81,6 +92,9 @@ impl ExchangeDefinition {
                 Err(TopologyError::invalid(
                     "Invalid argument, 'x-delayed-type' must be an existing exchange type",
                 ))
+            }
+            _ if self.routing_kind() == ExchangeKind::ConsistentHash => {
+                HashedPart::of(&self.arguments).map(drop)
             }
             _ => Ok(()),
         }

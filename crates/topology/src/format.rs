@@ -1,8 +1,9 @@
 //! The stored form of changes and answers. `state/snapshot.rs` draws that of the whole topology.
 //!
 //! ```text
-//! change, answer  u8 version (1), the value in postcard's encoding
+//! change, answer  u8 version, the value in postcard's encoding
 //! ```
+//! Version 2 adds hash exchanges and the settings of vhosts. Everything else is written as version 1.
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -10,12 +11,20 @@ use serde::de::DeserializeOwned;
 
 use crate::{TopologyAnswer, TopologyChange};
 
-const VERSION: u8 = 1;
+const VERSION_MAX: u8 = 2;
 
 impl TopologyChange {
+    /// Whether a broker that reads only version 1 could not apply it.
+    pub fn needs_second_format(&self) -> bool {
+        match self {
+            Self::DeclareExchange(exchange) => exchange.is_hashing(),
+            other => matches!(other, Self::ConfigureVhost(..)),
+        }
+    }
+
     /// The change as a log entry.
     pub fn encode(&self) -> Bytes {
-        put(start(), self).into()
+        put(start(self.needs_second_format()), self).into()
     }
 
     /// Reads what [`Self::encode`] wrote.
@@ -26,7 +35,7 @@ impl TopologyChange {
 
 /// An answer as the result of a log entry.
 pub fn encode_topology_answer(answer: &TopologyAnswer) -> Bytes {
-    put(start(), answer).into()
+    put(start(false), answer).into()
 }
 
 /// Reads what [`encode_topology_answer`] wrote.
@@ -34,8 +43,8 @@ pub fn decode_topology_answer(bytes: &[u8]) -> Option<TopologyAnswer> {
     decode_whole(bytes).ok()
 }
 
-pub(crate) fn start() -> Vec<u8> {
-    vec![VERSION]
+pub(crate) fn start(is_second: bool) -> Vec<u8> {
+    vec![1 + u8::from(is_second)]
 }
 
 pub(crate) fn put(out: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
@@ -45,9 +54,9 @@ pub(crate) fn put(out: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
 
 pub(crate) fn after_version(bytes: &[u8]) -> Result<&[u8], String> {
     match bytes.split_first() {
-        Some((&VERSION, rest)) => Ok(rest),
+        Some((1..=VERSION_MAX, rest)) => Ok(rest),
         Some((other, _)) => Err(format!(
-            "it has format {other}, this broker reads {VERSION}; upgrade the broker"
+            "it has format {other}, this broker reads up to {VERSION_MAX}; upgrade the broker"
         )),
         None => Err("it is empty".to_owned()),
     }

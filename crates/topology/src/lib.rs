@@ -27,6 +27,7 @@ mod route;
 mod selector;
 mod share_group;
 mod state;
+mod vhost;
 
 pub use amqp_wire::{BasicProperties, FieldTable, FieldValue, RoutingKey};
 pub use binding::{BindingTarget, ExchangeBinding};
@@ -48,3 +49,4 @@ pub use share_group::{
 };
 pub use state::Topology;
 pub use state::rehearsal::TopologyRehearsal;
+pub use vhost::VhostSettings;

@@ -5,6 +5,7 @@
 
 pub(crate) mod budget;
 mod dead;
+pub(crate) mod hash;
 pub(crate) mod headers;
 mod parsed;
 pub(crate) mod publication;
@@ -186,6 +187,10 @@ impl<'a> RouteWalk<'a> {
                     exchange,
                     patterns.into_iter().flat_map(|key| bindings.with_key(key)),
                 )
+            }
+            ExchangeKind::ConsistentHash | ExchangeKind::ModulusHash => {
+                let chosen = hash::chosen(exchange, message.message, budget);
+                self.follow(exchange, chosen.into_iter())
             }
             _ => self.follow(
                 exchange,

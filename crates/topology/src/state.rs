@@ -19,7 +19,7 @@ use crate::policy::CompiledPolicy;
 use crate::{
     BindingTarget, ConnectionOwner, DEFAULT_VHOST, ExchangeBinding, ExchangeDefinition,
     ExchangeKind, ExchangePath, QueueDefinition, TopologyAnswer, TopologyChange, TopologyError,
-    TopologyOutcome, TopologyPolicy,
+    TopologyOutcome, TopologyPolicy, VhostSettings,
 };
 use plan::TopologyPlan;
 
@@ -55,6 +55,7 @@ struct TopologyTotals {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct VirtualHost {
     name: Arc<str>,
+    pub(crate) settings: VhostSettings,
     pub(crate) queues: BTreeMap<Arc<str>, Arc<QueueDefinition>>,
     pub(crate) exchanges: BTreeMap<Arc<str>, StoredExchange>,
     /// The bindings of all exchanges again, by target.
@@ -140,6 +141,11 @@ impl Topology {
     /// The virtual hosts, by name.
     pub fn vhosts(&self) -> impl Iterator<Item = &Arc<str>> {
         self.vhosts.keys()
+    }
+
+    /// The settings of a virtual host.
+    pub fn vhost_settings(&self, vhost: &str) -> Option<&VhostSettings> {
+        Some(&self.vhosts.get(vhost)?.settings)
     }
 
     pub(crate) fn vhost(&self, vhost: &str) -> Result<&VirtualHost, TopologyError> {

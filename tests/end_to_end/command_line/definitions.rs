@@ -23,7 +23,7 @@ const DEFINITIONS: &str = r#"{
   ],
   "exchanges": [
     {"name": "events", "vhost": "/", "type": "headers", "durable": true, "auto_delete": false, "internal": false},
-    {"name": "shards", "vhost": "/", "type": "x-consistent-hash", "durable": true, "arguments": {}}
+    {"name": "shards", "vhost": "/", "type": "x-random", "durable": true, "arguments": {}}
   ],
   "bindings": [
     {"source": "events", "vhost": "/", "destination": "mail", "destination_type": "queue", "routing_key": "",
@@ -85,7 +85,7 @@ fn what_is_left_out_is_named_with_a_remedy_and_without_secrets() {
         "permissions not imported: shop in läden",
         "parameters not imported: to-eu",
         "no shovels",
-        "the type x-consistent-hash is not supported",
+        "the type x-random is not supported",
         "bindings not imported: shards -> queue mail",
         "queues not imported: amq.gen-1",
         "default queue types not imported: läden",

@@ -6,8 +6,8 @@ use grpc_api::access::GrpcCaller;
 use grpc_api::numbers::count;
 use grpc_api::queue::listing::{first_page, refresh_vhost, unknown_vhost};
 use grpc_api::{amqp_fields, failure, page};
-use queue_service::{QueueConnectionDetails, TopologyChange, TopologyPolicy};
-use rpc::{Reason, v1};
+use queue_service::{QueueConnectionDetails, TopologyChange, TopologyPolicy, VhostSettings};
+use rpc::{InvalidField, Reason, v1};
 
 use super::ExchangeService;
 
@@ -22,6 +22,29 @@ impl ExchangeService {
         let change = TopologyChange::CreateVhost(name.into());
         let created = self.change(caller, description, change).await?;
         Ok(v1::CreateVhostResponse { created })
+    }
+
+    pub(super) async fn change_vhost(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::ConfigureVhostRequest,
+    ) -> Result<v1::ConfigureVhostResponse, v1::Error> {
+        let vhost = amqp_fields::vhost(&request.vhost)?;
+        let given = request.options.unwrap_or_default();
+        let kind = given.default_queue_type.as_str();
+        if !matches!(kind, "" | "classic" | "quorum") {
+            let found = kind.escape_debug();
+            return Err(InvalidField::new("default_queue_type", found, "classic or quorum").into());
+        }
+        let settings = VhostSettings {
+            has_quorum_default: kind == "quorum",
+            description: given.description,
+            tags: given.tags,
+        };
+        let description = format!("configured vhost {vhost:?}");
+        let change = TopologyChange::ConfigureVhost(vhost, settings);
+        let changed = self.change(caller, description, change).await?;
+        Ok(v1::ConfigureVhostResponse { changed })
     }
 
     pub(super) async fn remove_vhost(
@@ -45,10 +68,17 @@ impl ExchangeService {
     ) -> Result<v1::ListVhostsResponse, v1::Error> {
         let refreshed = self.queues.refresh_topology().await;
         refreshed.map_err(failure::queue)?;
-        let vhosts = self
+        let vhosts: Vec<String> = self
             .queues
             .topology(|known| known.vhosts().map(ToString::to_string).collect());
-        Ok(v1::ListVhostsResponse { vhosts })
+        let options = vhosts.iter().filter_map(|name| {
+            let settings = self
+                .queues
+                .topology(|known| known.vhost_settings(name).cloned())?;
+            (settings != VhostSettings::default()).then(|| (name.clone(), show_settings(settings)))
+        });
+        let options = options.collect();
+        Ok(v1::ListVhostsResponse { vhosts, options })
     }
 
     pub(super) async fn put_policy(
@@ -150,6 +180,18 @@ impl ExchangeService {
                 Err(v1::Error::new(Reason::UnknownConnection, message))
             }
         })
+    }
+}
+
+fn show_settings(settings: VhostSettings) -> v1::VhostOptions {
+    let kind = match settings.has_quorum_default {
+        true => "quorum",
+        false => "classic",
+    };
+    v1::VhostOptions {
+        description: settings.description,
+        tags: settings.tags,
+        default_queue_type: kind.to_owned(),
     }
 }
 

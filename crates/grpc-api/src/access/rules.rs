@@ -192,6 +192,7 @@ const EXCHANGE: &[GrpcMethodRule] = &[
     rule("CheckDefinitions", Cluster(Describe)),
     rule("ListConnections", Cluster(Describe)),
     rule("CreateVhost", Cluster(Alter)),
+    rule("ConfigureVhost", Cluster(Alter)),
     rule("DeleteVhost", Cluster(Alter)),
     rule("SetPolicy", Cluster(Alter)),
     rule("DeletePolicy", Cluster(Alter)),

@@ -15,6 +15,7 @@ pub fn queue(error: QueueError) -> v1::Error {
     match &error {
         QueueError::Topology(refusal) => topology(refusal.clone()),
         QueueError::NotEnabled(cause) => reworded(change(cause), &error),
+        QueueError::FormatNotRaised(cause) => change(cause),
         QueueError::Deleted { queue } => of(Reason::UnknownQueue, queue),
         QueueError::ExclusiveConsumer { queue } => of(Reason::QueueLocked, queue),
         QueueError::QueueFull { queue } => of(Reason::QueueFull, queue),

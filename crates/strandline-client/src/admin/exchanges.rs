@@ -17,7 +17,8 @@ use crate::wire::{self, Problem};
 pub struct ExchangeDescription {
     /// Its name; empty for the default exchange.
     pub name: String,
-    /// `direct`, `fanout`, `topic`, `headers`, `x-jms-topic` or `x-delayed-message`. When creating, empty is `direct`.
+    /// `direct`, `fanout`, `topic`, `headers`, `x-jms-topic`, `x-delayed-message`, `x-consistent-hash` or `x-modulus-hash`.
+    /// When creating, empty is `direct`.
     pub kind: String,
     /// Declared as not durable. It is stored like any other exchange.
     pub is_transient: bool,

@@ -1,5 +1,7 @@
 //! Vhosts, their policies, and AMQP connections.
 
+use std::collections::BTreeMap;
+
 use rpc::v1;
 
 use super::Admin;
@@ -38,6 +40,28 @@ impl PolicyDescription {
     }
 }
 
+/// A vhost's settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct VhostOptions {
+    /// For people.
+    pub description: String,
+    /// For people.
+    pub tags: Vec<String>,
+    /// `classic` or `quorum`: the type of a new durable list that is declared without one. Empty is `classic`.
+    pub default_queue_type: String,
+}
+
+impl From<VhostOptions> for v1::VhostOptions {
+    fn from(options: VhostOptions) -> Self {
+        Self {
+            description: options.description,
+            tags: options.tags,
+            default_queue_type: options.default_queue_type,
+        }
+    }
+}
+
 /// An AMQP connection.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConnectionDescription {
@@ -66,6 +90,18 @@ impl Admin {
         Ok(call.await?.created)
     }
 
+    /// Replaces the settings of this vhost. Returns false if it had them already.
+    pub async fn configure_vhost(&self, options: VhostOptions) -> Result<bool, CallError> {
+        let request = v1::ConfigureVhostRequest {
+            vhost: self.vhost.clone(),
+            options: Some(options.into()),
+        };
+        let call = self
+            .client
+            .call(RetryPolicy::Always, request, Exchanges::configure_vhost);
+        Ok(call.await?.changed)
+    }
+
     /// Deletes a vhost with its queues, messages, exchanges and policies.
     pub async fn delete_vhost(&self, name: &str) -> Result<(), CallError> {
         let name = name.to_owned();
@@ -78,11 +114,26 @@ impl Admin {
 
     /// Lists the vhosts' names, sorted.
     pub async fn list_vhosts(&self) -> Result<Vec<String>, CallError> {
+        Ok(self.describe_vhosts().await?.into_keys().collect())
+    }
+
+    /// Lists the vhosts with their settings.
+    pub async fn describe_vhosts(&self) -> Result<BTreeMap<String, VhostOptions>, CallError> {
         let request = v1::ListVhostsRequest {};
         let call = self
             .client
             .call(RetryPolicy::Always, request, Exchanges::list_vhosts);
-        Ok(call.await?.vhosts)
+        let mut listed = call.await?;
+        let read = |name: String| {
+            let found = listed.options.remove(&name).unwrap_or_default();
+            let options = VhostOptions {
+                description: found.description,
+                tags: found.tags,
+                default_queue_type: found.default_queue_type,
+            };
+            (name, options)
+        };
+        Ok(listed.vhosts.into_iter().map(read).collect())
     }
 
     /// Creates or replaces a policy.

@@ -52,10 +52,15 @@ impl Topology {
         declaration: &QueueDeclaration,
     ) -> Result<QueueAdmission, TopologyError> {
         let path = &declaration.path;
-        if let Some(current) = self.vhost(&path.vhost)?.queues.get(&path.name) {
+        let host = self.vhost(&path.vhost)?;
+        if let Some(current) = host.queues.get(&path.name) {
             declaration.check_repeats(current)?;
             return Ok(QueueAdmission::Existing(current.clone()));
         }
+        let typed = (host.settings.has_quorum_default)
+            .then(|| declaration.as_quorum_queue())
+            .flatten();
+        let declaration = typed.as_ref().unwrap_or(declaration);
         let wanted = self.storage_for(declaration)?;
         declaration.check_own_arguments()?;
         let stored = declaration.in_stored_form(&wanted)?;
@@ -113,6 +118,18 @@ impl QueueDeclaration {
         unused
             .map(|(key, _)| String::from_utf8_lossy(&key).into_owned())
             .collect()
+    }
+
+    /// `None` if it has a type, is no list, or has flags that a quorum queue cannot have.
+    fn as_quorum_queue(&self) -> Option<Self> {
+        let is_open = [QUEUE_TYPE, TOPIC]
+            .iter()
+            .all(|key| self.arguments.get(key).is_none());
+        let is_lasting = self.is_durable && !self.is_auto_delete && self.owner.is_none();
+        (is_open && is_lasting && self.share_group.is_none()).then(|| Self {
+            arguments: self.arguments.with(QUEUE_TYPE, "quorum".into()),
+            ..self.clone()
+        })
     }
 
     fn check_repeats(&self, current: &QueueDefinition) -> Result<(), TopologyError> {

@@ -21,6 +21,11 @@ impl Topology {
                 }
             }
             TopologyPlan::RemoveVhost(name) => self.remove_vhost(&name),
+            TopologyPlan::PutVhostSettings(name, settings) => {
+                if let Some(host) = self.vhosts.get_mut(&name) {
+                    host.settings = settings;
+                }
+            }
             TopologyPlan::AddQueue { queue, queue_logs } => {
                 self.queue_logs = queue_logs;
                 self.add_queue(queue);

@@ -15,7 +15,7 @@ use crate::policy::CompiledPolicy;
 use crate::{
     BindingTarget, DEFAULT_VHOST, ExchangeBinding, ExchangeDefinition, ExchangeKind, ExchangePath,
     QueueDeclaration, QueueDefinition, QueueStorage, ShareGroupConfig, TopologyChange,
-    TopologyError, TopologyErrorKind, TopologyPolicy, WantedStorage,
+    TopologyError, TopologyErrorKind, TopologyPolicy, VhostSettings, WantedStorage,
 };
 
 /// A validated change. The `Arc<str>` before another field is a virtual host.
@@ -24,6 +24,7 @@ pub(super) enum TopologyPlan {
     Nothing(Option<QueueNumber>),
     AddVhost(Arc<str>),
     RemoveVhost(Arc<str>),
+    PutVhostSettings(Arc<str>, VhostSettings),
     AddQueue {
         queue: Arc<QueueDefinition>,
         queue_logs: u32,
@@ -88,6 +89,16 @@ impl Topology {
             }
             TopologyChange::DeleteVhost(name) if !self.has_vhost(name) => NOTHING,
             TopologyChange::DeleteVhost(name) => Ok(TopologyPlan::RemoveVhost(name.clone())),
+            TopologyChange::ConfigureVhost(name, settings) => {
+                if self.vhost(name)?.settings == *settings {
+                    return NOTHING;
+                }
+                settings.validate()?;
+                Ok(TopologyPlan::PutVhostSettings(
+                    name.clone(),
+                    settings.clone(),
+                ))
+            }
             TopologyChange::DeclareQueue {
                 declaration,
                 storage,

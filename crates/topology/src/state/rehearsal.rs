@@ -92,8 +92,12 @@ impl TopologyRehearsal {
     }
 
     fn copy_vhost(&mut self, real: &Topology, vhost: &Arc<str>) -> Result<(), TopologyError> {
-        if real.has_vhost(vhost) {
+        if let Some(settings) = real.vhost_settings(vhost) {
             (self.planned).apply(&TopologyChange::CreateVhost(vhost.clone()))?;
+            (self.planned).apply(&TopologyChange::ConfigureVhost(
+                vhost.clone(),
+                settings.clone(),
+            ))?;
         }
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! The stored form of the whole topology. Equal topologies have equal bytes.
 //!
 //! ```text
-//! snapshot  u8 version (1), then in postcard's encoding: version, last queue number, count of queue logs, item*, End
-//! item      for each vhost: Vhost, Policy*, Exchange*; then Queue* by number, Binding*, ShareConfigs*
+//! snapshot  u8 version (1 or 2), then in postcard's encoding: version, last queue number, count of queue logs, item*, End
+//! item      for each vhost: Vhost, VhostSettings?, Policy*, Exchange*; then Queue* by number, Binding*, ShareConfigs*
 //! ```
 //! An item refers only to earlier ones. Indexes are rebuilt, not stored.
 
@@ -12,10 +12,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::Topology;
+use super::plan::TopologyPlan;
+use super::{Topology, VirtualHost};
 use crate::format::{after_version, expect_end, put, start, take};
 use crate::policy::CompiledPolicy;
-use crate::{ExchangeBinding, ExchangeDefinition, QueueDefinition, TopologyError, TopologyPolicy};
+use crate::{
+    ExchangeBinding, ExchangeDefinition, QueueDefinition, TopologyError, TopologyPolicy,
+    VhostSettings,
+};
 
 /// No real counter gets this far, and one below it cannot overflow.
 const COUNTER_MAX: u64 = u64::MAX / 2;
@@ -29,14 +33,28 @@ enum TopologyItem {
     Queue(Arc<QueueDefinition>),
     Binding(ExchangeBinding),
     ShareConfigs(Arc<str>, BTreeMap<String, String>),
+    VhostSettings(Arc<str>, VhostSettings),
 }
 
 impl Topology {
     /// A snapshot.
     pub fn encode(&self) -> Bytes {
-        let mut out = put(start(), &(self.version, self.last_queue, self.queue_logs));
+        let has_settings = |host: &VirtualHost| host.settings != VhostSettings::default();
+        let is_second = self.vhosts.values().any(|host| {
+            has_settings(host) || host.exchanges.values().any(|it| it.definition.is_hashing())
+        });
+        let mut out = put(
+            start(is_second),
+            &(self.version, self.last_queue, self.queue_logs),
+        );
         for host in self.vhosts.values() {
             out = put(out, &TopologyItem::Vhost(host.name.clone()));
+            if has_settings(host) {
+                out = put(
+                    out,
+                    &TopologyItem::VhostSettings(host.name.clone(), host.settings.clone()),
+                );
+            }
             for compiled in host.policies.values() {
                 out = put(out, &TopologyItem::Policy(compiled.policy.clone()));
             }
@@ -87,6 +105,10 @@ impl Topology {
             TopologyItem::Vhost(name) => {
                 require(!self.has_vhost(&name), "a vhost is repeated")?;
                 self.add_empty_vhost(&name);
+            }
+            TopologyItem::VhostSettings(name, settings) => {
+                self.vhost(&name)?;
+                self.perform(TopologyPlan::PutVhostSettings(name, settings));
             }
             TopologyItem::Policy(policy) => {
                 let host = self.vhosts.get_mut(&policy.vhost);

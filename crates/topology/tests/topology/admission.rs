@@ -322,3 +322,35 @@ fn a_rehearsal_sees_what_exists_and_what_it_has_tried() {
         assert_eq!(found.map_err(|it| it.kind), expected, "{change:?}");
     }
 }
+
+#[test]
+fn a_vhosts_default_type_applies_to_new_durable_lists_without_one() {
+    let mut topology = with_queues(&["old"]);
+    let settings = VhostSettings {
+        has_quorum_default: true,
+        ..VhostSettings::default()
+    };
+    topology.change(TopologyChange::ConfigureVhost("/".into(), settings));
+    let exclusive = QueueDeclaration {
+        owner: Some(owner(1)),
+        ..queue("exclusive", &[])
+    };
+    for (declaration, expected) in [
+        (queue("new", &[]), "quorum"),
+        (
+            queue("typed", &[("x-queue-type", "classic".into())]),
+            "classic",
+        ),
+        (
+            queue("window", &[("x-strandline-topic", "t".into())]),
+            "classic",
+        ),
+        (exclusive, "classic"),
+    ] {
+        assert_eq!(admit(&mut topology, &declaration).type_name(), expected);
+    }
+    for name in ["old", "new"] {
+        let again = topology.admit_queue(&queue(name, &[]));
+        assert_eq!(again, Ok(QueueAdmission::Existing(topology.get(name))));
+    }
+}

@@ -97,7 +97,7 @@ fn truncated_extended_and_newer_bytes_are_refused() {
         assert!(decodes(bytes));
         assert!((0..bytes.len()).all(|length| !decodes(&bytes[..length])));
         assert!(!decodes(&[bytes, &[0]].concat()));
-        assert!(!decodes(&[&[2], &bytes[1..]].concat()));
+        assert!(!decodes(&[&[3], &bytes[1..]].concat()));
     };
     for change in examples() {
         check(&change.encode(), |bytes| {
@@ -241,5 +241,40 @@ fn random_changes_are_predictable_idempotent_and_survive_a_snapshot() {
                 "{change:?}"
             );
         }
+    }
+}
+
+#[test]
+fn only_hash_exchanges_and_the_settings_of_vhosts_have_the_second_format() {
+    assert!(!examples().iter().any(TopologyChange::needs_second_format));
+    let declared = |kind, arguments| DeclareExchange(exchange("h", kind, arguments));
+    let delayed = [("x-delayed-type", "x-modulus-hash".into())];
+    let settings = VhostSettings {
+        description: "d".into(),
+        tags: vec!["t".into()],
+        has_quorum_default: true,
+    };
+    for (change, start) in [
+        (
+            declared(ExchangeKind::ConsistentHash, &[]),
+            "0204012f01680601000000",
+        ),
+        (
+            declared(ExchangeKind::ModulusHash, &[]),
+            "0204012f01680701000000",
+        ),
+        (
+            declared(ExchangeKind::DelayedMessage, &delayed),
+            "0204012f016805",
+        ),
+        (ConfigureVhost("/".into(), settings), "020b012f016401017401"),
+    ] {
+        let bytes = change.encode();
+        assert!(hex(&bytes).starts_with(start), "{}", hex(&bytes));
+        let mut topology = Topology::default();
+        topology.change(TopologyChange::decode(&bytes).unwrap());
+        let snapshot = topology.encode();
+        assert_eq!(snapshot[0], 2);
+        assert_eq!(Topology::decode(&snapshot), Ok(topology));
     }
 }

@@ -8,6 +8,7 @@ mod dead_letters;
 mod declarations;
 mod fixture;
 mod formats;
+mod hashing;
 mod limits;
 mod policies;
 mod records;

@@ -137,7 +137,7 @@ async fn dead_end(admin: &Admin, exchange: &str, key: &str) -> Result<String, Cl
     let compared = match ExchangeKind::from_name(&kind) {
         Some(ExchangeKind::Direct | ExchangeKind::Topic) => format!("the key '{key}'"),
         Some(ExchangeKind::Headers | ExchangeKind::JmsTopic) => "its headers".to_owned(),
-        Some(ExchangeKind::Fanout | ExchangeKind::DelayedMessage) | None => "it".to_owned(),
+        _ => "it".to_owned(),
     };
     Ok(match bindings.len() as u64 {
         0 => format!("the exchange {name} has no bindings"),

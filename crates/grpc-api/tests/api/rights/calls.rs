@@ -365,6 +365,7 @@ fn exchanges() -> Vec<Call> {
 fn vhosts() -> Vec<Call> {
     unary! { ExchangeClient, name:
         create_vhost [Alter Cluster] CreateVhostRequest { name: name.into() };
+        configure_vhost [Alter Cluster] ConfigureVhostRequest { vhost: name.into() };
         list_vhosts [Describe Cluster] ListVhostsRequest {};
         set_policy [Alter Cluster] SetPolicyRequest { vhost: name.into() };
         list_policies [Describe Cluster] ListPoliciesRequest { vhost: name.into() };

@@ -98,6 +98,12 @@ fn routing(exchange: &v1::ExchangeInfo) -> &'static str {
         Some(ExchangeKind::DelayedMessage) => {
             "Routes a message after the delay in its header x-delay."
         }
+        Some(ExchangeKind::ConsistentHash) => {
+            "Routes a message by one binding, which a hash selects. A binding's key is its weight."
+        }
+        Some(ExchangeKind::ModulusHash) => {
+            "Routes a message by one binding, which the hash of its routing key selects."
+        }
         None => "Routes a message by its bindings.",
     }
 }
