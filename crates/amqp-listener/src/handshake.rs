@@ -13,6 +13,7 @@ use std::time::Duration;
 use amqp_wire::{AmqpMethod, FieldTable, FieldValue, FramePayload, PROTOCOL_HEADER, ReplyCode};
 use broker::ClientOrigin;
 use bytes::Bytes;
+use model::access::Operation;
 use parking_lot::Mutex;
 use queue_service::{QueueConnection, QueueConnectionDetails};
 use tokio::sync::{Semaphore, watch};
@@ -96,7 +97,7 @@ impl AmqpHandshake<'_, '_> {
         let (login, properties) = self.start(&origin).await?;
         on_login();
         let (channel_max, heartbeat) = self.tune().await?;
-        let vhost = self.choose_vhost().await?;
+        let vhost = self.choose_vhost(&login).await?;
         let name = properties.get("connection_name");
         let client_id = name.as_ref().and_then(FieldValue::as_str);
         let details = QueueConnectionDetails {
@@ -211,7 +212,7 @@ impl AmqpHandshake<'_, '_> {
         Ok((channel_max, heartbeat))
     }
 
-    async fn choose_vhost(&mut self) -> Result<Arc<str>, AmqpConnectionEnd> {
+    async fn choose_vhost(&mut self, login: &AmqpLogin) -> Result<Arc<str>, AmqpConnectionEnd> {
         let method = self.next_method().await?;
         let AmqpMethod::ConnectionOpen { virtual_host } = &method else {
             return Err(unexpected(&method, "connection.open"));
@@ -220,6 +221,13 @@ impl AmqpHandshake<'_, '_> {
         if let Some(reason) = queues.cut_off_reason() {
             let fault = AmqpFault::lost_contact(reason);
             return Err(fault.caused_by(method.ids()).into());
+        }
+        if let Ok(caller) = login.caller.for_request("connection.open")
+            && let Err(denied) = caller.check_vhost(Operation::Read, virtual_host)
+        {
+            return Err(AmqpFault::new(ReplyCode::NotAllowed, denied)
+                .caused_by(method.ids())
+                .into());
         }
         // With a stale topology, the connection would drop messages as unroutable.
         let fault = match queues.refresh_topology().await {

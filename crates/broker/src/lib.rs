@@ -50,9 +50,9 @@ pub use credentials::scram::{from_salted_password, is_salted_here};
 pub use metadata::access::{check_credential, check_quota, check_rule};
 pub use metadata::plan::TopicWarning;
 pub use metadata::{
-    AccessChange, AccessRefusal, BrokerAdminState, ConfigError, ConfigKind, ConfigSource,
-    DoubtStatus, MetadataRefusal, TokenRecord, TopicConfigDescription, UserChange, UserExpectation,
-    UserRecord,
+    AccessChange, AccessRefusal, AmqpAccount, AmqpUserChange, BrokerAdminState, ConfigError,
+    ConfigKind, ConfigSource, DoubtStatus, MetadataRefusal, NamePattern, TokenRecord,
+    TopicConfigDescription, UserChange, UserExpectation, UserRecord, VhostPatterns,
 };
 
 pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd, deferring_wakes};

@@ -8,6 +8,7 @@
 //! one request   one login, verdicts   one broker
 //! ```
 
+mod amqp_users;
 mod applied;
 mod audit;
 mod busy_time;

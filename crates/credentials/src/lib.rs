@@ -5,6 +5,7 @@
 
 mod gs2;
 mod header;
+pub mod imported;
 mod jwt;
 mod malformed;
 mod random;

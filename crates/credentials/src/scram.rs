@@ -113,7 +113,7 @@ fn sign(mechanism: ScramMechanism, key: &[u8], message: &[u8]) -> Vec<u8> {
     tag.as_ref().to_vec()
 }
 
-fn hash(mechanism: ScramMechanism, bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn hash(mechanism: ScramMechanism, bytes: &[u8]) -> Vec<u8> {
     let algorithm = match mechanism {
         ScramMechanism::Sha256 => &digest::SHA256,
         ScramMechanism::Sha512 => &digest::SHA512,

@@ -1,5 +1,6 @@
 //! The `Security` service. The table in `access` has checked the caller's cluster-wide right before a handler runs.
 
+mod amqp_users;
 mod own_access;
 mod quotas;
 mod report;
@@ -99,6 +100,7 @@ served! {
     "CheckAccess" check_access(CheckAccessRequest) -> CheckAccessResponse => decide;
     "CreateUser" create_user(CreateUserRequest) -> CreateUserResponse => add_user;
     "UpdateUser" update_user(UpdateUserRequest) -> UpdateUserResponse => change_user;
+    "UpdateAmqpUser" update_amqp_user(UpdateAmqpUserRequest) -> UpdateAmqpUserResponse => change_amqp_user;
     "DeleteUser" delete_user(DeleteUserRequest) -> DeleteUserResponse => remove_user;
     "ListUsers" list_users(ListUsersRequest) -> ListUsersResponse => users;
     "CreateCertificate" create_certificate(CreateCertificateRequest) -> CreateCertificateResponse => certify_user;
@@ -113,7 +115,7 @@ served! {
     "ListQuotas" list_quotas(ListQuotasRequest) -> ListQuotasResponse => quotas;
 }
 
-fn not_changed(error: AccessChangeError) -> v1::Error {
+pub(crate) fn not_changed(error: AccessChangeError) -> v1::Error {
     match &error {
         AccessChangeError::Refused(refusal) => failure::access(refusal),
         AccessChangeError::CannotClose { .. } => {

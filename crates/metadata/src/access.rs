@@ -2,9 +2,11 @@
 //!
 //! Nothing here verifies a secret or knows a connection: the caller says who the client is.
 
+mod amqp_account;
 mod authorize;
 mod change;
 mod check;
+mod name_pattern;
 mod name_tree;
 pub(crate) mod quotas;
 pub(crate) mod rules;
@@ -18,10 +20,12 @@ use std::sync::Arc;
 
 use model::access::{AccessRule, QuotaEntity, QuotaKey, QuotaRate, TokenId, UserName};
 
+pub use amqp_account::{AmqpAccount, AmqpUserChange, VhostPatterns};
 pub use authorize::AccessDecision;
 pub(crate) use change::AccessCounts;
 pub use change::{AccessChange, AccessRefusal, UserChange, UserExpectation};
 pub use check::{check_credential, check_quota, check_rule};
+pub use name_pattern::NamePattern;
 pub use tokens::TokenRecord;
 pub use users::UserRecord;
 

@@ -99,6 +99,9 @@ impl Command {
         match self {
             Self::UpdateBrokerConfigs(_) => BROKER_CONFIGS_SINCE,
             Self::ChangeAccess(AccessChange::CreateSession { .. }) => SESSIONS_SINCE,
+            Self::ChangeAccess(AccessChange::PutAmqpUser(_) | AccessChange::AddScram { .. }) => {
+                RABBITMQ_SINCE
+            }
             Self::FormClosedCluster(_) | Self::ChangeAccess(_) => ACCESS_SINCE,
             Self::EnableQueues(_) => QUEUES_SINCE,
             Self::PaceQueues => PACED_QUEUES_SINCE,

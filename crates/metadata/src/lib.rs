@@ -28,8 +28,9 @@ mod test_seed;
 pub mod topic;
 
 pub use access::{
-    AccessChange, AccessDecision, AccessRefusal, AccessState, TokenRecord, UserChange,
-    UserExpectation, UserRecord, check_credential, check_quota, check_rule,
+    AccessChange, AccessDecision, AccessRefusal, AccessState, AmqpAccount, AmqpUserChange,
+    NamePattern, TokenRecord, UserChange, UserExpectation, UserRecord, VhostPatterns,
+    check_credential, check_quota, check_rule,
 };
 pub use broker::{BrokerAdminState, BrokerRecord};
 pub use change_error::ChangeError;

@@ -93,3 +93,12 @@ pub const QUOTA_CLIENT_ID_BYTES_MAX: usize = 512;
 
 /// The longest salt of a SCRAM credential, in bytes.
 pub const SALT_BYTES_MAX: usize = 256;
+
+/// The longest pattern of a permission, in bytes.
+pub const PATTERN_BYTES_MAX: usize = 4096;
+
+/// The longest tag, and the longest vhost of a permission, in bytes.
+pub const AMQP_NAME_BYTES_MAX: usize = 255;
+
+/// The limit for the permissions and tags of all users together, in bytes.
+pub const AMQP_ACCOUNT_BYTES_MAX: usize = 2 << 20;

@@ -11,9 +11,10 @@ mod named;
 mod principal;
 mod quota;
 mod rule;
+mod tag;
 
 pub use amqp_resource::AmqpResource;
-pub use credential::{ScramCredential, ScramMechanism, Secret, TokenId};
+pub use credential::{ImportedPassword, ScramCredential, ScramMechanism, Secret, TokenId};
 pub use finding::{Finding, FindingKind};
 pub use named::UnknownName;
 pub use principal::{
@@ -25,6 +26,7 @@ pub use rule::{
     AccessRule, CLUSTER_RESOURCE, METRICS_RESOURCE, Operation, PatternFilter, PatternType,
     Permission, Resource, ResourceType, RuleFilter, TOPICS_ONLY_MARK, WILDCARD,
 };
+pub use tag::UserTag;
 
 #[cfg(test)]
 mod tests;

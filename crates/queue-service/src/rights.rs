@@ -1,9 +1,13 @@
 //! Rights on queues and exchanges. Rules name them as topics, under names that no topic can have.
 
-use broker::{AccessDenied, Caller};
-use model::access::{Operation, Resource};
+use std::sync::Arc;
+
+use broker::{AccessDenied, AmqpAccount, Caller};
+use model::TopicName;
+use model::access::{Operation, Resource, UserTag};
 use topology::{
-    ExchangePath, FieldValue, QueueDeclaration, QueueDefinition, QueuePath, WantedStorage,
+    DeadLetterTarget, ExchangePath, FieldValue, QueueDeclaration, QueueDefinition, QueuePath,
+    TopologyPolicy, WantedStorage,
 };
 
 use crate::{QueueError, QueueService};
@@ -47,10 +51,29 @@ pub trait QueueRights {
     ///
     /// The default exchange reaches queues and topics that are unknown yet. So a declaration that dead-letters through it
     /// gets an argument that names the caller, whose rights then apply to each dead letter.
-    fn check_declare(&self, declaration: &mut QueueDeclaration) -> Result<(), AccessDenied>;
+    fn check_declare(
+        &self,
+        queues: &QueueService,
+        declaration: &mut QueueDeclaration,
+    ) -> Result<(), AccessDenied>;
+
+    /// Whether its messages may have any `user-id`.
+    fn may_impersonate(&self) -> bool;
+
+    /// Checks the right to list a vhost's policies (Describe), or to delete one (Alter).
+    fn check_policies(&self, operation: Operation, vhost: &str) -> Result<(), AccessDenied>;
+
+    /// Checks the right to set a policy. Without Alter on the cluster the caller needs Write on the exchanges that it names,
+    /// and the policy gets the mark that keeps it from topics.
+    fn check_set_policy(&self, policy: &mut TopologyPolicy) -> Result<(), AccessDenied>;
 }
 
 impl QueueRights for Caller {
+    fn may_impersonate(&self) -> bool {
+        self.amqp_account()
+            .is_some_and(|account| account.has_tag(UserTag::Impersonator))
+    }
+
     fn check_queue(&self, operation: Operation, queue: &QueuePath) -> Result<(), AccessDenied> {
         self.check(operation, Resource::topic(&queue.resource_name()))
     }
@@ -80,6 +103,9 @@ impl QueueRights for Caller {
             self.check(operation, Resource::group(group))?;
         }
         match queue.topic() {
+            Some((topic, _)) if queue.own_topic().is_some() => {
+                check_own_topic(self, operation, queue.path(), topic)
+            }
             Some((topic, _)) => self.check(operation, Resource::topic(topic.as_str())),
             None => Ok(()),
         }
@@ -90,13 +116,49 @@ impl QueueRights for Caller {
             self.check(Operation::Delete, Resource::group(group))?;
         }
         match queue.own_topic() {
-            Some(topic) => self.check(Operation::Delete, Resource::topic(topic.as_str())),
+            Some(topic) => check_own_topic(self, Operation::Delete, queue.path(), topic),
             None => Ok(()),
         }
     }
 
-    fn check_declare(&self, declaration: &mut QueueDeclaration) -> Result<(), AccessDenied> {
-        check_arguments(self, declaration)?;
+    fn check_policies(&self, operation: Operation, vhost: &str) -> Result<(), AccessDenied> {
+        let tag = match operation {
+            Operation::Describe => UserTag::Management,
+            _ => UserTag::Policymaker,
+        };
+        self.check_or_permitted(operation, Resource::CLUSTER, &|account| {
+            account.has_tag_in(tag, vhost)
+        })
+    }
+
+    fn check_set_policy(&self, policy: &mut TopologyPolicy) -> Result<(), AccessDenied> {
+        self.check_policies(Operation::Alter, &policy.vhost)?;
+        if self.may(Operation::Alter, Resource::CLUSTER) {
+            return Ok(());
+        }
+        for key in ["dead-letter-exchange", "alternate-exchange"] {
+            if let Some(name) = policy
+                .definition
+                .get(key)
+                .as_ref()
+                .and_then(FieldValue::as_str)
+            {
+                self.check_exchange(
+                    Operation::Write,
+                    &ExchangePath::new(policy.vhost.clone(), name),
+                )?;
+            }
+        }
+        policy.keep_from_topics();
+        Ok(())
+    }
+
+    fn check_declare(
+        &self,
+        queues: &QueueService,
+        declaration: &mut QueueDeclaration,
+    ) -> Result<(), AccessDenied> {
+        check_arguments(self, queues, declaration)?;
         let arguments = declaration.arguments.without(DECLARER);
         let exchange = arguments.get(DEAD_LETTER_EXCHANGE);
         // A caller with Alter on the cluster could set a policy instead. In an open cluster every caller has it.
@@ -113,7 +175,26 @@ impl QueueRights for Caller {
     }
 }
 
-fn check_arguments(caller: &Caller, declaration: &QueueDeclaration) -> Result<(), AccessDenied> {
+/// A permission on a stream covers its own topic, but only by way of the stream. The caller has passed the check on that.
+fn check_own_topic(
+    caller: &Caller,
+    operation: Operation,
+    stream: &QueuePath,
+    topic: &TopicName,
+) -> Result<(), AccessDenied> {
+    caller.check_or_permitted(operation, Resource::topic(topic.as_str()), &|account| {
+        let name = stream.resource_name();
+        let stream = Resource::topic(&name);
+        account.allows(operation, stream)
+            || (operation == Operation::Write && account.allows_binding(stream))
+    })
+}
+
+fn check_arguments(
+    caller: &Caller,
+    queues: &QueueService,
+    declaration: &QueueDeclaration,
+) -> Result<(), AccessDenied> {
     let path = &declaration.path;
     caller.check_queue(Operation::Create, path)?;
     let argument = |name| declaration.arguments.get(name);
@@ -137,7 +218,21 @@ fn check_arguments(caller: &Caller, declaration: &QueueDeclaration) -> Result<()
             topic,
             is_own: true,
             ..
-        }) => caller.check_create_topic(topic.as_str()),
+        }) => {
+            // Topics have one namespace, so only a rule can allow a new one.
+            let exists = queues.topology(|known| {
+                known
+                    .queue(&path.vhost, &path.name)
+                    .is_ok_and(|it| it.own_topic().is_some())
+            });
+            let is_permitted = |account: Arc<AmqpAccount>| {
+                account.allows(Operation::Create, Resource::topic(&path.resource_name()))
+            };
+            match exists && caller.amqp_account().is_some_and(is_permitted) {
+                true => Ok(()),
+                false => caller.check_create_topic(topic.as_str()),
+            }
+        }
         Ok(WantedStorage::Stream { topic, .. } | WantedStorage::Window { topic, .. }) => {
             caller.check(Operation::Read, Resource::topic(topic.as_str()))
         }
@@ -154,6 +249,29 @@ impl QueueService {
         target: &QueueDefinition,
     ) -> Result<(), QueueError> {
         let arguments = &queue.declared.arguments;
+        let is_by_default_exchange = matches!(&queue.dead_letter_target, Some(DeadLetterTarget::Exchange { name, .. }) if name.is_empty());
+        let is_routed_by = |policy: &TopologyPolicy| {
+            let supplies = |key: &&str| {
+                arguments.get(key).is_none()
+                    && policy
+                        .definition
+                        .get(key.trim_start_matches("x-"))
+                        .is_some()
+            };
+            policy.is_kept_from_topics()
+                && [DEAD_LETTER_EXCHANGE, DEAD_LETTER_KEY].iter().any(supplies)
+        };
+        if is_by_default_exchange
+            && target.topic().is_some()
+            && target.own_topic().is_none()
+            && self.topology(|known| known.policy_of(queue).is_some_and(is_routed_by))
+        {
+            let reason = format!(
+                "a policymaker's policy cannot lead to the topic of {}; have an administrator set it",
+                target.path()
+            );
+            return Err(QueueError::Refused { reason });
+        }
         let declarer = arguments.get(DECLARER).and_then(|value| {
             let (principal, host) = value.as_str()?.rsplit_once(BEFORE_HOST)?;
             Some(

@@ -1,6 +1,7 @@
 //! Admin API for topics, consumer groups, queues, exchanges, the cluster and its security.
 
 mod access;
+mod amqp_users;
 mod cluster;
 mod compaction;
 mod description;
@@ -21,6 +22,7 @@ mod versions;
 mod vhosts;
 
 pub use access::{AccessReport, AccessVerdict, ClosedChanged, RulesChanged, SecurityStatus};
+pub use amqp_users::{AmqpPassword, AmqpUserUpdate, VhostPermission};
 pub use cluster::{BrokerDescription, BrokerState, ClusterDescription};
 pub use compaction::{CompactedReplica, CompactionOrder, CompactionStatistics};
 pub use description::{

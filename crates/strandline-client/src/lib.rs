@@ -48,21 +48,22 @@ mod unreachable;
 mod wire;
 
 pub use admin::{
-    AcceptedLoss, AccessReport, AccessVerdict, Admin, BindingDescription, BindingDestination,
-    BrokerDescription, BrokerState, BrokerUsage, BrokerVersion, ClosedChanged, ClusterDescription,
-    ClusterFinding, ClusterFindings, ClusterVersions, CompactedReplica, CompactionOrder,
-    CompactionStatistics, ConfigDescription, ConnectionDescription, ConsumerProgress, CreatedQueue,
-    CreatedTopic, DeadLetterAction, DoubtState, ExchangeDescription, ExchangeMessage,
-    GroupDescription, GroupLagHistory, GroupLagPoint, GroupLagSpan, GroupLagSummary, GroupListing,
-    GroupListings, GroupMember, GroupPartition, GroupSearch, GroupSearchOrder, GroupSearchState,
-    LeaderMove, LogStart, MessageCounts, Move, MoveState, NewQueue, NewTopic, OffsetPosition,
-    OffsetsError, OverflowAction, PartitionDescription, PlannedDecommission, PlannedDrain,
-    PolicyDescription, QueueDescription, QueueOptions, QueuePartitionDescription, QueueStart,
-    Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop,
-    RoutedMessage, RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates,
-    TokenDescription, TopicChange, TopicDescription, TopicSearch, TopicSearchOrder,
-    TopicSearchState, TopicUsage, TransactionDescription, TransactionListing, TransactionListings,
-    UserDescription, UserUpdate, VhostOptions,
+    AcceptedLoss, AccessReport, AccessVerdict, Admin, AmqpPassword, AmqpUserUpdate,
+    BindingDescription, BindingDestination, BrokerDescription, BrokerState, BrokerUsage,
+    BrokerVersion, ClosedChanged, ClusterDescription, ClusterFinding, ClusterFindings,
+    ClusterVersions, CompactedReplica, CompactionOrder, CompactionStatistics, ConfigDescription,
+    ConnectionDescription, ConsumerProgress, CreatedQueue, CreatedTopic, DeadLetterAction,
+    DoubtState, ExchangeDescription, ExchangeMessage, GroupDescription, GroupLagHistory,
+    GroupLagPoint, GroupLagSpan, GroupLagSummary, GroupListing, GroupListings, GroupMember,
+    GroupPartition, GroupSearch, GroupSearchOrder, GroupSearchState, LeaderMove, LogStart,
+    MessageCounts, Move, MoveState, NewQueue, NewTopic, OffsetPosition, OffsetsError,
+    OverflowAction, PartitionDescription, PlannedDecommission, PlannedDrain, PolicyDescription,
+    QueueDescription, QueueOptions, QueuePartitionDescription, QueueStart, Reassigned,
+    Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop, RoutedMessage,
+    RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates, TokenDescription,
+    TopicChange, TopicDescription, TopicSearch, TopicSearchOrder, TopicSearchState, TopicUsage,
+    TransactionDescription, TransactionListing, TransactionListings, UserDescription, UserUpdate,
+    VhostOptions, VhostPermission,
 };
 pub use admin_socket::admin_socket_path;
 pub use amqp::{AmqpEnvelope, AmqpProperties, AmqpTable, AmqpValue};

@@ -3,7 +3,8 @@
 //! ```text
 //! change, answer  u8 version, the value in postcard's encoding
 //! ```
-//! Version 2 adds hash exchanges and the settings of vhosts. Everything else is written as version 1.
+//! Version 2 adds hash exchanges, the settings of vhosts, and policies that are kept from topics.
+//! Everything else is written as version 1.
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -18,6 +19,7 @@ impl TopologyChange {
     pub fn needs_second_format(&self) -> bool {
         match self {
             Self::DeclareExchange(exchange) => exchange.is_hashing(),
+            Self::SetPolicy(policy) => policy.is_kept_from_topics(),
             other => matches!(other, Self::ConfigureVhost(..)),
         }
     }

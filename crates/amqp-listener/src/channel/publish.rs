@@ -44,7 +44,9 @@ impl AmqpChannel {
         let message = &command.message;
         let mut publications = Vec::new();
         if is_reply(message) {
-            self.client.caller(METHOD)?;
+            self.client
+                .caller(METHOD)?
+                .check_vhost(Operation::Write, &self.client.vhost)?;
         } else {
             self.check_target(message, allowed)?;
             let routed = self
@@ -138,6 +140,7 @@ impl AmqpChannel {
         if let Some(claimed) = &properties.user_id
             && let user = login::user_id(&self.client)
             && claimed != user.as_bytes()
+            && !self.client.caller(METHOD)?.may_impersonate()
         {
             let claimed = String::from_utf8_lossy(claimed);
             return Err(AmqpFault::precondition(format!(

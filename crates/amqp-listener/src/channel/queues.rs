@@ -159,7 +159,11 @@ impl AmqpChannel {
         name: &str,
     ) -> Result<Result<Arc<QueueDefinition>, QueueError>, AmqpFault> {
         let path = self.queue_or_last(name)?;
-        caller.check_queue(operation, &path)?;
+        match operation {
+            // Messages go through an exchange, so a method writes to a queue only by binding it.
+            Operation::Write => caller.check_bind_queue(&path.resource_name())?,
+            _ => caller.check_queue(operation, &path)?,
+        }
         let queue = match self.client.queues().find_queue(&path).await {
             Err(error) if is_missing_queue(&error) => return Ok(Err(error)),
             found => found?,
@@ -198,7 +202,7 @@ impl AmqpChannel {
             arguments: wanted.table.clone(),
             share_group: None,
         };
-        caller.check_declare(&mut declaration)?;
+        caller.check_declare(self.client.queues(), &mut declaration)?;
         let is_audited = !is_temporary(&declaration);
         let unused = declaration.unused_arguments();
         let declared = self.declare_with_timeout(declaration).await;

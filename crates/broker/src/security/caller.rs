@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
+use metadata::AmqpAccount;
 use model::access::{Operation, Principal, QuotaKey, Resource, ResourceType, RoleName};
 
 use super::audit::log_change;
@@ -133,6 +134,12 @@ impl Caller {
         })
     }
 
+    /// The user's current tags and permissions.
+    pub fn amqp_account(&self) -> Option<Arc<AmqpAccount>> {
+        let (name, applied) = (self.session.user()?, &self.session.security.applied);
+        applied.read(|view| Some(view.state.user(name)?.amqp.clone()))
+    }
+
     /// Whether secrets may pass: the connection uses TLS, loopback or the admin socket, or the operator allows
     /// plaintext passwords.
     pub fn is_private(&self) -> bool {
@@ -188,6 +195,31 @@ impl Caller {
         let kind = AccessQuestionKind::OnAny(operation, kind);
         self.session
             .may(AccessQuestion { kind, name: "" }, self.checks_expiry)
+    }
+
+    /// [`Caller::check`], which also passes if no rule matches and the user's tags and permissions satisfy `permits`.
+    pub fn check_or_permitted(
+        &self,
+        operation: Operation,
+        resource: Resource<'_>,
+        permits: &dyn Fn(&AmqpAccount) -> bool,
+    ) -> Result<(), AccessDenied> {
+        match self.session.is_permitted(operation, resource, permits) {
+            true => self.check_admitted(),
+            false => self.check(operation, resource),
+        }
+    }
+
+    /// Checks for Write on the topic that stands for a queue, in order to bind or unbind it.
+    pub fn check_bind_queue(&self, name: &str) -> Result<(), AccessDenied> {
+        let kind = AccessQuestionKind::BindQueue;
+        self.ask(AccessQuestion { kind, name })
+    }
+
+    /// Checks that a user who has permissions instead of rules may open a vhost (Read), or send direct replies there (Write).
+    pub fn check_vhost(&self, operation: Operation, name: &str) -> Result<(), AccessDenied> {
+        let kind = AccessQuestionKind::Vhost(operation);
+        self.ask(AccessQuestion { kind, name })
     }
 
     /// Checks for Create on the cluster or on the topic.

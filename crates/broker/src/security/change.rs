@@ -6,9 +6,10 @@ use std::time::Duration;
 use boxed::boxed;
 use credentials::{scram, token};
 use futures_util::future::join_all;
+use metadata::format::RABBITMQ_SINCE;
 use metadata::{
-    AccessChange, AccessRefusal, ClusterState, Command, CommandReply, MetadataRefusal, TokenRecord,
-    UserChange, UserExpectation,
+    AccessChange, AccessRefusal, AmqpUserChange, ClusterState, Command, CommandReply,
+    MetadataRefusal, TokenRecord, UserChange, UserExpectation,
 };
 use model::BrokerId;
 use model::access::{QuotaChange, ScramCredential, ScramMechanism, Secret, UserName};
@@ -121,6 +122,19 @@ impl Broker {
     }
 
     async fn propose_access(&self, command: Command) -> Result<AccessChanged, ChangeError> {
+        // The log keeps a refused command too, so the format is raised first, but only for one that changes something.
+        if let Command::ChangeAccess(AccessChange::PutAmqpUser(change)) = &command
+            && self.metadata_version() < RABBITMQ_SINCE
+        {
+            if !self
+                .access_state()
+                .would_change(change)
+                .map_err(MetadataRefusal::Access)?
+            {
+                return Ok(AccessChanged::default());
+            }
+            self.require_format(RABBITMQ_SINCE).await?;
+        }
         // Older brokers cannot read any access command in the log, so the first one is sent only if it counts a change.
         if let Some(mut trial) = self.state_without_access().await?
             && counts(&trial.apply(&command)?.answer)? == AccessChanged::default()
@@ -195,10 +209,7 @@ impl Broker {
         &self,
         password: Secret,
     ) -> Result<Vec<ScramCredential>, AccessChangeError> {
-        if !(1..=PASSWORD_BYTES_MAX).contains(&password.expose().len()) {
-            let reason = format!("a password must have 1 to {PASSWORD_BYTES_MAX} bytes");
-            return Err(invalid(reason));
-        }
+        check_password(&password)?;
         let derive = move || -> Result<Vec<ScramCredential>, AccessChangeError> {
             let of = |one: &ScramMechanism| scram::credential(*one, &password).map_err(invalid);
             ScramMechanism::ALL.iter().map(of).collect()
@@ -247,7 +258,15 @@ fn counts(answer: &CommandReply) -> Result<AccessChanged, ChangeError> {
     }
 }
 
-fn invalid(reason: impl Display) -> AccessChangeError {
+pub(super) fn check_password(password: &Secret) -> Result<(), AccessChangeError> {
+    if !(1..=PASSWORD_BYTES_MAX).contains(&password.expose().len()) {
+        let reason = format!("a password must have 1 to {PASSWORD_BYTES_MAX} bytes");
+        return Err(invalid(reason));
+    }
+    Ok(())
+}
+
+pub(super) fn invalid(reason: impl Display) -> AccessChangeError {
     let reason = reason.to_string();
     AccessChangeError::Refused(AccessRefusal::Invalid { reason })
 }
@@ -276,6 +295,10 @@ fn describe(change: &AccessChange, is_closed: bool) -> Vec<String> {
         AccessChange::SetClosed(true) => "closed the cluster".to_owned(),
         AccessChange::SetClosed(false) => "opened the cluster".to_owned(),
         AccessChange::PutUser(change) => describe_user(change),
+        AccessChange::PutAmqpUser(change) => return describe_amqp_user(change),
+        AccessChange::AddScram { name, .. } => {
+            format!("derived the SCRAM credentials of user `{name}`")
+        }
         AccessChange::DeleteUser(user) => {
             format!("deleted user `{user}` with its tokens, rules and quotas")
         }
@@ -318,6 +341,29 @@ fn describe_user(change: &UserChange) -> String {
         .chain((change.add_roles.iter()).map(|role| format!("assigned role `{role}`")))
         .chain((change.remove_roles.iter()).map(|role| format!("unassigned role `{role}`")));
     parts.collect::<Vec<_>>().join(", ")
+}
+
+fn describe_amqp_user(change: &AmqpUserChange) -> Vec<String> {
+    let name = &change.name;
+    let password = change.sets_password.then(|| match change.password {
+        Some(_) => format!("imported user `{name}` with its password"),
+        None => format!("imported user `{name}` without a password"),
+    });
+    let tags = change
+        .tags
+        .iter()
+        .map(|tags| format!("set the tags of user `{name}` to {tags:?}"));
+    let permissions = change.permissions.iter().map(|(vhost, patterns)| {
+        match patterns.as_ref().map(|patterns| patterns.all().map(|it| it.as_str())) {
+            Some([configure, write, read]) => format!("let user `{name}` configure {configure:?}, write {write:?} and read {read:?} in vhost {vhost:?}"),
+            None => format!("removed the permission of user `{name}` in vhost {vhost:?}"),
+        }
+    });
+    password
+        .into_iter()
+        .chain(tags)
+        .chain(permissions)
+        .collect()
 }
 
 fn describe_quota(QuotaChange { entity, key, rate }: &QuotaChange) -> String {

@@ -170,6 +170,7 @@ fn resource_of(question: AccessQuestion<'_>) -> String {
     let name = printable(question.name, NAME_BYTES_MAX);
     match (question.kind, question.right().1.kind) {
         (AccessQuestionKind::Pattern, _) => format!("every topic that can match `{name}`"),
+        (AccessQuestionKind::Vhost(_), _) => format!("in vhost `{name}`"),
         (AccessQuestionKind::Metrics, _) => "the metrics".to_owned(),
         (_, ResourceType::Cluster) => Resource::CLUSTER.to_string(),
         (_, kind) => match AmqpResource::of(question.right().1) {
@@ -182,6 +183,10 @@ fn resource_of(question: AccessQuestion<'_>) -> String {
 fn remedy(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Option<String> {
     let ClientRights { state, user, host } = rights;
     let (operation, resource) = question.right();
+    if let AccessQuestionKind::Vhost(_) = question.kind {
+        // Only the operator knows the patterns.
+        return None;
+    }
     let (pattern, name) = if question.kind == AccessQuestionKind::Pattern {
         (PatternType::Prefixed, rights.hidden_prefix(question.name)?)
     } else if let AccessDecision::Denied(rule) = state.decide(user, host, operation, resource) {

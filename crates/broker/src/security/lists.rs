@@ -69,7 +69,7 @@ impl Broker {
             .collect()
     }
 
-    /// The rule that decides a request of `user`, or of an anonymous client. Only an allow rule means it is allowed.
+    /// The rule that decides a request of `user`, or of an anonymous client.
     pub fn deciding_rule(
         &self,
         user: Option<&UserName>,
@@ -95,6 +95,28 @@ impl Broker {
                 true => of_cluster.rule().cloned(),
                 false => own.rule().cloned(),
             }
+        })
+    }
+
+    /// Whether the tags or permissions of a user allow a request that has no [`Broker::deciding_rule`].
+    pub fn is_permitted(
+        &self,
+        user: Option<&UserName>,
+        host: Option<IpAddr>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> bool {
+        let is_of_metrics =
+            (operation, resource) == (Operation::Describe, Resource::topic(METRICS_RESOURCE));
+        let resource = if is_of_metrics {
+            Resource::CLUSTER
+        } else {
+            resource
+        };
+        (self.security.applied).read(|view| {
+            view.state
+                .decide(user, host, operation, resource)
+                .is_allowed()
         })
     }
 

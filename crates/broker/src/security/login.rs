@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use boxed::boxed;
-use credentials::{scram, token};
+use credentials::{imported, scram, token};
 use metadata::{AccessState, UserRecord};
 use model::Timestamp;
 use model::access::{
@@ -45,6 +45,11 @@ impl UserLogin {
             serial: record.serial,
             secret,
         }
+    }
+
+    fn with_password(user: &UserName, record: &UserRecord) -> Self {
+        let serial = record.password_serial;
+        Self::new(user, record, LoginSecret::Password { serial })
     }
 
     pub(super) fn by_password(&self) -> Option<PasswordLogin> {
@@ -197,20 +202,27 @@ impl Broker {
         name: &str,
         mechanisms: [ScramMechanism; N],
     ) -> ([ScramCredential; N], Result<UserLogin, LoginFailure>) {
-        let found = UserName::new(name).ok();
-        let found = found.and_then(|user| Some((self.user(&user)?, user)));
-        let stored = |one| found.as_ref()?.0.credential(one).cloned();
+        self.credentials_in(self.named_user(name).as_ref(), name, mechanisms)
+    }
+
+    fn named_user(&self, name: &str) -> Option<(UserRecord, UserName)> {
+        let user = UserName::new(name).ok()?;
+        Some((self.user(&user)?, user))
+    }
+
+    fn credentials_in<const N: usize>(
+        &self,
+        found: Option<&(UserRecord, UserName)>,
+        name: &str,
+        mechanisms: [ScramMechanism; N],
+    ) -> ([ScramCredential; N], Result<UserLogin, LoginFailure>) {
+        let stored = |one| found?.0.credential(one).cloned();
         let seed = self.decoy_seed();
         let credentials =
             mechanisms.map(|one| stored(one).unwrap_or(scram::decoy(one, name, &seed)));
         let login = match &found {
             Some((record, user)) if mechanisms.iter().any(|one| stored(*one).is_some()) => {
-                let serial = record.password_serial;
-                Ok(UserLogin::new(
-                    user,
-                    record,
-                    LoginSecret::Password { serial },
-                ))
+                Ok(UserLogin::with_password(user, record))
             }
             Some((_, user)) => {
                 let cause = "the user has no password for this mechanism";
@@ -241,17 +253,38 @@ impl Broker {
             return Ok(login);
         }
         let mechanisms = [ScramMechanism::Sha256, ScramMechanism::Sha512];
-        let (credentials, login) = self.credentials_of(name, mechanisms);
-        let work = move || (credentials.iter()).any(|one| scram::verify_password(one, &password));
+        // One reading of the user: a first login may add its SCRAM credentials at any time.
+        let found = self.named_user(name);
+        let ([first, second], login) = self.credentials_in(found.as_ref(), name, mechanisms);
+        let imported = found
+            .as_ref()
+            .and_then(|(record, _)| record.only_imported_password().cloned());
+        let is_imported = imported.is_some();
+        let login = match &found {
+            Some((record, user)) if is_imported => Ok(UserLogin::with_password(user, record)),
+            _ => login,
+        };
+        let (name, tried) = (name.to_owned(), password.clone());
+        // An imported password takes the place of a decoy, so a failure takes as long as any other.
+        let work = move || {
+            let is_first = match &imported {
+                Some(stored) => imported::verify(&name, stored, &tried),
+                None => scram::verify_password(&first, &tried),
+            };
+            is_first || scram::verify_password(&second, &tried)
+        };
         let is_right = self.security.logins.verify(origin.host, work).await?;
         let login = login?;
-        match is_right {
-            true => Ok(login),
-            false => Err(LoginFailure::failed(
+        if !is_right {
+            return Err(LoginFailure::failed(
                 Some(&login.user),
                 "wrong password or token",
-            )),
+            ));
         }
+        if is_imported && let Some(proven) = login.by_password() {
+            Box::pin(self.add_scram(proven, password)).await;
+        }
+        Ok(login)
     }
 
     /// Verifies a cluster token or a JWT.

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use metadata::{AccessDecision, AccessState};
+use metadata::{AccessDecision, AccessState, AmqpAccount};
 use model::access::{METRICS_RESOURCE, Operation, Resource, ResourceType, UserName};
 
 use super::pattern::literal_prefixes;
@@ -29,6 +29,11 @@ pub(super) enum AccessQuestionKind {
     Pattern,
     /// Describe on the cluster or on [`METRICS_RESOURCE`].
     Metrics,
+    /// Write on a queue as the destination of a binding, which permissions tell from sending to it.
+    BindQueue,
+    /// To open the vhost (Read), or to send direct replies in it (Write). Only a user that has an AMQP account and no
+    /// rule on any topic needs a permission for that.
+    Vhost(Operation),
 }
 
 impl<'a> AccessQuestion<'a> {
@@ -56,6 +61,8 @@ impl<'a> AccessQuestion<'a> {
             AccessQuestionKind::Admission => (Operation::Describe, Resource::CLUSTER),
             AccessQuestionKind::Operation(operation, kind)
             | AccessQuestionKind::OnAny(operation, kind) => (operation, Resource { kind, name }),
+            AccessQuestionKind::BindQueue => (Operation::Write, Resource::topic(name)),
+            AccessQuestionKind::Vhost(operation) => (operation, Resource::topic(name)),
             AccessQuestionKind::CreateTopic => (Operation::Create, Resource::topic(name)),
             AccessQuestionKind::IdempotentWrite => (Operation::IdempotentWrite, Resource::CLUSTER),
             AccessQuestionKind::Pattern | AccessQuestionKind::Metrics => {
@@ -74,7 +81,7 @@ pub(super) struct ClientRights<'a> {
     pub(super) host: Option<IpAddr>,
 }
 
-impl ClientRights<'_> {
+impl<'a> ClientRights<'a> {
     pub(super) fn allow(self, question: AccessQuestion<'_>) -> bool {
         let Self { state, user, host } = self;
         let allows = |operation: Operation, resource: Resource<'_>| {
@@ -94,12 +101,44 @@ impl ClientRights<'_> {
                 allows(operation, resource)
                     || state.allows_on_any(user, host, Operation::Write, ResourceType::Topic)
             }
+            AccessQuestionKind::BindQueue => self.allow_or(operation, resource, &|account| {
+                account.allows_binding(resource)
+            }),
+            AccessQuestionKind::Vhost(_) => {
+                let is_permitted = |account: &AmqpAccount| match operation {
+                    Operation::Write => account.allows_sending(question.name),
+                    _ => account.permissions.contains_key(question.name),
+                };
+                self.account().is_none_or(is_permitted)
+                    || state.allows_on_any(user, host, Operation::Describe, ResourceType::Topic)
+            }
             AccessQuestionKind::Pattern => self.hidden_prefix(question.name).is_none(),
             AccessQuestionKind::Metrics => match state.decide(user, host, operation, resource) {
                 AccessDecision::NoRule => allows(operation, Resource::CLUSTER),
                 decision => decision.is_allowed(),
             },
         }
+    }
+
+    /// The verdict of the rules; without a matching one, that of `permits`.
+    pub(super) fn allow_or(
+        self,
+        operation: Operation,
+        resource: Resource<'_>,
+        permits: &dyn Fn(&AmqpAccount) -> bool,
+    ) -> bool {
+        match self
+            .state
+            .decide_by_rules(self.user, self.host, operation, resource)
+        {
+            AccessDecision::NoRule => self.account().is_some_and(permits),
+            decision => decision.is_allowed(),
+        }
+    }
+
+    /// `None` if it is empty.
+    pub(super) fn account(self) -> Option<&'a AmqpAccount> {
+        Some(&*self.state.user(self.user?)?.amqp).filter(|account| !account.is_empty())
     }
 
     /// A prefix of the pattern under which there may be topics that the client may not describe.

@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use metadata::AccessState;
+use metadata::{AccessState, AmqpAccount};
 use model::Timestamp;
-use model::access::{FindingKind, Principal, QuotaKey, QuotaRate, UserName};
+use model::access::{FindingKind, Operation, Principal, QuotaKey, QuotaRate, Resource, UserName};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
@@ -195,6 +195,22 @@ impl ClientSession {
         security.meters.refused.increment(1);
         security.audit.finding(&finding, api, now);
         Err(denied)
+    }
+
+    /// Whether the user has an AMQP account, and [`ClientRights::allow_or`] holds. Not cached.
+    pub(super) fn is_permitted(
+        &self,
+        operation: Operation,
+        resource: Resource<'_>,
+        permits: &dyn Fn(&AmqpAccount) -> bool,
+    ) -> bool {
+        self.user().is_some()
+            && self.security.applied.read(|view| {
+                let rights = self.rights(&view.state);
+                rights.account().is_some()
+                    && self.revoked(&view.state).is_none()
+                    && rights.allow_or(operation, resource, permits)
+            })
     }
 
     pub(super) fn has_quotas(&self) -> bool {

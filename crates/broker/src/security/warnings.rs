@@ -43,7 +43,7 @@ impl Broker {
 
 fn of_subject(state: &AccessState, user: &UserName, has_issuer: bool) -> Option<String> {
     let can_log_in = |record: &UserRecord| {
-        has_issuer || !record.scram.is_empty() || state.tokens().any(|one| one.user == *user)
+        has_issuer || record.has_password() || state.tokens().any(|one| one.user == *user)
     };
     (user.is_certificate_subject() && !state.user(user).is_some_and(can_log_in)).then(|| {
         format!(

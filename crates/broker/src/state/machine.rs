@@ -66,6 +66,7 @@ impl StateMachine for ClusterMachine {
             Command::ChangeAccess(
                 AccessChange::CreateToken(_)
                 | AccessChange::CreateSession { .. }
+                | AccessChange::AddScram { .. }
                 | AccessChange::DeleteToken(_),
             ) => self.access.replace_tokens(next),
             _ => self.access.replace(next),

@@ -6,6 +6,7 @@ mod client_files;
 mod closing;
 mod key;
 mod password;
+mod permission;
 mod quota;
 mod report;
 mod role;
@@ -71,6 +72,7 @@ enum SecurityAction {
     Revoke(rules::RevokeRuleArgs),
     Rules(rules::ListRulesArgs),
     Check(check::CheckAccessArgs),
+    Permission(permission::PermissionCommand),
     Role(role::RoleCommand),
     Token(token::TokenCommand),
     Cert(cert::CertArgs),
@@ -105,6 +107,7 @@ pub(crate) async fn run(command: SecurityCommand, session: &CliSession) -> Resul
         SecurityAction::Revoke(args) => rules::revoke(args, session).await,
         SecurityAction::Rules(args) => rules::list(args, session).await,
         SecurityAction::Check(args) => check::run(args, session).await,
+        SecurityAction::Permission(command) => permission::run(command, session).await,
         SecurityAction::Role(command) => role::run(command, session).await,
         SecurityAction::Token(command) => token::run(command, session).await,
         SecurityAction::Cert(args) => cert::run(args, session).await,

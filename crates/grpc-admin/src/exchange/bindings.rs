@@ -152,7 +152,7 @@ pub(super) fn allowed_binding(
     };
     let (vhost, write) = (&binding.source.vhost, Operation::Write);
     caller.require(|who| match &binding.target {
-        BindingTarget::Queue(name) => who.check_queue(write, &queue_in(vhost, name)),
+        BindingTarget::Queue(name) => who.check_bind_queue(&queue_in(vhost, name).resource_name()),
         BindingTarget::Exchange(name) => who.check_exchange(write, &exchange_in(vhost, name)),
     })?;
     caller.require(|who| who.check_exchange(Operation::Read, &binding.source))?;

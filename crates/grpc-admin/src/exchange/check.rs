@@ -12,7 +12,7 @@ use tokio::task::coop::consume_budget;
 use super::ExchangeService;
 use super::bindings::allowed_binding;
 use super::definitions::allowed_exchange;
-use super::vhosts::read_policy;
+use super::vhosts::allowed_policy;
 
 const DEFINITIONS_MAX: usize = 10_000;
 
@@ -46,7 +46,7 @@ impl ExchangeService {
             },
         ];
         for given in request.policies {
-            let policy = may_alter().and_then(|()| read_policy(&vhost, given));
+            let policy = allowed_policy(caller, &vhost, given);
             checks
                 .push(policy.and_then(|it| self.try_out(rehearsal, TopologyChange::SetPolicy(it))));
             // Compiling a pattern takes long.

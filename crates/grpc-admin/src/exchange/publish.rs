@@ -121,7 +121,7 @@ impl ExchangeService {
             return Ok(());
         };
         let is_true = match caller.identity.principal() {
-            Principal::User(name) => name.as_str() == claimed,
+            Principal::User(name) => name.as_str() == claimed || caller.identity.may_impersonate(),
             Principal::Anonymous => !self.broker.is_closed(),
             Principal::Admin | Principal::Broker(_) => true,
         };

@@ -1,15 +1,22 @@
-//! Vhosts, policies and AMQP connections. The table in `access` has checked the caller's right on the cluster.
+//! Vhosts, policies and AMQP connections. The table in `access` has checked the caller's right on the cluster, except
+//! where a tag can take its place.
 
 use std::sync::Arc;
 
+use broker::AmqpAccount;
 use grpc_api::access::GrpcCaller;
 use grpc_api::numbers::count;
 use grpc_api::queue::listing::{first_page, refresh_vhost, unknown_vhost};
 use grpc_api::{amqp_fields, failure, page};
-use queue_service::{QueueConnectionDetails, TopologyChange, TopologyPolicy, VhostSettings};
+use model::access::{Operation, Resource, UserTag};
+use model::name::DEFAULT_VHOST;
+use queue_service::{
+    QueueConnectionDetails, QueueRights, TopologyChange, TopologyPolicy, VhostSettings,
+};
 use rpc::{InvalidField, Reason, v1};
 
 use super::ExchangeService;
+use crate::security::not_changed;
 
 impl ExchangeService {
     pub(super) async fn add_vhost(
@@ -54,6 +61,10 @@ impl ExchangeService {
     ) -> Result<v1::DeleteVhostResponse, v1::Error> {
         let name = amqp_fields::name("name", &request.name)?;
         let description = format!("deleted vhost {name:?}");
+        if name != DEFAULT_VHOST {
+            let cleared = self.broker.clear_permissions(&caller.identity, name).await;
+            cleared.map_err(not_changed)?;
+        }
         let change = TopologyChange::DeleteVhost(name.into());
         match self.change(caller, description, change).await? {
             true => Ok(v1::DeleteVhostResponse {}),
@@ -63,14 +74,23 @@ impl ExchangeService {
 
     pub(super) async fn vhosts(
         &self,
-        _: &GrpcCaller,
+        caller: &GrpcCaller,
         _: v1::ListVhostsRequest,
     ) -> Result<v1::ListVhostsResponse, v1::Error> {
+        let manages = |account: &AmqpAccount| account.has_tag(UserTag::Management);
+        caller.require(|who| {
+            who.check_or_permitted(Operation::Describe, Resource::CLUSTER, &manages)
+        })?;
         let refreshed = self.queues.refresh_topology().await;
         refreshed.map_err(failure::queue)?;
-        let vhosts: Vec<String> = self
+        let mut vhosts: Vec<String> = self
             .queues
             .topology(|known| known.vhosts().map(ToString::to_string).collect());
+        if !caller.identity.may(Operation::Describe, Resource::CLUSTER) {
+            let account = caller.identity.amqp_account().unwrap_or_default();
+            vhosts.retain(|name| account.permissions.contains_key(name));
+            caller.check_still_admitted()?;
+        }
         let options = vhosts.iter().filter_map(|name| {
             let settings = self
                 .queues
@@ -86,7 +106,7 @@ impl ExchangeService {
         caller: &GrpcCaller,
         request: v1::SetPolicyRequest,
     ) -> Result<v1::SetPolicyResponse, v1::Error> {
-        let policy = read_policy(&request.vhost, request.policy.unwrap_or_default())?;
+        let policy = allowed_policy(caller, &request.vhost, request.policy.unwrap_or_default())?;
         let description = format!("set policy {:?} in vhost {:?}", policy.name, policy.vhost);
         let change = TopologyChange::SetPolicy(policy);
         self.change(caller, description, change).await?;
@@ -99,6 +119,7 @@ impl ExchangeService {
         request: v1::DeletePolicyRequest,
     ) -> Result<v1::DeletePolicyResponse, v1::Error> {
         let vhost = amqp_fields::vhost(&request.vhost)?;
+        caller.require(|who| who.check_policies(Operation::Alter, &vhost))?;
         let name: Arc<str> = amqp_fields::name("name", &request.name)?.into();
         let description = format!("deleted policy {name:?} in vhost {vhost:?}");
         let unknown = format!("no policy '{name}' in vhost '{vhost}'");
@@ -111,10 +132,11 @@ impl ExchangeService {
 
     pub(super) async fn policies(
         &self,
-        _: &GrpcCaller,
+        caller: &GrpcCaller,
         request: v1::ListPoliciesRequest,
     ) -> Result<v1::ListPoliciesResponse, v1::Error> {
         let vhost = amqp_fields::vhost(&request.vhost)?;
+        caller.require(|who| who.check_policies(Operation::Describe, &vhost))?;
         refresh_vhost(&self.queues, &vhost).await?;
         let info = |policy: TopologyPolicy| v1::PolicyInfo {
             name: policy.name.to_string(),
@@ -195,17 +217,26 @@ fn show_settings(settings: VhostSettings) -> v1::VhostOptions {
     }
 }
 
-pub(super) fn read_policy(vhost: &str, given: v1::PolicyInfo) -> Result<TopologyPolicy, v1::Error> {
+/// Reads a policy, and checks the rights to set it.
+pub(super) fn allowed_policy(
+    caller: &GrpcCaller,
+    vhost: &str,
+    given: v1::PolicyInfo,
+) -> Result<TopologyPolicy, v1::Error> {
+    let vhost = amqp_fields::vhost(vhost)?;
+    caller.require(|who| who.check_policies(Operation::Alter, &vhost))?;
     let apply_to = match amqp_fields::short_text("policy.apply_to", &given.apply_to)? {
         "" => "all",
         apply_to => apply_to,
     };
-    Ok(TopologyPolicy {
-        vhost: amqp_fields::vhost(vhost)?,
+    let mut policy = TopologyPolicy {
+        vhost,
         name: amqp_fields::name("policy.name", &given.name)?.into(),
         pattern: given.pattern,
         apply_to: apply_to.to_owned(),
         priority: given.priority,
         definition: amqp_fields::read_table("policy.definition", given.definition)?,
-    })
+    };
+    caller.require(|who| who.check_set_policy(&mut policy))?;
+    Ok(policy)
 }

@@ -23,7 +23,10 @@ impl SecurityService {
     ) -> Result<v1::WhoAmIResponse, v1::Error> {
         let members = self.broker.cluster_members().into_iter();
         let kafka = self.broker.kafka_nodes(None).into_iter();
+        let account = caller.amqp_account().unwrap_or_default();
         Ok(v1::WhoAmIResponse {
+            tags: account.tags.iter().cloned().collect(),
+            has_amqp_account: !account.is_empty(),
             principal: caller.principal().to_string(),
             roles: caller.roles().iter().map(ToString::to_string).collect(),
             closed: self.broker.is_closed(),

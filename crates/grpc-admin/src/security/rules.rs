@@ -63,14 +63,15 @@ impl SecurityService {
                 return Err(InvalidField::new("principal", other, expected).into());
             }
         };
-        let rule = self.broker.deciding_rule(
-            user.as_ref(),
-            access::host(&request.host)?,
-            access::operation(request.operation)?,
-            access::resource(request.resource_type, &request.name)?,
-        );
+        let (user, host) = (user.as_ref(), access::host(&request.host)?);
+        let operation = access::operation(request.operation)?;
+        let resource = access::resource(request.resource_type, &request.name)?;
+        let rule = self.broker.deciding_rule(user, host, operation, resource);
         Ok(v1::CheckAccessResponse {
-            allowed: (rule.as_ref()).is_some_and(|rule| rule.permission == Permission::Allow),
+            allowed: match &rule {
+                Some(rule) => rule.permission == Permission::Allow,
+                None => self.broker.is_permitted(user, host, operation, resource),
+            },
             rule: rule.as_ref().map(|rule| self.shown(rule)),
             closed: self.broker.is_closed(),
         })

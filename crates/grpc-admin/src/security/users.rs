@@ -5,6 +5,7 @@ use grpc_api::failure;
 use model::access::{RoleName, ScramCredential, ScramMechanism, Secret};
 use rpc::{InvalidField, Reason, v1};
 
+use super::amqp_users::show_permissions;
 use super::{SecurityService, check_private, invalid_name, lifetime, not_changed, user_name};
 
 impl SecurityService {
@@ -68,7 +69,11 @@ impl SecurityService {
             roles: user.roles.iter().map(ToString::to_string).collect(),
             mechanisms: (user.scram.iter())
                 .map(|credential| credential.mechanism.to_string())
+                .chain(user.only_imported_password().map(|_| "PLAIN".to_owned()))
                 .collect(),
+            tags: user.amqp.tags.iter().cloned().collect(),
+            permissions: show_permissions(&user.amqp),
+            imported: user.amqp.is_imported,
         });
         Ok(v1::ListUsersResponse {
             users: users.collect(),

@@ -173,7 +173,7 @@ pub fn allowed_declaration(
         arguments: requested.completed(existing.as_ref()),
         share_group: None,
     };
-    caller.require(|who| who.check_declare(&mut declaration))?;
+    caller.require(|who| who.check_declare(queues, &mut declaration))?;
     if lifts_attempts {
         let message = format!(
             "{} exists with a limit of attempts; delete it first",

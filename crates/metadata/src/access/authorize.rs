@@ -20,27 +20,48 @@ use super::rules::RuleGroup;
 pub enum AccessDecision<'a> {
     Allowed(&'a AccessRule),
     Denied(&'a AccessRule),
+    /// No rule matches, and the user's [`AmqpAccount`](super::AmqpAccount) allows it.
+    Permitted,
     NoRule,
 }
 
 impl<'a> AccessDecision<'a> {
-    /// Whether a rule allows the request and none denies it.
+    /// Whether a rule or a permission allows the request, and no rule denies it.
     pub fn is_allowed(&self) -> bool {
-        matches!(self, Self::Allowed(_))
+        matches!(self, Self::Allowed(_) | Self::Permitted)
     }
 
     /// The rule that decided.
     pub fn rule(&self) -> Option<&'a AccessRule> {
         match *self {
             Self::Allowed(rule) | Self::Denied(rule) => Some(rule),
-            Self::NoRule => None,
+            Self::Permitted | Self::NoRule => None,
         }
     }
 }
 
 impl AccessState {
-    /// Decides one request. Does not allocate; the time depends on the user's roles and the name's length.
+    /// Decides one request by the rules, and then by the user's tags and permissions.
     pub fn decide(
+        &self,
+        user: Option<&UserName>,
+        host: Option<IpAddr>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> AccessDecision<'_> {
+        let record = || self.user(user?);
+        match self.decide_by_rules(user, host, operation, resource) {
+            AccessDecision::NoRule
+                if record().is_some_and(|it| it.amqp.allows(operation, resource)) =>
+            {
+                AccessDecision::Permitted
+            }
+            decision => decision,
+        }
+    }
+
+    /// Decides by the rules alone. Does not allocate; the time depends on the user's roles and the name's length.
+    pub fn decide_by_rules(
         &self,
         user: Option<&UserName>,
         host: Option<IpAddr>,
@@ -62,7 +83,7 @@ impl AccessState {
         allowing.map_or(AccessDecision::NoRule, AccessDecision::Allowed)
     }
 
-    /// Whether the operation is allowed on at least one resource of this type, existing or not (KIP-679). Stops at the
+    /// Whether the rules allow the operation on at least one resource of this type, existing or not (KIP-679). Stops at the
     /// first allow rule that no deny rule covers.
     pub fn allows_on_any(
         &self,

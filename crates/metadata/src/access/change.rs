@@ -5,7 +5,7 @@ use model::access::{
 };
 use thiserror::Error;
 
-use super::TokenRecord;
+use super::{AmqpUserChange, TokenRecord};
 
 /// See [`crate::Command::ChangeAccess`]. Applied twice in a row, each has no further effect or is refused.
 ///
@@ -37,6 +37,14 @@ pub enum AccessChange {
     },
     /// All or none. Of two changes of one quota, the later wins.
     UpdateQuotas(Vec<QuotaChange>),
+    /// Another password also deletes the user's sessions.
+    PutAmqpUser(AmqpUserChange),
+    /// Adds the SCRAM credentials of an imported password, which a login has revealed. It ends no session.
+    AddScram {
+        name: UserName,
+        password_serial: u64,
+        set: Vec<ScramCredential>,
+    },
 }
 
 /// Creates or changes a user.

@@ -86,7 +86,7 @@ pub fn check_credential(credential: &ScramCredential) -> Result<(), AccessRefusa
     Ok(())
 }
 
-fn check_length(what: &str, bytes: usize, limit: usize) -> Result<(), AccessRefusal> {
+pub(super) fn check_length(what: &str, bytes: usize, limit: usize) -> Result<(), AccessRefusal> {
     match (1..=limit).contains(&bytes) {
         true => Ok(()),
         false => Err(AccessRefusal::invalid(format!(

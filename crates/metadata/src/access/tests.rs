@@ -11,6 +11,7 @@ use super::{AccessChange, AccessRefusal, TokenRecord, UserChange, UserExpectatio
 use crate::apply::tests::refused;
 use crate::{ClusterState, Command, CommandReply, MetadataRefusal};
 
+pub(crate) mod amqp_accounts;
 mod authorize;
 mod changes;
 mod quotas;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::access::{RoleName, ScramCredential, ScramMechanism, UserName};
+use model::access::{ImportedPassword, RoleName, ScramCredential, ScramMechanism, UserName};
 
 use super::check::{check_count, check_credential};
-use super::{AccessCounts, AccessRefusal, AccessState, UserChange, UserExpectation};
+use super::{AccessCounts, AccessRefusal, AccessState, AmqpAccount, UserChange, UserExpectation};
 use crate::limits::{ROLES_PER_USER_MAX, USERS_MAX};
 
 /// A user. Its serial numbers are versions of the access state, so none is ever reused.
@@ -15,17 +15,31 @@ use crate::limits::{ROLES_PER_USER_MAX, USERS_MAX};
 pub struct UserRecord {
     /// Tells this user from earlier ones of the same name.
     pub serial: u64,
-    /// Changes whenever a SCRAM credential is set or removed.
+    /// Changes whenever a password is set or removed.
     pub password_serial: u64,
     /// At most one per mechanism, in the mechanisms' order.
     pub scram: Vec<ScramCredential>,
     pub roles: BTreeSet<RoleName>,
+    pub amqp: Arc<AmqpAccount>,
 }
 
 impl UserRecord {
     /// The user's credential for a mechanism.
     pub fn credential(&self, mechanism: ScramMechanism) -> Option<&ScramCredential> {
         self.scram.iter().find(|one| one.mechanism == mechanism)
+    }
+
+    /// Whether it can log in by a password.
+    pub fn has_password(&self) -> bool {
+        !self.scram.is_empty() || self.amqp.password.is_some()
+    }
+
+    /// Its imported password, until that has SCRAM credentials.
+    pub fn only_imported_password(&self) -> Option<&ImportedPassword> {
+        self.amqp
+            .password
+            .as_ref()
+            .filter(|_| self.scram.is_empty())
     }
 
     fn update(&mut self, change: &UserChange, serial: u64) -> AccessCounts {
@@ -36,6 +50,11 @@ impl UserRecord {
             added: 0,
             removed: before - self.scram.len(),
         };
+        if self.amqp.is_imported && !(change.set.is_empty() && change.remove.is_empty()) {
+            let account = Arc::make_mut(&mut self.amqp);
+            (account.is_imported, account.password) = (false, None);
+            counts.removed += 1;
+        }
         for credential in &change.set {
             if !self.scram.contains(credential) {
                 self.scram
@@ -63,22 +82,10 @@ impl AccessState {
         check_change(change)?;
         let name = change.name.clone();
         let serial = self.next_version();
-        let existing = self.users.get(&name);
-        let is_new = existing.is_none();
-        let mut user = match (existing, change.expect) {
-            (Some(_), UserExpectation::Missing) => return Err(AccessRefusal::UserExists(name)),
-            (None, UserExpectation::Existing) => return Err(AccessRefusal::UnknownUser(name)),
-            (Some(user), _) => user.clone(),
-            (None, _) => UserRecord {
-                serial,
-                password_serial: serial,
-                scram: Vec::new(),
-                roles: BTreeSet::new(),
-            },
-        };
+        let is_new = !self.users.contains_key(&name);
+        let mut user = self.expected_user(&name, change.expect)?;
         let mut counts = user.update(change, serial);
         counts.added += usize::from(is_new);
-        check_count("users", self.users.len() + usize::from(is_new), USERS_MAX)?;
         check_count("roles of one user", user.roles.len(), ROLES_PER_USER_MAX)?;
         if user.password_serial == serial {
             counts.removed += self.delete_sessions_of(&name);
@@ -87,6 +94,28 @@ impl AccessState {
             Arc::make_mut(&mut self.users).insert(name, user);
         }
         Ok(counts)
+    }
+
+    /// A copy of the user, or a new one if there is room for it.
+    pub(super) fn expected_user(
+        &self,
+        name: &UserName,
+        expect: UserExpectation,
+    ) -> Result<UserRecord, AccessRefusal> {
+        match (self.users.get(name), expect) {
+            (Some(_), UserExpectation::Missing) => Err(AccessRefusal::UserExists(name.clone())),
+            (None, UserExpectation::Existing) => Err(AccessRefusal::UnknownUser(name.clone())),
+            (Some(user), _) => Ok(user.clone()),
+            (None, _) => {
+                check_count("users", self.users.len() + 1, USERS_MAX).map(|()| UserRecord {
+                    serial: self.next_version(),
+                    password_serial: self.next_version(),
+                    scram: Vec::new(),
+                    roles: BTreeSet::new(),
+                    amqp: Arc::default(),
+                })
+            }
+        }
     }
 
     pub(crate) fn delete_user(&mut self, name: &UserName) -> Result<AccessCounts, AccessRefusal> {

@@ -2,6 +2,7 @@
 
 use crate::access::{AccessChange, AccessCounts, AccessRefusal, AccessState};
 use crate::command::FormCluster;
+use crate::format::RABBITMQ_SINCE;
 use crate::outcome::{CommandOutcome, CommandReply, Effect};
 use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
@@ -41,6 +42,9 @@ impl ClusterState {
                 return Err(MetadataRefusal::Access(refusal));
             }
         };
+        if matches!(change, AccessChange::PutAmqpUser(_)) {
+            self.raised_format = self.raised_format.max(Some(RABBITMQ_SINCE));
+        }
         let answer = CommandReply::AccessChanged {
             added: counts.added as u64,
             removed: counts.removed as u64,
@@ -64,6 +68,12 @@ fn apply_change(
             Ok(AccessCounts { added, removed: 0 })
         }
         AccessChange::PutUser(user) => access.put_user(user),
+        AccessChange::PutAmqpUser(user) => access.put_amqp_user(user),
+        AccessChange::AddScram {
+            name,
+            password_serial,
+            set,
+        } => access.add_scram(name, *password_serial, set),
         AccessChange::DeleteUser(name) => access.delete_user(name),
         AccessChange::CreateToken(token) => access.create_token(token),
         AccessChange::CreateSession {

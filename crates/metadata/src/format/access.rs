@@ -10,15 +10,15 @@ use model::access::{
     RoleName, ScramMechanism, TokenId, UserName,
 };
 
-use super::SESSIONS_SINCE;
 use super::decode_error::DecodeError;
 use super::reader::ItemReader;
 use super::stored::Encodable;
 use super::writer::ItemWriter;
+use super::{RABBITMQ_SINCE, SESSIONS_SINCE};
 use crate::access::quotas::QuotaTable;
 use crate::access::rules::RuleTable;
 use crate::access::tokens::TokenTable;
-use crate::access::{AccessState, TokenRecord, check_rule};
+use crate::access::{AccessState, NamePattern, TokenRecord, UserRecord, check_rule};
 
 const ACCESS_FIELDS: usize = 6;
 
@@ -60,6 +60,54 @@ impl Encodable for AccessState {
                 false => None,
             },
         })
+    }
+}
+
+const USER_FIELDS: usize = 4;
+
+/// (serial, password serial, credentials, roles, from version 13 on the AMQP account unless it is empty).
+impl Encodable for UserRecord {
+    fn write(&self, writer: &mut ItemWriter) {
+        writer.list(USER_FIELDS + usize::from(!self.amqp.is_empty()));
+        self.serial.write(writer);
+        self.password_serial.write(writer);
+        self.scram.write(writer);
+        self.roles.write(writer);
+        if !self.amqp.is_empty() {
+            self.amqp.write(writer);
+        }
+    }
+
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
+        let found = reader.list()?;
+        let has_account = reader.version() >= RABBITMQ_SINCE && found > USER_FIELDS as u64;
+        reader.fields(found, USER_FIELDS + usize::from(has_account))?;
+        let user = Self {
+            serial: Encodable::read(reader)?,
+            password_serial: Encodable::read(reader)?,
+            scram: Encodable::read(reader)?,
+            roles: Encodable::read(reader)?,
+            amqp: match has_account {
+                true => Arc::new(Encodable::read(reader)?),
+                false => Arc::default(),
+            },
+        };
+        match has_account && user.amqp.is_empty() {
+            true => Err(DecodeError::Inconsistent {
+                invariant: "an empty account is left out",
+            }),
+            false => Ok(user),
+        }
+    }
+}
+
+impl Encodable for NamePattern {
+    fn write(&self, writer: &mut ItemWriter) {
+        writer.text(self.as_str());
+    }
+
+    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
+        String::read(reader).map(Self::stored)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::access::{AccessRule, QuotaChange, QuotaEntity, ScramCredential};
+use model::access::{AccessRule, ImportedPassword, QuotaChange, QuotaEntity, ScramCredential};
 use model::{BrokerId, DiskEpoch, ReplicaId};
 
 use super::decode_error::DecodeError;
@@ -12,7 +12,7 @@ use super::stored::Encodable;
 use super::writer::ItemWriter;
 use super::{ACCESS_SINCE, BROKER_CONFIGS_SINCE, PACED_QUEUES_SINCE, QUEUES_SINCE, SESSIONS_SINCE};
 use crate::access::quotas::EntityQuotas;
-use crate::access::{TokenRecord, UserChange, UserRecord};
+use crate::access::{AmqpAccount, AmqpUserChange, TokenRecord, UserChange, VhostPatterns};
 use crate::broker::{BrokerAdminState, BrokerRecord};
 use crate::command::{
     AcceptLoss, AcceptedDoubt, AddPartitions, AllocateProducerIds, CompleteMoves, CompletedMove,
@@ -80,7 +80,10 @@ records! {
     AccessRule { grantee, resource_type, pattern, name, host, operation, permission }
     ScramCredential { mechanism, iterations, salt, stored_key, server_key }
     UserChange { name, expect, set, remove, add_roles, remove_roles }
-    UserRecord { serial, password_serial, scram, roles }
+    ImportedPassword { function, salt, stretched }
+    VhostPatterns { configure, write, read }
+    AmqpAccount { is_imported, password, tags, permissions }
+    AmqpUserChange { name, expect, sets_password, password, tags, permissions }
     TokenRecord { digest, user, created, expires }
     QuotaEntity { user, client_id }
     QuotaChange { entity, key, rate }

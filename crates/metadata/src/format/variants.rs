@@ -173,10 +173,11 @@ variants! { ConfigError
 }
 
 variants! { AccessChange
-    holding { 1 SetClosed, 2 PutUser, 3 DeleteUser, 4 CreateToken, 5 DeleteToken, 6 UpdateQuotas }
+    holding { 1 SetClosed, 2 PutUser, 3 DeleteUser, 4 CreateToken, 5 DeleteToken, 6 UpdateQuotas, 9 PutAmqpUser }
     with {
         7 UpdateRules { add, remove }
         8 CreateSession { token, password_serial }
+        10 AddScram { name, password_serial, set }
     }
 }
 

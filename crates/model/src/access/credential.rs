@@ -67,6 +67,23 @@ impl fmt::Debug for ScramCredential {
     }
 }
 
+/// Verifies a password of which only RabbitMQ's hash was known. `Debug` hides it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct ImportedPassword {
+    /// Names the function of RabbitMQ's hash.
+    pub function: ScramMechanism,
+    /// RabbitMQ's salt, big-endian.
+    pub salt: u32,
+    /// PBKDF2 of that hash, which itself is too fast to store.
+    pub stretched: [u8; 32],
+}
+
+impl fmt::Debug for ImportedPassword {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ImportedPassword(..)")
+    }
+}
+
 /// Names a token in lists and for revocation: 16 hexadecimal digits. It is not secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TokenId(pub u64);

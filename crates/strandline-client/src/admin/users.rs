@@ -6,7 +6,7 @@ use model::Timestamp;
 use model::access::{RoleName, Secret, TokenId, UserName};
 use rpc::{Reason, v1};
 
-use super::Admin;
+use super::{Admin, VhostPermission};
 use crate::call_error::CallError;
 use crate::unary::{RetryPolicy, SecurityApi};
 
@@ -18,8 +18,14 @@ pub struct UserDescription {
     pub name: String,
     /// Its roles.
     pub roles: Vec<String>,
-    /// The SCRAM mechanisms for which it has a password.
+    /// The SCRAM mechanisms for which it has a password; `PLAIN` for an imported one before its first login.
     pub mechanisms: Vec<String>,
+    /// RabbitMQ's tags, such as `monitoring`.
+    pub tags: Vec<String>,
+    /// RabbitMQ's permissions, by vhost.
+    pub permissions: Vec<VhostPermission>,
+    /// Whether [`Admin::update_amqp_user`] was the last to set or remove its password.
+    pub is_imported: bool,
 }
 
 /// An atomic change of a user. The default changes nothing.
@@ -66,7 +72,7 @@ impl Admin {
             password: self.sendable(password)?,
             roles: names(roles),
         };
-        let repeat = self.retry_with(password, RetryPolicy::IfNotDone);
+        let repeat = self.retry_with(password.is_some(), RetryPolicy::IfNotDone);
         let answer = self
             .client
             .call(repeat, request, SecurityApi::create_user)
@@ -83,7 +89,7 @@ impl Admin {
             add_roles: names(&update.add_roles),
             remove_roles: names(&update.remove_roles),
         };
-        let repeat = self.retry_with(update.password.as_ref(), RetryPolicy::Always);
+        let repeat = self.retry_with(update.password.is_some(), RetryPolicy::Always);
         let answer = self
             .client
             .call(repeat, request, SecurityApi::update_user)
@@ -113,6 +119,13 @@ impl Admin {
             name: user.name,
             roles: user.roles,
             mechanisms: user.mechanisms,
+            tags: user.tags,
+            permissions: user
+                .permissions
+                .into_iter()
+                .map(VhostPermission::of)
+                .collect(),
+            is_imported: user.imported,
         };
         Ok(answer.users.into_iter().map(read).collect())
     }
@@ -193,16 +206,22 @@ impl Admin {
     }
 
     /// A plaintext client must not fail over with a password: the next broker may be beyond loopback.
-    fn retry_with(&self, password: Option<&Secret>, usual: RetryPolicy) -> RetryPolicy {
-        match password.is_some() && self.client.is_plaintext() {
+    pub(super) fn retry_with(&self, has_secret: bool, usual: RetryPolicy) -> RetryPolicy {
+        match has_secret && self.client.is_plaintext() {
             true => RetryPolicy::Never,
             false => usual,
         }
     }
 
-    /// The broker refuses a password in plaintext too, but only after it has crossed the network.
     fn sendable(&self, password: Option<&Secret>) -> Result<Option<String>, CallError> {
-        if password.is_some() && !self.client.is_private() {
+        let exposed =
+            |password: &Secret| self.check_private().map(|()| password.expose().to_owned());
+        password.map(exposed).transpose()
+    }
+
+    /// The broker refuses a password in plaintext too, but only after it has crossed the network.
+    pub(super) fn check_private(&self) -> Result<(), CallError> {
+        if !self.client.is_private() {
             let message = format!(
                 "a password is not sent to {} without TLS; connect with a CA, or through the broker's admin socket",
                 self.client.address()
@@ -210,7 +229,7 @@ impl Admin {
             let error = v1::Error::new(Reason::TlsRequired, message);
             return Err(CallError::Refused(error.into()));
         }
-        Ok(password.map(|password| password.expose().to_owned()))
+        Ok(())
     }
 }
 

@@ -19,12 +19,26 @@ const ADDED: &str = "(selects the queue type)";
 /// Keeps a pattern that was restated. Replicas accept any key with this prefix.
 const GIVEN_PATTERN: &str = "ha-strandline-pattern";
 
+/// Marks the policy of a user who may have no rights to topics. It needs the second format.
+const KEPT_FROM_TOPICS: &str = "ha-strandline-no-topics";
+
 impl TopologyPolicy {
+    /// Keeps it from matching windows, whose records it could otherwise dead-letter to anywhere.
+    pub fn keep_from_topics(&mut self) {
+        self.definition = self.definition.with(KEPT_FROM_TOPICS, true.into());
+    }
+
+    /// See [`Self::keep_from_topics`].
+    pub fn is_kept_from_topics(&self) -> bool {
+        self.definition.get(KEPT_FROM_TOPICS).is_some()
+    }
+
     /// The policy to propose.
     ///
     /// # Errors
     /// It is meant for streams, which take no policy.
     pub fn in_stored_form(self) -> Result<Self, TopologyError> {
+        let is_kept_from_topics = self.is_kept_from_topics();
         let mut policy = self.into_given_form();
         if policy.is_for_streams() {
             let Self { name, vhost, .. } = &policy;
@@ -40,6 +54,9 @@ impl TopologyPolicy {
             let given = std::mem::replace(&mut policy.pattern, restated);
             policy.definition = policy.definition.with(GIVEN_PATTERN, given.into());
         }
+        if is_kept_from_topics && !policy.definition.is_empty() {
+            policy.keep_from_topics();
+        }
         Ok(policy)
     }
 
@@ -48,6 +65,7 @@ impl TopologyPolicy {
             self.pattern = String::from_utf8_lossy(&given).into_owned();
             self.definition = self.definition.without(GIVEN_PATTERN);
         }
+        self.definition = self.definition.without(KEPT_FROM_TOPICS);
         for (_, key) in TYPED_BY {
             if self.definition.get(key) == Some(ADDED.into()) {
                 self.definition = self.definition.without(key);
@@ -59,7 +77,11 @@ impl TopologyPolicy {
     fn missing_type_keys(&self) -> Vec<&'static str> {
         let has = |prefix: &str| {
             let mut keys = self.definition.iter().map(|(key, _)| key);
-            keys.any(|key| key.starts_with(prefix.as_bytes()) && key != GIVEN_PATTERN)
+            keys.any(|key| {
+                key.starts_with(prefix.as_bytes())
+                    && key != GIVEN_PATTERN
+                    && key != KEPT_FROM_TOPICS
+            })
         };
         let typed = TYPED_BY.into_iter();
         let missing = typed.filter(|(prefix, key)| has(prefix) && !has(key));

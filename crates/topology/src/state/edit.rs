@@ -270,8 +270,12 @@ impl Topology {
         }
         let (path, kind) = (queue.path(), queue.queue_type());
         let host = self.vhosts.get(&path.vhost);
-        let policy =
-            host.and_then(|host| host.policy(|policy| policy.matches_queue(&path.name, kind)));
+        let policy = host.and_then(|host| {
+            host.policy(|policy| {
+                policy.matches_queue(&path.name, kind)
+                    && !(queue.topic().is_some() && policy.policy.is_kept_from_topics())
+            })
+        });
         queue.configure(policy);
     }
 }

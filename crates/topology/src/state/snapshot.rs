@@ -40,9 +40,12 @@ impl Topology {
     /// A snapshot.
     pub fn encode(&self) -> Bytes {
         let has_settings = |host: &VirtualHost| host.settings != VhostSettings::default();
-        let is_second = self.vhosts.values().any(|host| {
-            has_settings(host) || host.exchanges.values().any(|it| it.definition.is_hashing())
-        });
+        let is_second = self
+            .stored_policies()
+            .any(TopologyPolicy::is_kept_from_topics)
+            || self.vhosts.values().any(|host| {
+                has_settings(host) || host.exchanges.values().any(|it| it.definition.is_hashing())
+            });
         let mut out = put(
             start(is_second),
             &(self.version, self.last_queue, self.queue_logs),

@@ -176,3 +176,25 @@ fn invalid_policies_are_refused() {
         );
     }
 }
+
+#[test]
+fn a_policy_that_is_kept_from_topics_matches_every_list_and_no_window() {
+    let mut topology = with_queues(&["classic"]);
+    topology.add_queue("quorum", &[("x-queue-type", "quorum".into())]);
+    topology.add_queue("window", &[("x-strandline-topic", "t".into())]);
+    let given = policy("p", "", &[("dead-letter-exchange", "mine".into())]);
+    let mut kept = given.clone();
+    kept.keep_from_topics();
+    for (set, reaches_topics) in [(given.clone(), true), (kept, false)] {
+        let change = TopologyChange::SetPolicy(set).in_stored_form().unwrap();
+        assert_eq!(change.needs_second_format(), !reaches_topics);
+        topology.change(change);
+        let has_policy = |name| topology.get(name).policy.is_some();
+        assert_eq!(
+            ["classic", "quorum", "window"].map(has_policy),
+            [true, true, reaches_topics]
+        );
+        assert_eq!(topology.policies("/"), std::slice::from_ref(&given));
+        assert_eq!(topology.untyped_policies().count(), 0);
+    }
+}

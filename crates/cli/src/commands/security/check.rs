@@ -68,6 +68,7 @@ pub(super) async fn run(args: CheckAccessArgs, session: &CliSession) -> Result<(
     let verdict = answered(admin.check_access(principal, args.host, operation, resource)).await?;
     let cause = match &verdict.rule {
         Some(rule) => format!("the rule \"{rule}\" decides"),
+        None if verdict.is_allowed => "a permission or a tag allows it".to_owned(),
         None => "no rule allows it".to_owned(),
     };
     if session.json() {

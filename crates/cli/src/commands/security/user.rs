@@ -38,6 +38,14 @@ Examples:
 
 Clients that logged in with the old password are refused from their next request.";
 
+const TAGS: [&str; 5] = [
+    "administrator",
+    "monitoring",
+    "policymaker",
+    "management",
+    "impersonator",
+];
+
 /// The options that need a password.
 const WITH_PASSWORD: [&str; 7] = [
     "password_file",
@@ -68,6 +76,17 @@ enum UserAction {
         /// Do not ask for confirmation
         #[arg(long, short)]
         yes: bool,
+    },
+    /// Replace a user's tags, which give rights as in RabbitMQ
+    Tags {
+        /// The user
+        name: UserName,
+        /// The new tags
+        #[arg(value_name = "TAG", required_unless_present = "none", value_parser = TAGS)]
+        tags: Vec<String>,
+        /// Remove all tags
+        #[arg(long, conflicts_with = "tags")]
+        none: bool,
     },
     /// List the users
     List,
@@ -128,6 +147,9 @@ pub(super) async fn run(command: UserCommand, session: &CliSession) -> Result<()
         UserAction::Add(args) => add(args, session).await,
         UserAction::Password(args) => set_password(args, session).await,
         UserAction::Delete { name, yes } => delete(&name, yes, session).await,
+        UserAction::Tags { name, tags, .. } => {
+            super::permission::set_tags(&name, tags, session).await
+        }
         UserAction::List => list(session).await,
     }
 }
@@ -265,7 +287,7 @@ async fn list(session: &CliSession) -> Result<(), CliError> {
     if session.json() {
         let json = |user: &UserDescription| {
             let (roles, mechanisms) = (&user.roles, &user.mechanisms);
-            json!({"user": user.name, "roles": roles, "mechanisms": mechanisms})
+            json!({"user": user.name, "roles": roles, "mechanisms": mechanisms, "tags": user.tags})
         };
         return write_json(&users.iter().map(json).collect::<Vec<_>>());
     }
@@ -277,7 +299,8 @@ async fn list(session: &CliSession) -> Result<(), CliError> {
             user.name.clone(),
             listed(&user.roles),
             listed(&user.mechanisms),
+            listed(&user.tags),
         ]
     };
-    write_table(["USER", "ROLES", "PASSWORD"], users.iter().map(row))
+    write_table(["USER", "ROLES", "PASSWORD", "TAGS"], users.iter().map(row))
 }

@@ -299,6 +299,7 @@ fn security() -> Vec<Call> {
         set_closed [Alter Cluster] SetClosedRequest { closed: true };
         create_user [Alter Cluster] CreateUserRequest { name: name.into() };
         update_user [Alter Cluster] UpdateUserRequest { name: name.into() };
+        update_amqp_user [Alter Cluster] UpdateAmqpUserRequest { name: name.into() };
         create_certificate [Alter Cluster] CreateCertificateRequest { user: name.into() };
         create_token [Alter Cluster] CreateTokenRequest { user: name.into() };
         delete_token [Alter Cluster] DeleteTokenRequest {};

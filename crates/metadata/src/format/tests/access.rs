@@ -1,10 +1,11 @@
-//! Versions 8 and 10: golden bytes, and the snapshots that are refused.
+//! Versions 8, 10 and 13: golden bytes, and the snapshots that are refused.
 
 use std::sync::Arc;
 
 use model::access::{AccessRule, ScramMechanism, TokenId};
 
 use super::golden::{id, list, number, text};
+use crate::access::tests::amqp_accounts::imported;
 use crate::access::tests::{add, add_user, change, quota, rule, token, user, with_password};
 use crate::access::{AccessChange, AccessRefusal, AccessState, UserChange, UserExpectation};
 use crate::apply::tests::{cluster_id, cluster_of};
@@ -292,5 +293,41 @@ fn a_snapshot_whose_access_state_contradicts_itself_is_refused() {
             ClusterState::decode_snapshot(&state.encode_snapshot()),
             Err(DecodeError::Inconsistent { .. })
         ));
+    }
+}
+
+#[test]
+fn an_imported_user_has_these_bytes_beside_the_users_of_an_older_snapshot() {
+    let command = Command::ChangeAccess(AccessChange::PutAmqpUser(imported(
+        5,
+        &["t"],
+        ["c", "w", "r"],
+    )));
+    let account = [
+        number(1),
+        list(&[number(1), number(5), bytes(&[7; 32])]),
+        list(&[text("t")]),
+        list(&[list(&[text("/"), list(&["c", "w", "r"].map(text))])]),
+    ];
+    let put = list(&[&[text("app"), list(&[number(3)])][..], &account].concat());
+    let mut wanted = [
+        &b"SMC\x0d"[..],
+        &list(&[number(19), list(&[number(9), put])]),
+    ]
+    .concat();
+    assert_eq!(command.encode().unwrap(), wanted);
+    assert_eq!(Command::decode(&wanted).as_ref(), Ok(&command));
+    wanted[3] = 12;
+    assert!(Command::decode(&wanted).is_err());
+
+    for version in [8, 10] {
+        let mut state = ClusterState::decode_snapshot(&snapshot(version)).unwrap();
+        change(&mut state, add_user("other"));
+        state.apply(&command).unwrap();
+        let (mut stored, account) = (state.encode_snapshot().to_vec(), list(&account));
+        assert!(stored[3] == 13 && stored.windows(account.len()).any(|part| part == account));
+        assert_eq!(ClusterState::decode_snapshot(&stored), Ok(state));
+        stored[3] = 12;
+        assert!(ClusterState::decode_snapshot(&stored).is_err());
     }
 }

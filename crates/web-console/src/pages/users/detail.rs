@@ -41,6 +41,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
             @if user.mechanisms.is_empty() { "Has no password" } @else { "Has a password" }
             @if user.roles.is_empty() { " and no role." }
             @else { ". Roles: " (name(&listed(&user.roles, user.roles.len() as i64, 32))) "." }
+            @if !user.tags.is_empty() { " Tags: " (name(&listed(&user.tags, user.tags.len() as i64, 32))) "." }
             @if !visit.is_cluster_closed { " Rules take effect once the cluster is closed." }
         },
         actions: html! {
@@ -67,6 +68,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         (heading.render())
         (section("check", "May this user…?", html! {}, test))
         (section("rules", "Rules", html! { p { "A request needs a rule that allows it, and none that denies it." } }, rules?))
+        (permissions(&user.permissions))
         (section("tokens", "Tokens and sessions", html! {}, tokens))
         (section("quotas", "Quotas", html! {}, quotas))
     };
@@ -83,6 +85,9 @@ async fn rules(visit: &Visit, user: &v1::User, may_manage: bool) -> Result<Marku
     lists.push(rules_of(visit, EVERYONE.to_owned()));
     let lists = try_join_all(lists).await?;
     let all: Vec<_> = lists.iter().flat_map(|list| &list.rules).collect();
+    if all.is_empty() && !(user.tags.is_empty() && user.permissions.is_empty()) {
+        return Ok(html! { p.quiet { "No rule applies." } });
+    }
     if all.is_empty() {
         return Ok(
             html! { p.quiet { "No rule applies, so a closed cluster allows this user nothing." } },
@@ -111,6 +116,32 @@ async fn rules(visit: &Visit, user: &v1::User, may_manage: bool) -> Result<Marku
         (position)
         @if is_cut { p.warn { "There are more rules. " code { "strand security rules" } " lists all." } }
     })
+}
+
+fn permissions(all: &[v1::VhostPermission]) -> Markup {
+    if all.is_empty() {
+        return html! {};
+    }
+    let columns = html! {
+        @for title in ["Vhost", "Configure", "Write", "Read"] { th scope="col" { (title) } }
+    };
+    let rows = html! {
+        @for one in all {
+            tr {
+                th.wrap scope="row" { (name(&one.vhost)) }
+                @for pattern in [&one.configure, &one.write, &one.read] {
+                    td.wrap { @if pattern.is_empty() { "nothing" } @else { code { (name(pattern)) } } }
+                }
+            }
+        }
+    };
+    let meaning = html! { p { "These allow the queues and exchanges whose names match, unless a rule denies them." } };
+    section(
+        "permissions",
+        "Permissions",
+        meaning,
+        table("List of permissions", columns, rows),
+    )
 }
 
 fn grantee(rule: &v1::Rule) -> Markup {
@@ -147,6 +178,7 @@ async fn verdict(visit: &Visit, user: &str) -> Result<Markup, PageError> {
     };
     let detail = match &checked.rule {
         Some(rule) => html! { "A rule for " (grantee(rule)) " decides: " (rule_sentence(rule)) },
+        None if checked.allowed => html! { "A permission or a tag allows it." },
         None => html! { "No rule allows it." },
     };
     Ok(finding(tone, html! { (headline) }, detail, html! {}))
