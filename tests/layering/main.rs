@@ -124,12 +124,14 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("strandline-client", &["rpc"]),
+    ("definitions", &["strandline-client", "readable"]),
     ("client", &["strandline-client"]),
     (
         "cli",
         &[
             "strandline-client",
             "server",
+            "definitions",
             "segment-log",
             "tls",
             "readable",

@@ -9,11 +9,11 @@ mod route;
 mod vhost;
 
 use clap::{Args, Subcommand};
-use strandline_client::BindingDestination;
+use definitions::names::{shown_destination, shown_name, type_and_name};
 
 use super::queue::VhostOption;
 use crate::failure::CliError;
-use crate::output::{escaped, notice};
+use crate::output::notice;
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
@@ -81,26 +81,4 @@ pub(crate) async fn run(command: ExchangeCommand, session: &CliSession) -> Resul
             import::run(args, command.vhost.vhost.as_deref(), session).await
         }
     }
-}
-
-/// An exchange's name for people.
-fn shown_name(exchange: &str) -> String {
-    match exchange {
-        "" => "(default)".to_owned(),
-        _ => escaped(exchange),
-    }
-}
-
-/// A destination's type and name.
-fn type_and_name(destination: &BindingDestination) -> (&'static str, &str) {
-    match destination {
-        BindingDestination::Queue(name) => ("queue", name),
-        BindingDestination::Exchange(name) => ("exchange", name),
-    }
-}
-
-/// `queue mail` or `exchange events`.
-fn shown_destination(destination: &BindingDestination) -> String {
-    let (kind, name) = type_and_name(destination);
-    format!("{kind} {}", shown_name(name))
 }

@@ -1,6 +1,7 @@
 //! `strand exchange bind`, `unbind` and `bindings`.
 
 use clap::{ArgGroup, Args};
+use definitions::names::binding_text;
 use serde_json::{Value, json};
 use strandline_client::{Admin, BindingDescription, BindingDestination};
 
@@ -172,18 +173,6 @@ pub(super) fn write_bindings(bindings: &[BindingDescription]) -> Result<(), CliE
         ]
     });
     write_table(["EXCHANGE", "TO", "KEY", "ARGUMENTS"], rows)
-}
-
-/// `events -> queue mail (key 'user.*')`.
-pub(super) fn binding_text(binding: &BindingDescription) -> String {
-    let (source, destination) = (
-        shown_name(&binding.source),
-        shown_destination(&binding.destination),
-    );
-    format!(
-        "{source} -> {destination} (key '{}')",
-        escaped(&binding.key)
-    )
 }
 
 /// The names are those of RabbitMQ's definitions.

@@ -1,23 +1,21 @@
 //! `strand exchange import`: the definitions that RabbitMQ exports.
 //!
-//! `file` reads them, `plan` decides what can be imported, `apply` sends it or `check` asks what that would do, and
+//! `file` reads them, [`ImportPlan`] decides what can be imported, `apply` sends it or `check` asks what that would do, and
 //! `report` prints the outcome.
 
 mod apply;
 mod check;
 mod file;
-mod plan;
 mod report;
-#[cfg(test)]
-mod tests;
 
 use std::path::PathBuf;
 
 use clap::Args;
+use definitions::ImportPlan;
 
-use crate::failure::CliError;
+use crate::failure::{CliError, ExitKind};
 use crate::session::CliSession;
-use plan::ImportPlan;
+use report::ImportReport;
 
 const AFTER_HELP: &str = "\
 Imports vhosts, policies, exchanges, queues and bindings from RabbitMQ 3.8 to 4.x; no messages. Nothing is deleted, and a
@@ -48,10 +46,15 @@ pub(super) async fn run(
     session: &CliSession,
 ) -> Result<(), CliError> {
     let definitions = file::read(&args.file).await?;
-    let ImportPlan { items, mut report } = ImportPlan::of(definitions, vhost)?;
+    let plan = ImportPlan::of(definitions, vhost).map_err(|message| {
+        CliError::new(ExitKind::NotFound, "UNKNOWN_VHOST", message)
+            .followed_by("omit --vhost to import all")
+    })?;
+    let mut report = ImportReport::default();
+    report.omissions = plan.omissions;
     match args.dry_run {
-        true => check::run(&items, &session.admin(), &mut report).await?,
-        false => apply::run(&items, &session.admin(), &mut report).await?,
+        true => check::run(&plan.items, &session.admin(), &mut report).await?,
+        false => apply::run(&plan.items, &session.admin(), &mut report).await?,
     }
     report.finish(args.dry_run, session)
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use definitions::{ImportDefinition, ImportItem};
 use futures_util::{StreamExt, stream};
 use strandline_client::{Admin, CallError, ExitClass, NewQueue};
 
-use super::plan::{ImportDefinition, ImportItem};
 use super::report::ImportReport;
 use crate::failure::CliError;
 use crate::progress;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
+use definitions::{ImportDefinition, ImportItem};
 use strandline_client::{Admin, CallError, Code, NewQueue, Refusal};
 
 use super::apply::{existing, identity};
-use super::plan::{ImportDefinition, ImportItem};
 use super::report::ImportReport;
 use crate::commands::exchange::type_and_name;
 use crate::failure::CliError;

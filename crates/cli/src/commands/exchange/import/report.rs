@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use definitions::{ImportKind, ImportOmissions};
 use serde::Serialize;
 use serde_json::json;
 use strandline_client::{Reason, Refusal};
@@ -12,46 +13,6 @@ use crate::session::CliSession;
 
 /// Text shows this many names for one reason, and this many refusals. JSON has all.
 const SHOWN_MAX: usize = 10;
-
-/// In the order of the import. Policies precede queues, so that no queue has to be configured twice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ImportKind {
-    Vhosts,
-    Policies,
-    Exchanges,
-    Queues,
-    Bindings,
-    DefaultQueueTypes,
-    FederationPolicies,
-    StreamPolicies,
-    Users,
-    Permissions,
-    TopicPermissions,
-    Parameters,
-}
-
-impl ImportKind {
-    fn name(self) -> &'static str {
-        match self {
-            Self::Vhosts => "vhosts",
-            Self::Policies => "policies",
-            Self::Exchanges => "exchanges",
-            Self::Queues => "queues",
-            Self::Bindings => "bindings",
-            Self::DefaultQueueTypes => "default_queue_types",
-            Self::FederationPolicies => "federation_in_policies",
-            Self::StreamPolicies => "policies_of_streams",
-            Self::Users => "users",
-            Self::Permissions => "permissions",
-            Self::TopicPermissions => "topic_permissions",
-            Self::Parameters => "parameters",
-        }
-    }
-
-    fn words(self) -> String {
-        self.name().replace('_', " ")
-    }
-}
 
 #[derive(Debug, Default, Serialize)]
 struct ImportCounts {
@@ -64,8 +25,7 @@ struct ImportCounts {
 #[derive(Debug, Default)]
 pub(super) struct ImportReport {
     counts: BTreeMap<ImportKind, ImportCounts>,
-    /// Names by kind, reason and remedy.
-    pub(super) left_out: BTreeMap<(ImportKind, String, String), Vec<String>>,
+    pub(super) omissions: ImportOmissions,
     refused: Vec<(ImportKind, String, CliError)>,
 }
 
@@ -74,13 +34,6 @@ impl ImportReport {
         let counts = self.counts.entry(kind).or_default();
         counts.created += u64::from(is_new);
         counts.existed += u64::from(!is_new);
-    }
-
-    /// Notes what has no counterpart here.
-    pub(super) fn leave_out(&mut self, kind: ImportKind, name: String, reason: &str, remedy: &str) {
-        self.counts.entry(kind).or_default().not_imported += 1;
-        let group = (kind, reason.to_owned(), remedy.to_owned());
-        self.left_out.entry(group).or_default().push(name);
     }
 
     pub(super) fn refuse(&mut self, kind: ImportKind, name: String, refusal: Refusal) {
@@ -96,6 +49,9 @@ impl ImportReport {
 
     /// Prints the summary. The first refusal fails the command.
     pub(super) fn finish(mut self, is_dry_run: bool, session: &CliSession) -> Result<(), CliError> {
+        for ((kind, ..), names) in &self.omissions.0 {
+            self.counts.entry(*kind).or_default().not_imported += names.len() as u64;
+        }
         self.refused.sort_by(|a, b| (a.0, &a.1).cmp(&(b.0, &b.1)));
         match session.json() {
             true => self.write_as_json(is_dry_run)?,
@@ -116,7 +72,7 @@ impl ImportReport {
             .iter()
             .map(|(kind, counts)| (kind.name(), counts))
             .collect();
-        let left_out = self.left_out.iter().map(|((kind, reason, remedy), names)| {
+        let left_out = self.omissions.0.iter().map(|((kind, reason, remedy), names)| {
             json!({"kind": kind.name(), "names": names, "why": reason, "remedy": remedy})
         });
         let refused = self.refused.iter().map(|(kind, name, error)| {
@@ -143,7 +99,7 @@ impl ImportReport {
             ["KIND", created, "EXISTED", "NOT IMPORTED", "REFUSED"],
             rows,
         )?;
-        for ((kind, reason, remedy), names) in &self.left_out {
+        for ((kind, reason, remedy), names) in &self.omissions.0 {
             let shown = escaped(&names.get(..SHOWN_MAX).unwrap_or(names).join(", "));
             let (kind, more, reason) =
                 (kind.words(), more_than_shown(names.len()), escaped(reason));

@@ -10,14 +10,12 @@ use strandline_client::{
     PolicyDescription,
 };
 
-use super::file::{
+use crate::file::{
     DefinitionsFile, ExportedBinding, ExportedDestinationType, ExportedExchange, ExportedOther,
     ExportedPolicy, ExportedQueue,
 };
-use super::report::{ImportKind, ImportReport};
-use crate::commands::exchange::bindings::binding_text;
-use crate::commands::exchange::type_and_name;
-use crate::failure::{CliError, ExitKind};
+use crate::names::{binding_text, type_and_name};
+use crate::omissions::{ImportKind, ImportOmissions};
 
 /// Beyond this, not every integer is a double.
 const EXACT_DOUBLE_MAX: f64 = (1_u64 << 53) as f64;
@@ -32,13 +30,17 @@ const STREAM_KEYS: [&str; 4] = [
 
 /// One thing to create.
 #[derive(Debug)]
-pub(super) struct ImportItem {
-    pub(super) vhost: String,
-    pub(super) definition: ImportDefinition,
+pub struct ImportItem {
+    /// Where.
+    pub vhost: String,
+    /// What.
+    pub definition: ImportDefinition,
 }
 
+/// A vhost, or something in one.
+#[allow(missing_docs)]
 #[derive(Debug)]
-pub(super) enum ImportDefinition {
+pub enum ImportDefinition {
     Vhost,
     Policy(PolicyDescription),
     Exchange(ExchangeDescription),
@@ -47,7 +49,8 @@ pub(super) enum ImportDefinition {
 }
 
 impl ImportItem {
-    pub(super) fn kind(&self) -> ImportKind {
+    /// Its kind.
+    pub fn kind(&self) -> ImportKind {
         match self.definition {
             ImportDefinition::Vhost => ImportKind::Vhosts,
             ImportDefinition::Policy(_) => ImportKind::Policies,
@@ -58,12 +61,13 @@ impl ImportItem {
     }
 
     /// Whether it is a policy with a key that only one type of queue takes, but that older brokers store for all.
-    pub(super) fn is_typed_policy(&self) -> bool {
+    pub fn is_typed_policy(&self) -> bool {
         let is_typed = |key: &String| key.starts_with("ha-") || key == "target-group-size";
         matches!(&self.definition, ImportDefinition::Policy(it) if it.definition.keys().any(is_typed))
     }
 
-    pub(super) fn label(&self) -> String {
+    /// Its name for people.
+    pub fn label(&self) -> String {
         match &self.definition {
             ImportDefinition::Vhost => self.vhost.clone(),
             ImportDefinition::Policy(policy) => label(&self.vhost, &policy.name),
@@ -81,12 +85,13 @@ fn label(vhost: &str, name: &str) -> String {
     }
 }
 
+/// What a file creates, and what is left out.
 #[derive(Debug)]
-pub(super) struct ImportPlan {
+pub struct ImportPlan {
     /// In the order of their kinds.
-    pub(super) items: Vec<ImportItem>,
+    pub items: Vec<ImportItem>,
     /// So far, what is left out.
-    pub(super) report: ImportReport,
+    pub omissions: ImportOmissions,
 }
 
 #[derive(Default)]
@@ -100,11 +105,15 @@ struct ImportPlanner<'a> {
     /// The vhost, type and name of each queue and exchange that is left out.
     left_out: BTreeSet<(String, &'static str, String)>,
     items: Vec<ImportItem>,
-    report: ImportReport,
+    omissions: ImportOmissions,
 }
 
 impl ImportPlan {
-    pub(super) fn of(file: DefinitionsFile, chosen: Option<&str>) -> Result<Self, CliError> {
+    /// `chosen` selects one vhost of a broker's export, or names the target of one vhost's.
+    ///
+    /// # Errors
+    /// The broker's export lacks that vhost.
+    pub fn of(file: DefinitionsFile, chosen: Option<&str>) -> Result<Self, String> {
         let mut planner = ImportPlanner {
             chosen,
             is_whole_broker: file.vhosts.is_some(),
@@ -146,10 +155,9 @@ impl ImportPlan {
         if let Some(chosen) =
             chosen.filter(|_| planner.is_whole_broker && planner.vhosts.is_empty())
         {
-            let message = format!(
-                "the file is the export of a whole broker and has no vhost {chosen}; omit --vhost to import all"
-            );
-            return Err(CliError::new(ExitKind::NotFound, "UNKNOWN_VHOST", message));
+            let message =
+                format!("the file is the export of a whole broker and has no vhost {chosen}");
+            return Err(message);
         }
         for (kind, entries) in [
             (ImportKind::Users, file.users),
@@ -169,7 +177,7 @@ impl ImportPlan {
         });
         Ok(Self {
             items: vhosts.chain(planner.items).collect(),
-            report: planner.report,
+            omissions: planner.omissions,
         })
     }
 }
@@ -197,7 +205,7 @@ impl ImportPlanner<'_> {
                 "a queue that is declared without x-queue-type is classic here, not {kind}"
             );
             let remedy = "have clients declare x-queue-type for new queues; the imported ones keep their type";
-            self.report.leave_out(
+            self.omissions.leave_out(
                 ImportKind::DefaultQueueTypes,
                 vhost.to_owned(),
                 &reason,
@@ -216,7 +224,7 @@ impl ImportPlanner<'_> {
             .partition(|(key, _)| key.starts_with("federation-upstream"));
         if !federation.is_empty() {
             let (reason, remedy) = parameter_advice("federation-upstream");
-            self.report.leave_out(
+            self.omissions.leave_out(
                 ImportKind::FederationPolicies,
                 label(&vhost, &entry.name),
                 reason,
@@ -234,7 +242,7 @@ impl ImportPlanner<'_> {
             && definition.contains_key("max-length-bytes")
             && self.with_streams.contains(&vhost);
         if is_for_streams || may_limit_streams {
-            self.report.leave_out(
+            self.omissions.leave_out(
                 ImportKind::StreamPolicies,
                 label(&vhost, &entry.name),
                 "policies do not apply to streams, which keep all messages unless they have limits of their own",
@@ -283,7 +291,7 @@ impl ImportPlanner<'_> {
             };
             return self.add(vhost, ImportDefinition::Exchange(exchange));
         };
-        self.report.leave_out(
+        self.omissions.leave_out(
             ImportKind::Exchanges,
             label(&vhost, &entry.name),
             &reason,
@@ -299,7 +307,7 @@ impl ImportPlanner<'_> {
         if entry.name.starts_with("amq.") {
             let reason = "RabbitMQ made up their names for one client each";
             let remedy = "nothing; the clients declare new ones";
-            self.report.leave_out(
+            self.omissions.leave_out(
                 ImportKind::Queues,
                 label(&vhost, &entry.name),
                 reason,
@@ -362,7 +370,7 @@ impl ImportPlanner<'_> {
         }
         let reason = "their exchange or queue is not imported";
         let remedy = "bind its replacement with `strand exchange bind`";
-        self.report.leave_out(
+        self.omissions.leave_out(
             ImportKind::Bindings,
             label(&vhost, &binding_text(&binding)),
             reason,
@@ -393,7 +401,7 @@ impl ImportPlanner<'_> {
             ),
             _ => parameter_advice(entry.component.as_deref().unwrap_or_default()),
         };
-        self.report.leave_out(kind, name, reason, remedy);
+        self.omissions.leave_out(kind, name, reason, remedy);
     }
 }
 

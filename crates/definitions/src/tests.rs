@@ -6,7 +6,7 @@ use super::file::parse;
 use super::plan::{ImportDefinition, ImportItem, ImportPlan};
 
 fn plan(text: &str, vhost: Option<&str>) -> ImportPlan {
-    ImportPlan::of(parse(text.as_bytes()).unwrap(), vhost).unwrap()
+    ImportPlan::of(parse(text).unwrap(), vhost).unwrap()
 }
 
 fn labels(plan: &ImportPlan) -> Vec<String> {
@@ -38,7 +38,7 @@ fn the_vhost_option_selects_from_a_broker_and_places_a_single_vhost() {
         "queues": [{"name": "p", "vhost": "/"}, {"name": "q", "vhost": "a", "arguments": []}]}"#;
     assert_eq!(labels(&plan(whole, None)), ["/", "a", "p", "q in a"]);
     assert_eq!(labels(&plan(whole, Some("a"))), ["a", "q in a"]);
-    assert!(ImportPlan::of(parse(whole.as_bytes()).unwrap(), Some("b")).is_err());
+    assert!(ImportPlan::of(parse(whole).unwrap(), Some("b")).is_err());
     let single = r#"{"queues": [{"name": "q"}], "policies": null}"#;
     assert_eq!(labels(&plan(single, Some("b"))), ["b", "q in b"]);
 }
@@ -52,28 +52,8 @@ fn built_in_things_are_skipped_and_a_binding_shares_the_fate_of_its_ends() {
             {"source": "amq.topic", "destination": "h", "destination_type": "queue"}]}"#;
     let plan = plan(text, None);
     assert_eq!(labels(&plan), ["/", "h", "amq.topic -> queue h (key '')"]);
-    let left_out: Vec<_> = plan.report.left_out.into_values().flatten().collect();
+    let left_out: Vec<_> = plan.omissions.0.into_values().flatten().collect();
     assert_eq!(left_out, ["h", "h -> queue h (key '')"]);
-}
-
-#[test]
-fn another_kind_of_file_is_refused_with_the_position_of_the_fault() {
-    for (bytes, problem) in [
-        (&b""[..], "line 1"),
-        (b"{}", "it has no vhosts"),
-        (
-            b"{\"queues\": [\r\n{\"durable\": true}]}",
-            "missing field `name` at line 2",
-        ),
-        (
-            b"{\"queues\": [\n{\"name\": \"\xfc\"}]}",
-            "line 2 is not UTF-8",
-        ),
-        (b"\xff\xfe{\0}", "UTF-16"),
-    ] {
-        let found = parse(bytes).unwrap_err();
-        assert!(found.contains(problem), "{found}");
-    }
 }
 
 #[test]
@@ -85,6 +65,6 @@ fn what_a_policy_says_of_streams_or_federation_is_listed_as_left_out() {
         {"name": "federated", "pattern": "", "definition": {"federation-upstream-set": "all"}}]}"#;
     let plan = plan(text, None);
     assert_eq!(labels(&plan), ["/", "bytes", "federated", "s"]);
-    let left_out: Vec<_> = plan.report.left_out.into_values().flatten().collect();
+    let left_out: Vec<_> = plan.omissions.0.into_values().flatten().collect();
     assert_eq!(left_out, ["federated", "age", "addressed", "bytes"]);
 }

@@ -1,0 +1,137 @@
+//! The format of RabbitMQ's definitions. Unknown fields are ignored, and optional ones may be null.
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
+use strandline_client::AmqpTable;
+
+use crate::table::from_json;
+
+/// The export of one vhost has no `vhosts`, and its entries name no vhost.
+#[derive(Debug, Deserialize)]
+#[serde(expecting = "an object with queues, exchanges and bindings")]
+pub struct DefinitionsFile {
+    pub(crate) vhosts: Option<Vec<ExportedVhost>>,
+    pub(crate) policies: Option<Vec<ExportedPolicy>>,
+    pub(crate) exchanges: Option<Vec<ExportedExchange>>,
+    pub(crate) queues: Option<Vec<ExportedQueue>>,
+    pub(crate) bindings: Option<Vec<ExportedBinding>>,
+    pub(crate) users: Option<Vec<ExportedOther>>,
+    pub(crate) permissions: Option<Vec<ExportedOther>>,
+    pub(crate) topic_permissions: Option<Vec<ExportedOther>>,
+    pub(crate) parameters: Option<Vec<ExportedOther>>,
+    pub(crate) global_parameters: Option<Vec<ExportedOther>>,
+    /// In the export of one vhost, that vhost's.
+    #[serde(default)]
+    pub(crate) metadata: Value,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct ExportedVhost {
+    pub(crate) name: String,
+    pub(crate) default_queue_type: Option<String>,
+    #[serde(default)]
+    pub(crate) metadata: Value,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct ExportedPolicy {
+    pub(crate) vhost: Option<String>,
+    pub(crate) name: String,
+    pub(crate) pattern: String,
+    #[serde(rename = "apply-to", alias = "apply_to")]
+    pub(crate) apply_to: Option<String>,
+    pub(crate) priority: Option<i32>,
+    #[serde(deserialize_with = "table")]
+    pub(crate) definition: AmqpTable,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct ExportedExchange {
+    pub(crate) vhost: Option<String>,
+    pub(crate) name: String,
+    #[serde(rename = "type")]
+    pub(crate) kind: String,
+    pub(crate) durable: Option<bool>,
+    pub(crate) auto_delete: Option<bool>,
+    pub(crate) internal: Option<bool>,
+    #[serde(default, deserialize_with = "table")]
+    pub(crate) arguments: AmqpTable,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct ExportedQueue {
+    pub(crate) vhost: Option<String>,
+    pub(crate) name: String,
+    #[serde(rename = "type")]
+    pub(crate) kind: Option<String>,
+    pub(crate) durable: Option<bool>,
+    pub(crate) auto_delete: Option<bool>,
+    #[serde(default, deserialize_with = "table")]
+    pub(crate) arguments: AmqpTable,
+}
+
+impl ExportedQueue {
+    pub(crate) fn is_stream(&self) -> bool {
+        matches!(self.kind.as_deref(), Some("stream" | "rabbit_stream_queue"))
+            || self.arguments.get("x-queue-type") == Some(&"stream".into())
+    }
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct ExportedBinding {
+    pub(crate) vhost: Option<String>,
+    pub(crate) source: String,
+    pub(crate) destination: String,
+    pub(crate) destination_type: ExportedDestinationType,
+    pub(crate) routing_key: Option<String>,
+    #[serde(default, deserialize_with = "table")]
+    pub(crate) arguments: AmqpTable,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum ExportedDestinationType {
+    Queue,
+    Exchange,
+}
+
+/// What names a user, permission or parameter. Their hashes and URIs are secrets, and are not kept.
+#[derive(Debug, Deserialize)]
+pub(crate) struct ExportedOther {
+    pub(crate) vhost: Option<String>,
+    pub(crate) name: Option<String>,
+    pub(crate) user: Option<String>,
+    pub(crate) component: Option<String>,
+}
+
+/// Some versions write an empty table as `[]`.
+fn table<'de, D: Deserializer<'de>>(deserializer: D) -> Result<AmqpTable, D::Error> {
+    match Value::deserialize(deserializer)? {
+        Value::Object(object) => Ok(from_json(object)),
+        Value::Null => Ok(AmqpTable::new()),
+        Value::Array(values) if values.is_empty() => Ok(AmqpTable::new()),
+        _ => Err(D::Error::custom("expected an object of arguments")),
+    }
+}
+
+/// Reads a file.
+///
+/// # Errors
+/// What is wrong with it, and where.
+pub fn parse(text: &str) -> Result<DefinitionsFile, String> {
+    let file: DefinitionsFile = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    let sections = [
+        file.vhosts.is_some(),
+        file.policies.is_some(),
+        file.exchanges.is_some(),
+        file.queues.is_some(),
+        file.bindings.is_some(),
+        file.users.is_some(),
+        file.parameters.is_some(),
+    ];
+    match sections.contains(&true) {
+        true => Ok(file),
+        false => Err("it has no vhosts, policies, exchanges, queues or bindings".to_owned()),
+    }
+}

@@ -1,0 +1,15 @@
+//! Reads the definitions that RabbitMQ exports, and decides what they create here and what is left out.
+//!
+//! The crate has no I/O. Its callers make the calls that a plan lists.
+
+mod file;
+pub mod names;
+mod omissions;
+mod plan;
+pub mod table;
+#[cfg(test)]
+mod tests;
+
+pub use file::{DefinitionsFile, parse};
+pub use omissions::{ImportKind, ImportOmissions};
+pub use plan::{ImportDefinition, ImportItem, ImportPlan};
