@@ -124,7 +124,10 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("strandline-client", &["rpc"]),
-    ("definitions", &["strandline-client", "readable"]),
+    (
+        "definitions",
+        &["strandline-client", "metadata", "readable"],
+    ),
     ("client", &["strandline-client"]),
     (
         "cli",

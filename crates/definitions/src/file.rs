@@ -3,12 +3,13 @@
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
-use strandline_client::AmqpTable;
+use strandline_client::{AmqpTable, VhostOptions};
 
 use crate::table::from_json;
+use crate::users::{ExportedPermission, ExportedUser};
 
 /// The export of one vhost has no `vhosts`, and its entries name no vhost.
-#[derive(Debug, Deserialize)]
+#[derive(Deserialize)]
 #[serde(expecting = "an object with queues, exchanges and bindings")]
 pub struct DefinitionsFile {
     pub(crate) vhosts: Option<Vec<ExportedVhost>>,
@@ -16,11 +17,11 @@ pub struct DefinitionsFile {
     pub(crate) exchanges: Option<Vec<ExportedExchange>>,
     pub(crate) queues: Option<Vec<ExportedQueue>>,
     pub(crate) bindings: Option<Vec<ExportedBinding>>,
-    pub(crate) users: Option<Vec<ExportedOther>>,
-    pub(crate) permissions: Option<Vec<ExportedOther>>,
-    pub(crate) topic_permissions: Option<Vec<ExportedOther>>,
-    pub(crate) parameters: Option<Vec<ExportedOther>>,
-    pub(crate) global_parameters: Option<Vec<ExportedOther>>,
+    pub(crate) users: Option<Vec<ExportedUser>>,
+    pub(crate) permissions: Option<Vec<ExportedPermission>>,
+    pub(crate) topic_permissions: Option<Vec<ExportedPermission>>,
+    pub(crate) parameters: Option<Vec<ExportedParameter>>,
+    pub(crate) global_parameters: Option<Vec<ExportedParameter>>,
     /// In the export of one vhost, that vhost's.
     #[serde(default)]
     pub(crate) metadata: Value,
@@ -29,9 +30,49 @@ pub struct DefinitionsFile {
 #[derive(Debug, Deserialize)]
 pub(crate) struct ExportedVhost {
     pub(crate) name: String,
-    pub(crate) default_queue_type: Option<String>,
-    #[serde(default)]
-    pub(crate) metadata: Value,
+    #[serde(flatten)]
+    pub(crate) fields: Value,
+}
+
+/// The settings of a vhost, which versions write beside its name or in its `metadata`.
+pub fn vhost_options(vhost: &Value) -> VhostOptions {
+    let field = |key: &str| {
+        vhost
+            .get(key)
+            .filter(|it| !it.is_null())
+            .unwrap_or(&vhost["metadata"][key])
+    };
+    let mut options = VhostOptions::default();
+    field("description")
+        .as_str()
+        .unwrap_or_default()
+        .clone_into(&mut options.description);
+    options.tags = words(field("tags"));
+    let kind = field("default_queue_type")
+        .as_str()
+        .filter(|kind| !matches!(*kind, "" | "undefined"));
+    kind.unwrap_or("classic")
+        .clone_into(&mut options.default_queue_type);
+    options
+}
+
+/// Tags come as a list, or as one text with commas.
+pub(crate) fn words(tags: &Value) -> Vec<String> {
+    let listed = tags
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str);
+    let joined = tags
+        .as_str()
+        .into_iter()
+        .flat_map(|text| text.split(','))
+        .map(str::trim);
+    listed
+        .chain(joined)
+        .filter(|word| !word.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 #[derive(Debug, Deserialize)]
@@ -96,12 +137,11 @@ pub(crate) enum ExportedDestinationType {
     Exchange,
 }
 
-/// What names a user, permission or parameter. Their hashes and URIs are secrets, and are not kept.
+/// What names a parameter. Its value may hold secrets, and is not kept.
 #[derive(Debug, Deserialize)]
-pub(crate) struct ExportedOther {
+pub(crate) struct ExportedParameter {
     pub(crate) vhost: Option<String>,
     pub(crate) name: Option<String>,
-    pub(crate) user: Option<String>,
     pub(crate) component: Option<String>,
 }
 
@@ -128,6 +168,7 @@ pub fn parse(text: &str) -> Result<DefinitionsFile, String> {
         file.queues.is_some(),
         file.bindings.is_some(),
         file.users.is_some(),
+        file.permissions.is_some(),
         file.parameters.is_some(),
     ];
     match sections.contains(&true) {

@@ -9,7 +9,9 @@ mod plan;
 pub mod table;
 #[cfg(test)]
 mod tests;
+mod users;
 
-pub use file::{DefinitionsFile, parse};
+pub use file::{DefinitionsFile, parse, vhost_options};
 pub use omissions::{ImportKind, ImportOmissions};
 pub use plan::{ImportDefinition, ImportItem, ImportPlan};
+pub use users::{ExportedUser, UserPlan};

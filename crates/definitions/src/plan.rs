@@ -1,21 +1,23 @@
 //! Decides what a definitions file creates, and what is left out. No I/O.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use model::exchange::{ExchangeKind, PREDECLARED_EXCHANGES};
 use model::name::DEFAULT_VHOST;
 use serde_json::Value;
 use strandline_client::{
     AmqpTable, AmqpValue, BindingDescription, BindingDestination, ExchangeDescription, NewQueue,
-    PolicyDescription,
+    PolicyDescription, VhostOptions,
 };
 
 use crate::file::{
-    DefinitionsFile, ExportedBinding, ExportedDestinationType, ExportedExchange, ExportedOther,
-    ExportedPolicy, ExportedQueue,
+    DefinitionsFile, ExportedBinding, ExportedDestinationType, ExportedExchange, ExportedParameter,
+    ExportedPolicy, ExportedQueue, vhost_options,
 };
 use crate::names::{binding_text, type_and_name};
 use crate::omissions::{ImportKind, ImportOmissions};
+use crate::users::UserPlan;
 
 /// Beyond this, not every integer is a double.
 const EXACT_DOUBLE_MAX: f64 = (1_u64 << 53) as f64;
@@ -78,7 +80,7 @@ impl ImportItem {
     }
 }
 
-fn label(vhost: &str, name: &str) -> String {
+pub(crate) fn label(vhost: &str, name: &str) -> String {
     match vhost {
         DEFAULT_VHOST => name.to_owned(),
         _ => format!("{name} in {vhost}"),
@@ -90,6 +92,10 @@ fn label(vhost: &str, name: &str) -> String {
 pub struct ImportPlan {
     /// In the order of their kinds.
     pub items: Vec<ImportItem>,
+    /// By vhost. Apply them after the items, so that a default type changes no imported queue.
+    pub settings: BTreeMap<String, VhostOptions>,
+    /// Users and permissions.
+    pub users: UserPlan,
     /// So far, what is left out.
     pub omissions: ImportOmissions,
 }
@@ -100,6 +106,7 @@ struct ImportPlanner<'a> {
     chosen: Option<&'a str>,
     is_whole_broker: bool,
     vhosts: BTreeSet<String>,
+    settings: BTreeMap<String, VhostOptions>,
     /// The vhosts in which the file has a stream.
     with_streams: BTreeSet<String>,
     /// The vhost, type and name of each queue and exchange that is left out.
@@ -120,15 +127,11 @@ impl ImportPlan {
             ..ImportPlanner::default()
         };
         if !planner.is_whole_broker {
-            planner.note_default_type(chosen.unwrap_or(DEFAULT_VHOST), None, &file.metadata);
+            planner.settings(chosen.unwrap_or(DEFAULT_VHOST), &file.metadata);
         }
         for entry in file.vhosts.into_iter().flatten() {
             if let Some(vhost) = planner.target(Some(entry.name)) {
-                planner.note_default_type(
-                    &vhost,
-                    entry.default_queue_type.as_deref(),
-                    &entry.metadata,
-                );
+                planner.settings(&vhost, &entry.fields);
                 planner.vhosts.insert(vhost);
             }
         }
@@ -159,24 +162,28 @@ impl ImportPlan {
                 format!("the file is the export of a whole broker and has no vhost {chosen}");
             return Err(message);
         }
-        for (kind, entries) in [
-            (ImportKind::Users, file.users),
-            (ImportKind::Permissions, file.permissions),
-            (ImportKind::TopicPermissions, file.topic_permissions),
-            (ImportKind::Parameters, file.parameters),
-            (ImportKind::Parameters, file.global_parameters),
-        ] {
-            entries
-                .into_iter()
-                .flatten()
-                .for_each(|entry| planner.other(kind, entry));
+        for entry in [file.parameters, file.global_parameters]
+            .into_iter()
+            .flatten()
+            .flatten()
+        {
+            planner.parameter(entry);
         }
+        let users = UserPlan::of(
+            &file.users.unwrap_or_default(),
+            &file.permissions.unwrap_or_default(),
+            &file.topic_permissions.unwrap_or_default(),
+            chosen,
+            &mut planner.omissions,
+        );
         let vhosts = planner.vhosts.into_iter().map(|vhost| ImportItem {
             vhost,
             definition: ImportDefinition::Vhost,
         });
         Ok(Self {
             items: vhosts.chain(planner.items).collect(),
+            settings: planner.settings,
+            users,
             omissions: planner.omissions,
         })
     }
@@ -197,10 +204,10 @@ impl ImportPlanner<'_> {
         self.items.push(ImportItem { vhost, definition });
     }
 
-    fn note_default_type(&mut self, vhost: &str, given: Option<&str>, metadata: &Value) {
-        if let Some(kind @ ("quorum" | "stream")) =
-            given.or(metadata["default_queue_type"].as_str())
-        {
+    fn settings(&mut self, vhost: &str, fields: &Value) {
+        let mut options = vhost_options(fields);
+        if !matches!(&*options.default_queue_type, "classic" | "quorum") {
+            let kind = mem::replace(&mut options.default_queue_type, "classic".to_owned());
             let reason = format!(
                 "a queue that is declared without x-queue-type is classic here, not {kind}"
             );
@@ -211,6 +218,12 @@ impl ImportPlanner<'_> {
                 &reason,
                 remedy,
             );
+        }
+        // RabbitMQ's own description is no reason to raise the metadata's format.
+        let is_described = !matches!(&*options.description, "" | "Default virtual host");
+        if is_described || !options.tags.is_empty() || options.default_queue_type != "classic" {
+            self.vhosts.insert(vhost.to_owned());
+            self.settings.insert(vhost.to_owned(), options);
         }
     }
 
@@ -322,7 +335,11 @@ impl ImportPlanner<'_> {
         let kind = kind
             .trim_start_matches("rabbit_")
             .trim_end_matches("_queue");
-        if kind != "classic" {
+        let has_other_default = self
+            .settings
+            .get(&vhost)
+            .is_some_and(|it| it.default_queue_type != kind);
+        if kind != "classic" || (entry.kind.is_some() && has_other_default) {
             arguments
                 .entry("x-queue-type".to_owned())
                 .or_insert_with(|| kind.into());
@@ -378,30 +395,17 @@ impl ImportPlanner<'_> {
         );
     }
 
-    fn other(&mut self, kind: ImportKind, entry: ExportedOther) {
-        let mut name = entry.name.or(entry.user).unwrap_or_default();
+    fn parameter(&mut self, entry: ExportedParameter) {
+        let mut name = entry.name.unwrap_or_default();
         if entry.vhost.is_some() {
             let Some(vhost) = self.target(entry.vhost) else {
                 return;
             };
             name = label(&vhost, &name);
         }
-        let (reason, remedy) = match kind {
-            ImportKind::Users => (
-                "RabbitMQ's password hashes cannot be converted",
-                "create each with `strand security user add NAME`",
-            ),
-            ImportKind::Permissions => (
-                "rules match names and prefixes, not regular expressions",
-                "grant them as in `strand security allow USER read --queue 'PREFIX*' --vhost VHOST`",
-            ),
-            ImportKind::TopicPermissions => (
-                "rules do not look at routing keys",
-                "use an exchange for each right, and `strand security allow USER write --exchange NAME`",
-            ),
-            _ => parameter_advice(entry.component.as_deref().unwrap_or_default()),
-        };
-        self.omissions.leave_out(kind, name, reason, remedy);
+        let (reason, remedy) = parameter_advice(entry.component.as_deref().unwrap_or_default());
+        self.omissions
+            .leave_out(ImportKind::Parameters, name, reason, remedy);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests of reading and planning an import.
 
-use strandline_client::AmqpValue;
+use strandline_client::{AmqpPassword, AmqpValue};
 
 use super::file::parse;
 use super::plan::{ImportDefinition, ImportItem, ImportPlan};
@@ -67,4 +67,62 @@ fn what_a_policy_says_of_streams_or_federation_is_listed_as_left_out() {
     assert_eq!(labels(&plan), ["/", "bytes", "federated", "s"]);
     let left_out: Vec<_> = plan.omissions.0.into_values().flatten().collect();
     assert_eq!(left_out, ["federated", "age", "addressed", "bytes"]);
+}
+
+#[test]
+fn no_user_gets_more_than_rabbitmq_gave_it() {
+    let text = r#"{"users": [{"name": "guest", "password": "guest", "tags": "administrator"}, {"name": "own", "password": "p"},
+            {"name": "app", "password_hash": "AAAAAAAAAAAAAAAAAAAAAAAAAAA=", "tags": "management, team"}],
+        "permissions": [{"user": "own", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"},
+            {"user": "app", "vhost": "/", "configure": "^(?!pay)", "write": ".*", "read": ".*"},
+            {"user": "app", "vhost": "v", "configure": "", "write": "^other", "read": "^ev"}],
+        "topic_permissions": [{"user": "app", "vhost": "/", "exchange": "events", "write": "^eu", "read": ".*"},
+            {"user": "app", "vhost": "v", "exchange": "events", "write": "", "read": ""}]}"#;
+    let mut plan = plan(text, None);
+    let changes = plan
+        .users
+        .changes(&[("own".to_owned(), false)].into(), &mut plan.omissions);
+    let [(name, app)] = &changes[..] else {
+        panic!("{changes:?}")
+    };
+    assert_eq!(
+        (name.as_str(), &app.password),
+        ("app", &Some(AmqpPassword::Hash(Vec::new())))
+    );
+    assert_eq!(app.tags.as_deref().unwrap(), ["management", "team"]);
+    let patterns = app
+        .set_permissions
+        .iter()
+        .map(|it| [&*it.configure, &it.write, &it.read]);
+    assert_eq!(
+        patterns.collect::<Vec<_>>(),
+        [["", "", ".*"], ["", "^other", ""]]
+    );
+    let left_out: Vec<_> = plan.omissions.0.into_values().flatten().collect();
+    assert_eq!(
+        left_out,
+        [
+            "guest",
+            "own",
+            "app",
+            "configure of app",
+            "own",
+            "write of app",
+            "read of app in v"
+        ]
+    );
+}
+
+#[test]
+fn one_vhost_brings_only_its_users_and_a_file_without_passwords_keeps_theirs() {
+    let text = r#"{"vhosts": [{"name": "v"}], "users": [{"name": "a"}, {"name": "b"}],
+        "permissions": [{"user": "a", "vhost": "v", "write": "", "read": ""}, {"user": "a", "vhost": "/", "write": "", "read": ""}]}"#;
+    let mut plan = plan(text, Some("v"));
+    let changes = plan
+        .users
+        .changes(&[("a".to_owned(), true)].into(), &mut plan.omissions);
+    let [(_, a)] = &changes[..] else {
+        panic!("{changes:?}")
+    };
+    assert_eq!((&a.password, a.set_permissions.len()), (&None, 1));
 }

@@ -62,6 +62,17 @@ fn a_broker_is_imported_once_after_a_dry_run_that_changes_nothing() {
         assert_eq!(counted(&again, "existed"), [2, 1, 1, 2, 1]);
     }
 
+    assert_eq!(
+        typed(&broker, "security permission list --json")
+            .ok()
+            .json(),
+        json!([{"user": "shop", "vhost": "läden", "configure": ".*", "write": ".*", "read": ".*"}])
+    );
+    typed(&broker, "queue create new --vhost läden").ok();
+    assert_eq!(
+        describe(&broker, "new --vhost läden")["amqp_type"],
+        "quorum"
+    );
     let mail = describe(&broker, "mail");
     assert_eq!(mail["arguments"], json!({"x-message-ttl": 60_000}));
     assert_eq!(mail["settings"]["max_length"], 100);
@@ -80,15 +91,14 @@ fn what_is_left_out_is_named_with_a_remedy_and_without_secrets() {
         .ok()
         .text();
     for words in [
-        "users not imported: shop",
-        "strand security user add",
-        "permissions not imported: shop in läden",
+        "passwords not imported: shop",
+        "strand security user password",
+        "--allow-plaintext-passwords",
         "parameters not imported: to-eu",
         "no shovels",
         "the type x-random is not supported",
         "bindings not imported: shards -> queue mail",
         "queues not imported: amq.gen-1",
-        "default queue types not imported: läden",
         "federation in policies not imported: limit",
     ] {
         assert!(text.contains(words), "{words} in {text}");

@@ -16,7 +16,7 @@ use crate::waiting::answered;
 /// Concurrent requests share the syncs of the topology's log.
 const REQUESTS_IN_FLIGHT: usize = 256;
 
-const RETRY_FOR: Duration = Duration::from_secs(30);
+pub(super) const RETRY_FOR: Duration = Duration::from_secs(30);
 
 /// A definition's vhost, and what makes it the same as another.
 pub(super) type ImportIdentity = (String, String);
@@ -51,12 +51,7 @@ pub(super) async fn run(
                 {
                     report.refuse(item.kind(), item.label(), refusal);
                 }
-                Err(error) => {
-                    bar.finish_and_clear();
-                    return Err(
-                        CliError::from(error).followed_by("the import is incomplete: run it again")
-                    );
-                }
+                Err(error) => return Err(error.into()),
             }
         }
     }

@@ -78,7 +78,7 @@ mod tests {
             ),
             (b"\xff\xfe{\0}", "UTF-16"),
         ] {
-            let found = parse(bytes).unwrap_err();
+            let found = parse(bytes).err().unwrap();
             assert!(found.contains(problem), "{found}");
         }
     }

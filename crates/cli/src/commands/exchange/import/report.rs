@@ -26,6 +26,8 @@ struct ImportCounts {
 pub(super) struct ImportReport {
     counts: BTreeMap<ImportKind, ImportCounts>,
     pub(super) omissions: ImportOmissions,
+    /// What the imported users need next.
+    pub(super) advice: Option<&'static str>,
     refused: Vec<(ImportKind, String, CliError)>,
 }
 
@@ -34,6 +36,12 @@ impl ImportReport {
         let counts = self.counts.entry(kind).or_default();
         counts.created += u64::from(is_new);
         counts.existed += u64::from(!is_new);
+    }
+
+    pub(super) fn has_imported(&self, kind: ImportKind) -> bool {
+        self.counts
+            .get(&kind)
+            .is_some_and(|it| it.created + it.existed > 0)
     }
 
     pub(super) fn refuse(&mut self, kind: ImportKind, name: String, refusal: Refusal) {
@@ -119,6 +127,9 @@ impl ImportReport {
         }
         if self.refused.len() > SHOWN_MAX {
             write_line(&format!(" {}", more_than_shown(self.refused.len())))?;
+        }
+        if let Some(advice) = self.advice {
+            write_line(&format!("\n{advice}"))?;
         }
         match is_dry_run {
             true => write_line("\ndry run: nothing was changed"),
