@@ -63,7 +63,7 @@ def wait_until_ready(process: "subprocess.Popen[str]") -> Strandline:
 
 
 @contextlib.contextmanager
-def rabbitmq(config: str, port: int = 0, disk: str | None = None) -> Iterator[int]:
+def rabbitmq(config: str, port: int = 0, disk: str | None = None, management_port: int = 0) -> Iterator[int]:
     """The AMQP port of a ready node with these lines in its `rabbitmq.conf`. It has a port mapper of its own."""
     if not (RABBITMQ / "installed").exists():
         if not shutil.which("micromamba"):
@@ -72,9 +72,13 @@ def rabbitmq(config: str, port: int = 0, disk: str | None = None) -> Iterator[in
             raise unittest.SkipTest("no micromamba")
         skip("the AMQP tests with rabbitmq-server", "it cannot be installed")
     port, mapper_port, node_port = port or free_port(), free_port(), free_port()
+    plugins = ["rabbitmq_jms_topic_exchange", "rabbitmq_consistent_hash_exchange"]
+    if management_port:
+        plugins.append("rabbitmq_management")
+        config += f"\nmanagement.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {management_port}\n"
     with tempfile.TemporaryDirectory(prefix="strandline-rabbitmq-", dir=disk) as home:
         Path(home, "rabbitmq.conf").write_text(f"listeners.tcp.1 = 127.0.0.1:{port}\n{config}")
-        Path(home, "plugins").write_text("[rabbitmq_jms_topic_exchange].")
+        Path(home, "plugins").write_text(f"[{','.join(plugins)}].")
         environment = without_settings() | {
             "HOME": home,
             "PATH": f"{RABBITMQ}/bin:{os.environ['PATH']}",

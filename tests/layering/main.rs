@@ -128,6 +128,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "definitions",
         &["strandline-client", "metadata", "readable"],
     ),
+    ("queue-import", &["strandline-client", "amqp-wire", "tls"]),
     ("client", &["strandline-client"]),
     (
         "cli",
@@ -135,6 +136,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "strandline-client",
             "server",
             "definitions",
+            "queue-import",
             "segment-log",
             "tls",
             "readable",

@@ -13,6 +13,7 @@ use std::time::Duration;
 use amqp_wire::{AmqpMethod, FieldTable, FieldValue, FramePayload, PROTOCOL_HEADER, ReplyCode};
 use broker::ClientOrigin;
 use bytes::Bytes;
+use model::ClusterId;
 use model::access::Operation;
 use parking_lot::Mutex;
 use queue_service::{QueueConnection, QueueConnectionDetails};
@@ -154,7 +155,10 @@ impl AmqpHandshake<'_, '_> {
         let start = AmqpMethod::ConnectionStart {
             version_major: 0,
             version_minor: 9,
-            server_properties: server_properties(&self.listener.settings.cluster_name),
+            server_properties: server_properties(
+                &self.listener.settings.cluster_name,
+                self.listener.queues.broker().cluster_id(),
+            ),
             mechanisms: mechanisms(origin).into(),
             locales: "en_US".into(),
         };
@@ -279,7 +283,7 @@ fn has_capability(properties: &FieldTable, name: &str) -> bool {
     }
 }
 
-fn server_properties(cluster_name: &str) -> FieldTable {
+fn server_properties(cluster_name: &str, cluster: Option<ClusterId>) -> FieldTable {
     let text = |text: &str| FieldValue::Text(Bytes::copy_from_slice(text.as_bytes()));
     let capabilities = CAPABILITIES.map(|name| (name, FieldValue::Bool(true)));
     let capabilities = FieldValue::Table(FieldTable::from_iter(capabilities));
@@ -290,6 +294,10 @@ fn server_properties(cluster_name: &str) -> FieldTable {
         ("information", text("Licensed under Apache-2.0")),
         ("platform", text("Rust")),
         ("product", text("Strandline")),
+        (
+            "strandline_cluster_id",
+            cluster.map_or(FieldValue::Void, |id| id.to_string().into()),
+        ),
         ("strandline_version", text(env!("CARGO_PKG_VERSION"))),
         ("version", text(RABBITMQ_VERSION)),
     ])

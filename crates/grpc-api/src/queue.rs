@@ -6,6 +6,7 @@ pub mod definitions;
 mod deliver;
 pub mod describe;
 pub mod fields;
+mod import;
 pub mod listing;
 mod receive;
 mod send;
@@ -144,6 +145,8 @@ served! {
     "DescribeQueue" describe_queue(DescribeQueueRequest) -> DescribeQueueResponse => status;
     "PurgeQueue" purge_queue(PurgeQueueRequest) -> PurgeQueueResponse => purge;
     "Send" send(SendRequest) -> SendResponse => enqueue;
+    "ImportMessages" import_messages(ImportMessagesRequest) -> ImportMessagesResponse => import;
+    "FindImportPosition" find_import_position(FindImportPositionRequest) -> FindImportPositionResponse => import_position;
     "Acknowledge" acknowledge(AcknowledgeRequest) -> AcknowledgeResponse => accept_messages;
     "Release" release(ReleaseRequest) -> ReleaseResponse => return_messages;
     "Reject" reject(RejectRequest) -> RejectResponse => reject_messages;

@@ -16,6 +16,7 @@ mod delete;
 mod drops;
 mod enable;
 mod freshness;
+mod import;
 mod logs;
 mod machine;
 mod orphans;
@@ -47,6 +48,7 @@ pub use connections::{
     DirectReplyMemory, QueueConnection, QueueConnectionDetails, QueueConnectionEvent,
 };
 pub use error::QueueError;
+pub use import::ImportPosition;
 pub use logs::{DeadLetter, QueueStats, SessionLosses};
 pub use publish::{MESSAGE_BYTES_MAX, PublishTicket};
 pub use rights::QueueRights;

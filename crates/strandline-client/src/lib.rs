@@ -91,8 +91,8 @@ pub use producer::{
 };
 pub use profile::{DEFAULT_SERVER, Profile, ProfileError};
 pub use queue::{
-    DeadMessage, DeadMessagePage, LeasedMessage, OutgoingMessage, QueueMessage, QueueOutcomes,
-    TakeOptions, WorkQueue,
+    DeadMessage, DeadMessagePage, ImportedMessage, LeasedMessage, OutgoingMessage, QueueMessage,
+    QueueOutcomes, TakeOptions, WorkQueue,
 };
 pub use queue_consumer::{HandlerError, QueueConsumer, QueueConsumerSettings};
 pub use refusal::Refusal;

@@ -1,5 +1,6 @@
 //! Single calls on the messages of a queue.
 
+mod import;
 mod message;
 
 use std::time::Duration;
@@ -12,6 +13,7 @@ use crate::client::Client;
 use crate::refusal::Refusal;
 use crate::unary::{Queues, RetryPolicy};
 use crate::wire;
+pub use import::ImportedMessage;
 pub use message::{DeadMessage, LeasedMessage, OutgoingMessage, QueueMessage};
 
 /// The outcome for each message or lease of a call, in order.

@@ -35,7 +35,7 @@ pub use change::{TopologyAnswer, TopologyChange, TopologyOutcome};
 pub use error::{TopologyError, TopologyErrorKind};
 pub use exchange::ExchangeDefinition;
 pub use format::{decode_topology_answer, encode_topology_answer};
-pub use message::{AmqpMessage, is_amqp_record_header};
+pub use message::{AmqpMessage, IMPORT_HEADER, is_amqp_record_header};
 pub use model::exchange::ExchangeKind;
 pub use path::{DEFAULT_VHOST, ExchangePath, QueuePath};
 pub use policy::TopologyPolicy;

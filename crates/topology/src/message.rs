@@ -8,6 +8,7 @@
 //! header amqp-bcc     a field table with BCC, if the message may be routed again
 //! header amqp-deaths  a field table whose keys are the queues that it has died in since it was published or
 //!                     rejected, if it may die again
+//! header amqp-import  in a stream, the offset up to which an import is complete, a space, and that import's source
 //! ```
 //! A record without a valid header `amqp` comes from Kafka or gRPC. Its headers become the message's, and its key
 //! becomes `x-partition-key`.
@@ -23,6 +24,8 @@ const ENVELOPE_HEADER: &[u8] = b"amqp";
 const KEY_HEADER: &[u8] = b"amqp-key";
 pub(crate) const BCC_HEADER: &[u8] = b"amqp-bcc";
 pub(crate) const DEATHS_HEADER: &[u8] = b"amqp-deaths";
+/// The record header that says how far a stream has been imported.
+pub const IMPORT_HEADER: &[u8] = b"amqp-import";
 pub(crate) const PARTITION_KEY: &str = "x-partition-key";
 
 /// Flags that announce no property.
@@ -86,7 +89,14 @@ impl AmqpMessage {
 
 /// Whether a record header is one of those that hold the parts of an AMQP message.
 pub fn is_amqp_record_header(key: &[u8]) -> bool {
-    [ENVELOPE_HEADER, KEY_HEADER, BCC_HEADER, DEATHS_HEADER].contains(&key)
+    [
+        ENVELOPE_HEADER,
+        KEY_HEADER,
+        BCC_HEADER,
+        DEATHS_HEADER,
+        IMPORT_HEADER,
+    ]
+    .contains(&key)
 }
 
 /// The headers `amqp` and `amqp-key`. The exchange and the routing key must fit a short string.

@@ -4,6 +4,7 @@ mod connections;
 mod create;
 mod dead_letters;
 mod delete;
+mod import;
 mod message;
 mod receive;
 mod send;
@@ -60,6 +61,7 @@ enum QueueCliAction {
     Extend(settle::ExtendLeasesArgs),
     DeadLetters(dead_letters::DeadLettersArgs),
     Redrive(dead_letters::RedriveArgs),
+    Import(import::ImportMessagesArgs),
     Connections(connections::ConnectionsCommand),
 }
 
@@ -96,6 +98,7 @@ pub(crate) async fn run(command: QueueCliCommand, session: &CliSession) -> Resul
         QueueCliAction::Extend(args) => settle::extend(args, admin, session).await,
         QueueCliAction::DeadLetters(args) => dead_letters::run(args, admin, session).await,
         QueueCliAction::Redrive(args) => dead_letters::redrive(args, admin, session).await,
+        QueueCliAction::Import(args) => import::run(args, command.vhost.vhost, session).await,
         QueueCliAction::Connections(args) => {
             connections::run(args, command.vhost.vhost.as_deref(), session).await
         }

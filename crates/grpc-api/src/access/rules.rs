@@ -174,6 +174,11 @@ const QUEUE: &[GrpcMethodRule] = &[
     rule("ListQueues", PerResource),
     rule("DescribeQueue", PerResource),
     rule("PurgeQueue", PerResource),
+    GrpcMethodRule {
+        quota: Some(ProduceBytes),
+        ..rule("ImportMessages", Cluster(Alter))
+    },
+    rule("FindImportPosition", Cluster(Alter)),
     rule("Redrive", PerResource),
     rule("DeleteDeadLetters", PerResource),
 ];

@@ -9,8 +9,9 @@ use bytes::Bytes;
 use model::batch::{Record, RecordHeader};
 
 use super::parsed::{BCC, ParsedMessage};
+use crate::limits::check_short;
 use crate::message::{BCC_HEADER, PARTITION_KEY, envelope_headers, is_amqp_record_header};
-use crate::{FieldTable, FieldValue, QueueDefinition};
+use crate::{AmqpMessage, BasicProperties, FieldTable, FieldValue, QueueDefinition, TopologyError};
 
 /// One record, and the queues that get it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -33,6 +34,30 @@ pub struct Publication {
     pub ttl: Option<Duration>,
     /// Whether its publisher has not asked to have it persisted.
     pub is_transient: bool,
+}
+
+impl Publication {
+    /// The record for a message that another broker has routed to `queue`, and has delayed if it was to.
+    pub fn imported(
+        queue: &Arc<QueueDefinition>,
+        message: &AmqpMessage,
+    ) -> Result<Self, TopologyError> {
+        check_short("exchange name", &message.exchange)?;
+        let properties = BasicProperties::decode(&message.properties);
+        let properties = properties.map_err(|error| TopologyError::invalid(error.to_string()))?;
+        let (parsed, queues) = (
+            ParsedMessage::new(message, properties)?,
+            vec![queue.clone()],
+        );
+        Ok(match queue.topic() {
+            Some(_) => parsed.topic_record(queues, None),
+            None => Self {
+                priority: parsed.priority.unwrap_or_else(|| queue.default_priority()),
+                ttl: parsed.ttl,
+                ..parsed.list_record(queues, None)
+            },
+        })
+    }
 }
 
 impl ParsedMessage<'_> {

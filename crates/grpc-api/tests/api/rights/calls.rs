@@ -332,6 +332,8 @@ fn queues() -> Vec<Call> {
         list_queues [Describe Queue] ListQueuesRequest {};
         describe_queue [Describe Queue] DescribeQueueRequest { queue: name.into() };
         send [Write Queue] SendRequest { queue: name.into(), messages: vec![entry("v")] };
+        import_messages [Alter Cluster, Write Queue] ImportMessagesRequest { queue: name.into() };
+        find_import_position [Alter Cluster, Write Queue] FindImportPositionRequest { queue: name.into() };
         take [Read Queue] TakeRequest { queue: name.into() };
         acknowledge [Read Queue] AcknowledgeRequest { queue: name.into() };
         release [Read Queue] ReleaseRequest { queue: name.into() };

@@ -1,0 +1,75 @@
+//! Adds another broker's messages to one queue. The table in `access` has checked for Alter on the cluster.
+
+use model::Offset;
+use model::access::{Operation, QuotaKey};
+use prost::Message as _;
+use queue_service::{AmqpMessage, ImportPosition};
+use rpc::{InvalidField, v1};
+
+use super::{QueueRpcService, fields};
+use crate::access::GrpcCaller;
+use crate::failure;
+
+const SOURCE_BYTES_MAX: usize = 1024;
+
+impl QueueRpcService {
+    pub(super) async fn import(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::ImportMessagesRequest,
+    ) -> Result<v1::ImportMessagesResponse, v1::Error> {
+        let queue = self
+            .find(caller, Operation::Write, &request.vhost, &request.queue)
+            .await?;
+        fields::check_entries("messages", &request.messages)?;
+        if request.source.len() > SOURCE_BYTES_MAX {
+            let found = format!("{} bytes", request.source.len());
+            return Err(
+                InvalidField::new("source", found, format!("at most {SOURCE_BYTES_MAX}")).into(),
+            );
+        }
+        caller.check_debt(QuotaKey::ProduceBytes)?;
+        caller.charge(QuotaKey::ProduceBytes, || request.encoded_len());
+        let messages = request.messages.into_iter().map(|entry| {
+            let message = AmqpMessage {
+                exchange: entry.exchange.into(),
+                routing_key: entry.routing_key,
+                properties: entry.properties,
+                body: entry.body,
+            };
+            (message, entry.source_offset)
+        });
+        let (stored, outcome) = self
+            .queues
+            .import_messages(&queue, messages.collect(), &request.source)
+            .await;
+        Ok(v1::ImportMessagesResponse {
+            stored: stored as i32,
+            error: outcome.err().map(failure::queue),
+        })
+    }
+
+    pub(super) async fn import_position(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::FindImportPositionRequest,
+    ) -> Result<v1::FindImportPositionResponse, v1::Error> {
+        let queue = self
+            .find(caller, Operation::Write, &request.vhost, &request.queue)
+            .await?;
+        let found = self.queues.find_import_position(
+            &queue,
+            &request.source,
+            request.before.map(Offset::new),
+        );
+        let (source_offset, before) = match found.await.map_err(failure::queue)? {
+            ImportPosition::Found(offset) => (Some(offset), None),
+            ImportPosition::Before(offset) => (None, Some(offset.get())),
+            ImportPosition::Missing => (None, None),
+        };
+        Ok(v1::FindImportPositionResponse {
+            source_offset,
+            before,
+        })
+    }
+}

@@ -1,0 +1,373 @@
+//! Consumes one queue for a while: stores what arrives, in order, and then acknowledges it.
+//!
+//! A delivery that returns to the source counts against its delivery limit. So a turn takes no more than there is room for,
+//! and before it ends it stops acknowledging, and stores all that is still on its way.
+
+use std::mem;
+use std::time::Duration;
+
+use amqp_wire::{AmqpMethod, BasicProperties, FieldTable, FieldValue};
+use strandline_client::{CallError, ExitClass, ImportedMessage, Reason};
+use tokio::time::{Instant, sleep};
+
+use crate::connection::{
+    ANSWER_WAIT_MAX, SourceConnection, SourceDelivery, SourceEvent, passive_declaration,
+};
+use crate::{ImportedQueue, QueueImport, QueueImportError, QueueImportState};
+
+/// Two batches: one arrives while the other is stored. RabbitMQ's quorum queues allow no more.
+const PREFETCH: u64 = 2_000;
+const BATCH_MESSAGES: usize = 1_000;
+const BATCH_BYTES: usize = 2 << 20;
+
+const CONSUMER: &str = "import";
+/// Reads a stream from its end, which its first delivery thus reveals.
+const END_CONSUMER: &str = "end";
+const STREAM_OFFSET: &str = "x-stream-offset";
+/// What a quorum queue adds to a delivery.
+const DELIVERY_COUNTS: [&str; 2] = ["x-delivery-count", "x-acquired-count"];
+
+/// After this silence, nothing is on its way.
+const QUIET: Duration = Duration::from_millis(100);
+/// AMQP does not tell the end of a stream that no client writes to: this silence stands for it.
+const STREAM_QUIET: Duration = Duration::from_secs(2);
+/// How long a following turn lasts while other queues wait.
+const SLICE: Duration = Duration::from_secs(2);
+
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// How long this cluster may be unavailable.
+const RETRY_FOR: Duration = Duration::from_secs(120);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TurnEnd {
+    /// The source has no more.
+    Empty,
+    /// The queue here is at its length limit.
+    Full,
+    /// Its time or its room is used up, or the import stops.
+    Over,
+}
+
+pub(crate) struct ImportTurn<'a> {
+    import: &'a QueueImport,
+    queue: &'a ImportedQueue,
+    source: &'a mut SourceConnection,
+    /// What has arrived and is not stored, with the delivery tags.
+    batch: Vec<ImportedMessage>,
+    tags: Vec<u64>,
+    /// The deliveries so far, and those of them that are acknowledged.
+    taken: u64,
+    acknowledged: u64,
+    /// The last stored delivery, until it is acknowledged.
+    stored_tag: Option<u64>,
+    answer: Option<AmqpMethod>,
+    /// The first offset that a stream has got during the turn.
+    stream_end: Option<u64>,
+}
+
+type TurnResult<T> = Result<T, QueueImportError>;
+
+impl<'a> ImportTurn<'a> {
+    pub(crate) fn new(
+        import: &'a QueueImport,
+        queue: &'a ImportedQueue,
+        source: &'a mut SourceConnection,
+    ) -> Self {
+        Self {
+            import,
+            queue,
+            source,
+            batch: Vec::new(),
+            tags: Vec::new(),
+            taken: 0,
+            acknowledged: 0,
+            stored_tag: None,
+            answer: None,
+            stream_end: None,
+        }
+    }
+
+    pub(crate) async fn run(mut self, others_wait: &dyn Fn() -> bool) -> TurnResult<TurnEnd> {
+        let (queue, stays) = (self.queue, self.import.settings.follows && !others_wait());
+        if self.count_left().await? == Some(0) && !stays {
+            return Ok(TurnEnd::Empty);
+        }
+        let room = self.room().await?;
+        if room == 0 {
+            let reason = "it is full here; consume messages or raise its length limit";
+            *queue.state.borrow_mut() = QueueImportState::Paused(reason.to_owned());
+            return Ok(TurnEnd::Full);
+        }
+        queue.left.set(None);
+        let ended = self.consume(room, others_wait).await;
+        if matches!(ended, Err(QueueImportError::SourceLost { .. })) {
+            return ended;
+        }
+        self.acknowledge().await?;
+        self.source.close_channel().await?;
+        let end = ended?;
+        self.count_left().await?;
+        Ok(end)
+    }
+
+    async fn count_left(&mut self) -> TurnResult<Option<u64>> {
+        let (ready, _) = self.source.count(&self.queue.described.name).await?;
+        self.queue
+            .left
+            .set(Some(ready).filter(|_| !self.queue.is_stream()));
+        Ok(self.queue.left.get())
+    }
+
+    /// How many messages the length limit admits.
+    async fn room(&mut self) -> TurnResult<u64> {
+        let (planned, began) = (&self.queue.described, Instant::now());
+        while planned.options.length_max.is_some() {
+            match self
+                .source
+                .beside(self.import.admin.describe_queue(&planned.name))
+                .await
+            {
+                Ok(now) => {
+                    let length = now
+                        .counts
+                        .map_or(u64::MAX, |counts| counts.ready + counts.delayed);
+                    return Ok(now
+                        .options
+                        .length_max
+                        .map_or(u64::MAX, |max| max.saturating_sub(length)));
+                }
+                Err(error) => self.pause(error, began).await?,
+            }
+        }
+        Ok(u64::MAX)
+    }
+
+    async fn consume(&mut self, room: u64, others_wait: &dyn Fn() -> bool) -> TurnResult<TurnEnd> {
+        let (prefetch, follows) = (room.min(PREFETCH), self.import.settings.follows);
+        self.subscribe(prefetch).await?;
+        let (began, mut heard_at) = (Instant::now(), Instant::now());
+        let end = loop {
+            let is_quiet = !self.step().await?;
+            if !is_quiet {
+                heard_at = Instant::now();
+            }
+            // A stream has no count that would show that its first message is only slow to come.
+            let is_idle = is_quiet && (self.taken > 0 || !self.queue.is_stream());
+            let yields = follows && others_wait() && (is_idle || began.elapsed() > SLICE);
+            if !follows && self.is_empty(heard_at.elapsed()).await? {
+                break TurnEnd::Empty;
+            }
+            if yields || self.import.is_stopping.get() || self.taken + prefetch > room {
+                break TurnEnd::Over;
+            }
+            self.acknowledge().await?;
+        };
+        if !self.queue.is_stream() {
+            let until = Instant::now() + SLICE;
+            while self.taken - self.acknowledged < prefetch
+                && Instant::now() < until
+                && self.step().await?
+            {}
+            self.call(&AmqpMethod::BasicCancel {
+                consumer_tag: CONSUMER.into(),
+                no_wait: false,
+            })
+            .await?;
+        }
+        Ok(end)
+    }
+
+    async fn subscribe(&mut self, prefetch: u64) -> TurnResult<()> {
+        let queue = self.queue;
+        self.call(&AmqpMethod::BasicQos {
+            prefetch_size: 0,
+            prefetch_count: prefetch as u16,
+            global: false,
+        })
+        .await?;
+        let consume = |tag: &str, start: Option<FieldValue>| AmqpMethod::BasicConsume {
+            queue: queue.described.name.as_str().into(),
+            consumer_tag: tag.into(),
+            no_local: false,
+            no_ack: false,
+            exclusive: false,
+            no_wait: false,
+            arguments: FieldTable::from_iter(start.map(|start| (STREAM_OFFSET, start))),
+        };
+        if queue.is_stream() && !self.import.settings.follows {
+            self.call(&consume(END_CONSUMER, Some("next".into())))
+                .await?;
+        }
+        let start = queue.position.get().map_or("first".into(), |last| {
+            FieldValue::I64(last.cast_signed().saturating_add(1))
+        });
+        self.call(&consume(CONSUMER, queue.is_stream().then_some(start)))
+            .await
+            .map(drop)
+    }
+
+    /// Whether a list has no ready message, or a stream is read as far as it reached when the turn began.
+    async fn is_empty(&mut self, quiet_for: Duration) -> TurnResult<bool> {
+        let (queue, taken) = (self.queue, self.taken);
+        let next = queue.position.get().map_or(0, |last| last + 1);
+        let may_be = match (queue.is_stream(), self.stream_end) {
+            (true, Some(end)) => return Ok(next >= end),
+            (true, None) => quiet_for >= STREAM_QUIET,
+            // Other consumers may have taken some of the planned messages.
+            (false, _) => {
+                quiet_for >= STREAM_QUIET
+                    || queue
+                        .at_source
+                        .is_none_or(|(planned, _)| queue.moved.get() >= planned)
+            }
+        };
+        if !may_be {
+            return Ok(false);
+        }
+        let AmqpMethod::QueueDeclareOk { message_count, .. } = self
+            .call(&passive_declaration(&queue.described.name))
+            .await?
+        else {
+            return Err(self.source.lost("it did not send queue.declare-ok"));
+        };
+        Ok(match queue.is_stream() {
+            // RabbitMQ's count lags, and includes entries that are no messages.
+            true => {
+                self.taken == taken
+                    && (next >= message_count.into() || quiet_for >= ANSWER_WAIT_MAX)
+            }
+            false => message_count == 0,
+        })
+    }
+
+    /// Sends a method, and stores the deliveries that precede its answer.
+    async fn call(&mut self, method: &AmqpMethod) -> TurnResult<AmqpMethod> {
+        self.source.send(method).await?;
+        let mut heard_at = Instant::now();
+        while heard_at.elapsed() < ANSWER_WAIT_MAX {
+            if self.step().await? {
+                heard_at = Instant::now();
+            }
+            if let Some(answer) = self.answer.take() {
+                return Ok(answer);
+            }
+        }
+        Err(self.source.unanswered())
+    }
+
+    /// Stores one batch of what has arrived. Returns false if the source was quiet.
+    async fn step(&mut self) -> TurnResult<bool> {
+        let (mut wait, mut bytes) = (QUIET, 0);
+        let taken = self.taken;
+        while self.batch.len() < BATCH_MESSAGES && bytes < BATCH_BYTES && self.answer.is_none() {
+            match self.source.next(mem::take(&mut wait)).await {
+                Ok(None) => break,
+                Ok(Some(SourceEvent::Answer(answer))) => self.answer = Some(answer),
+                Ok(Some(SourceEvent::Delivery(delivery))) => {
+                    bytes += delivery.message.body.len() + delivery.message.properties.len();
+                    // A request has room for the largest message only alone.
+                    if bytes > 2 * BATCH_BYTES {
+                        self.store().await?;
+                    }
+                    self.add(delivery)?;
+                }
+                Err(error @ QueueImportError::TooLarge { .. }) => {
+                    return self.store().await.and(Err(error));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        self.store().await?;
+        Ok(self.taken > taken)
+    }
+
+    /// Removes the headers that the source has added to the delivery.
+    fn add(&mut self, delivery: SourceDelivery) -> TurnResult<()> {
+        let mut message = delivery.message;
+        let added = match self.queue.described.amqp_type.as_str() {
+            "stream" => &[STREAM_OFFSET][..],
+            "quorum" => &DELIVERY_COUNTS,
+            _ => &[],
+        };
+        if !added.is_empty()
+            && let Ok(mut properties) = BasicProperties::decode(&message.properties)
+            && let Some(headers) = properties
+                .headers
+                .take_if(|it| added.iter().any(|key| it.get(key).is_some()))
+        {
+            let offset = headers
+                .get(STREAM_OFFSET)
+                .filter(|_| self.queue.is_stream());
+            message.source_offset = offset.and_then(|offset| offset.as_i64()?.try_into().ok());
+            let own = added.iter().fold(headers, |rest, key| rest.without(key));
+            properties.headers = Some(own).filter(|own| !own.is_empty());
+            message.properties = properties.encode();
+        }
+        if self.queue.is_stream() && message.source_offset.is_none() {
+            return Err(QueueImportError::NoStream);
+        }
+        if delivery.consumer == END_CONSUMER {
+            self.stream_end = self.stream_end.or(message.source_offset);
+            return Ok(());
+        }
+        self.batch.push(message);
+        self.tags.push(delivery.tag);
+        self.taken += 1;
+        Ok(())
+    }
+
+    async fn store(&mut self) -> TurnResult<()> {
+        let (queue, mut since) = (self.queue, Instant::now());
+        while !self.batch.is_empty() {
+            let (stored, error) = match self
+                .source
+                .beside(queue.target.import(&self.import.source_name, &self.batch))
+                .await
+            {
+                Ok((stored, refusal)) => (stored, refusal.map(CallError::Refused)),
+                Err(error) => (0, Some(error)),
+            };
+            if let Some(last) = self.batch.drain(..stored).next_back() {
+                self.stored_tag = self.tags.drain(..stored).next_back();
+                queue.position.set(last.source_offset);
+                queue.moved.set(queue.moved.get() + stored as u64);
+                *queue.state.borrow_mut() = QueueImportState::Moving;
+                since = Instant::now();
+            }
+            if let Some(error) = error {
+                if is_full(&error) {
+                    since = Instant::now();
+                }
+                self.pause(error, since).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits before another attempt, or fails if that is of no use.
+    async fn pause(&mut self, error: CallError, since: Instant) -> TurnResult<()> {
+        let is_unavailable = error.is_transient()
+            || matches!(&error, CallError::Refused(it) if it.exit_class == ExitClass::Unavailable);
+        if self.import.is_stopping.get()
+            || since.elapsed() > RETRY_FOR
+            || !(is_unavailable || is_full(&error))
+        {
+            return Err(error.into());
+        }
+        *self.queue.state.borrow_mut() = QueueImportState::Paused(error.to_string());
+        self.source.beside(sleep(RETRY_DELAY)).await;
+        Ok(())
+    }
+
+    async fn acknowledge(&mut self) -> TurnResult<()> {
+        self.acknowledged = self.taken;
+        match self.stored_tag.take() {
+            Some(tag) => self.source.acknowledge(tag).await,
+            None => Ok(()),
+        }
+    }
+}
+
+fn is_full(error: &CallError) -> bool {
+    matches!(error, CallError::Refused(it) if it.is(Reason::QueueFull) || it.is(Reason::NoSpace))
+}
