@@ -11,6 +11,7 @@ pub mod durability;
 pub mod exchange;
 pub mod group;
 pub mod group_id;
+pub mod host;
 pub mod id;
 pub mod limits;
 pub mod name;

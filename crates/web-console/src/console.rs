@@ -216,6 +216,7 @@ impl Console {
         let is_post = head.method == Method::POST;
         Visit {
             api: VisitorApi {
+                client_id: "console",
                 routes,
                 origin: connection.origin.clone(),
                 authorization: None,
