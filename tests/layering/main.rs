@@ -57,6 +57,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("readable", &[]),
+    ("management-api", &["rpc", "definitions"]),
     ("web-console", &["rpc", "readable"]),
     (
         "grpc-api",
@@ -119,6 +120,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "kafka-listener",
             "amqp-listener",
             "web-console",
+            "management-api",
             "readable",
             "salvage",
         ],

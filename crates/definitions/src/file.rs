@@ -17,7 +17,10 @@ pub struct DefinitionsFile {
     pub(crate) exchanges: Option<Vec<ExportedExchange>>,
     pub(crate) queues: Option<Vec<ExportedQueue>>,
     pub(crate) bindings: Option<Vec<ExportedBinding>>,
+    /// The aliases are those of our own export.
+    #[serde(alias = "strandline_users")]
     pub(crate) users: Option<Vec<ExportedUser>>,
+    #[serde(alias = "strandline_permissions")]
     pub(crate) permissions: Option<Vec<ExportedPermission>>,
     pub(crate) topic_permissions: Option<Vec<ExportedPermission>>,
     pub(crate) parameters: Option<Vec<ExportedParameter>>,

@@ -13,5 +13,5 @@ mod users;
 
 pub use file::{DefinitionsFile, parse, vhost_options};
 pub use omissions::{ImportKind, ImportOmissions};
-pub use plan::{ImportDefinition, ImportItem, ImportPlan};
+pub use plan::{ImportDefinition, ImportItem, ImportPlan, with_integers};
 pub use users::{ExportedUser, UserPlan};

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::{Value, json};
+
 /// In the order of the import. Policies precede queues, so that no queue has to be configured twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[allow(missing_docs)]
@@ -54,6 +56,14 @@ impl ImportKind {
 pub struct ImportOmissions(pub BTreeMap<(ImportKind, String, String), Vec<String>>);
 
 impl ImportOmissions {
+    /// One object for each kind and reason.
+    pub fn to_json(&self) -> Vec<Value> {
+        let groups = self.0.iter().map(|((kind, reason, remedy), names)| {
+            json!({"kind": kind.name(), "names": names, "why": reason, "remedy": remedy})
+        });
+        groups.collect()
+    }
+
     /// Notes one.
     pub fn leave_out(&mut self, kind: ImportKind, name: String, reason: &str, remedy: &str) {
         let group = (kind, reason.to_owned(), remedy.to_owned());

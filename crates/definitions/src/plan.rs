@@ -436,7 +436,7 @@ fn parameter_advice(component: &str) -> (&'static str, &'static str) {
 }
 
 /// A queue's numeric settings are all integers, but tools that pass JSON through doubles write `60000.0`.
-fn with_integers(mut table: AmqpTable) -> AmqpTable {
+pub fn with_integers(mut table: AmqpTable) -> AmqpTable {
     for value in table.values_mut() {
         if let AmqpValue::Number(number) = *value
             && number.fract() == 0.0

@@ -45,16 +45,21 @@ pub(crate) struct ExportedPermission {
 }
 
 impl ExportedUser {
-    /// Its tags.
-    pub fn tags(&self) -> Vec<String> {
-        words(&self.tags)
+    /// Sets its tags, and its password if it has one or `is_new`.
+    ///
+    /// # Errors
+    /// Why its hash is of no use.
+    pub fn update(&self, is_new: bool) -> Result<AmqpUserUpdate, &'static str> {
+        let mut update = AmqpUserUpdate::default();
+        update.tags = Some(words(&self.tags));
+        update.password = self
+            .password()?
+            .or(is_new.then_some(AmqpPassword::Hash(Vec::new())));
+        Ok(update)
     }
 
     /// `None` if it says nothing about a password. The size of a hash tells its function.
-    ///
-    /// # Errors
-    /// Why the hash is of no use.
-    pub fn password(&self) -> Result<Option<AmqpPassword>, &'static str> {
+    fn password(&self) -> Result<Option<AmqpPassword>, &'static str> {
         let hash = match (self.password.as_deref(), self.password_hash.as_deref()) {
             (None, None) => return Ok(None),
             (None | Some(""), hash) => BASE64_STANDARD.decode(hash.unwrap_or_default()),
@@ -160,7 +165,7 @@ impl UserPlan {
                 continue;
             }
             let update = updates.entry(user.name.clone()).or_default();
-            update.tags = Some(user.tags());
+            update.tags = Some(words(&user.tags));
             update.password = user.password().unwrap_or_else(|reason| {
                 let remedy = "set one with `strand security user password NAME`";
                 omissions.leave_out(ImportKind::Passwords, user.name.clone(), reason, remedy);

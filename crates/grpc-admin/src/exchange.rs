@@ -2,6 +2,7 @@
 
 mod bindings;
 mod check;
+mod connections;
 mod definitions;
 mod publish;
 mod vhosts;
@@ -10,6 +11,7 @@ use std::sync::Arc;
 
 use broker::Broker;
 use grpc_api::access::GrpcCaller;
+use grpc_api::forward::Forwarder;
 use grpc_api::{failure, served};
 use queue_service::{QueueService, TopologyChange};
 use rpc::v1;
@@ -18,13 +20,15 @@ use rpc::v1::exchange_server::Exchange;
 pub(crate) struct ExchangeService {
     broker: Arc<Broker>,
     queues: Arc<QueueService>,
+    forward: Forwarder,
 }
 
 impl ExchangeService {
-    pub(crate) fn new(queues: Arc<QueueService>) -> Self {
+    pub(crate) fn new(queues: Arc<QueueService>, forward: Forwarder) -> Self {
         Self {
             broker: Arc::clone(queues.broker()),
             queues,
+            forward,
         }
     }
 

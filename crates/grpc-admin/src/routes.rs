@@ -59,7 +59,7 @@ pub async fn routes(
             forward(),
             tls,
         ));
-        let exchange = Arc::new(ExchangeService::new(Arc::clone(&queues)));
+        let exchange = Arc::new(ExchangeService::new(Arc::clone(&queues), forward()));
         routes
             .with(limited!(TopicServer, topic, settings))
             .with(limited!(ClusterServer, cluster, settings))

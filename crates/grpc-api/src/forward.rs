@@ -16,6 +16,7 @@ use model::access::Principal;
 use model::{BrokerId, PartitionIndex, TopicName};
 use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::consumer_client::ConsumerClient;
+use rpc::v1::exchange_client::ExchangeClient;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::producer_client::ProducerClient;
@@ -206,6 +207,11 @@ impl Forwarder {
     /// A client of the target's `Topic` service.
     pub fn topic(&self, to: &ForwardTarget) -> Result<TopicClient<Channel>, v1::Error> {
         Ok(TopicClient::new(self.channels.to(to)?))
+    }
+
+    /// A client of that broker.
+    pub fn exchange(&self, to: &ForwardTarget) -> Result<ExchangeClient<Channel>, v1::Error> {
+        Ok(ExchangeClient::new(self.channels.to(to)?))
     }
 
     pub(crate) fn group(&self, to: &ForwardTarget) -> Result<GroupClient<Channel>, v1::Error> {

@@ -17,3 +17,6 @@ pub const KAFKA: u16 = 9092;
 
 /// AMQP 0-9-1.
 pub const AMQP: u16 = 5672;
+
+/// RabbitMQ's management HTTP API.
+pub const MANAGEMENT: u16 = 15672;

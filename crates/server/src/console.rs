@@ -16,17 +16,22 @@ pub(crate) fn build(
     tls: &BrokerTls,
     clock: Arc<dyn Clock>,
 ) -> Option<Arc<Console>> {
-    let mut host_names = certificate_names(settings, host_name());
-    host_names.extend(settings.console_hosts.iter().cloned());
     let console = ConsoleSettings {
         audience: settings.console?,
-        host_names,
+        host_names: host_names(settings),
         cluster_name: settings.cluster_name.clone(),
         broker: settings.id,
         has_tls: tls.is_enabled(),
         allows_plaintext_passwords: settings.security.allow_plaintext_passwords,
     };
     Some(Arc::new(Console::new(console, clock)))
+}
+
+/// The names under which HTTP clients may ask, besides `localhost` and IP addresses.
+pub(crate) fn host_names(settings: &Settings) -> Vec<String> {
+    let mut names = certificate_names(settings, host_name());
+    names.extend(settings.console_hosts.iter().cloned());
+    names
 }
 
 /// Logs the console's address, and warns if it admits every client without a sign-in.

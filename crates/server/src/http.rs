@@ -58,9 +58,18 @@ pub(crate) async fn serve(
     tls: BrokerTls,
     shown: HttpState,
 ) -> io::Result<()> {
+    serve_router(listener, tls, router(shown)).await
+}
+
+/// Serves any HTTP port within the limits of this one. Handlers can extract [`ConnectedClient`] and [`Connections`].
+pub(crate) async fn serve_router(
+    listener: std::net::TcpListener,
+    tls: BrokerTls,
+    router: Router,
+) -> io::Result<()> {
     let connections = Connections::new(limits());
     let listener = LimitedListener::new(TcpListener::from_std(listener)?, connections.clone(), tls);
-    let router = router(shown).layer(Extension(connections.clone()));
+    let router = router.layer(Extension(connections.clone()));
     let service = router.into_make_service_with_connect_info::<ConnectedClient>();
     tokio::select! {
         served = axum::serve(listener, service) => served,

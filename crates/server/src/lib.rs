@@ -20,6 +20,7 @@ mod kafka;
 mod listen;
 mod logging;
 mod machine;
+mod management;
 mod membership;
 mod metrics;
 mod open_files;

@@ -43,6 +43,7 @@ pub struct ReadyBroker {
     pub kafka: SocketAddr,
     /// `None` if the default port was taken.
     pub amqp: Option<SocketAddr>,
+    pub management: Option<SocketAddr>,
     pub http: SocketAddr,
     pub data: PathBuf,
 }
@@ -54,6 +55,11 @@ impl ReadyBroker {
             grpc: sockets.clients.grpc.address,
             kafka: sockets.clients.kafka.address,
             amqp: sockets.clients.amqp.as_ref().map(|bound| bound.address),
+            management: sockets
+                .clients
+                .management
+                .as_ref()
+                .map(|bound| bound.address),
             http: sockets.http.address,
             data: settings.data.clone(),
         }

@@ -52,14 +52,18 @@ pub fn run(args: BrokerArgs, prints_json: bool) -> Result<(), RunError> {
 fn print_ready(ready: &ReadyBroker) {
     let mut stdout = std::io::stdout();
     let amqp = ready.amqp.map(|address| format!(", amqp {address}"));
+    let management = ready
+        .management
+        .map(|address| format!(", management {address}"));
     let printed = writeln!(
         stdout,
-        "strand broker {} ready: grpc {}, kafka {}, http {}{}, data {}",
+        "strand broker {} ready: grpc {}, kafka {}, http {}{}{}, data {}",
         ready.id,
         ready.grpc,
         ready.kafka,
         ready.http,
         amqp.unwrap_or_default(),
+        management.unwrap_or_default(),
         ready.data.display()
     );
     if let Err(error) = printed.and_then(|()| stdout.flush()) {

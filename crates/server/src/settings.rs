@@ -65,6 +65,8 @@ pub struct Settings {
     pub amqp: Option<ListenAddress>,
     /// Whether not even the default address is tried.
     pub is_amqp_off: bool,
+    /// `None` for the default address, and `Some(None)` for no port.
+    pub management: Option<Option<ListenAddress>>,
     pub advertise_grpc: Option<ListenAddress>,
     pub advertise_peer: Option<ListenAddress>,
     pub advertise_kafka: Option<ListenAddress>,
@@ -147,6 +149,7 @@ impl Settings {
             http: sources.value(&table::HTTP)?,
             kafka: sources.value(&table::KAFKA)?,
             amqp: sources.optional(&table::AMQP)?.flatten(),
+            management: sources.optional(&table::MANAGEMENT)?,
             is_amqp_off: sources.optional(&table::AMQP)? == Some(None),
             advertise_grpc: own.address(sources, &table::ADVERTISE_GRPC)?,
             advertise_peer: own.address(sources, &table::ADVERTISE_PEER)?,
@@ -216,6 +219,12 @@ impl Settings {
             self.kafka_listeners
                 .values()
                 .map(|address| (table::KAFKA_LISTENERS.name, address)),
+        );
+        listeners.extend(
+            self.management
+                .iter()
+                .flatten()
+                .map(|address| (table::MANAGEMENT.name, address)),
         );
         listeners.extend(self.amqp.iter().map(|address| (table::AMQP.name, address)));
         for (at, (first, address)) in listeners.iter().enumerate() {

@@ -87,7 +87,7 @@ pub(crate) fn table_field(table: AmqpTable) -> HashMap<String, v1::AmqpValue> {
 }
 
 impl AmqpValue {
-    fn read(value: v1::AmqpValue) -> Self {
+    pub(crate) fn read(value: v1::AmqpValue) -> Self {
         match value.kind {
             None => Self::Void,
             Some(Kind::Text(text)) => Self::Text(text),
@@ -103,7 +103,7 @@ impl AmqpValue {
         }
     }
 
-    fn field(self) -> v1::AmqpValue {
+    pub(crate) fn field(self) -> v1::AmqpValue {
         let kind = match self {
             Self::Void => return v1::AmqpValue::default(),
             Self::Text(text) => Kind::Text(text),

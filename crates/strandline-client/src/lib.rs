@@ -40,6 +40,7 @@ mod profile;
 mod queue;
 mod queue_consumer;
 mod refusal;
+mod requests;
 mod security;
 mod settings;
 mod topic_partition;

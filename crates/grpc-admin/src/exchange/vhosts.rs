@@ -1,18 +1,15 @@
-//! Vhosts, policies and AMQP connections. The table in `access` has checked the caller's right on the cluster, except
+//! Vhosts and policies. The table in `access` has checked the caller's right on the cluster, except
 //! where a tag can take its place.
 
 use std::sync::Arc;
 
 use broker::AmqpAccount;
 use grpc_api::access::GrpcCaller;
-use grpc_api::numbers::count;
-use grpc_api::queue::listing::{first_page, refresh_vhost, unknown_vhost};
-use grpc_api::{amqp_fields, failure, page};
+use grpc_api::queue::listing::{refresh_vhost, unknown_vhost};
+use grpc_api::{amqp_fields, failure};
 use model::access::{Operation, Resource, UserTag};
 use model::name::DEFAULT_VHOST;
-use queue_service::{
-    QueueConnectionDetails, QueueRights, TopologyChange, TopologyPolicy, VhostSettings,
-};
+use queue_service::{QueueRights, TopologyChange, TopologyPolicy, VhostSettings};
 use rpc::{InvalidField, Reason, v1};
 
 use super::ExchangeService;
@@ -148,60 +145,6 @@ impl ExchangeService {
         let policies = self.queues.topology(|known| known.policies(&vhost));
         let policies = policies.into_iter().map(info).collect();
         Ok(v1::ListPoliciesResponse { policies })
-    }
-
-    pub(super) async fn connection_page(
-        &self,
-        _: &GrpcCaller,
-        request: v1::ListConnectionsRequest,
-    ) -> Result<v1::ListConnectionsResponse, v1::Error> {
-        let size = page::size(request.page_size)?;
-        let after = page::position(&request.page_token, |id| id.parse::<u64>().ok())?;
-        let vhost = request
-            .vhost
-            .as_deref()
-            .map(amqp_fields::vhost)
-            .transpose()?;
-        let open = self.queues.queue_connections().into_iter();
-        let wanted = open.filter(|(id, details)| {
-            Some(*id) > after && vhost.as_deref().is_none_or(|vhost| details.vhost == vhost)
-        });
-        let (found, has_more) = first_page(wanted, size, |(_, one)| &one.client_properties);
-        let last = found.last().filter(|_| has_more);
-        let next_page_token = last.map(|(id, _)| page::token(id)).unwrap_or_default();
-        let info = |(id, details): (u64, QueueConnectionDetails)| v1::ConnectionInfo {
-            id: count(id),
-            name: details.name,
-            user: details.user,
-            vhost: details.vhost,
-            peer_address: details.peer_address,
-            client_properties: amqp_fields::show_table(&details.client_properties),
-        };
-        Ok(v1::ListConnectionsResponse {
-            connections: found.into_iter().map(info).collect(),
-            next_page_token,
-        })
-    }
-
-    pub(super) async fn disconnect(
-        &self,
-        caller: &GrpcCaller,
-        request: v1::CloseConnectionRequest,
-    ) -> Result<v1::CloseConnectionResponse, v1::Error> {
-        let (id, reason) = match amqp_fields::short_text("reason", &request.reason)? {
-            "" => (request.id, "closed by an operator"),
-            reason => (request.id, reason),
-        };
-        let change = caller.begin_change(format!("closed AMQP connection {id}"));
-        let close = |id| self.queues.close_queue_connection(id, reason);
-        change.finish_with(match u64::try_from(id).is_ok_and(close) {
-            true => Ok(v1::CloseConnectionResponse {}),
-            false => {
-                let message =
-                    format!("this broker has no AMQP connection {id}; ids count per broker");
-                Err(v1::Error::new(Reason::UnknownConnection, message))
-            }
-        })
     }
 }
 

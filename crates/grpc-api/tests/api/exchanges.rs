@@ -313,6 +313,7 @@ async fn a_listed_connection_can_be_closed() {
     let listed = listed.unwrap().into_inner().connections.remove(0);
     assert_eq!(listed.user, "app");
     let close = |id| v1::CloseConnectionRequest {
+        broker: None,
         id,
         reason: "upgrade".to_owned(),
     };

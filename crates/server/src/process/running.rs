@@ -8,6 +8,7 @@ use amqp_listener::AmqpProtocolListener;
 use broker::{Broker, ClusterGossip, NoGossip, SecuritySettings, StartingBroker};
 use futures_util::future::OptionFuture;
 use kafka_listener::KafkaProtocolListener;
+use management_api::ManagementApi;
 use queue_service::QueueService;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -24,7 +25,7 @@ use crate::grpc::GrpcServer;
 use crate::health::Health;
 use crate::storage::Storage;
 use crate::wiring::{api_settings, broker_settings};
-use crate::{RunError, advertised, amqp, console, kafka, membership, security};
+use crate::{RunError, advertised, amqp, console, kafka, management, membership, security};
 
 /// How long the ready line waits for partitions. A damaged one never becomes ready, but the others still serve.
 const READY_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -42,6 +43,8 @@ pub(super) struct Running {
     /// Apart from the console's, so that no page waits for a round of samples.
     monitor_thread: BackgroundThread,
     sampling: JoinHandle<()>,
+    /// On the console's thread.
+    management: Option<JoinHandle<()>>,
     /// Includes the admin socket's server, which thus serves until [`Running::stop`] returns.
     _background: JoinSet<()>,
 }
@@ -80,6 +83,7 @@ impl Running {
         let kafka = ClientPortServer::start(ports, cores, kafka_listener.clone(), tls, settings)?;
         // Created without a port too, so that its metrics exist.
         let amqp = AmqpProtocolListener::new(queues.clone(), amqp::listener_settings(settings));
+        let amqp_address = listeners.amqp.as_ref().map(|bound| bound.address);
         let ports = listeners.amqp.map(|bound| vec![(None, bound.listener)]);
         let amqp = ports.map(|ports| ClientPortServer::start(ports, cores, amqp, tls, settings));
         if let Some(admin_socket) = &process.admin_socket {
@@ -98,11 +102,19 @@ impl Running {
         let amqp = amqp.transpose()?;
         let console_thread = BackgroundThread::start("console").await?;
         let monitor_thread = BackgroundThread::start("monitor").await?;
+        let management = listeners.management.map(|port| {
+            let settings = management::api_settings(settings, health, amqp_address, port.address);
+            let api = Arc::new(ManagementApi::new(settings, api.console_routes.clone()));
+            console_thread
+                .runtime()
+                .spawn(management::serve(port, tls.clone(), api))
+        });
         if let Some(console) = &process.console {
             console.start(api.console_routes, console_thread.runtime().clone());
         }
         Ok(Self {
             sampling: monitor_thread.runtime().spawn(api.monitor.run()),
+            management,
             console_thread,
             monitor_thread,
             broker,
@@ -161,6 +173,7 @@ impl Running {
             console.stop();
         }
         self.sampling.abort();
+        self.management.iter().for_each(JoinHandle::abort);
         grpc_admin::set_serving(&self.reporter, false).await;
         // AMQP connections end first: they need the queues to store their publishes and return their deliveries.
         self.amqp.iter().for_each(ClientPortServer::stop);

@@ -23,6 +23,8 @@ pub(super) struct ClientListeners {
     pub(super) further: BTreeMap<String, BoundListener>,
     /// `None` if AMQP is off, or the default port was taken.
     pub(super) amqp: Option<BoundListener>,
+    /// Likewise.
+    pub(super) management: Option<BoundListener>,
 }
 
 impl Sockets {
@@ -38,12 +40,14 @@ impl Sockets {
             true => None,
             false => Some(bind(table::PEER.name, &settings.peer)?),
         };
+        // Last, so that any other listener may have their default ports.
+        let amqp = bind_amqp(settings)?;
         let clients = ClientListeners {
             grpc,
             kafka,
             further,
-            // Last, so that any other listener may have its default port.
-            amqp: bind_amqp(settings)?,
+            management: bind_management(settings, amqp.as_ref())?,
+            amqp,
         };
         Ok(Self {
             clients,
@@ -70,6 +74,7 @@ impl ClientListeners {
             .into_iter()
             .chain(self.further.values())
             .chain(&self.amqp)
+            .chain(&self.management)
     }
 }
 
@@ -81,13 +86,35 @@ fn bind_amqp(settings: &Settings) -> Result<Option<BoundListener>, RunError> {
     if let Some(address) = &settings.amqp {
         return Ok(Some(bind(table::AMQP.name, address)?));
     }
-    let address = ListenAddress {
-        host: "127.0.0.1".to_owned(),
-        port: model::ports::AMQP,
-    };
-    let bound = bind(table::AMQP.name, &address);
+    let bound = bind(table::AMQP.name, &on_loopback(model::ports::AMQP));
     if let Err(error) = &bound {
         tracing::warn!(%error, "the broker runs without an AMQP port");
     }
     Ok(bound.ok())
+}
+
+/// The default port is left to whichever broker has AMQP's: tools expect the same one behind both.
+fn bind_management(
+    settings: &Settings,
+    amqp: Option<&BoundListener>,
+) -> Result<Option<BoundListener>, RunError> {
+    match &settings.management {
+        Some(Some(address)) => Ok(Some(bind(table::MANAGEMENT.name, address)?)),
+        None if amqp.is_some_and(|amqp| amqp.address.port() == model::ports::AMQP) => {
+            let bound = bind(
+                table::MANAGEMENT.name,
+                &on_loopback(model::ports::MANAGEMENT),
+            );
+            if let Err(error) = &bound {
+                tracing::warn!(%error, "the broker runs without a management port");
+            }
+            Ok(bound.ok())
+        }
+        _ => Ok(None),
+    }
+}
+
+fn on_loopback(port: u16) -> ListenAddress {
+    let host = "127.0.0.1".to_owned();
+    ListenAddress { host, port }
 }

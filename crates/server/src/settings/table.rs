@@ -34,6 +34,7 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &HTTP,
     &KAFKA,
     &AMQP,
+    &MANAGEMENT,
     &ADVERTISE_GRPC,
     &ADVERTISE_PEER,
     &ADVERTISE_KAFKA,
@@ -165,6 +166,16 @@ pub(crate) static AMQP: Setting<AddressOrOff> = Setting {
     variable_too: None,
     help: "Where AMQP 0-9-1 clients connect, such as those of RabbitMQ, with or without TLS. Port 0 lets the system \
            choose; `off` opens no port.",
+};
+
+pub(crate) static MANAGEMENT: Setting<AddressOrOff> = Setting {
+    name: "management",
+    placeholder: "HOST:PORT",
+    kind: AddressOrOff(Address { least_port: 0 }),
+    default: Default::Unset("127.0.0.1:15672 if that is free and AMQP has port 5672, or else none"),
+    variable_too: None,
+    help: "Where tools for RabbitMQ's management HTTP API connect, with or without TLS. Port 0 lets the system choose; \
+           `off` opens no port.",
 };
 
 pub(crate) static ADVERTISE_GRPC: Setting<Template> = Setting {

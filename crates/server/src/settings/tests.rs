@@ -184,6 +184,7 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("http", &[&address]),
         ("kafka", &[&address]),
         ("amqp", &[&address]),
+        ("management", &[&address]),
         ("advertise_grpc", &[&address, &["x:0", "{host}:1"]]),
         ("advertise_peer", &[&address, &["x:0", "{hostname:1"]]),
         ("advertise_kafka", &[&address, &["x:0", "{hostname:1"]]),

@@ -253,7 +253,7 @@ impl Admin {
 }
 
 impl ExchangeDescription {
-    pub(super) fn field(self) -> v1::ExchangeInfo {
+    pub(crate) fn field(self) -> v1::ExchangeInfo {
         v1::ExchangeInfo {
             name: self.name,
             r#type: self.kind,
@@ -302,7 +302,7 @@ impl BindingDescription {
         }
     }
 
-    pub(super) fn field(self) -> v1::BindingInfo {
+    pub(crate) fn field(self) -> v1::BindingInfo {
         v1::BindingInfo {
             source: self.source,
             destination: Some(self.destination.field()),

@@ -167,7 +167,7 @@ impl Admin {
 }
 
 impl NewQueue {
-    pub(super) fn request(self, vhost: String) -> v1::CreateQueueRequest {
+    pub(crate) fn request(self, vhost: String) -> v1::CreateQueueRequest {
         let start = match self.start {
             QueueStart::Earliest => None,
             QueueStart::Latest => Some(Start::Latest(true)),

@@ -29,7 +29,7 @@ pub struct PolicyDescription {
 }
 
 impl PolicyDescription {
-    fn field(self) -> v1::PolicyInfo {
+    pub(crate) fn field(self) -> v1::PolicyInfo {
         v1::PolicyInfo {
             name: self.name,
             pattern: self.pattern,
@@ -225,6 +225,7 @@ impl Admin {
     ) -> Result<Vec<ConnectionDescription>, CallError> {
         let page = |page_token| async move {
             let request = v1::ListConnectionsRequest {
+                broker: None,
                 vhost: vhost.map(str::to_owned),
                 page_size: 0,
                 page_token,
@@ -252,6 +253,7 @@ impl Admin {
     /// Closes an AMQP connection of that broker. Its client gets `reason`.
     pub async fn close_connection(&self, id: u64, reason: &str) -> Result<(), CallError> {
         let request = v1::CloseConnectionRequest {
+            broker: None,
             id: wire::number_field(id),
             reason: reason.to_owned(),
         };

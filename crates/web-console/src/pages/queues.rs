@@ -16,8 +16,8 @@ pub(crate) mod send;
 mod settings;
 
 use maud::{Markup, html};
-use readable::{span, visible};
 use model::access::AmqpResource;
+use readable::{span, visible};
 use rpc::v1::{self, Operation};
 
 use crate::address::PageAddress;

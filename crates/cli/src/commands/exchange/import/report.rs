@@ -80,13 +80,10 @@ impl ImportReport {
             .iter()
             .map(|(kind, counts)| (kind.name(), counts))
             .collect();
-        let left_out = self.omissions.0.iter().map(|((kind, reason, remedy), names)| {
-            json!({"kind": kind.name(), "names": names, "why": reason, "remedy": remedy})
-        });
         let refused = self.refused.iter().map(|(kind, name, error)| {
             json!({"kind": kind.name(), "name": name, "error": error.message(), "reason": error.reason()})
         });
-        let (left_out, refused): (Vec<_>, Vec<_>) = (left_out.collect(), refused.collect());
+        let (left_out, refused): (Vec<_>, Vec<_>) = (self.omissions.to_json(), refused.collect());
         write_json(
             &json!({"dry_run": is_dry_run, "counts": counts, "not_imported": left_out, "refused": refused}),
         )

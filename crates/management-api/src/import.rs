@@ -1,0 +1,151 @@
+//! Imports definitions by the plan of `strand exchange import`. A refused one spares the others.
+
+use std::collections::BTreeMap;
+
+use axum::http::StatusCode;
+use axum::response::IntoResponse;
+use definitions::{ImportDefinition, ImportItem, ImportKind, ImportOmissions, ImportPlan};
+use futures_util::future::join_all;
+use rpc::v1;
+use serde_json::{Value, json};
+
+use crate::call::ManagementCall;
+use crate::reply::{ApiResult, ManagementError, done, json};
+use crate::{users, vhosts};
+
+/// Concurrent requests share the syncs of the topology's log.
+const REQUESTS_IN_FLIGHT: usize = 128;
+
+#[derive(Default)]
+struct ImportedDefinitions {
+    counts: BTreeMap<&'static str, u64>,
+    omissions: ImportOmissions,
+    refused: Vec<Value>,
+    first_refusal: Option<ManagementError>,
+}
+
+pub(crate) async fn run(call: &ManagementCall, file: &[u8], vhost: Option<&str>) -> ApiResult {
+    let text = str::from_utf8(file).map_err(|error| error.to_string());
+    let plan = text.and_then(|text| {
+        ImportPlan::of(
+            definitions::parse(text.trim_start_matches('\u{feff}'))?,
+            vhost,
+        )
+    });
+    let plan = plan.map_err(|fault| {
+        ManagementError::invalid(format!(
+            "the body is no JSON of definitions: {fault}; nothing was imported"
+        ))
+    })?;
+    let mut imported = ImportedDefinitions::default();
+    let error = imported
+        .apply(call, plan)
+        .await
+        .err()
+        .or(imported.first_refusal);
+    let mut report = json!({"imported": imported.counts, "not_imported": imported.omissions.to_json(), "refused": imported.refused});
+    match error {
+        None if imported.omissions.0.is_empty() => done(),
+        None => Ok(json(&report)),
+        Some(error) => {
+            report["error"] = error.error.into();
+            report["reason"] = format!(
+                "{}; the import is incomplete, and can be repeated",
+                error.reason
+            )
+            .into();
+            Ok((error.status, json(&report)).into_response())
+        }
+    }
+}
+
+impl ImportedDefinitions {
+    /// Users come last: the file may change the sender's own password.
+    async fn apply(&mut self, call: &ManagementCall, plan: ImportPlan) -> ApiResult<()> {
+        self.omissions = plan.omissions;
+        let kinds: Vec<_> = plan
+            .items
+            .chunk_by(|one, next| one.kind() == next.kind())
+            .collect();
+        for of_a_kind in kinds {
+            for items in of_a_kind.chunks(REQUESTS_IN_FLIGHT) {
+                let requests: Vec<_> = items.iter().map(|item| create(call, item)).collect();
+                for (item, outcome) in items.iter().zip(join_all(requests).await) {
+                    self.note(item.kind(), &item.label(), outcome)?;
+                }
+            }
+        }
+        for (vhost, options) in plan.settings {
+            let outcome = vhosts::configure(call, &vhost, options.into()).await;
+            self.note(ImportKind::VhostSettings, &vhost, outcome)?;
+        }
+        let existing = users::all(call)
+            .await?
+            .into_iter()
+            .map(|it| (it.name, it.imported))
+            .collect();
+        let (mut changes, sender) = (
+            plan.users.changes(&existing, &mut self.omissions),
+            call.user(),
+        );
+        changes.sort_by_key(|(name, _)| Some(name.as_str()) == sender.as_deref());
+        for (name, change) in changes {
+            let outcome = users::update(call, name.as_str(), change.into()).await;
+            self.note(ImportKind::Users, name.as_str(), outcome.map(drop))?;
+        }
+        Ok(())
+    }
+
+    /// Fails if the cluster is unavailable.
+    fn note(&mut self, kind: ImportKind, name: &str, outcome: ApiResult<()>) -> ApiResult<()> {
+        match outcome {
+            Ok(()) => *self.counts.entry(kind.name()).or_default() += 1,
+            Err(error) if error.status == StatusCode::SERVICE_UNAVAILABLE => return Err(error),
+            Err(error) => {
+                self.refused
+                    .push(json!({"kind": kind.name(), "name": name, "error": error.reason}));
+                self.first_refusal.get_or_insert_with(|| {
+                    ManagementError::invalid(format!("{name}: {}", error.reason))
+                });
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn create(call: &ManagementCall, item: &ImportItem) -> ApiResult<()> {
+    let (vhost, mut api) = (item.vhost.clone(), call.api.exchange());
+    Ok(match &item.definition {
+        ImportDefinition::Vhost => return vhosts::create(call, &vhost).await.map(drop),
+        ImportDefinition::Policy(it) => api
+            .set_policy(v1::SetPolicyRequest {
+                vhost,
+                policy: Some(it.clone().into()),
+            })
+            .await
+            .map(drop),
+        ImportDefinition::Exchange(it) => api
+            .create_exchange(v1::CreateExchangeRequest {
+                vhost,
+                exchange: Some(it.clone().into()),
+            })
+            .await
+            .map(drop),
+        ImportDefinition::Queue(it) => call
+            .api
+            .queue()
+            .create_queue(v1::CreateQueueRequest {
+                vhost,
+                ..(**it).clone().into()
+            })
+            .await
+            .map(drop),
+        ImportDefinition::Binding(it) => api
+            .bind(v1::BindRequest {
+                vhost,
+                binding: Some(it.clone().into()),
+            })
+            .await
+            .map(drop),
+    }?)
+}

@@ -1,0 +1,28 @@
+//! The part of RabbitMQ's management HTTP API that its users' tools need.
+//!
+//! ```text
+//! api ── one request: who may ask, who asks, the body; then routes
+//!   ├─ cluster, connections, vhosts, users, exchanges, bindings, queues, messages, export, import
+//!   └─ call, listing, rates, reply ── what they share
+//! ```
+//! Like the console it is a gRPC client inside the process, and knows neither the broker nor sockets. So every right and
+//! limit is that of gRPC. It stores nothing; it only remembers recent counts, for rates.
+
+mod api;
+mod bindings;
+mod call;
+mod cluster;
+mod connections;
+mod exchanges;
+mod export;
+mod import;
+mod listing;
+mod messages;
+mod queues;
+mod rates;
+mod reply;
+mod routes;
+mod users;
+mod vhosts;
+
+pub use api::{ManagementApi, ManagementSettings};

@@ -1,0 +1,54 @@
+//! The port of RabbitMQ's management HTTP API.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{ConnectInfo, Request};
+use axum::http::Extensions;
+use grpc_api::GrpcOrigin;
+use management_api::{ManagementApi, ManagementSettings};
+use tls::BrokerTls;
+
+use crate::health::Health;
+use crate::listen::BoundListener;
+use crate::settings::Settings;
+use crate::tracked_stream::ConnectedClient;
+use crate::{console, http};
+
+pub(crate) fn api_settings(
+    settings: &Settings,
+    health: &Arc<Health>,
+    amqp: Option<SocketAddr>,
+    own: SocketAddr,
+) -> ManagementSettings {
+    let (health, of_alarms) = (health.clone(), health.clone());
+    ManagementSettings {
+        host_names: console::host_names(settings),
+        cluster_name: settings.cluster_name.clone(),
+        broker: settings.id,
+        requires_tls: settings.security.require_tls,
+        listeners: amqp
+            .map(|address| ("amqp", address))
+            .into_iter()
+            .chain([("http", own)])
+            .collect(),
+        alarm: Box::new(move || of_alarms.queues()?.queues_blocked()),
+        is_ready: Box::new(move || health.report().ready),
+    }
+}
+
+/// Serves until dropped.
+pub(crate) async fn serve(port: BoundListener, tls: BrokerTls, api: Arc<ManagementApi>) {
+    let respond = move |ConnectInfo(client): ConnectInfo<ConnectedClient>, request: Request| async move {
+        let mut origin = Extensions::new();
+        origin.insert(GrpcOrigin::Network(client.logins.clone()));
+        api.respond(origin, client.logins.origin().is_encrypted, request)
+            .await
+    };
+    if let Err(error) =
+        http::serve_router(port.listener, tls, Router::new().fallback(respond)).await
+    {
+        tracing::warn!(%error, "the broker runs without a management port");
+    }
+}
