@@ -12,7 +12,9 @@ from servers import broker_command, running, wait_until_ready, without_settings
 
 class Member(NamedTuple):
     process: "subprocess.Popen[str]"
+    grpc: str
     amqp_port: int
+    management_port: int
 
     def kill(self) -> None:
         self.process.kill()
@@ -20,15 +22,15 @@ class Member(NamedTuple):
 
 
 @contextlib.contextmanager
-def three_brokers() -> Iterator[list[Member]]:
+def three_brokers(*settings: str) -> Iterator[list[Member]]:
     """A ready cluster. A test may kill the first broker; the others must still run at the end."""
     peers = [f"127.0.0.1:{free_port()}" for _ in range(3)]
     with tempfile.TemporaryDirectory(prefix="strandline-amqp-") as home, contextlib.ExitStack() as stack:
         processes = []
         for number, peer in enumerate(peers):
-            flags = ["--id", str(number), "--peer", peer, "--cluster-peers", ",".join(peers)]
+            flags = ["--id", str(number), "--peer", peer, "--cluster-peers", ",".join(peers), *settings]
             processes.append(stack.enter_context(running([*broker_command(f"{home}/{number}", 0), *flags], without_settings())))
-        yield [Member(process, wait_until_ready(process).amqp_port) for process in processes]
+        yield [Member(process, *wait_until_ready(process)) for process in processes]
         for process in processes[1:]:
             if process.poll() is not None:
                 raise RuntimeError(f"a broker has ended with status {process.returncode}")

@@ -1,43 +1,57 @@
-"""The two endpoints of RabbitMQ's HTTP API with which amqp091-go's tests drop connections, on top of `strand queue`."""
+"""Calls the management HTTP API of either broker, and `strand`."""
 
+import base64
 import contextlib
-import http.server
+import http.client
 import json
 import os
 import subprocess
-import threading
-from collections.abc import Iterator
-from typing import Any
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from servers import without_settings
 
+WAIT_SECONDS = 120
+ON_ANY_PORT = ("--management", "127.0.0.1:0")
 
-def strand(server: str, *arguments: str) -> list[dict[str, Any]]:
+
+class Answer(NamedTuple):
+    status: int
+    value: Any
+    location: str | None
+
+
+class Api(NamedTuple):
+    port: int
+    user: str = "guest"
+    password: str = "guest"
+
+    def ask(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None) -> Answer:
+        login = base64.b64encode(f"{self.user}:{self.password}".encode()).decode()
+        usual = {"Authorization": f"Basic {login}", "Content-Type": "application/json"}
+        data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=WAIT_SECONDS)) as connection:
+            connection.request(method, f"/api/{path}", data, usual | (headers or {}))
+            response = connection.getresponse()
+            return Answer(response.status, json.loads(response.read() or "null"), response.getheader("Location"))
+
+    def do(self, method: str, path: str, body: Any = None) -> Any:
+        """The value of a request that must succeed."""
+        answer = self.ask(method, path, body)
+        assert answer.status < 300, (method, path, answer)
+        return answer.value
+
+
+def eventually(what: str, holds: Callable[[], Any], seconds: float = WAIT_SECONDS) -> None:
+    deadline = time.monotonic() + seconds
+    while not holds():
+        assert time.monotonic() < deadline, f"not within {seconds} s: {what}"
+        time.sleep(0.05)
+
+
+def strand(server: str, *arguments: str, stdin: str = "") -> list[dict[str, Any]]:
     """The results of a command."""
     command = [os.environ["STRAND"], "--server", server, "--json", *arguments]
-    output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, env=without_settings()).stdout
+    output = subprocess.run(command, check=True, input=stdin, stdout=subprocess.PIPE, text=True, env=without_settings()).stdout
     return [json.loads(line) for line in output.splitlines()]
-
-
-@contextlib.contextmanager
-def serving(server: str) -> Iterator[None]:
-    """Serves port 15672. A connection's name is its id."""
-
-    class Connections(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            self.answer([each | {"name": str(each["id"])} for each in strand(server, "queue", "connections", "list")])
-
-        def do_DELETE(self) -> None:
-            self.answer(strand(server, "queue", "connections", "close", self.path.rpartition("/")[2]))
-
-        def answer(self, value: object) -> None:
-            self.send_response_only(200)
-            self.end_headers()
-            self.wfile.write(json.dumps(value).encode())
-
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 15672), Connections) as endpoints:
-        threading.Thread(target=endpoints.serve_forever).start()
-        try:
-            yield
-        finally:
-            endpoints.shutdown()

@@ -21,13 +21,15 @@ from skips import list_skip, skip
 HERE = Path(__file__).parent
 READY_SECONDS = 120
 DISK_BYTES = 4 << 30
-READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), .*amqp 127\.0\.0\.1:(\d+),")
+READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), .*amqp 127\.0\.0\.1:(\d+), (?:management 127\.0\.0\.1:(\d+),)?")
 RABBITMQ = HERE / "target/rabbitmq"
 
 
 class Strandline(NamedTuple):
     grpc: str
     amqp_port: int
+    # 0 without one.
+    management_port: int
 
 
 def without_settings() -> dict[str, str]:
@@ -59,12 +61,15 @@ def wait_until_ready(process: "subprocess.Popen[str]") -> Strandline:
     line = process.stdout.readline() if is_heard else "it says nothing"
     if not (ready := READY.match(line)):
         raise RuntimeError(f"the broker did not get ready: {line!r}")
-    return Strandline(ready[1], int(ready[2]))
+    return Strandline(ready[1], int(ready[2]), int(ready[3] or 0))
 
 
 @contextlib.contextmanager
-def rabbitmq(config: str, port: int = 0, disk: str | None = None, management_port: int = 0) -> Iterator[int]:
-    """The AMQP port of a ready node with these lines in its `rabbitmq.conf`. It has a port mapper of its own."""
+def rabbitmq(config: str, port: int = 0, disk: str | None = None, management_port: int = 0, home: str = "") -> Iterator[int]:
+    """The AMQP port of a ready node with these lines in its `rabbitmq.conf`. It has a port mapper of its own.
+
+    It is killed at the end. A given `home` keeps its data for another start.
+    """
     if not (RABBITMQ / "installed").exists():
         if not shutil.which("micromamba"):
             # Debian does not have it, so not even root can be expected to.
@@ -76,7 +81,8 @@ def rabbitmq(config: str, port: int = 0, disk: str | None = None, management_por
     if management_port:
         plugins.append("rabbitmq_management")
         config += f"\nmanagement.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {management_port}\n"
-    with tempfile.TemporaryDirectory(prefix="strandline-rabbitmq-", dir=disk) as home:
+    with tempfile.TemporaryDirectory(prefix="strandline-rabbitmq-", dir=disk) as temporary:
+        home = home or temporary
         Path(home, "rabbitmq.conf").write_text(f"listeners.tcp.1 = 127.0.0.1:{port}\n{config}")
         Path(home, "plugins").write_text(f"[{','.join(plugins)}].")
         environment = without_settings() | {

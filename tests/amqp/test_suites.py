@@ -1,14 +1,16 @@
 """Other projects' test suites, unmodified, and a JMS program. Each must fail exactly as `expected_failures.toml` says."""
 
+import json
 import os
 import re
 import subprocess
+import tempfile
 import tomllib
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from xml.etree import ElementTree
 
-import management
+from management import Api
 from servers import HERE, own_disk, strandline
 from skips import skip
 
@@ -34,7 +36,7 @@ class Suites(unittest.TestCase):
         # Each test of recovery waits 5 s or more for its client to reconnect.
         waiting = [name for name in names if "Recovery" in name]
         results = run_tests([name for name in names if name not in waiting])
-        with management.serving(self.broker.grpc), ThreadPoolExecutor(10) as pool:
+        with ThreadPoolExecutor(10) as pool:
             for result in pool.map(run_tests, ([name] for name in waiting)):
                 results |= result
             for name in EXPECTED["amqp091-go"]["repeated"]:
@@ -43,6 +45,26 @@ class Suites(unittest.TestCase):
                         print(f"{name} failed; repeating it", flush=True)
                         results |= run_tests([name])
         self.judge("amqp091-go", results, "\n".join(outputs))
+
+    def test_rabbit_hole(self):
+        target, api = installed("rabbit-hole", "rabbit-hole/target/installed").parent, Api(15672)
+        # What its own script prepares with rabbitmqctl.
+        api.do("PUT", "vhosts/rabbit%2Fhole")
+        for user, tag in (("guest", "administrator"), ("policymaker", "policymaker")):
+            api.do("PUT", f"users/{user}", {"password": user, "tags": tag})
+        for permission in ("%2F/guest", "rabbit%2Fhole/guest", "%2F/policymaker"):
+            api.do("PUT", f"permissions/{permission}", dict.fromkeys(("configure", "write", "read"), ".*"))
+        with tempfile.NamedTemporaryFile() as report:
+            flags = ["-ginkgo.no-color", "-ginkgo.seed=1", f"-ginkgo.json-report={report.name}"]
+            output = run(["env", "GOMEGA_DEFAULT_EVENTUALLY_TIMEOUT=5s", target / "tests", *flags])
+            specs = [spec for spec in json.load(report)[0]["SpecReports"] if spec["LeafNodeType"] == "It"]
+        results = {}
+        for spec in specs:
+            name = " / ".join([*spec["ContainerHierarchyTexts"][1:], spec["LeafNodeText"]])
+            while name in results:
+                name += " (again)"
+            results[name] = {"passed": "pass", "skipped": "skip", "pending": "skip"}.get(spec["State"], "fail")
+        self.judge("rabbit-hole", results, output)
 
     def test_amqplib(self):
         tests = installed("amqplib", "amqplib/node_modules/installed").parent / "amqplib/test"

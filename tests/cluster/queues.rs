@@ -82,6 +82,70 @@ fn queues_are_enabled_beside_the_last_release_and_keep_their_messages_when_all_g
 }
 
 #[test]
+fn users_and_hash_exchanges_wait_for_the_last_upgrade_and_outlast_a_restart() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let Some(released) = LAST_RELEASE.binary(&home, "an import beside an older broker") else {
+        return;
+    };
+    let mut cluster = Cluster::plan(3, &[]);
+    cluster.run_as(2, Some(&released));
+    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
+    cluster.await_all_ready();
+    LAST_RELEASE.await_shown(&cluster, &[2], 6);
+    let file = json!({
+        "vhosts": [{"name": "/", "description": "ours"}],
+        "users": [{"name": "app", "password": "secret"}],
+        "permissions": [{"user": "app", "vhost": "/", "configure": "", "write": "", "read": "^j"}],
+        "queues": [{"name": QUEUE}],
+        "exchanges": [{"name": "shards", "type": "x-consistent-hash"}],
+        "bindings": [{"source": "shards", "destination": QUEUE, "destination_type": "queue", "routing_key": "1"}],
+    });
+    let path = home.path().join("definitions.json");
+    std::fs::write(&path, file.to_string()).unwrap();
+    let import = |cluster: &Cluster, id, count: &str| {
+        let ran = cluster
+            .strand_at(
+                id,
+                &["exchange", "import", path.to_str().unwrap(), "--json"],
+            )
+            .ok()
+            .json();
+        ["vhost_settings", "users", "exchanges", "bindings"]
+            .map(|kind| ran["counts"][kind][count].clone())
+    };
+    assert_eq!(
+        [0, 2].map(|id| import(&cluster, id, "not_imported")),
+        [[1; 4]; 2]
+    );
+    let refused = cluster.strand_at(
+        0,
+        &[
+            "exchange",
+            "create",
+            "h",
+            "--type",
+            "x-modulus-hash",
+            "--json",
+        ],
+    );
+    assert_eq!(refused.json_error()["reason"], "UPGRADE_FIRST");
+    LAST_RELEASE.await_shown(&cluster, &[2], 9);
+
+    cluster.terminate(2);
+    cluster.run_as(2, None);
+    cluster.restart(2);
+    LAST_RELEASE.await_shown(&cluster, &[], 9);
+    assert_eq!(import(&cluster, 0, "created"), [1; 4]);
+    LAST_RELEASE.await_shown(&cluster, &[], 13);
+    cluster.kill(2);
+    cluster.restart(2);
+    assert_eq!(import(&cluster, 2, "existed"), [1; 4]);
+    cluster
+        .strand_at(2, &["security", "check", "app", "read", "--queue", QUEUE])
+        .ok();
+}
+
+#[test]
 fn a_dry_run_at_the_last_release_compares_names_and_warns_that_nothing_is_checked() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let Some(released) = LAST_RELEASE.binary(&home, "a dry run at an older broker") else {

@@ -6,6 +6,7 @@ mod exchanges;
 mod others;
 mod pipes;
 mod produce;
+mod queue_import;
 mod queues;
 mod queues_running;
 mod topics;

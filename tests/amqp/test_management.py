@@ -1,0 +1,276 @@
+"""The management HTTP API: beside RabbitMQ's, as its users' tools call it, and its guards."""
+
+import json
+import threading
+import tomllib
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote
+
+from cluster import three_brokers
+from management import ON_ANY_PORT, Api, eventually, strand
+from ports import free_port
+from servers import HERE, rabbitmq, strandline
+from test_moving import connect
+
+KNOWN = tomllib.loads((HERE / "known_differences.toml").read_text())["management"]
+ALL = dict.fromkeys(("configure", "write", "read"), ".*")
+QUORUM = {"durable": True, "arguments": {"x-queue-type": "quorum"}}
+CLASSIC = {"durable": True, "arguments": {"x-queue-type": "classic", "x-max-length": 5}}
+GET = {"count": 5, "encoding": "auto"}
+TAGS = ("monitoring", "policymaker", "management", "untagged")
+
+
+def publication(key, payload="hello", encoding="string", **properties):
+    return {"routing_key": key, "payload": payload, "payload_encoding": encoding, "properties": properties}
+
+
+def policy(**definition):
+    return {"pattern": "^q$", "definition": {key.replace("_", "-"): value for key, value in definition.items()}}
+
+
+# Each is a method, a path and a body. A user before the method replaces the administrator.
+CREATIONS = [
+    ("PUT vhosts/a%2Fb", {"description": "d", "tags": "x,y", "default_queue_type": "quorum"}),
+    ("PUT vhosts/a%2Fb", {"description": "e", "tags": ["x"], "tracing": False}),
+    *((f"PUT users/{tag}", {"password": tag, "tags": tag}) for tag in TAGS),
+    *((f"PUT permissions/a%2Fb/{tag}", ALL | {"configure": ""}) for tag in (*TAGS, "untagged")),
+    ("PUT permissions/none/untagged", ALL),
+    ("PUT permissions/a%2Fb/untagged", ALL | {"read": "("}),
+    ("PUT users/tagless", {"password": "p"}),
+    ("PUT policies/a%2Fb/p", policy(delivery_limit=7) | {"apply-to": "quorum_queues", "priority": 2}),
+    ("PUT policies/a%2Fb/bad", policy(unknown=1)),
+    *(("PUT exchanges/a%2Fb/x", {"type": kind, "durable": True}) for kind in ("topic", "topic", "fanout")),
+    ("PUT exchanges/a%2Fb/h", {"type": "x-consistent-hash", "durable": True, "arguments": {"hash-header": "k"}}),
+    ("PUT exchanges/a%2Fb/y", {"type": "none"}),
+    ("PUT exchanges/a%2Fb/amq.own", {"type": "direct"}),
+    ("PUT queues/a%2Fb/q", {"durable": True}),
+    *(("PUT queues/a%2Fb/c%20%C3%A4", body) for body in (CLASSIC, CLASSIC, QUORUM, b"{")),
+    ("PUT queues/none/q", QUORUM),
+    *(("POST bindings/a%2Fb/e/x/q/q", {"routing_key": key}) for key in ("", "a.#/~ b*")),
+    ("POST bindings/a%2Fb/e/x/e/h", {"routing_key": "k"}),
+    *(("POST bindings/a%2Fb/e/h/q/c%20%C3%A4", {"routing_key": key}) for key in ("3", "no weight")),
+    ("POST bindings/a%2Fb/e/x/q/none", {}),
+    ("POST exchanges/a%2Fb/x/publish", publication("k", headers={"k": [1, "a"]}, delivery_mode=2, timestamp=5, type="t")),
+    ("POST exchanges/a%2Fb/amq.default/publish", publication("c ä", "/wA=", "base64", message_id="m")),
+    ("POST exchanges/a%2Fb/x/publish", publication("unbound")),
+    ("POST exchanges/a%2Fb/none/publish", publication("k")),
+    ("POST queues/a%2Fb/c%20%C3%A4/get", GET | {"ackmode": "ack_requeue_true", "truncate": 3}),
+]
+READS = """
+    whoami vhosts/a%2Fb vhosts/none vhosts?columns=name users/monitoring users/none users/management/permissions
+    vhosts/a%2Fb/permissions permissions/a%2Fb/untagged permissions/%2F/untagged policies policies/a%2Fb/p policies/a%2Fb/none
+    exchanges/a%2Fb exchanges/a%2Fb/h exchanges/a%2Fb/amq.default exchanges/none exchanges/a%2Fb/x/bindings/source
+    exchanges/a%2Fb/h/bindings/destination queues/a%2Fb/q/bindings bindings bindings/a%2Fb/e/x/q/q bindings/a%2Fb/e/x/q/q/~
+    bindings/a%2Fb/e/x/q/q/a.%2523%252F%257E%2Bb%252A queues queues/a%2Fb/q queues/a%2Fb/c%20%C3%A4 queues/a%2Fb/none
+    queues/a%2Fb/?page=2&page_size=1 queues?page=1&name=%5EQ&use_regex=true queues?page=1&name=none queues?page=3
+    queues?page=1&page_size=501 queues?page=1&page_size=1&sort=messages&columns=name,arguments.x-queue-type
+    connections/none vhost-limits/a%2Fb user-limits operator-policies topic-permissions parameters parameters/shovel/a%2Fb/s
+    aliveness-test/a%2Fb health/checks/alarms health/checks/virtual-hosts health/checks/node-is-quorum-critical definitions/a%2Fb
+"""
+BY_EACH_TAG = [
+    *((f"GET {path}", None) for path in ("whoami", "users/root", "definitions", "policies", "vhosts?columns=name", "queues/%2F")),
+    *((f"GET {path}", None) for path in ("nodes?columns=running", "queues?columns=name", "overview?columns=disable_stats")),
+    ("PUT policies/a%2Fb/own", policy(max_length=1)),
+    ("DELETE policies/a%2Fb/own", None),
+    ("PUT policies/%2F/own", policy(max_length=1)),
+    ("PUT queues/a%2Fb/new", QUORUM),
+    ("PUT vhosts/new", {}),
+    ("PUT users/root", {"password": "taken", "tags": ""}),
+    ("POST definitions", {"queues": []}),
+    ("POST exchanges/a%2Fb/x/publish", publication("unbound")),
+]
+DELETIONS = """
+    queues/a%2Fb/c%20%C3%A4?if-empty=true queues/a%2Fb/c%20%C3%A4/contents queues/a%2Fb/c%20%C3%A4?if-empty=true queues/a%2Fb/none
+    bindings/a%2Fb/e/x/q/q/a.%2523%252F%257E%2Bb%252A exchanges/a%2Fb/x?if-unused=true exchanges/a%2Fb/x exchanges/a%2Fb/x
+    policies/a%2Fb/p policies/a%2Fb/p permissions/a%2Fb/untagged permissions/a%2Fb/untagged users/untagged users/untagged
+    vhost-limits/a%2Fb/max-queues vhosts/a%2Fb vhosts/a%2Fb
+"""
+REQUESTS = [
+    *CREATIONS,
+    *((f"GET {path}", None) for path in READS.split()),
+    *((f"{tag} {line}", body) for tag in (*TAGS, "stranger") for line, body in BY_EACH_TAG),
+    ("POST queues/a%2Fb/c%20%C3%A4/get", GET | {"ackmode": "ack_requeue_false", "count": 1}),
+    *((f"DELETE {path}", None) for path in DELETIONS.split()),
+    ("GET users/management/permissions", None),
+]
+
+
+def differences(theirs, ours, path=""):
+    """Compares the fields that Strandline has. Lists are compared in any order."""
+    if isinstance(theirs, dict) and isinstance(ours, dict):
+        compared = ours.keys() | (theirs.keys() if path.endswith(("arguments", "definition", "properties")) else set())
+        for key in sorted(compared - KNOWN["fields"].keys()):
+            yield from differences(theirs.get(key), ours.get(key), f"{path}.{key}")
+    elif isinstance(theirs, list) and isinstance(ours, list) and len(theirs) == len(ours):
+        for one, other in zip(sorted(theirs, key=identity), sorted(ours, key=identity), strict=True):
+            yield from differences(one, other, path)
+    elif theirs != ours:
+        yield f"{path}: {json.dumps(theirs)} there, {json.dumps(ours)} here"
+
+
+def identity(item):
+    return [str(item.get(key)) for key in ("name", "user", "source", "destination", "routing_key")] if isinstance(item, dict) else []
+
+
+def ask(port, line, body):
+    user, method, path = ["root", *line.split()][-3:]
+    answer = Api(port, user, user).ask(method, path, body)
+    return answer._asdict() if answer.status < 300 else {"status": answer.status}
+
+
+def add_user(api, name, tag, permission=ALL):
+    api.do("PUT", f"users/{name}", {"password": name, "tags": tag})
+    api.do("PUT", f"permissions/%2F/{name}", permission)
+    return Api(api.port, name, name)
+
+
+class OneBroker(unittest.TestCase):
+    maxDiff = None
+
+    def setUp(self):
+        self.broker = self.enterContext(strandline(*ON_ANY_PORT, "--allow-plaintext-passwords"))
+        self.api = add_user(Api(self.broker.management_port), "root", "administrator")
+
+    def close(self):
+        strand(self.broker.grpc, "security", "close", "--yes")
+
+    def test_it_answers_as_rabbitmq_does_and_both_import_its_export(self):
+        self.close()
+        guest, found = Api(free_port()), {}
+        with rabbitmq("collect_statistics_interval = 200", management_port=guest.port):
+            old = add_user(guest, "root", "administrator")
+            for at, (line, body) in enumerate(REQUESTS):
+                if at == len(CREATIONS):
+                    exported = self.api.do("GET", "definitions")
+                    eventually("RabbitMQ's counts", lambda: [it.get("messages") for it in old.do("GET", "queues")] == [2, 0])
+                theirs, ours = ask(old.port, line, body), ask(self.api.port, line, body)
+                if theirs["status"] != ours["status"]:
+                    ours = {"status": ours["status"]}
+                if differing := sorted(set(differences(theirs, ours))):
+                    found[line] = "; ".join(differing)
+            for api in (old, self.api):
+                api.do("POST", "definitions", exported)
+            for path in ("exchanges/a%2Fb", "bindings", "policies", "vhosts/a%2Fb", "queues?columns=name,type,arguments"):
+                self.assertEqual(list(differences(old.do("GET", path), self.api.do("GET", path))), [], path)
+            self.assertEqual(self.api.do("GET", "definitions"), exported)
+        self.assertEqual(found, {line: known["found"] for line, known in KNOWN["requests"].items()})
+        print(f"management API: {len(REQUESTS)} requests, {len(found)} differ", flush=True)
+
+    def test_an_nservicebus_endpoint_starts_as_a_policymaker(self):
+        api = add_user(self.api, "endpoint", "policymaker")
+        self.close()
+        overview = api.do("GET", "overview")
+        self.assertEqual((overview["rabbitmq_version"], overview["disable_stats"]), ("4.3.0", False))
+        self.assertIn(("stream_queue", "enabled"), [(flag["name"], flag["state"]) for flag in api.do("GET", "feature-flags")])
+        api.do("PUT", "queues/%2F/Sales.In%20Box", QUORUM)
+
+        def limit():
+            queue = api.do("GET", "queues/%2F/Sales.In%20Box")
+            return [queue[key] for key in ("arguments", "delivery_limit", "effective_policy_definition", "policy")]
+
+        self.assertEqual(limit(), [QUORUM["arguments"], 20, {}, None])
+        name = "nsb.Sales.In Box.delivery-limit"
+        for wanted, shown in ((-1, "unlimited"), (100_000, 100_000)):
+            body = policy(delivery_limit=wanted) | {"pattern": r"^Sales\.In\ Box$", "apply-to": "quorum_queues", "priority": 0}
+            api.do("PUT", f"policies/%2F/{quote(name)}", body)
+            self.assertEqual(limit(), [QUORUM["arguments"], shown, {"delivery-limit": wanted}, name])
+
+    def test_the_first_answer_to_keda_has_the_rates_of_a_busy_queue(self):
+        keda, done = add_user(self.api, "keda", "monitoring", dict.fromkeys(ALL, "")), threading.Event()
+        self.close()
+        self.api.do("PUT", "queues/%2F/jobs-1", QUORUM)
+
+        def pass_one():
+            self.api.do("POST", "exchanges/%2F/amq.default/publish", publication("jobs-1"))
+            self.api.do("POST", "queues/%2F/jobs-1/get", GET | {"ackmode": "ack_requeue_false"})
+            return done.is_set()
+
+        pass_one()
+        with ThreadPoolExecutor() as pool:
+            load = pool.submit(eventually, "the answer", pass_one)
+            answer = keda.ask("GET", "queues/%2F?page=1&use_regex=true&pagination=false&name=%5Ejobs-.%2A&page_size=100")
+            done.set()
+            load.result()
+        [queue] = answer.value["items"]
+        self.assertEqual(queue["messages"], queue["messages_ready"] + queue["messages_unacknowledged"])
+        for rate in ("publish_details", "deliver_get_details"):
+            self.assertGreater(queue["message_stats"][rate]["rate"], 0)
+
+    def test_terraform_reads_what_it_has_written(self):
+        self.close()
+        for path, written in (
+            ("vhosts/v", {"description": "d", "default_queue_type": "classic", "tracing": False}),
+            ("exchanges/v/x", {"type": "headers", "durable": False, "auto_delete": False, "arguments": {"alternate-exchange": "y"}}),
+            ("queues/v/plain", {"durable": True, "auto_delete": False, "arguments": {}}),
+            ("queues/v/q", {"durable": True, "arguments": {"x-queue-type": "quorum", "x-overflow": "reject-publish"}}),
+            ("policies/v/p", {"pattern": r".*(?<!\.dlq)$", "priority": 0, "apply-to": "all", "definition": {"ha-mode": "all"}}),
+        ):
+            self.api.do("PUT", path, written)
+            read = self.api.do("GET", path)
+            self.assertEqual({key: read[key] for key in written}, written)
+        bindings = [{"routing_key": "#", "arguments": {"x-match": "all", "a": number}} for number in (1, 2)]
+        paths = [f"bindings/v/e/x/q/{self.api.ask('POST', 'bindings/v/e/x/q/q', binding).location}" for binding in bindings]
+        self.assertEqual([self.api.do("GET", path)["arguments"] for path in paths], [it["arguments"] for it in bindings])
+        self.api.do("DELETE", paths[0])
+        self.assertEqual([self.api.ask("GET", path).status for path in paths], [404, 200])
+
+    def test_permissions_and_policies_do_not_reach_a_topic(self):
+        strand(self.broker.grpc, "topic", "create", "payroll")
+        strand(self.broker.grpc, "queue", "create", "q", "--topic", "payroll")
+        api = add_user(self.api, "app", "policymaker", ALL | {"write": r"^(own|q|amq\.default)$"})
+        self.close()
+        for method, path, body in (
+            ("POST", "queues/%2F/q/get", GET | {"ackmode": "ack_requeue_true"}),
+            ("POST", "exchanges/%2F/amq.default/publish", publication("q")),
+            ("POST", "bindings/%2F/e/amq.fanout/q/q", {}),
+            ("PUT", "queues/%2F/s", {"durable": True, "arguments": {"x-queue-type": "stream", "x-strandline-topic": "payroll"}}),
+            ("PUT", "queues/%2F/s", {"durable": True, "arguments": {"x-queue-type": "stream"}}),
+            ("PUT", "policies/%2F/p", policy(dead_letter_exchange="amq.fanout")),
+        ):
+            self.assertEqual(api.ask(method, path, body).status, 401, path)
+        api.do("PUT", "policies/%2F/p", policy(dead_letter_exchange="own"))
+        self.assertIsNone(api.do("GET", "queues/%2F/q")["policy"])
+
+    def test_a_page_of_another_site_changes_nothing(self):
+        for headers in ({"Origin": "http://site.example"}, {"Origin": "null"}, {"Sec-Fetch-Site": "cross-site"}, {"Host": "site.example"}):
+            for method in ("GET", "POST"):
+                self.assertEqual(self.api.ask(method, "definitions", {"queues": [{"name": "q"}]}, headers).status, 403, headers)
+        self.assertEqual(self.api.do("GET", "queues"), [])
+
+    def test_bad_input_and_what_is_not_built_are_refused_with_the_reason(self):
+        self.api.do("PUT", "queues/%2F/q", QUORUM)
+        for method, path, body, status, words in (
+            ("PUT", "queues/%2F/large", b" " * (2**20 + 1), 413, "1 MiB"),
+            ("PUT", "queues/%2F/deep", b'{"a":' * 10_000, 400, "recursion"),
+            ("PUT", "queues/%2F/%FF", {}, 400, "UTF-8"),
+            ("DELETE", "queues/%2F/q?if-empty=yes", None, 400, "true or false"),
+            ("DELETE", "queues//q", None, 404, "Not Found"),
+            ("GET", "queues?page=0", None, 400, "from 1"),
+            ("GET", "queues?use_regex=true&name=(a%7B999%7D)%7B999%7D", None, 400, "linear time"),
+            ("PUT", "permissions/%2F/root", ALL | {"read": "^(?!a)"}, 400, "look-around"),
+            ("PUT", "users/weak", {"password_hash": "A" * 27 + "=", "tags": ""}, 400, "MD5"),
+            ("PUT", "parameters/shovel/%2F/s", {}, 501, "strand queue import"),
+            ("GET", "channels", None, 501, "no GET /api/channels"),
+            ("POST", "definitions", {"queues": [{"name": "q", "durable": False}, {"name": "spared"}]}, 400, "can be repeated"),
+        ):
+            answer = self.api.ask(method, path, body)
+            self.assertEqual((answer.status, words in answer.value["reason"]), (status, True), (path, answer))
+        self.assertEqual(self.api.do("GET", "queues?columns=name"), [{"name": "q"}, {"name": "spared"}])
+
+
+class ThreeBrokers(unittest.TestCase):
+    def test_any_broker_knows_all_connections_and_none_reports_an_unknown_count(self):
+        with three_brokers(*ON_ANY_PORT) as brokers:
+            api, connection = Api(brokers[1].management_port), connect(brokers[2].amqp_port)
+            with connection.socket:
+                [listed] = api.do("GET", "connections")
+                self.assertEqual((listed["node"], listed["port"]), ("strand@broker-2", brokers[2].amqp_port))
+                api.do("DELETE", f"connections/{quote(listed['name'])}")
+                self.assertEqual(connection.read_method()["code"], 320)
+
+            strand(brokers[1].grpc, "topic", "create", "t", "--partitions", "3", "--replication-factor", "1")
+            strand(brokers[1].grpc, "queue", "create", "window", "--topic", "t")
+            self.assertEqual(api.do("GET", "queues")[0]["messages"], 0)
+            brokers[0].kill()
+            eventually("an error", lambda: "counts of queue 'window'" in api.ask("GET", "queues").value["reason"])

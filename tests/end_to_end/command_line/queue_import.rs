@@ -1,0 +1,189 @@
+//! `strand queue import`, from another Strandline. `tests/amqp/test_moving.py` imports from RabbitMQ.
+
+use std::ops::Range;
+use std::thread;
+
+use serde_json::{Value, json};
+use strandline_tests::harness::{Broker, QueueCalls, eventually, numbered};
+
+use super::queues::{assert_fails, column, counts, describe, piped, typed};
+
+fn import(old: &Broker, rest: &str) -> String {
+    format!("queue import --from amqp://{} {rest}", old.amqp())
+}
+
+/// The old and the new broker, each with these queues.
+fn with_queues(queues: &[&str]) -> [Broker; 2] {
+    [(); 2].map(|()| {
+        let broker = Broker::start();
+        for queue in queues {
+            typed(&broker, &format!("queue create {queue}")).ok();
+        }
+        broker
+    })
+}
+
+fn lines(numbers: Range<u32>) -> String {
+    numbers.map(|number| format!("{number}\n")).collect()
+}
+
+#[test]
+fn messages_keep_their_envelope_and_priority_and_are_not_routed_again() {
+    let [old, new] = with_queues(&["mail --max-priority 9", "copy", "brief --auto-delete"]);
+    typed(&new, "queue create only-here").ok();
+    typed(&old, "exchange bind amq.fanout --queue mail").ok();
+    typed(&new, "exchange bind amq.fanout --queue copy").ok();
+    typed(
+        &old,
+        "exchange publish amq.fanout --key a.b -H tier=2 usual",
+    )
+    .ok();
+    typed(&old, "exchange publish amq.fanout --priority 9 urgent").ok();
+    typed(&old, "queue send brief stays").ok();
+
+    assert_eq!(
+        column(&new, &import(&old, "--all --dry-run"), "source_messages"),
+        json!([1, 0, 2, null])
+    );
+    assert_eq!(counts(&old, "mail")[0], 2);
+    assert_eq!(
+        column(&new, &import(&old, "--all"), "state"),
+        json!(["skipped", "done", "done", "skipped"])
+    );
+    assert_eq!(
+        [
+            counts(&old, "mail"),
+            counts(&new, "copy"),
+            counts(&old, "brief")
+        ],
+        [[0; 4], [0; 4], [1, 0, 0, 0]]
+    );
+    let [urgent, usual] =
+        [(); 2].map(|()| typed(&new, "queue receive mail --ack --json").ok().json());
+    assert_eq!([&urgent["value"], &usual["value"]], ["urgent", "usual"]);
+    assert_eq!(
+        [&usual["amqp"]["exchange"], &usual["amqp"]["routing_key"]],
+        ["amq.fanout", "a.b"]
+    );
+    assert_fails(&new, &import(&old, "only-here"), 3, "UNKNOWN_QUEUE");
+    assert_fails(&new, &import(&old, "brief"), 4, "UNSUPPORTED_BY_QUEUE");
+}
+
+#[test]
+fn a_full_queue_pauses_its_import_and_drops_nothing() {
+    for limit in ["--max-length 7", "--max-bytes 40"] {
+        let [old, new] = with_queues(&["other"]);
+        typed(&old, "queue create jobs").ok();
+        typed(&new, &format!("queue create jobs {limit}")).ok();
+        typed(&old, "queue send other passes").ok();
+        QueueCalls::connect(old.grpc(), "jobs")
+            .send(&numbered(0..50), 0)
+            .unwrap();
+        let mut command = new.command(&import(&old, "--all").split(' ').collect::<Vec<_>>());
+        let running = thread::spawn(move || command.output().unwrap());
+        eventually("both queues have messages", || {
+            (counts(&new, "other")[0] == 1 && counts(&new, "jobs")[0] > 0).then_some(())
+        });
+        assert_eq!(
+            QueueCalls::connect(new.grpc(), "jobs").consume(50),
+            numbered(0..50)
+        );
+        assert!(running.join().unwrap().status.success());
+        assert_eq!(describe(&old, "jobs")["counts"]["redelivered_total"], 0);
+    }
+}
+
+#[test]
+fn a_stream_goes_on_where_it_left_off_also_behind_other_records_and_after_a_refusal() {
+    let [old, new] = with_queues(&["log --argument x-queue-type=stream"]);
+    let large = "x".repeat(20_000) + "\n";
+    piped(&old, "produce log", lines(0..2_500).as_bytes()).ok();
+    assert_eq!(column(&new, &import(&old, "log"), "moved"), json!([2_500]));
+    piped(&new, "produce log", lines(2_500..7_000).as_bytes()).ok();
+    piped(
+        &old,
+        "produce log",
+        format!("7000\n{large}7001\n7002\n").as_bytes(),
+    )
+    .ok();
+
+    typed(&new, "topic alter log --config max.message.bytes=10000").ok();
+    let refused = typed(&new, &import(&old, "log --json"));
+    assert_eq!(refused.json()["state"], "failed", "{refused}");
+    typed(&new, "topic alter log --config max.message.bytes=100000").ok();
+    typed(&new, &import(&old, "log")).ok();
+    let all = typed(&new, "consume log --from-beginning --until-end")
+        .ok()
+        .text();
+    assert!(
+        all == lines(0..7_001) + &large + &lines(7_001..7_003),
+        "{} lines",
+        all.lines().count()
+    );
+}
+
+#[test]
+fn following_serves_more_queues_than_connections_and_lists_its_work_when_the_source_ends() {
+    let [mut old, new] = with_queues(&[]);
+    let queues: Vec<_> = (0..20)
+        .map(|number| json!({"name": format!("q{number}")}))
+        .collect();
+    let bound = |queue: &Value| json!({"source": "amq.fanout", "destination": queue["name"], "destination_type": "queue"});
+    let file = json!({"queues": queues, "bindings": queues.iter().map(bound).collect::<Vec<_>>()})
+        .to_string();
+    for broker in [&old, &new] {
+        piped(broker, "exchange import -", file.as_bytes()).ok();
+    }
+    let mut command = new.command(
+        &import(&old, "--all --follow --json")
+            .split(' ')
+            .collect::<Vec<_>>(),
+    );
+    let running = thread::spawn(move || command.output().unwrap());
+    for round in 1..=2 {
+        typed(&old, "exchange publish amq.fanout m").ok();
+        eventually("every queue has the message", || {
+            let counts = column(&new, "queue list", "counts");
+            counts
+                .as_array()?
+                .iter()
+                .all(|it| it["ready"] == round)
+                .then_some(())
+        });
+    }
+    old.kill();
+    let ended = running.join().unwrap();
+    assert_eq!(ended.status.code(), Some(5));
+    assert_eq!(
+        String::from_utf8_lossy(&ended.stdout)
+            .matches(r#""moved":2"#)
+            .count(),
+        20
+    );
+}
+
+#[test]
+fn a_wrong_source_is_refused_without_showing_its_password() {
+    let broker = Broker::start();
+    typed(&broker, "queue create mail").ok();
+    for (source, code, words) in [
+        (broker.amqp().to_owned(), 2, "this vhost of this cluster"),
+        (
+            format!("{}/none --vhost /", broker.amqp()),
+            4,
+            "vhost none not found",
+        ),
+        (broker.http().to_owned(), 5, "unavailable"),
+        ("127.0.0.1:port".to_owned(), 2, "its port"),
+    ] {
+        let ran = typed(
+            &broker,
+            &format!("queue import --all --from amqp://app:hidden@{source}"),
+        )
+        .exits(code);
+        assert!(
+            ran.stderr.contains(words) && !ran.stderr.contains("hidden"),
+            "{ran}"
+        );
+    }
+}
