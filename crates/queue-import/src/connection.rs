@@ -177,8 +177,16 @@ impl SourceConnection {
             method_id: 0,
         })
         .await?;
-        while self.answer().await? != AmqpMethod::ChannelCloseOk {}
-        Ok(())
+        let mut outcome = Ok(());
+        loop {
+            match self.answer().await {
+                Ok(AmqpMethod::ChannelCloseOk) => return outcome,
+                Ok(_) => {}
+                // Its own close has crossed this one, which it still answers.
+                Err(refusal @ QueueImportError::SourceRefused { .. }) => outcome = Err(refusal),
+                Err(error) => return Err(error),
+            }
+        }
     }
 
     /// Spares the source a warning in its log.

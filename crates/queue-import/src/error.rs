@@ -21,6 +21,14 @@ pub enum QueueImportError {
     TooLarge { bytes: u64, limit: u64 },
     #[error("it is a stream here, but not at the source; declare it alike on both")]
     NoStream,
+    #[error(
+        "the source's stream ends before offset {last}, which an earlier import has reached; if it was declared again there, do that here too"
+    )]
+    OtherStream { last: u64 },
+    #[error(
+        "the source counts {messages} messages, but delivers none; check that its queue has a leader and no other active consumer, and is the one that was exported"
+    )]
+    Stalled { messages: u32 },
     #[error("the source is this vhost of this cluster; give the address of the other broker")]
     SameCluster,
     #[error("{0}")]
@@ -37,6 +45,8 @@ impl QueueImportError {
             Self::Target(CallError::Refused(refusal)) => refusal.code == Code::Unimplemented,
             Self::SourceRefused { .. }
             | Self::NoStream
+            | Self::OtherStream { .. }
+            | Self::Stalled { .. }
             | Self::Cancelled
             | Self::TooLarge { .. } => false,
             _ => true,

@@ -53,10 +53,15 @@ pub struct ImportedQueue {
     pub position: Cell<Option<u64>>,
     /// The messages that this run has stored.
     pub moved: Cell<u64>,
-    /// For a list, the source's ready messages after the last turn.
+    /// For a list, the source's ready messages at the end of the run.
     pub left: Cell<Option<u64>>,
     /// How it goes.
     pub state: RefCell<QueueImportState>,
+    /// The offsets of a stream that the source has passed over: deleted, compressed, or no messages.
+    pub undelivered: Cell<u64>,
+    pub(crate) moved_bytes: Cell<u64>,
+    /// The first offset that a stream has got at the source since the run began.
+    pub(crate) stream_end: Cell<Option<u64>>,
     pub(crate) target: WorkQueue,
 }
 
@@ -142,6 +147,9 @@ impl QueueImport {
                 at_source: None,
                 position: Cell::default(),
                 moved: Cell::default(),
+                undelivered: Cell::default(),
+                moved_bytes: Cell::default(),
+                stream_end: Cell::default(),
                 left: Cell::default(),
                 state: RefCell::new(QueueImportState::Moving),
             };
@@ -180,7 +188,7 @@ impl QueueImport {
             counted => Some(counted?),
         };
         if here.is_auto_delete {
-            return Ok(Some("it is auto-delete: the source would delete it, and what is left in it, when the import ends".to_owned()));
+            return Ok(Some("it is auto-delete: the source would delete it, and what is left in it, when the import ends, however it is declared here".to_owned()));
         }
         if let Some(attempts @ ..SAFE_ATTEMPTS) = here.options.attempts
             && here.amqp_type == "quorum"

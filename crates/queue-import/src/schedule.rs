@@ -36,7 +36,11 @@ impl QueueImport {
             let (workers, waiting) = (waiting.len().min(CONNECTIONS_MAX), RefCell::new(waiting));
             let workers =
                 (0..workers).map(async |_| self.work(&waiting).await.inspect_err(|_| self.stop()));
-            join_all(workers).await.into_iter().collect()
+            join_all(workers)
+                .await
+                .into_iter()
+                .collect::<Result<(), _>>()?;
+            self.count_left().await
         }
         .boxed_local()
     }
@@ -44,6 +48,23 @@ impl QueueImport {
     /// Makes [`Self::run`] store and acknowledge what it has taken, and end.
     pub fn stop(&self) {
         self.is_stopping.set(true);
+    }
+
+    /// Publishers and dead letters may have refilled a queue that was done.
+    async fn count_left(&self) -> Result<(), QueueImportError> {
+        let mut source = SourceConnection::open(&self.settings.source, self.tls.as_ref()).await?;
+        for queue in self
+            .queues
+            .iter()
+            .filter(|it| it.at_source.is_some() && !it.is_stream())
+        {
+            match source.count(&queue.described.name).await {
+                Err(error) if error.ends_all() => return Err(error),
+                counted => queue.left.set(counted.ok().map(|(ready, _)| ready)),
+            }
+        }
+        source.close().await;
+        Ok(())
     }
 
     async fn work(&self, waiting: &WaitingQueues<'_>) -> Result<(), QueueImportError> {

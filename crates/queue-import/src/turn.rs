@@ -17,6 +17,8 @@ use crate::{ImportedQueue, QueueImport, QueueImportError, QueueImportState};
 
 /// Two batches: one arrives while the other is stored. RabbitMQ's quorum queues allow no more.
 const PREFETCH: u64 = 2_000;
+/// The source holds the prefetched messages in memory.
+const PREFETCH_BYTES: u64 = 32 << 20;
 const BATCH_MESSAGES: usize = 1_000;
 const BATCH_BYTES: usize = 2 << 20;
 
@@ -31,7 +33,7 @@ const DELIVERY_COUNTS: [&str; 2] = ["x-delivery-count", "x-acquired-count"];
 const QUIET: Duration = Duration::from_millis(100);
 /// AMQP does not tell the end of a stream that no client writes to: this silence stands for it.
 const STREAM_QUIET: Duration = Duration::from_secs(2);
-/// How long a following turn lasts while other queues wait.
+/// How long a turn lasts while other queues wait.
 const SLICE: Duration = Duration::from_secs(2);
 
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -61,8 +63,6 @@ pub(crate) struct ImportTurn<'a> {
     /// The last stored delivery, until it is acknowledged.
     stored_tag: Option<u64>,
     answer: Option<AmqpMethod>,
-    /// The first offset that a stream has got during the turn.
-    stream_end: Option<u64>,
 }
 
 type TurnResult<T> = Result<T, QueueImportError>;
@@ -83,13 +83,18 @@ impl<'a> ImportTurn<'a> {
             acknowledged: 0,
             stored_tag: None,
             answer: None,
-            stream_end: None,
         }
     }
 
     pub(crate) async fn run(mut self, others_wait: &dyn Fn() -> bool) -> TurnResult<TurnEnd> {
-        let (queue, stays) = (self.queue, self.import.settings.follows && !others_wait());
-        if self.count_left().await? == Some(0) && !stays {
+        let queue = self.queue;
+        let stays = match self.import.settings.follows {
+            true => !others_wait(),
+            // It counts 0 while its leader is slow or missing.
+            false => queue.described.amqp_type == "quorum",
+        };
+        let (ready, _) = self.source.count(&queue.described.name).await?;
+        if ready == 0 && !stays && !queue.is_stream() {
             return Ok(TurnEnd::Empty);
         }
         let room = self.room().await?;
@@ -98,43 +103,43 @@ impl<'a> ImportTurn<'a> {
             *queue.state.borrow_mut() = QueueImportState::Paused(reason.to_owned());
             return Ok(TurnEnd::Full);
         }
-        queue.left.set(None);
         let ended = self.consume(room, others_wait).await;
         if matches!(ended, Err(QueueImportError::SourceLost { .. })) {
             return ended;
         }
         self.acknowledge().await?;
         self.source.close_channel().await?;
-        let end = ended?;
-        self.count_left().await?;
-        Ok(end)
+        ended
     }
 
-    async fn count_left(&mut self) -> TurnResult<Option<u64>> {
-        let (ready, _) = self.source.count(&self.queue.described.name).await?;
-        self.queue
-            .left
-            .set(Some(ready).filter(|_| !self.queue.is_stream()));
-        Ok(self.queue.left.get())
-    }
-
-    /// How many messages the length limit admits.
+    /// How many messages the length limits admit.
     async fn room(&mut self) -> TurnResult<u64> {
         let (planned, began) = (&self.queue.described, Instant::now());
-        while planned.options.length_max.is_some() {
+        while planned
+            .options
+            .length_max
+            .or(planned.options.bytes_max)
+            .is_some()
+        {
             match self
                 .source
                 .beside(self.import.admin.describe_queue(&planned.name))
                 .await
             {
                 Ok(now) => {
-                    let length = now
-                        .counts
-                        .map_or(u64::MAX, |counts| counts.ready + counts.delayed);
-                    return Ok(now
-                        .options
+                    // The broker checks the limits again, so this may err on the large side.
+                    let (limits, counts) = (now.options, now.counts.unwrap_or_default());
+                    let by_length = limits
                         .length_max
-                        .map_or(u64::MAX, |max| max.saturating_sub(length)));
+                        .map(|max| max.saturating_sub(counts.ready + counts.delayed));
+                    let by_bytes = limits.bytes_max.map(|max| {
+                        max.saturating_sub(counts.bytes) / self.body_bytes().unwrap_or(1)
+                    });
+                    return Ok(by_length
+                        .into_iter()
+                        .chain(by_bytes)
+                        .min()
+                        .unwrap_or(u64::MAX));
                 }
                 Err(error) => self.pause(error, began).await?,
             }
@@ -142,8 +147,25 @@ impl<'a> ImportTurn<'a> {
         Ok(u64::MAX)
     }
 
+    /// The mean size of the bodies so far.
+    fn body_bytes(&self) -> Option<u64> {
+        Some(
+            self.queue
+                .moved_bytes
+                .get()
+                .checked_div(self.queue.moved.get())?
+                .max(1),
+        )
+    }
+
+    /// The first message comes alone: if it is refused at every run, no other uses up its deliveries with it.
+    fn prefetch(&self, room: u64) -> u64 {
+        let fitting = self.body_bytes().map_or(1, |bytes| PREFETCH_BYTES / bytes);
+        fitting.clamp(1, PREFETCH).min(room)
+    }
+
     async fn consume(&mut self, room: u64, others_wait: &dyn Fn() -> bool) -> TurnResult<TurnEnd> {
-        let (prefetch, follows) = (room.min(PREFETCH), self.import.settings.follows);
+        let (prefetch, follows) = (self.prefetch(room), self.import.settings.follows);
         self.subscribe(prefetch).await?;
         let (began, mut heard_at) = (Instant::now(), Instant::now());
         let end = loop {
@@ -153,11 +175,15 @@ impl<'a> ImportTurn<'a> {
             }
             // A stream has no count that would show that its first message is only slow to come.
             let is_idle = is_quiet && (self.taken > 0 || !self.queue.is_stream());
-            let yields = follows && others_wait() && (is_idle || began.elapsed() > SLICE);
+            let yields = others_wait()
+                && ((follows && is_idle) || ((follows || !is_quiet) && began.elapsed() > SLICE));
+            let wanted = self.prefetch(room);
+            let is_resized = wanted.max(prefetch) >= 4 * wanted.min(prefetch);
             if !follows && self.is_empty(heard_at.elapsed()).await? {
                 break TurnEnd::Empty;
             }
-            if yields || self.import.is_stopping.get() || self.taken + prefetch > room {
+            if yields || is_resized || self.import.is_stopping.get() || self.taken + prefetch > room
+            {
                 break TurnEnd::Over;
             }
             self.acknowledge().await?;
@@ -194,25 +220,27 @@ impl<'a> ImportTurn<'a> {
             no_wait: false,
             arguments: FieldTable::from_iter(start.map(|start| (STREAM_OFFSET, start))),
         };
-        if queue.is_stream() && !self.import.settings.follows {
+        if queue.is_stream() && !self.import.settings.follows && queue.stream_end.get().is_none() {
             self.call(&consume(END_CONSUMER, Some("next".into())))
                 .await?;
         }
-        let start = queue.position.get().map_or("first".into(), |last| {
-            FieldValue::I64(last.cast_signed().saturating_add(1))
-        });
+        // The last imported message comes again, which shows that the stream still reaches that far.
+        let start = queue
+            .position
+            .get()
+            .map_or("first".into(), |last| FieldValue::I64(last.cast_signed()));
         self.call(&consume(CONSUMER, queue.is_stream().then_some(start)))
             .await
             .map(drop)
     }
 
-    /// Whether a list has no ready message, or a stream is read as far as it reached when the turn began.
+    /// Whether a list has no ready message, or a stream is read as far as it reached when the import began.
     async fn is_empty(&mut self, quiet_for: Duration) -> TurnResult<bool> {
         let (queue, taken) = (self.queue, self.taken);
         let next = queue.position.get().map_or(0, |last| last + 1);
-        let may_be = match (queue.is_stream(), self.stream_end) {
-            (true, Some(end)) => return Ok(next >= end),
-            (true, None) => quiet_for >= STREAM_QUIET,
+        let may_be = match (queue.is_stream(), queue.stream_end.get()) {
+            (true, Some(end)) if taken > 0 && next >= end => return Ok(true),
+            (true, _) => quiet_for >= STREAM_QUIET,
             // Other consumers may have taken some of the planned messages.
             (false, _) => {
                 quiet_for >= STREAM_QUIET
@@ -224,19 +252,31 @@ impl<'a> ImportTurn<'a> {
         if !may_be {
             return Ok(false);
         }
-        let AmqpMethod::QueueDeclareOk { message_count, .. } = self
+        let AmqpMethod::QueueDeclareOk {
+            message_count,
+            consumer_count,
+            ..
+        } = self
             .call(&passive_declaration(&queue.described.name))
             .await?
         else {
             return Err(self.source.lost("it did not send queue.declare-ok"));
         };
+        let is_late = self.taken == taken && quiet_for >= ANSWER_WAIT_MAX;
+        if is_late && (taken == 0 || !queue.is_stream()) {
+            return Err(QueueImportError::Stalled {
+                messages: message_count,
+            });
+        }
         Ok(match queue.is_stream() {
             // RabbitMQ's count lags, and includes entries that are no messages.
             true => {
                 self.taken == taken
-                    && (next >= message_count.into() || quiet_for >= ANSWER_WAIT_MAX)
+                    && (taken > 0 || next == 0)
+                    && (next >= message_count.into() || is_late)
             }
-            false => message_count == 0,
+            // A count that lacks this consumer is not from the leader.
+            false => message_count == 0 && consumer_count > 0,
         })
     }
 
@@ -307,12 +347,32 @@ impl<'a> ImportTurn<'a> {
             return Err(QueueImportError::NoStream);
         }
         if delivery.consumer == END_CONSUMER {
-            self.stream_end = self.stream_end.or(message.source_offset);
+            self.queue
+                .stream_end
+                .update(|end| end.or(message.source_offset));
             return Ok(());
+        }
+        self.taken += 1;
+        let last = self
+            .batch
+            .last()
+            .map_or(self.queue.position.get(), |last| last.source_offset);
+        match message.source_offset.zip(last) {
+            Some((offset, last)) if offset < last => {
+                return Err(QueueImportError::OtherStream { last });
+            }
+            Some((offset, last)) if offset == last => {
+                self.stored_tag = Some(delivery.tag);
+                return Ok(());
+            }
+            Some((offset, last)) => self
+                .queue
+                .undelivered
+                .update(|gaps| gaps + (offset - last - 1)),
+            None => {}
         }
         self.batch.push(message);
         self.tags.push(delivery.tag);
-        self.taken += 1;
         Ok(())
     }
 
@@ -327,6 +387,8 @@ impl<'a> ImportTurn<'a> {
                 Ok((stored, refusal)) => (stored, refusal.map(CallError::Refused)),
                 Err(error) => (0, Some(error)),
             };
+            let bytes: usize = self.batch.iter().take(stored).map(|it| it.body.len()).sum();
+            queue.moved_bytes.update(|before| before + bytes as u64);
             if let Some(last) = self.batch.drain(..stored).next_back() {
                 self.stored_tag = self.tags.drain(..stored).next_back();
                 queue.position.set(last.source_offset);

@@ -108,6 +108,13 @@ impl QueueService {
         }
         let mut may_be_refused = false;
         for (message, _) in messages {
+            if let Some(limit) = settings
+                .bytes_max
+                .filter(|max| is_limited && message.body.len() as u64 > *max)
+            {
+                let bytes = message.body.len() as u64;
+                return Err(QueueError::TooLarge { bytes, limit });
+            }
             (length, bytes) = (length + 1, bytes + message.body.len() as u64);
             if is_limited
                 && (settings.length_max.is_some_and(|max| length > max)

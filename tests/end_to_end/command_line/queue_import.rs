@@ -187,3 +187,19 @@ fn a_wrong_source_is_refused_without_showing_its_password() {
         );
     }
 }
+
+#[test]
+fn a_message_that_can_never_fit_returns_no_other_to_the_source() {
+    let [old, new] = with_queues(&[]);
+    typed(&old, "queue create jobs --backoff 0ms").ok();
+    typed(&new, "queue create jobs --max-bytes 5").ok();
+    piped(&old, "queue send jobs", b"too large\na\nb\n").ok();
+    let refused = typed(&new, &import(&old, "jobs")).exits(6);
+    assert!(
+        refused
+            .stderr
+            .contains("jobs still has 3 messages at the source"),
+        "{refused}"
+    );
+    assert_eq!(describe(&old, "jobs")["counts"]["delivered_total"], 1);
+}

@@ -89,7 +89,10 @@ pub(super) async fn run(
     let planned = import.queues.iter().map(ImportedQueue::planned).sum();
     let headings = ["QUEUE", "TYPE", "AT THE SOURCE", "CONSUMERS THERE", "NOTE"];
     let plan = table_text(headings, import.queues.iter().map(plan_row));
-    let plan = format!("{plan}\n\n{} to move {route}", quantity(planned, "message"));
+    let plan = format!(
+        "{plan}\n\n{} to move {route}; queues that only the source has are not looked at",
+        quantity(planned, "message")
+    );
     let mut ended = Ok(());
     if !args.dry_run {
         if !session.json() {
@@ -108,6 +111,9 @@ pub(super) async fn run(
             ["QUEUE", "MOVED", "LEFT", "NOTE"],
             import.queues.iter().map(result_row),
         )?,
+    }
+    if !session.json() && !args.dry_run {
+        import.queues.iter().for_each(warn_of_the_rest);
     }
     ended.map_err(|error| {
         error.followed_by("the other messages are still at the source: run the command again")
@@ -203,6 +209,27 @@ async fn watch(import: &QueueImport, bar: &ProgressBar) {
     }
 }
 
+fn warn_of_the_rest(queue: &ImportedQueue) {
+    let name = escaped(&queue.described.name);
+    if let Some(left @ 1..) = queue.left.get() {
+        notice(&format!(
+            "warning: {name} still has {} at the source",
+            quantity(left, "message")
+        ));
+    }
+    if let Some((_, 1..)) = queue.at_source.filter(|_| !queue.is_stream()) {
+        notice(&format!(
+            "warning: {name} had consumers at the source; import again for what they return when they stop"
+        ));
+    }
+    if let gaps @ 1.. = queue.undelivered.get() {
+        notice(&format!(
+            "warning: the source did not deliver {} of {name}: its own entries, or messages that are deleted or in compressed batches",
+            quantity(gaps, "offset")
+        ));
+    }
+}
+
 fn state_of(queue: &ImportedQueue) -> (&'static str, Option<String>) {
     match &*queue.state.borrow() {
         QueueImportState::Skipped(reason) => ("skipped", Some(reason.clone())),
@@ -259,6 +286,7 @@ fn queue_json(queue: &ImportedQueue) -> Value {
         "source_messages": messages,
         "source_consumers": consumers,
         "source_offset": queue.position.get(),
+        "undelivered_offsets": queue.undelivered.get(),
         "moved": queue.moved.get(),
         "left": queue.left.get(),
     })
@@ -267,12 +295,14 @@ fn queue_json(queue: &ImportedQueue) -> Value {
 fn failure(error: QueueImportError) -> CliError {
     let (exit, reason) = match error {
         QueueImportError::Target(error) => return error.into(),
-        QueueImportError::SourceLost { .. } | QueueImportError::Cancelled => {
-            (ExitKind::Unavailable, "SOURCE_UNAVAILABLE")
-        }
+        QueueImportError::SourceLost { .. }
+        | QueueImportError::Cancelled
+        | QueueImportError::Stalled { .. } => (ExitKind::Unavailable, "SOURCE_UNAVAILABLE"),
         QueueImportError::SourceRefused { code: 404, .. } => (ExitKind::NotFound, "UNKNOWN_QUEUE"),
         QueueImportError::SourceRefused { .. } => (ExitKind::Refused, "SOURCE_REFUSED"),
-        QueueImportError::NoStream => (ExitKind::Refused, "DECLARED_DIFFERENTLY"),
+        QueueImportError::NoStream | QueueImportError::OtherStream { .. } => {
+            (ExitKind::Refused, "DECLARED_DIFFERENTLY")
+        }
         QueueImportError::TooLarge { .. } => (ExitKind::OverLimit, "MESSAGE_TOO_LARGE"),
         QueueImportError::SameCluster | QueueImportError::Tls(_) => (ExitKind::Usage, "USAGE"),
     };
