@@ -230,7 +230,19 @@ class OneBroker(unittest.TestCase):
         ):
             self.assertEqual(api.ask(method, path, body).status, 401, path)
         api.do("PUT", "policies/%2F/p", policy(dead_letter_exchange="own"))
+        self.api.do("POST", "definitions", self.api.do("GET", "definitions"))
         self.assertIsNone(api.do("GET", "queues/%2F/q")["policy"])
+        self.api.do("PUT", "policies/%2F/p", policy(dead_letter_exchange="own"))
+        self.assertEqual([api.ask(method, "policies/%2F/p", policy(expires=1)).status for method in ("PUT", "DELETE")], [401, 401])
+
+    def test_a_user_from_whom_queues_are_hidden_gets_no_zero_and_no_empty_export(self):
+        strand(self.broker.grpc, "security", "user", "add", "ops", "--password-file", "-", stdin="ops")
+        strand(self.broker.grpc, "security", "allow", "ops", "alter", "cluster")
+        self.assertEqual(strand(self.broker.grpc, "security", "user", "list")[0][1]["mechanisms"], ["SCRAM-SHA-256", "SCRAM-SHA-512"])
+        self.close()
+        api = Api(self.api.port, "ops", "ops")
+        self.assertEqual([api.ask("GET", path).status for path in ("queues/%2F", "definitions")], [401, 401])
+        self.assertNotIn("queue_totals", api.do("GET", "overview"))
 
     def test_a_page_of_another_site_changes_nothing(self):
         for headers in ({"Origin": "http://site.example"}, {"Origin": "null"}, {"Sec-Fetch-Site": "cross-site"}, {"Host": "site.example"}):

@@ -86,6 +86,8 @@ pub(crate) struct ExportedPolicy {
     #[serde(rename = "apply-to", alias = "apply_to")]
     pub(crate) apply_to: Option<String>,
     pub(crate) priority: Option<i32>,
+    #[serde(default)]
+    pub(crate) strandline_kept_from_topics: bool,
     #[serde(deserialize_with = "table")]
     pub(crate) definition: AmqpTable,
 }

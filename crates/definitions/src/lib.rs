@@ -4,6 +4,7 @@
 
 mod file;
 pub mod names;
+mod older_brokers;
 mod omissions;
 mod plan;
 pub mod table;

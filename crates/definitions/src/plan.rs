@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
-use model::exchange::{ExchangeKind, PREDECLARED_EXCHANGES};
+use model::exchange::{ExchangeKind, KEPT_FROM_TOPICS, PREDECLARED_EXCHANGES};
 use model::name::DEFAULT_VHOST;
 use serde_json::Value;
 use strandline_client::{
@@ -169,13 +169,17 @@ impl ImportPlan {
         {
             planner.parameter(entry);
         }
-        let users = UserPlan::of(
+        let lists_permissions = planner.is_whole_broker && file.permissions.is_some();
+        let mut users = UserPlan::of(
             &file.users.unwrap_or_default(),
             &file.permissions.unwrap_or_default(),
             &file.topic_permissions.unwrap_or_default(),
             chosen,
             &mut planner.omissions,
         );
+        if lists_permissions {
+            users.complete_in = planner.vhosts.clone();
+        }
         let vhosts = planner.vhosts.into_iter().map(|vhost| ImportItem {
             vhost,
             definition: ImportDefinition::Vhost,
@@ -264,6 +268,9 @@ impl ImportPlanner<'_> {
         }
         if is_for_streams {
             return;
+        }
+        if entry.strandline_kept_from_topics {
+            definition.insert(KEPT_FROM_TOPICS.to_owned(), AmqpValue::Flag(true));
         }
         let policy = PolicyDescription {
             name: entry.name,

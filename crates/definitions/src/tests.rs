@@ -72,7 +72,7 @@ fn what_a_policy_says_of_streams_or_federation_is_listed_as_left_out() {
 #[test]
 fn no_user_gets_more_than_rabbitmq_gave_it() {
     let text = r#"{"users": [{"name": "guest", "password": "guest", "tags": "administrator"}, {"name": "own", "password": "p"},
-            {"name": "app", "password_hash": "AAAAAAAAAAAAAAAAAAAAAAAAAAA=", "tags": "management, team"}],
+            {"name": "md5", "password_hash": "AAAAAAAAAAAAAAAAAAAAAAAAAAA="}, {"name": "app", "tags": "management, team"}],
         "permissions": [{"user": "own", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"},
             {"user": "app", "vhost": "/", "configure": "^(?!pay)", "write": ".*", "read": ".*"},
             {"user": "app", "vhost": "v", "configure": "", "write": "^other", "read": "^ev"}],
@@ -81,7 +81,7 @@ fn no_user_gets_more_than_rabbitmq_gave_it() {
     let mut plan = plan(text, None);
     let changes = plan
         .users
-        .changes(&[("own".to_owned(), false)].into(), &mut plan.omissions);
+        .changes(&[("own".to_owned(), None)].into(), &mut plan.omissions);
     let [(name, app)] = &changes[..] else {
         panic!("{changes:?}")
     };
@@ -104,7 +104,7 @@ fn no_user_gets_more_than_rabbitmq_gave_it() {
         [
             "guest",
             "own",
-            "app",
+            "md5",
             "configure of app",
             "own",
             "write of app",
@@ -118,11 +118,31 @@ fn one_vhost_brings_only_its_users_and_a_file_without_passwords_keeps_theirs() {
     let text = r#"{"vhosts": [{"name": "v"}], "users": [{"name": "a"}, {"name": "b"}],
         "permissions": [{"user": "a", "vhost": "v", "write": "", "read": ""}, {"user": "a", "vhost": "/", "write": "", "read": ""}]}"#;
     let mut plan = plan(text, Some("v"));
-    let changes = plan
-        .users
-        .changes(&[("a".to_owned(), true)].into(), &mut plan.omissions);
+    let changes = plan.users.changes(
+        &[("a".to_owned(), Some(Vec::new()))].into(),
+        &mut plan.omissions,
+    );
     let [(_, a)] = &changes[..] else {
         panic!("{changes:?}")
     };
     assert_eq!((&a.password, a.set_permissions.len()), (&None, 1));
+}
+
+#[test]
+fn a_repeated_import_revokes_what_rabbitmq_has_and_one_vhost_makes_no_administrator() {
+    let text = r#"{"vhosts": [{"name": "v"}, {"name": "revoked"}], "users": [{"name": "a", "tags": ["administrator"]}],
+        "permissions": [{"user": "a", "vhost": "v", "write": "", "read": ""}]}"#;
+    let change = |vhost, existing| {
+        let mut plan = plan(text, vhost);
+        plan.users
+            .changes(&existing, &mut plan.omissions)
+            .remove(0)
+            .1
+    };
+    let vhosts = ["v", "revoked", "only-here"].map(String::from).to_vec();
+    assert_eq!(
+        change(None, [("a".to_owned(), Some(vhosts))].into()).clear_permissions,
+        ["revoked"]
+    );
+    assert_eq!(change(Some("v"), [].into()).tags.unwrap(), ["policymaker"]);
 }

@@ -1,6 +1,6 @@
 //! Decides which users and permissions come along. No user gets more than RabbitMQ gave it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use metadata::NamePattern;
@@ -113,7 +113,12 @@ impl ExportedPermission {
 
 /// The users of a file by name, each with its tags and permissions.
 #[derive(Debug, Default)]
-pub struct UserPlan(BTreeMap<String, AmqpUserUpdate>);
+pub struct UserPlan {
+    updates: BTreeMap<String, AmqpUserUpdate>,
+    /// The vhosts of which the file has every permission.
+    pub(crate) complete_in: BTreeSet<String>,
+    is_of_one_vhost: bool,
+}
 
 impl UserPlan {
     /// With a `chosen` vhost, only the users that have a permission in it.
@@ -166,11 +171,18 @@ impl UserPlan {
             }
             let update = updates.entry(user.name.clone()).or_default();
             update.tags = Some(words(&user.tags));
-            update.password = user.password().unwrap_or_else(|reason| {
-                let remedy = "set one with `strand security user password NAME`";
-                omissions.leave_out(ImportKind::Passwords, user.name.clone(), reason, remedy);
-                None
-            });
+            match user.password() {
+                Ok(password) => update.password = password,
+                Err(reason) => {
+                    omissions.leave_out_user(
+                        &user.name,
+                        update,
+                        reason,
+                        "set its password again in RabbitMQ, and import a new export",
+                    );
+                    updates.remove(&user.name);
+                }
+            }
             if user
                 .limits
                 .as_object()
@@ -186,30 +198,34 @@ impl UserPlan {
                 );
             }
         }
-        Self(updates)
+        Self {
+            updates,
+            complete_in: BTreeSet::new(),
+            is_of_one_vhost: chosen.is_some(),
+        }
     }
 
     /// Whether the file has neither users nor permissions.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.updates.is_empty()
     }
 
     /// Leaves out every user.
     pub fn abandon(self, reason: &str, remedy: &str, omissions: &mut ImportOmissions) {
-        for (name, update) in self.0 {
+        for (name, update) in self.updates {
             omissions.leave_out_user(&name, &update, reason, remedy);
         }
     }
 
-    /// The changes to make. `existing` says for each user of the cluster whether it was imported. Any other may be
-    /// someone else, so it gets neither the file's password nor its rights.
+    /// The changes to make. `existing` has each user of the cluster, and for an imported one its vhosts. Any other
+    /// may be someone else, so it gets neither the file's password nor its rights.
     pub fn changes(
         self,
-        existing: &BTreeMap<String, bool>,
+        existing: &BTreeMap<String, Option<Vec<String>>>,
         omissions: &mut ImportOmissions,
     ) -> Vec<(UserName, AmqpUserUpdate)> {
         let mut changes = Vec::new();
-        for (name, mut update) in self.0 {
+        for (name, mut update) in self.updates {
             let add = "create another with `strand security user add NAME`";
             let (reason, remedy) = match (UserName::new(&name), existing.get(&name)) {
                 _ if name == "guest" => (
@@ -217,7 +233,7 @@ impl UserPlan {
                     add,
                 ),
                 (Err(error), _) => (error.to_string(), add),
-                (_, Some(false)) => (
+                (_, Some(None)) => (
                     "a user of that name was created here, or got its password here".to_owned(),
                     GRANT_BY_HAND,
                 ),
@@ -231,6 +247,24 @@ impl UserPlan {
                             .password
                             .get_or_insert(AmqpPassword::Hash(Vec::new()));
                     }
+                    if update.tags.is_some()
+                        && let Some(Some(vhosts)) = known
+                    {
+                        let is_revoked = |vhost: &&String| {
+                            self.complete_in.contains(*vhost)
+                                && !update.set_permissions.iter().any(|it| it.vhost == **vhost)
+                        };
+                        update.clear_permissions =
+                            vhosts.iter().filter(is_revoked).cloned().collect();
+                    }
+                    if self.is_of_one_vhost {
+                        update.tags = update.tags.filter(|_| known.is_none());
+                        confine(
+                            name.as_str(),
+                            update.tags.as_deref_mut().unwrap_or_default(),
+                            omissions,
+                        );
+                    }
                     changes.push((name, update));
                     continue;
                 }
@@ -238,6 +272,25 @@ impl UserPlan {
             omissions.leave_out_user(&name, &update, &reason, remedy);
         }
         changes
+    }
+}
+
+/// Replaces each tag that reaches beyond a user's vhosts by the highest that does not.
+fn confine(user: &str, tags: &mut [String], omissions: &mut ImportOmissions) {
+    for tag in tags {
+        let lesser = match tag.as_str() {
+            "administrator" => "policymaker",
+            "monitoring" => "management",
+            _ => continue,
+        };
+        let reason = "the import of one vhost gives no right on the whole cluster";
+        omissions.leave_out(
+            ImportKind::Tags,
+            format!("{tag} of {user}"),
+            reason,
+            "set it with `strand security user tags`",
+        );
+        lesser.clone_into(tag);
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::http::{HeaderMap, StatusCode};
 use definitions::table::{from_json, value_to_json};
 use definitions::with_integers;
-use model::access::{Principal, UserTag};
+use model::access::{AmqpResource, Principal, UserTag};
 use rpc::local::LocalApi;
 use rpc::v1::{self, Operation, ResourceType};
 use serde_json::{Map, Value};
@@ -41,10 +41,42 @@ impl ManagementCall {
 
     /// Whether the sender has this right on the cluster.
     pub(crate) async fn may(&self, operation: Operation) -> ApiResult<bool> {
+        self.may_on(operation, ResourceType::Cluster, String::new())
+            .await
+    }
+
+    /// Whether a tag or a rule shows the sender all queues, or exchanges, of these vhosts. Lists leave out the others.
+    pub(crate) async fn sees_all_of(&self, vhosts: &[String], nouns: &[&str]) -> ApiResult<bool> {
+        if self.has_tag(UserTag::Management) || !self.caller.closed {
+            return Ok(true);
+        }
+        for vhost in vhosts {
+            for noun in nouns {
+                if !self
+                    .may_on(
+                        Operation::Describe,
+                        ResourceType::Topic,
+                        AmqpResource::topic_name(vhost, noun, ""),
+                    )
+                    .await?
+                {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    async fn may_on(
+        &self,
+        operation: Operation,
+        kind: ResourceType,
+        name: String,
+    ) -> ApiResult<bool> {
         let query = v1::AccessQuery {
             operation: operation.into(),
-            resource_type: ResourceType::Cluster.into(),
-            name: Some(String::new()),
+            resource_type: kind.into(),
+            name: Some(name),
         };
         let request = v1::CheckOwnAccessRequest {
             queries: vec![query],

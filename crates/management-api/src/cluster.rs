@@ -60,7 +60,11 @@ pub(crate) async fn overview(call: &ManagementCall) -> ApiResult {
         "exchange_types": exchange_types(),
     });
     let is_monitor = call.may(Operation::Describe).await?;
-    if is_monitor || call.has_tag(UserTag::Management) {
+    if (is_monitor || call.has_tag(UserTag::Management))
+        && call
+            .sees_all_of(&call.vhosts(None).await?, &["queue", "exchange"])
+            .await?
+    {
         let (_, queues) = queues::measured(call, None, None, None).await?;
         let sum = |count: fn(&v1::MessageCounts) -> i64| {
             queues.iter().map(|it| count(&it.counts)).sum::<i64>()

@@ -15,6 +15,14 @@ const ABOUT_USERS: &str = "Users have no passwords here, and RabbitMQ would remo
 
 pub(crate) async fn run(call: &ManagementCall, named: Option<&str>) -> ApiResult {
     call.require(Operation::Alter).await?;
+    if !call
+        .sees_all_of(&call.vhosts(named).await?, &["queue", "exchange"])
+        .await?
+    {
+        return Err(ManagementError::refused(
+            "an export needs describe on every queue and exchange, or the tag administrator",
+        ));
+    }
     let mut file = json!({
         "rabbit_version": RABBITMQ_VERSION,
         "rabbitmq_version": RABBITMQ_VERSION,

@@ -1,6 +1,7 @@
 //! Imports definitions by the plan of `strand exchange import`. A refused one spares the others.
 
 use std::collections::BTreeMap;
+use std::mem;
 
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
@@ -32,11 +33,18 @@ pub(crate) async fn run(call: &ManagementCall, file: &[u8], vhost: Option<&str>)
             vhost,
         )
     });
-    let plan = plan.map_err(|fault| {
+    let mut plan = plan.map_err(|fault| {
         ManagementError::invalid(format!(
             "the body is no JSON of definitions: {fault}; nothing was imported"
         ))
     })?;
+    if vhost.is_some() {
+        mem::take(&mut plan.users).abandon(
+            "the path names one vhost",
+            "post the file to /api/definitions",
+            &mut plan.omissions,
+        );
+    }
     let mut imported = ImportedDefinitions::default();
     let error = imported
         .apply(call, plan)
@@ -82,7 +90,13 @@ impl ImportedDefinitions {
         let existing = users::all(call)
             .await?
             .into_iter()
-            .map(|it| (it.name, it.imported))
+            .map(|it| {
+                (
+                    it.name,
+                    it.imported
+                        .then(|| it.permissions.into_iter().map(|it| it.vhost).collect()),
+                )
+            })
             .collect();
         let (mut changes, sender) = (
             plan.users.changes(&existing, &mut self.omissions),

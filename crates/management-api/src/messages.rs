@@ -3,6 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use rpc::v1;
 use serde_json::{Map, Value, json};
+use tonic::Code;
 
 use crate::call::{ManagementCall, integer, mistyped, object, show_table, table, text};
 use crate::exchanges;
@@ -85,8 +86,7 @@ pub(crate) async fn get(call: &ManagementCall, vhost: &str, name: &str) -> ApiRe
     let taken = api.take(request).await?.into_inner();
     let leases: Vec<_> = taken.messages.iter().map(|it| it.lease.clone()).collect();
     let mut left = taken.ready + leases.len() as i64;
-    // Whatever its outcome, the messages are shown: they may have left the queue. If not, they return with their leases' end.
-    let _ = match (verb, requeue) {
+    let settled = match (verb, requeue) {
         _ if leases.is_empty() => Ok(()),
         (_, "true") => api
             .release(v1::ReleaseRequest {
@@ -115,6 +115,16 @@ pub(crate) async fn get(call: &ManagementCall, vhost: &str, name: &str) -> ApiRe
             .await
             .map(drop),
     };
+    // After an unknown outcome the messages are shown all the same: they may have left the queue.
+    if let Err(status) = settled
+        && (requeue == "true"
+            || matches!(
+                status.code(),
+                Code::PermissionDenied | Code::Unauthenticated
+            ))
+    {
+        return Err(status.into());
+    }
     let shown = taken.messages.into_iter().map(|leased| {
         let mut message = shown(
             leased.message.unwrap_or_default(),

@@ -133,6 +133,15 @@ async fn policies_of<'a>(
 
 pub(crate) async fn list(call: &ManagementCall, vhost: Option<&str>) -> ApiResult {
     let (total, queues) = measured(call, vhost, None, listing::name_filter(call)?.as_ref()).await?;
+    if queues.is_empty()
+        && !call
+            .sees_all_of(&call.vhosts(vhost).await?, &["queue"])
+            .await?
+    {
+        return Err(ManagementError::refused(
+            "the user may describe no such queue, and others are hidden from it",
+        ));
+    }
     let policies = policies_of(call, &queues).await?;
     listing::answer_filtered(call, total, queues.len(), &|at| {
         shown(&queues[at], &policies)
@@ -151,8 +160,7 @@ pub(crate) async fn show(call: &ManagementCall, vhost: &str, name: &str) -> ApiR
 
 pub(crate) async fn put(call: &ManagementCall, vhost: &str, name: &str) -> ApiResult {
     let mut arguments = call.settings("arguments")?;
-    if let Some(kind) = text(&call.body, "type")?.filter(|kind| !matches!(&**kind, "" | "classic"))
-    {
+    if let Some(kind) = text(&call.body, "type")?.filter(|kind| !kind.is_empty()) {
         let kind = Some(v1::amqp_value::Kind::Text(kind));
         arguments
             .entry("x-queue-type".to_owned())

@@ -45,7 +45,12 @@ impl QueueReadings {
         counts: &v1::MessageCounts,
         now: Instant,
     ) -> Option<QueueFlow> {
-        let totals = totals(counts);
+        let mut totals = totals(counts);
+        totals[0] += queue
+            .dropped
+            .as_ref()
+            .and_then(|it| it.by_reason.get("retention"))
+            .unwrap_or(&0);
         let (mut all, mut pruned_at) = (self.by_queue.lock(), self.pruned_at.lock());
         if pruned_at.is_none_or(|at| now - at > SPAN_MAX) {
             all.retain(|_, [_, (at, _)]| now - *at <= SPAN_MAX);

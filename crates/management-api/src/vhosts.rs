@@ -4,8 +4,9 @@ use definitions::vhost_options;
 use model::access::UserTag;
 use rpc::v1;
 use serde_json::{Value, json};
+use tonic::Code;
 
-use crate::call::{ManagementCall, integer, mistyped, show_table, text, unless_deleted};
+use crate::call::{ManagementCall, integer, mistyped, show_table, text};
 use crate::reply::{ApiResult, ManagementError, done, found, stored};
 use crate::{listing, users};
 
@@ -105,12 +106,13 @@ pub(crate) async fn policies(call: &ManagementCall, named: Option<&str>) -> ApiR
         let request = v1::ListPoliciesRequest {
             vhost: vhost.clone(),
         };
-        let listed = call.api.exchange().list_policies(request).await;
-        let listed = listed
-            .map(|answer| answer.into_inner().policies)
-            .map_err(Into::into);
-        all.extend(unless_deleted(listed, named)?.iter().map(|policy| {
+        let listed = match call.api.exchange().list_policies(request).await {
+            Err(status) if named.is_none() && status.code() == Code::NotFound => continue,
+            listed => listed?.into_inner(),
+        };
+        all.extend(listed.policies.iter().map(|policy| {
             json!({
+                "strandline_kept_from_topics": listed.kept_from_topics.contains(&policy.name),
                 "vhost": vhost,
                 "name": policy.name,
                 "pattern": policy.pattern,

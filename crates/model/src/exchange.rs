@@ -66,3 +66,6 @@ pub const PREDECLARED_EXCHANGES: [(&str, ExchangeKind, bool); 7] = [
     ("amq.rabbitmq.trace", ExchangeKind::Topic, true),
     ("amq.topic", ExchangeKind::Topic, false),
 ];
+
+/// The key that keeps a policy from matching windows. It needs topology format 2.
+pub const KEPT_FROM_TOPICS: &str = "ha-strandline-no-topics";

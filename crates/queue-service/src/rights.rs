@@ -264,7 +264,13 @@ impl QueueService {
         if is_by_default_exchange
             && target.topic().is_some()
             && target.own_topic().is_none()
-            && self.topology(|known| known.policy_of(queue).is_some_and(is_routed_by))
+            && self.topology(|known| {
+                // The letter may have been routed by a policy that is gone by now.
+                let is_stale = known
+                    .queue_by_number(queue.number)
+                    .is_none_or(|now| now.revision != queue.revision);
+                is_stale || known.policy_of(queue).is_some_and(is_routed_by)
+            })
         {
             let reason = format!(
                 "a policymaker's policy cannot lead to the topic of {}; have an administrator set it",

@@ -8,7 +8,7 @@ use super::queues::{assert_fails, column, describe, piped, typed};
 /// A whole broker in the format of RabbitMQ's export.
 const DEFINITIONS: &str = r#"{
   "rabbit_version": "4.1.0",
-  "users": [{"name": "shop", "password_hash": "c2VjcmV0", "tags": []}],
+  "users": [{"name": "shop", "password": "secret"}, {"name": "odd", "password_hash": "c2VjcmV0", "tags": []}],
   "vhosts": [{"name": "/"}, {"name": "läden", "metadata": {"default_queue_type": "quorum"}}],
   "permissions": [{"user": "shop", "vhost": "läden", "configure": ".*", "write": ".*", "read": ".*"}],
   "topic_permissions": [],
@@ -91,8 +91,7 @@ fn what_is_left_out_is_named_with_a_remedy_and_without_secrets() {
         .ok()
         .text();
     for words in [
-        "passwords not imported: shop",
-        "strand security user password",
+        "users not imported: odd",
         "--allow-plaintext-passwords",
         "parameters not imported: to-eu",
         "no shovels",

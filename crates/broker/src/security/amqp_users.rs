@@ -50,6 +50,30 @@ impl Broker {
         derived.ok_or(ChangeError::ShuttingDown)?.map_err(invalid)
     }
 
+    /// Lets a password that was just imported serve for SCRAM at once.
+    #[boxed]
+    pub async fn complete_password(
+        &self,
+        user: UserName,
+        stored: &ImportedPassword,
+        password: Secret,
+    ) {
+        if let Some(record) = self
+            .user(&user)
+            .filter(|it| it.only_imported_password() == Some(stored))
+        {
+            let password_serial = record.password_serial;
+            self.add_scram(
+                PasswordLogin {
+                    user,
+                    password_serial,
+                },
+                password,
+            )
+            .await;
+        }
+    }
+
     /// Whether a change would have an effect, or why it would be refused.
     pub fn rehearse_amqp_user(&self, change: &AmqpUserChange) -> Result<bool, AccessChangeError> {
         let tried = self.access_state().would_change(change);

@@ -8,7 +8,6 @@ use grpc_api::access::GrpcCaller;
 use grpc_api::queue::listing::{refresh_vhost, unknown_vhost};
 use grpc_api::{amqp_fields, failure};
 use model::access::{Operation, Resource, UserTag};
-use model::name::DEFAULT_VHOST;
 use queue_service::{QueueRights, TopologyChange, TopologyPolicy, VhostSettings};
 use rpc::{InvalidField, Reason, v1};
 
@@ -58,12 +57,12 @@ impl ExchangeService {
     ) -> Result<v1::DeleteVhostResponse, v1::Error> {
         let name = amqp_fields::name("name", &request.name)?;
         let description = format!("deleted vhost {name:?}");
-        if name != DEFAULT_VHOST {
-            let cleared = self.broker.clear_permissions(&caller.identity, name).await;
-            cleared.map_err(not_changed)?;
-        }
         let change = TopologyChange::DeleteVhost(name.into());
-        match self.change(caller, description, change).await? {
+        let existed = self.change(caller, description, change).await?;
+        // Also if it is gone already, so that a repeated call finishes an interrupted one.
+        let cleared = self.broker.clear_permissions(&caller.identity, name).await;
+        cleared.map_err(not_changed)?;
+        match existed {
             true => Ok(v1::DeleteVhostResponse {}),
             false => Err(unknown_vhost(name)),
         }
@@ -104,6 +103,8 @@ impl ExchangeService {
         request: v1::SetPolicyRequest,
     ) -> Result<v1::SetPolicyResponse, v1::Error> {
         let policy = allowed_policy(caller, &request.vhost, request.policy.unwrap_or_default())?;
+        self.check_replacing(caller, &policy.vhost, &policy.name)
+            .await?;
         let description = format!("set policy {:?} in vhost {:?}", policy.name, policy.vhost);
         let change = TopologyChange::SetPolicy(policy);
         self.change(caller, description, change).await?;
@@ -118,12 +119,35 @@ impl ExchangeService {
         let vhost = amqp_fields::vhost(&request.vhost)?;
         caller.require(|who| who.check_policies(Operation::Alter, &vhost))?;
         let name: Arc<str> = amqp_fields::name("name", &request.name)?.into();
+        self.check_replacing(caller, &vhost, &name).await?;
         let description = format!("deleted policy {name:?} in vhost {vhost:?}");
         let unknown = format!("no policy '{name}' in vhost '{vhost}'");
         let change = TopologyChange::DeletePolicy { vhost, name };
         match self.change(caller, description, change).await? {
             true => Ok(v1::DeletePolicyResponse {}),
             false => Err(v1::Error::new(Reason::UnknownPolicy, unknown)),
+        }
+    }
+
+    /// A policymaker may not change or delete a policy that applies to a window.
+    async fn check_replacing(
+        &self,
+        caller: &GrpcCaller,
+        vhost: &str,
+        policy: &str,
+    ) -> Result<(), v1::Error> {
+        if caller.identity.may(Operation::Alter, Resource::CLUSTER) {
+            return Ok(());
+        }
+        refresh_vhost(&self.queues, vhost).await?;
+        let has_window = self.queues.topology(|known| {
+            known
+                .topic_queues()
+                .any(|it| &*it.path().vhost == vhost && it.policy.as_deref() == Some(policy))
+        });
+        match has_window {
+            true => caller.check_now(Operation::Alter, Resource::CLUSTER),
+            false => Ok(()),
         }
     }
 
@@ -142,9 +166,17 @@ impl ExchangeService {
             priority: policy.priority,
             definition: amqp_fields::show_table(&policy.definition),
         };
-        let policies = self.queues.topology(|known| known.policies(&vhost));
+        let (policies, kept_from_topics) = self.queues.topology(|known| {
+            (
+                known.policies(&vhost),
+                known.policies_kept_from_topics(&vhost),
+            )
+        });
         let policies = policies.into_iter().map(info).collect();
-        Ok(v1::ListPoliciesResponse { policies })
+        Ok(v1::ListPoliciesResponse {
+            policies,
+            kept_from_topics,
+        })
     }
 }
 

@@ -50,7 +50,7 @@ impl SecurityService {
             // Compiling a pattern takes long.
             tokio::task::yield_now().await;
         }
-        if let Some(login) = request.login {
+        if let Some(login) = request.login.clone() {
             change.password = self.imported(caller, name.clone(), login).await?;
             (change.sets_password, change.expect) = (true, UserExpectation::Either);
         }
@@ -63,9 +63,15 @@ impl SecurityService {
                 Vec::new(),
             )
         } else {
+            let stored = change.password.clone();
             let (counts, pending) = self
                 .change(caller, AccessChange::PutAmqpUser(change))
                 .await?;
+            if let (Some(stored), Some(Login::Password(password))) = (stored, request.login) {
+                self.broker
+                    .complete_password(name, &stored, Secret::new(password))
+                    .await;
+            }
             (counts.added > 0, pending)
         };
         Ok(v1::UpdateAmqpUserResponse {

@@ -3,6 +3,8 @@
 //! In RabbitMQ, a policy with a key for mirroring matches no quorum queue, and one with `target-group-size` no classic
 //! queue. Replicas take these keys for any type. So such a policy gets a further key that has no effect but a type.
 
+use model::exchange::KEPT_FROM_TOPICS;
+
 use super::look_around::restated;
 use crate::queue::arguments::{KnownArgument, QueueType};
 use crate::{FieldValue, Topology, TopologyError, TopologyPolicy};
@@ -18,9 +20,6 @@ const ADDED: &str = "(selects the queue type)";
 
 /// Keeps a pattern that was restated. Replicas accept any key with this prefix.
 const GIVEN_PATTERN: &str = "ha-strandline-pattern";
-
-/// Marks the policy of a user who may have no rights to topics. It needs the second format.
-const KEPT_FROM_TOPICS: &str = "ha-strandline-no-topics";
 
 impl TopologyPolicy {
     /// Keeps it from matching windows, whose records it could otherwise dead-letter to anywhere.
@@ -99,6 +98,14 @@ impl TopologyPolicy {
 }
 
 impl Topology {
+    /// The names of a vhost's policies that match no window.
+    pub fn policies_kept_from_topics(&self, vhost: &str) -> Vec<String> {
+        let kept = self
+            .stored_policies()
+            .filter(|it| &*it.vhost == vhost && it.is_kept_from_topics());
+        kept.map(|policy| policy.name.to_string()).collect()
+    }
+
     /// The policies that are stored without the type of their keys, and so match too many queues until they are set
     /// again.
     pub fn untyped_policies(&self) -> impl Iterator<Item = &TopologyPolicy> {

@@ -17,6 +17,7 @@ use definitions::{ImportKind, ImportPlan};
 
 use crate::failure::{CliError, ExitKind};
 use crate::session::CliSession;
+use crate::waiting::answered;
 use report::ImportReport;
 
 const AFTER_HELP: &str = "\
@@ -56,6 +57,8 @@ pub(super) async fn run(
         CliError::new(ExitKind::NotFound, "UNKNOWN_VHOST", message)
             .followed_by("omit --vhost to import all")
     })?;
+    let admin = &session.admin();
+    plan.limit_to_format(answered(users::common_format(admin)).await?);
     let mut report = ImportReport::default();
     report.omissions = plan.omissions;
     if args.without_users {
@@ -65,7 +68,6 @@ pub(super) async fn run(
             &mut report.omissions,
         );
     }
-    let admin = &session.admin();
     let imported = async {
         match args.dry_run {
             true => check::run(&plan.items, admin, &mut report).await?,

@@ -126,7 +126,9 @@ impl ImportReport {
             write_line(&format!(" {}", more_than_shown(self.refused.len())))?;
         }
         if let Some(advice) = self.advice {
-            write_line(&format!("\n{advice}"))?;
+            write_line(&format!(
+                "\n{advice}\nwith imported users, a cluster cannot go back to an earlier version of Strandline"
+            ))?;
         }
         match is_dry_run {
             true => write_line("\ndry run: nothing was changed"),

@@ -17,6 +17,19 @@ use crate::retry::retry_quietly;
 /// Each costs a broker a password hash.
 const REQUESTS_IN_FLIGHT: usize = 8;
 
+/// The newest metadata format that all reachable brokers read; 0 if the answering one is too old to say.
+pub(super) async fn common_format(admin: &Admin) -> Result<u32, CallError> {
+    match admin.describe_versions().await {
+        Err(CallError::Refused(refusal)) if refusal.code == Code::Unimplemented => Ok(0),
+        versions => Ok(versions?
+            .brokers
+            .iter()
+            .filter_map(|it| it.metadata_format)
+            .min()
+            .unwrap_or(0)),
+    }
+}
+
 pub(super) async fn import(
     plan: UserPlan,
     is_dry_run: bool,
@@ -29,7 +42,13 @@ pub(super) async fn import(
     let users = admin.list_users().await?;
     let existing = users
         .iter()
-        .map(|it| (it.name.clone(), it.is_imported))
+        .map(|it| {
+            (
+                it.name.clone(),
+                it.is_imported
+                    .then(|| it.permissions.iter().map(|it| it.vhost.clone()).collect()),
+            )
+        })
         .collect();
     let before: BTreeMap<_, _> = users
         .iter()
