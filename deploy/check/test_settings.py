@@ -84,6 +84,7 @@ class Settings(unittest.TestCase):
             listened_port = settings["kafka"].rpartition(":")[2]
             self.assertIn(f"{settings['advertise_kafka']}:{listened_port}", service["ports"])
             self.assertEqual(settings["amqp"], "0.0.0.0:5672")
+            self.assertEqual(settings["management"], "0.0.0.0:15672")
             self.assertTrue(any(ports.endswith(":5672") for ports in service["ports"]))
             self.assertEqual(settings["console"], "everyone")
             self.assertEqual(settings["kafka_listeners"], "inside=0.0.0.0:29092")
@@ -113,6 +114,7 @@ class Settings(unittest.TestCase):
         self.assertEqual(settings["cluster_key"], f"/keys/{credential}")
         self.assertEqual(settings["advertise_grpc"], "{hostname}.example.com:7700")
         self.assertEqual(settings["amqp"], "0.0.0.0:5672")
+        self.assertEqual(settings["management"], "0.0.0.0:15672")
 
 
 class Supervisors(unittest.TestCase):

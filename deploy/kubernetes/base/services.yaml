@@ -48,3 +48,6 @@ spec:
     - name: amqp
       port: 5672
       targetPort: amqp
+    - name: management
+      port: 15672
+      targetPort: management

@@ -92,9 +92,11 @@ spec:
               value: >-
                 strandline, strandline.$(POD_NAMESPACE), strandline.$(POD_NAMESPACE).svc,
                 strandline.$(POD_NAMESPACE).svc.cluster.local, strandline-brokers, strandline-brokers.$(POD_NAMESPACE).svc
-            # A variable, because an earlier release would refuse the flag or the key.
+            # Variables, because an earlier release would refuse the flags or the keys.
             - name: STRAND_AMQP
               value: 0.0.0.0:5672
+            - name: STRAND_MANAGEMENT
+              value: 0.0.0.0:15672
             # The preStop hook and `kubectl exec` use the admin socket, which needs no login.
             - name: STRAND_SERVER
               value: /var/lib/strandline/data/admin.sock
@@ -122,6 +124,8 @@ spec:
               containerPort: 9092
             - name: amqp
               containerPort: 5672
+            - name: management
+              containerPort: 15672
           # All probes use the HTTP port: it needs neither TLS nor a login for them, and has its own connection limit.
           # Passes once the broker has recovered its data. Allows up to an hour.
           startupProbe:

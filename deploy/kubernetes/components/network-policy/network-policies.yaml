@@ -59,6 +59,7 @@ spec:
         - port: grpc
         - port: kafka
         - port: amqp
+        - port: management
 ---
 # Monitoring: any pod in the namespace `monitoring`.
 apiVersion: networking.k8s.io/v1
