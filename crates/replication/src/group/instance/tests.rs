@@ -52,6 +52,10 @@ async fn a_successor_waits_for_space_where_the_disk_is_full() {
         space: space.unwrap(),
     };
     propose(&group, proposal).await;
+    // An instance that stops drops the proposals that it has not appended.
+    while group.shared.log.ends().end_offset == Offset::ZERO {
+        sleep(Duration::from_millis(1)).await;
+    }
     let instances = group.instances.clone();
     let mut replaced = tokio::spawn(async move { instances.replace().await });
     let early = tokio::time::timeout(Duration::from_millis(300), &mut replaced).await;
