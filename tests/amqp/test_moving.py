@@ -136,11 +136,11 @@ class Permissions(unittest.TestCase):
 
 def message(number):
     """As a consumer decodes it."""
-    headers = {"n": Typed("I", number), "small": Typed("b", -3), "list": ["ä", {"none": None}], "price": Typed("D", (2, 999))}
+    headers = {"n": Typed("I", number), "small": Typed("b", -3), "list": ["ä", {"none": None}], "at": Typed("T", 999)}
     properties = {"delivery_mode": 2, "message_id": str(number)}
     if number % 3 == 0:
         properties |= {"headers": headers, "content_type": "a/b", "correlation_id": "c", "reply_to": "r", "timestamp": number}
-        properties |= {"user_id": "guest", "app_id": "shop", "type": "t", "priority": 0, "expiration": "86400000"}
+        properties |= {"user_id": "guest", "app_id": "shop", "type": "t", "priority": 4, "expiration": "86400000"}
     body = b"%d " % number * (40_000 if number % 5000 == 1 else number % 20)
     return {"exchange": "all", "key": f"key.{number % 7}", "body": body} | properties
 
@@ -211,10 +211,19 @@ class Messages(unittest.TestCase):
                 done.set()
             each += load.result()
             self.assertEqual([queue["left"] for queue in strand(servers, *arguments)], [0, 0, None])
+            self.check_that_auto_delete_queues_stay(old, new, lambda: strand(servers, *arguments, "--dry-run"))
 
         for kind, length in zip(self.KINDS, lengths(), strict=True):
             self.assertEqual(self.first_copies(brokers[2].amqp_port, kind, length), each, kind)
             print(f"{kind}: {each} messages moved in order, {length - each} of them twice", flush=True)
+
+    def check_that_auto_delete_queues_stay(self, old, new, plan):
+        for durable in (True, False):
+            path = f"queues/%2F/auto-{durable}"
+            old.do("PUT", path, {"durable": durable, "auto_delete": True, "arguments": {"x-max-length": 5}})
+            new.do("PUT", path, {"durable": True})
+            self.assertIn("it is auto-delete:", str(plan()[0]))
+            new.do("DELETE", path)
 
     def first_copies(self, port, queue, length):
         connection, expected = connect(port), 0

@@ -136,10 +136,7 @@ impl SourceConnection {
 
     /// A queue's ready messages and consumers. It opens the channel if need be; call it without a consumer.
     pub(crate) async fn count(&mut self, queue: &str) -> SourceResult<(u64, u32)> {
-        if !self.is_channel_open {
-            self.call(&AmqpMethod::ChannelOpen).await?;
-            self.is_channel_open = true;
-        }
+        self.open_channel().await?;
         match self.call(&passive_declaration(queue)).await? {
             AmqpMethod::QueueDeclareOk {
                 message_count,
@@ -148,6 +145,41 @@ impl SourceConnection {
             } => Ok((message_count.into(), consumer_count)),
             _ => Err(self.lost("it did not send queue.declare-ok")),
         }
+    }
+
+    /// Whether an existing queue is auto-delete; `None` without the right to configure it.
+    ///
+    /// AMQP tells this only by refusing a declaration that differs. `durable` is compared first, the arguments last.
+    pub(crate) async fn is_auto_delete(&mut self, queue: &str) -> SourceResult<Option<bool>> {
+        for durable in [true, false] {
+            self.open_channel().await?;
+            let declaration = AmqpMethod::QueueDeclare {
+                queue: queue.into(),
+                passive: false,
+                durable,
+                exclusive: false,
+                auto_delete: false,
+                no_wait: false,
+                arguments: FieldTable::default(),
+            };
+            let text = match self.call(&declaration).await {
+                Err(QueueImportError::SourceRefused { text, .. }) => text,
+                answer => return answer.map(|_| Some(false)),
+            };
+            match text.strip_prefix("PRECONDITION_FAILED - inequivalent arg ") {
+                Some(rest) if rest.starts_with("'durable'") => {}
+                differing => return Ok(differing.map(|rest| rest.starts_with("'auto_delete'"))),
+            }
+        }
+        Ok(None)
+    }
+
+    async fn open_channel(&mut self) -> SourceResult<()> {
+        if !self.is_channel_open {
+            self.call(&AmqpMethod::ChannelOpen).await?;
+            self.is_channel_open = true;
+        }
+        Ok(())
     }
 
     /// Acknowledges the deliveries up to this one, unless the source has closed their channel.

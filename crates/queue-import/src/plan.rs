@@ -187,8 +187,14 @@ impl QueueImport {
             }
             counted => Some(counted?),
         };
-        if here.is_auto_delete {
-            return Ok(Some("it is auto-delete: the source would delete it, and what is left in it, when the import ends, however it is declared here".to_owned()));
+        let is_auto_delete = match here.is_auto_delete {
+            true => Some(true),
+            false => source.is_auto_delete(&here.name).await?,
+        };
+        match is_auto_delete {
+            Some(true) => return Ok(Some("it is auto-delete: the source would delete it, and what is left in it, when the import ends".to_owned())),
+            None if !is_named => return Ok(Some("the source does not tell whether it is auto-delete; let the user configure it, or name the queue if it is not".to_owned())),
+            _ => {}
         }
         if let Some(attempts @ ..SAFE_ATTEMPTS) = here.options.attempts
             && here.amqp_type == "quorum"

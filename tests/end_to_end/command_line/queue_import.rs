@@ -29,7 +29,9 @@ fn lines(numbers: Range<u32>) -> String {
 
 #[test]
 fn messages_keep_their_envelope_and_priority_and_are_not_routed_again() {
-    let [old, new] = with_queues(&["mail --max-priority 9", "copy", "brief --auto-delete"]);
+    let [old, new] = with_queues(&["mail --max-priority 9", "copy"]);
+    typed(&old, "queue create brief --auto-delete").ok();
+    typed(&new, "queue create brief").ok();
     typed(&new, "queue create only-here").ok();
     typed(&old, "exchange bind amq.fanout --queue mail").ok();
     typed(&new, "exchange bind amq.fanout --queue copy").ok();
