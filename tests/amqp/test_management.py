@@ -32,7 +32,7 @@ def policy(**definition):
 # Each is a method, a path and a body. A user before the method replaces the administrator.
 CREATIONS = [
     ("PUT vhosts/a%2Fb", {"description": "d", "tags": "x,y", "default_queue_type": "quorum"}),
-    ("PUT vhosts/a%2Fb", {"description": "e", "tags": ["x"], "tracing": False}),
+    ("PUT vhosts/a%2Fb", {"description": "e", "tags": ["x"], "default_queue_type": "quorum", "tracing": False}),
     *((f"PUT users/{tag}", {"password": tag, "tags": tag}) for tag in TAGS),
     *((f"PUT permissions/a%2Fb/{tag}", ALL | {"configure": ""}) for tag in (*TAGS, "untagged")),
     ("PUT permissions/none/untagged", ALL),
@@ -218,6 +218,7 @@ class OneBroker(unittest.TestCase):
     def test_permissions_and_policies_do_not_reach_a_topic(self):
         strand(self.broker.grpc, "topic", "create", "payroll")
         strand(self.broker.grpc, "queue", "create", "q", "--topic", "payroll")
+        strand(self.broker.grpc, "security", "allow", "root", "read", "topic", "payroll")
         api = add_user(self.api, "app", "policymaker", ALL | {"write": r"^(own|q|amq\.default)$"})
         self.close()
         for method, path, body in (

@@ -44,16 +44,11 @@ pub(crate) async fn put(call: &ManagementCall, name: &str) -> ApiResult {
             )));
         }
     }
-    let mut options = v1::VhostOptions::from(vhost_options(&call.body));
+    let options = v1::VhostOptions::from(vhost_options(&call.body));
     if !matches!(&*options.default_queue_type, "classic" | "quorum") {
         return Err(mistyped("default_queue_type", "classic or quorum"));
     }
     let is_new = create(call, name).await?;
-    if call.body["default_queue_type"].is_null()
-        && let Some(current) = call.list_vhosts().await?.options.remove(name)
-    {
-        options.default_queue_type = current.default_queue_type;
-    }
     configure(call, name, options).await?;
     stored(is_new)
 }

@@ -40,15 +40,17 @@ impl AmqpChannel {
             self.publishes.wait(&self.client, self.number).await;
             self.publishes.report(&self.client, self.number)?;
         }
-        self.check_properties(&mut command.message)?;
-        let message = &command.message;
-        let mut publications = Vec::new();
-        if is_reply(message) {
+        if is_reply(&command.message) {
             self.client
                 .caller(METHOD)?
                 .check_vhost(Operation::Write, &self.client.vhost)?;
         } else {
-            self.check_target(message, allowed)?;
+            self.check_target(&command.message, allowed)?;
+        }
+        self.check_properties(&mut command.message)?;
+        let message = &command.message;
+        let mut publications = Vec::new();
+        if !is_reply(message) {
             let routed = self
                 .client
                 .queues()

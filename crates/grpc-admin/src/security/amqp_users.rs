@@ -36,7 +36,7 @@ impl SecurityService {
             return Err(InvalidField::new("set_tags", false, "true, or no `tags`").into());
         }
         let mut change = AmqpUserChange::new(name.clone(), UserExpectation::Existing);
-        change.tags = request.set_tags.then(|| request.tags.into_iter().collect());
+        change.tags = request.set_tags.then_some(request.tags);
         for vhost in &request.clear_permissions {
             change
                 .permissions

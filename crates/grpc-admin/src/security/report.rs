@@ -25,7 +25,7 @@ impl SecurityService {
         let kafka = self.broker.kafka_nodes(None).into_iter();
         let account = caller.amqp_account().unwrap_or_default();
         Ok(v1::WhoAmIResponse {
-            tags: account.tags.iter().cloned().collect(),
+            tags: account.tags.clone(),
             has_amqp_account: !account.is_empty(),
             principal: caller.principal().to_string(),
             roles: caller.roles().iter().map(ToString::to_string).collect(),

@@ -71,7 +71,7 @@ impl SecurityService {
                 .map(|credential| credential.mechanism.to_string())
                 .chain(user.only_imported_password().map(|_| "PLAIN".to_owned()))
                 .collect(),
-            tags: user.amqp.tags.iter().cloned().collect(),
+            tags: user.amqp.tags.clone(),
             permissions: show_permissions(&user.amqp),
             imported: user.amqp.is_imported,
         });
