@@ -235,10 +235,13 @@ class Messages(unittest.TestCase):
                 number = int(delivery["message_id"])
                 self.assertLessEqual(number, expected, queue)
                 expected += number == expected
+                sent = message(number)
                 if queue == "stream":
                     del delivery["headers"]["x-stream-offset"]
+                    # RabbitMQ's streams do not store headers that are lists or tables.
+                    sent.get("headers", {}).pop("list", None)
                 own = ("channel", "method", "consumer", "tag", "redelivered")
-                self.assertEqual({key: value for key, value in delivery.items() if key not in own and value != {}}, message(number))
+                self.assertEqual({key: value for key, value in delivery.items() if key not in own and value != {}}, sent)
                 if tag % 500 == 0:
                     connection.send("basic.ack", tag=tag, multiple=True)
         return expected
