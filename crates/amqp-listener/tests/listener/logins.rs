@@ -146,7 +146,7 @@ async fn an_unknown_name_is_a_user_id_only_while_the_cluster_is_open() {
 #[tokio::test]
 async fn a_certificate_logs_in_as_its_user() {
     let stage = Stage::closed().await;
-    let app = stage.add_user("app", &[]).await;
+    let app = (stage.add_user("app", &[(Operation::Write, "/queues/q")])).await;
     let mut client = stage.encrypted(Some(&app)).await;
     client.log_in("EXTERNAL", "").await;
     let mut client = client.opened("/").await;
