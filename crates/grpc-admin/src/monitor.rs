@@ -3,6 +3,7 @@
 //! ```text
 //! brokers ── disks, logs, queues ───▶ cluster, topics ─┐
 //! groups ─── the lag of consumer groups ───────────────┴─▶ findings
+//! queues ─── their rates, histories and consumers
 //! transactions ── those that hold readers back, for the findings
 //! previews ── what a drain or a decommission would do
 //! series: history in memory     cache: when to sample again     listing: search, order and pages
@@ -15,6 +16,7 @@ mod findings;
 mod groups;
 mod listing;
 mod previews;
+mod queues;
 mod series;
 mod topics;
 mod transactions;
@@ -84,6 +86,7 @@ pub(crate) struct MonitorService {
     forward: Forwarder,
     brokers: brokers::BrokerSamples,
     groups: groups::GroupSamples,
+    flows: queues::QueueFlowSamples,
     findings: findings::ObservedHealth,
 }
 
@@ -108,6 +111,7 @@ impl MonitorService {
             forward,
             brokers: brokers::BrokerSamples::new(settings),
             groups: groups::GroupSamples::new(Arc::new(groups)),
+            flows: queues::QueueFlowSamples::default(),
             findings: findings::ObservedHealth::default(),
         })
     }
@@ -215,11 +219,14 @@ served! {
     "GetTopicSummary" get_topic_summary(GetTopicSummaryRequest) -> GetTopicSummaryResponse => topic_summary;
     "ListGroupSummaries" list_group_summaries(ListGroupSummariesRequest) -> ListGroupSummariesResponse => group_summaries;
     "GetGroupHistory" get_group_history(GetGroupHistoryRequest) -> GetGroupHistoryResponse => group_history;
+    "ListQueueSummaries" list_queue_summaries(ListQueueSummariesRequest) -> ListQueueSummariesResponse => queue_summaries;
+    "GetQueueActivity" get_queue_activity(GetQueueActivityRequest) -> GetQueueActivityResponse => queue_activity;
     "PreviewDrain" preview_drain(PreviewDrainRequest) -> PreviewDrainResponse => drain_preview;
     "PreviewDecommission" preview_decommission(PreviewDecommissionRequest) -> PreviewDecommissionResponse => decommission_preview;
     "PreviewPartitions" preview_partitions(PreviewPartitionsRequest) -> PreviewPartitionsResponse => partitions_preview;
     "GetBrokerSample" get_broker_sample(GetBrokerSampleRequest) -> GetBrokerSampleResponse => broker_sample;
     "GetGroupSample" get_group_sample(GetGroupSampleRequest) -> GetGroupSampleResponse => group_sample;
+    "GetQueueSample" get_queue_sample(GetQueueSampleRequest) -> GetQueueSampleResponse => queue_sample;
 }
 
 #[cfg(test)]

@@ -63,7 +63,8 @@ pub fn vhost(vhost: &str) -> Result<Arc<str>, InvalidField> {
     }
 }
 
-pub(crate) fn queue_path(in_vhost: &str, queue: &str) -> Result<QueuePath, InvalidField> {
+/// Checks the two names of a queue.
+pub fn queue_path(in_vhost: &str, queue: &str) -> Result<QueuePath, InvalidField> {
     if !(1..=QUEUE_NAME_BYTES_MAX).contains(&queue.len()) {
         let length = format!("{} bytes long", queue.len());
         return Err(InvalidField::new("queue", length, "the name of a queue"));

@@ -8,6 +8,7 @@ pub mod describe;
 pub mod fields;
 mod import;
 pub mod listing;
+mod peek;
 mod receive;
 mod send;
 mod settle;
@@ -126,6 +127,16 @@ served! {
             let caller = GrpcCaller::of(&request)?;
             let work = deadline.or_fail(self.dead_page(&caller, request.into_inner()));
             Meter::of("ListDeadLetters").call_joined(&self.broker, work).await.map(with_permit)
+        }
+
+        async fn peek_messages(
+            &self,
+            request: Request<v1::PeekMessagesRequest>,
+        ) -> Result<Response<v1::PeekMessagesResponse>, Status> {
+            let deadline = Deadline::of(request.metadata());
+            let caller = GrpcCaller::of(&request)?;
+            let work = deadline.or_fail(self.peek(&caller, request.into_inner()));
+            Meter::of("PeekMessages").call_joined(&self.broker, work).await.map(with_permit)
         }
 
         type ReceiveStream = BoxStream<v1::ReceiveResponse>;

@@ -9,6 +9,7 @@
 
 mod alarms;
 mod connections;
+mod consumers;
 mod dead_letters;
 mod declare;
 mod definitions;
@@ -20,6 +21,7 @@ mod import;
 mod logs;
 mod machine;
 mod orphans;
+mod peek;
 mod publish;
 mod pull;
 mod rights;
@@ -38,18 +40,20 @@ mod share_groups;
 
 // Types in results and errors, re-exported so that users need not depend on their crates.
 pub use queues::{
-    ConsumerTerms, DeadLetterPolicy, DeathReason, DropCounts, DropReason, HandedRun, LeaseClaim,
-    LeaseFault, LeaseRun, LeaseTerm, MessageId, MessageRun, OwnerTag, QueueCounts, QueueNumber,
-    QueueOverflow, QueueSettings, Settlement,
+    ConsumerLoad, ConsumerTerms, DeadLetterPolicy, DeathReason, DropCounts, DropReason, HandedRun,
+    LeaseClaim, LeaseFault, LeaseRun, LeaseTerm, LivingState, MessageFacts, MessageId, MessageRun,
+    OwnerTag, PeekPosition, QueueCounts, QueueNumber, QueueOverflow, QueueSettings, Settlement,
 };
 pub use topology::*;
 
 pub use connections::{
     DirectReplyMemory, QueueConnection, QueueConnectionDetails, QueueConnectionEvent,
 };
+pub use consumers::{ConsumerAttachments, ConsumerDetails, HeldMessages, ListedConsumer};
 pub use error::QueueError;
 pub use import::ImportPosition;
 pub use logs::{DeadLetter, QueueStats, SessionLosses};
+pub use peek::{PeekCursor, PeekedRecord};
 pub use publish::{MESSAGE_BYTES_MAX, PublishTicket};
 pub use rights::QueueRights;
 pub use service::QueueService;

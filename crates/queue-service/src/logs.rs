@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! link ── ledger ── round, session, consumer     gathers operations into rounds, exactly once (`driver` sends them)
-//! requests, append                               reads, and writes into plain topics
+//! requests, inspect, append                      reads, and writes into plain topics
 //!    │  call ── protocol                         finds the leader: this broker or a peer
 //!    ▼
 //! service ── read ── reader, cache               answers requests at the leader
@@ -15,6 +15,7 @@ mod call;
 mod consumer;
 mod driver;
 mod forward;
+mod inspect;
 mod leader;
 mod ledger;
 mod link;
@@ -52,7 +53,7 @@ use topology::{QueueDefinition, QueueStorage};
 pub(crate) use consumer::{ConsumerEvent, LinkConsumer};
 pub(crate) use link::QueueLink;
 pub use losses::SessionLosses;
-pub(crate) use protocol::LogPoint;
+pub(crate) use protocol::{LogPoint, PeekQuery};
 pub use requests::DeadLetter;
 pub(crate) use requests::LeasedRecords;
 pub(crate) use round::split_settlement;

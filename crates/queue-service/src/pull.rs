@@ -14,7 +14,7 @@ use topology::QueueDefinition;
 use crate::logs::{ConsumerEvent, LinkConsumer, QueueLogId};
 use crate::subscription::RETRY_INTERVAL;
 use crate::unread::UnreadRuns;
-use crate::{QueueError, QueueService};
+use crate::{ConsumerAttachments, QueueError, QueueService};
 
 /// One long poll for messages.
 const POLL_WAIT: Duration = Duration::from_secs(30);
@@ -33,6 +33,7 @@ struct PullState {
     service: Arc<QueueService>,
     queue: Arc<QueueDefinition>,
     terms: ConsumerTerms,
+    attachments: ConsumerAttachments,
     holding: watch::Sender<Holding>,
     /// Partitions with messages wait here for a share of the limit, first come first served.
     turn: Mutex<()>,
@@ -63,6 +64,7 @@ impl WindowPuller {
                 held: 0,
                 limit: terms.limit,
             }),
+            attachments: Arc::default(),
             turn: Mutex::default(),
         });
         let logs = service.logs_of(queue)?;
@@ -87,6 +89,10 @@ impl WindowPuller {
                 Some(taken) = self.partitions.next() => return taken,
             }
         }
+    }
+
+    pub(crate) fn attachments(&self) -> ConsumerAttachments {
+        self.shared.attachments.clone()
     }
 
     pub(crate) fn partition_count(&self) -> usize {
@@ -120,7 +126,9 @@ impl WindowPuller {
 impl PullState {
     async fn attach(&self, log: &QueueLogId) -> Result<LinkConsumer, QueueError> {
         let link = self.service.queue_link(log);
-        link.attach(&self.queue, self.terms).await
+        let consumer = link.attach(&self.queue, self.terms).await?;
+        self.attachments.lock().push((log.partition, consumer.id()));
+        Ok(consumer)
     }
 
     /// Takes from one partition, and meanwhile counts the leases that end there.

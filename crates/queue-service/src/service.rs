@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::alarms::QueueLogHosts;
 use crate::connections::ConnectionRegistry;
+use crate::consumers::ConsumerRegistry;
 use crate::drops::DropLog;
 use crate::enable::TopologyGroup;
 use crate::freshness::TopologyFreshness;
@@ -33,6 +34,7 @@ pub struct QueueService {
 #[derive(Default)]
 pub(crate) struct QueueClients {
     pub(crate) connections: ConnectionRegistry,
+    pub(crate) consumers: ConsumerRegistry,
     pub(crate) freshness: TopologyFreshness,
     /// Spreads keyless messages and takes over a topic's partitions.
     pub(crate) turn: AtomicU32,

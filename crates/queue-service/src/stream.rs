@@ -218,7 +218,7 @@ impl StreamCursor {
     }
 }
 
-fn memory_of(record: &Record) -> u64 {
+pub(crate) fn memory_of(record: &Record) -> u64 {
     let length = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
     let headers = record.headers.iter();
     let headers = headers.map(|one| size_of_val(one) + one.key.len() + length(&one.value));

@@ -14,7 +14,7 @@ use crate::logs::{ConsumerEvent, LinkConsumer};
 use crate::operate::{check_not_stream, deleted};
 use crate::pull::WindowPuller;
 use crate::unread::UnreadRuns;
-use crate::{QueueDelivery, QueueError, QueueService};
+use crate::{HeldMessages, QueueDelivery, QueueError, QueueService};
 
 /// A consumer outlasts a log without a leader, and asks it again this often.
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -179,6 +179,16 @@ impl QueueSubscription {
             }
         }
         self.ended.clone().map_or(Ok(()), Err)
+    }
+
+    /// For [`QueueService::list_consumer`].
+    pub fn held_messages(&self) -> HeldMessages {
+        HeldMessages::Leased(match &self.source {
+            MessageFeed::List(consumer) => {
+                Arc::new(vec![(self.unread.partition(), consumer.id())].into())
+            }
+            MessageFeed::Window(puller) => puller.attachments(),
+        })
     }
 
     /// Changes how many messages the consumer may hold.

@@ -78,14 +78,18 @@ impl ConsumerTable {
     /// settles its messages before its successor receives any.
     pub(crate) fn credit_of(&self, consumer: &AttachedConsumer) -> u32 {
         if self.is_single_active {
-            let is_first = self.line.first() == self.rank(consumer);
             let previous = self.last_served.filter(|key| *key != consumer.key);
             let previous = previous.and_then(|key| self.all.get(key));
-            if !is_first || previous.is_some_and(|previous| previous.held > 0) {
+            if !self.is_active(consumer) || previous.is_some_and(|previous| previous.held > 0) {
                 return 0;
             }
         }
         consumer.credit()
+    }
+
+    /// False while it waits behind a single active consumer.
+    pub(crate) fn is_active(&self, consumer: &AttachedConsumer) -> bool {
+        !self.is_single_active || self.line.first() == self.rank(consumer)
     }
 
     /// At most `most` consumers of the highest priority that has credit, in turn. None of them pulls.

@@ -3,6 +3,7 @@
 mod check;
 mod footprint;
 mod index;
+mod inspect;
 mod pace;
 mod read;
 mod snapshot;

@@ -48,4 +48,7 @@ pub use id::{
     QueueSessionId,
 };
 pub use settings::{DeadLetterPolicy, DeathReason, MessageSource, QueueOverflow, QueueSettings};
-pub use status::{DeadRun, IdleQueue, LocatedRun, QueueCounts};
+pub use status::{
+    ConsumerLoad, DeadRun, IdleQueue, LivingState, LocatedRun, MessageFacts, PeekPosition,
+    QueueCounts,
+};

@@ -5,8 +5,9 @@ use std::ops::Range;
 use model::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::PeekPosition;
 use crate::message::QueuedMessage;
-use crate::runs::{RunMap, StateRun};
+use crate::runs::{ALL_IDS, RunMap, StateRun};
 
 pub(crate) type ReadyRun = StateRun<QueuedMessage>;
 
@@ -30,6 +31,16 @@ impl ReadyLevels {
     /// The run to deliver next.
     pub(crate) fn next(&self) -> Option<ReadyRun> {
         self.0.last()?.first()
+    }
+
+    /// The runs from a position on, in delivery order.
+    pub(crate) fn iter_from(&self, from: PeekPosition) -> impl Iterator<Item = ReadyRun> {
+        let highest = usize::from(from.priority);
+        let levels = self.0.iter().enumerate().take(highest + 1).rev();
+        levels.flat_map(move |(priority, level)| {
+            let first = if priority == highest { from.id.0 } else { 0 };
+            level.within(first..ALL_IDS.end)
+        })
     }
 
     /// The lowest part of a run that lies in `ids`, whatever its priority.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use model::Offset;
 use serde::{Deserialize, Serialize};
 
-use crate::{DeathReason, DropCounts, MessageRun, QueueNumber};
+use crate::{DeathReason, DropCounts, MessageId, MessageRun, QueueNumber};
 
 /// A queue's counts in one log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,4 +68,49 @@ pub struct DeadRun {
     pub failures: u32,
     /// When they died, in the engine's time.
     pub died_at: model::Timestamp,
+}
+
+/// The states of a message that is not dead.
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LivingState {
+    Ready,
+    Delayed,
+    Held,
+}
+
+/// A position among the messages in one state. Only ready ones are ordered by priority.
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PeekPosition {
+    pub priority: u8,
+    pub id: MessageId,
+}
+
+impl PeekPosition {
+    /// Before every message.
+    pub const FIRST: Self = Self {
+        priority: u8::MAX,
+        id: MessageId(0),
+    };
+}
+
+/// What the engine knows of a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageFacts {
+    /// Its priority in the queue.
+    pub priority: u8,
+    /// Its failed deliveries.
+    pub failures: u32,
+    /// When its delay or its timed lease ends.
+    pub until: Option<model::Timestamp>,
+}
+
+/// What a consumer has of a queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConsumerLoad {
+    /// The messages that it holds.
+    pub held: u32,
+    /// False while it waits behind a single active consumer.
+    pub is_active: bool,
 }

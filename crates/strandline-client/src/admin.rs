@@ -12,6 +12,7 @@ mod health;
 mod moves;
 mod offsets;
 mod queue_description;
+mod queue_summaries;
 mod queues;
 mod summaries;
 mod topic_summaries;
@@ -49,6 +50,10 @@ pub use offsets::{OffsetPosition, OffsetsError};
 pub use queue_description::{
     DeadLetterAction, MessageCounts, OverflowAction, QueueDescription, QueueOptions,
     QueuePartitionDescription,
+};
+pub use queue_summaries::{
+    ConsumerDescription, MessageRates, QueueActivity, QueueHistoryPoint, QueueSearch,
+    QueueSearchOrder, QueueUsage,
 };
 pub use queues::{CreatedQueue, NewQueue, QueueStart};
 pub use summaries::{SummaryCoverage, SummaryList, SummaryRates};

@@ -53,13 +53,14 @@ pub use admin::{
     BindingDescription, BindingDestination, BrokerDescription, BrokerState, BrokerUsage,
     BrokerVersion, ClosedChanged, ClusterDescription, ClusterFinding, ClusterFindings,
     ClusterVersions, CompactedReplica, CompactionOrder, CompactionStatistics, ConfigDescription,
-    ConnectionDescription, ConsumerProgress, CreatedQueue, CreatedTopic, DeadLetterAction,
-    DoubtState, ExchangeDescription, ExchangeMessage, GroupDescription, GroupLagHistory,
-    GroupLagPoint, GroupLagSpan, GroupLagSummary, GroupListing, GroupListings, GroupMember,
-    GroupPartition, GroupSearch, GroupSearchOrder, GroupSearchState, LeaderMove, LogStart,
-    MessageCounts, Move, MoveState, NewQueue, NewTopic, OffsetPosition, OffsetsError,
-    OverflowAction, PartitionDescription, PlannedDecommission, PlannedDrain, PolicyDescription,
-    QueueDescription, QueueOptions, QueuePartitionDescription, QueueStart, Reassigned,
+    ConnectionDescription, ConsumerDescription, ConsumerProgress, CreatedQueue, CreatedTopic,
+    DeadLetterAction, DoubtState, ExchangeDescription, ExchangeMessage, GroupDescription,
+    GroupLagHistory, GroupLagPoint, GroupLagSpan, GroupLagSummary, GroupListing, GroupListings,
+    GroupMember, GroupPartition, GroupSearch, GroupSearchOrder, GroupSearchState, LeaderMove,
+    LogStart, MessageCounts, MessageRates, Move, MoveState, NewQueue, NewTopic, OffsetPosition,
+    OffsetsError, OverflowAction, PartitionDescription, PlannedDecommission, PlannedDrain,
+    PolicyDescription, QueueActivity, QueueDescription, QueueHistoryPoint, QueueOptions,
+    QueuePartitionDescription, QueueSearch, QueueSearchOrder, QueueStart, QueueUsage, Reassigned,
     Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop, RoutedMessage,
     RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates, TokenDescription,
     TopicChange, TopicDescription, TopicSearch, TopicSearchOrder, TopicSearchState, TopicUsage,
@@ -92,8 +93,8 @@ pub use producer::{
 };
 pub use profile::{DEFAULT_SERVER, Profile, ProfileError};
 pub use queue::{
-    DeadMessage, DeadMessagePage, ImportedMessage, LeasedMessage, OutgoingMessage, QueueMessage,
-    QueueOutcomes, TakeOptions, WorkQueue,
+    DeadMessage, DeadMessagePage, ImportedMessage, LeasedMessage, OutgoingMessage, PeekState,
+    PeekedPage, PeekedQueueMessage, QueueMessage, QueueOutcomes, TakeOptions, WorkQueue,
 };
 pub use queue_consumer::{HandlerError, QueueConsumer, QueueConsumerSettings};
 pub use refusal::Refusal;

@@ -2,6 +2,7 @@
 
 mod import;
 mod message;
+mod peek;
 
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use crate::unary::{Queues, RetryPolicy};
 use crate::wire;
 pub use import::ImportedMessage;
 pub use message::{DeadMessage, LeasedMessage, OutgoingMessage, QueueMessage};
+pub use peek::{PeekState, PeekedPage, PeekedQueueMessage};
 
 /// The outcome for each message or lease of a call, in order.
 pub type QueueOutcomes = Vec<Result<(), Refusal>>;

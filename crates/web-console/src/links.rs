@@ -96,6 +96,10 @@ pub(crate) fn exchange(vhost: &str, name: &str) -> PageAddress {
     in_vhost("exchange", vhost).with("name", name)
 }
 
+pub(crate) fn connection(broker: i32, id: i64) -> PageAddress {
+    page("connection").with("broker", broker).with("id", id)
+}
+
 pub(crate) fn user(name: &str) -> PageAddress {
     page("user").with("name", name)
 }

@@ -94,7 +94,7 @@ impl AmqpChannel {
             is_no_ack: wanted.is_no_ack,
             _get: None,
         };
-        let consumer = AmqpConsumer::new(&self.client, source, feed, limit, permit);
+        let consumer = AmqpConsumer::new(&self.client, self.number, source, feed, limit, permit);
         self.consumers.add(consumer);
         Ok(tag)
     }

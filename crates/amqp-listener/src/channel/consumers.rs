@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 
 use futures_util::future::{BoxFuture, join_all};
 use model::access::QuotaKey;
-use queue_service::{QueueError, QueueStorage};
+use queue_service::{ConsumerDetails, HeldMessages, ListedConsumer, QueueError, QueueStorage};
 use tokio::sync::{Mutex, OwnedSemaphorePermit};
 use tokio::time::{Instant, sleep_until};
 
@@ -37,6 +37,7 @@ pub(super) struct AmqpConsumer {
     /// The read in progress. It has locked the feed, and survives the channel's other events.
     reading: Option<BoxFuture<'static, Result<Vec<AmqpDelivery>, QueueError>>>,
     feed: Arc<Mutex<ConsumerFeed>>,
+    listed: ListedConsumer,
     _counted: (OwnedSemaphorePermit, CountedInGauge),
 }
 
@@ -58,6 +59,7 @@ impl ChannelConsumers {
     }
 
     pub(super) fn add(&mut self, consumer: AmqpConsumer) {
+        consumer.show(self.prefetch);
         self.all.push(consumer);
     }
 
@@ -81,6 +83,7 @@ impl ChannelConsumers {
         }
         self.prefetch.held = held;
         self.follow_prefetch();
+        self.all.iter().for_each(|it| it.show(self.prefetch));
     }
 
     /// Notes how many deliveries all consumers hold. Call it between any change of that and [`Self::next`].
@@ -159,14 +162,38 @@ impl ChannelConsumers {
 impl AmqpConsumer {
     pub(super) fn new(
         client: &AmqpClient,
+        channel: u16,
         source: DeliverySource,
         feed: ConsumerFeed,
         limit: u32,
         permit: OwnedSemaphorePermit,
     ) -> Self {
         let counted = CountedInGauge::new(&client.listener.meters.consumers);
+        let source = Arc::new(source);
+        let held = match &feed {
+            ConsumerFeed::Queue(subscription) => subscription.held_messages(),
+            ConsumerFeed::Stream(_) => {
+                HeldMessages::Referenced(Arc::<DeliverySource>::downgrade(&source))
+            }
+        };
+        let details = ConsumerDetails {
+            channel: Some((client.owner.connection, channel)),
+            name: source
+                .consumer
+                .as_ref()
+                .map(ToString::to_string)
+                .unwrap_or_default(),
+            user: client.user.clone(),
+            host: client.session.lock().host(),
+            prefetch: None,
+            acknowledges: !source.is_no_ack,
+            since: client.broker().clock().now(),
+        };
         Self {
-            source: Arc::new(source),
+            listed: client
+                .queues()
+                .list_consumer(source.queue.number, details, held),
+            source,
             limit,
             is_held_back: false,
             reading: None,
@@ -202,6 +229,11 @@ impl AmqpConsumer {
                 "cancelling an AMQP consumer failed"
             );
         }
+    }
+
+    fn show(&self, prefetch: PrefetchLimits) {
+        self.listed
+            .show_prefetch(prefetch.lowest().filter(|_| !self.source.is_no_ack));
     }
 
     fn has_tag(&self, tag: &str) -> bool {

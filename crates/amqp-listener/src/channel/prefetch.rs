@@ -17,6 +17,15 @@ pub(super) struct PrefetchLimits {
 }
 
 impl PrefetchLimits {
+    /// The most that one consumer may hold.
+    pub(super) fn lowest(self) -> Option<u32> {
+        [self.each, self.global]
+            .into_iter()
+            .filter(|limit| *limit > 0)
+            .min()
+            .map(u32::from)
+    }
+
     /// How many more deliveries the channel's limit allows.
     pub(super) fn allowance(self) -> u32 {
         match self.global {

@@ -1,12 +1,15 @@
 //! `strand queue`: work queues and their messages.
 
+mod activity;
 mod connections;
 mod create;
 mod dead_letters;
 mod delete;
 mod import;
 mod message;
+mod peek;
 mod receive;
+mod search;
 mod send;
 mod settle;
 mod show;
@@ -26,6 +29,7 @@ returns to the queue. AMQP clients see the same queues.
 Examples:
   strand queue create mail
   strand queue send mail hello
+  strand queue peek mail                          changes nothing
   strand queue receive mail                       prints a lease and the message
   strand queue ack mail LEASE
   strand queue work mail -- ./send-mail.sh        runs a command for each message
@@ -46,6 +50,9 @@ enum QueueCliAction {
     Create(Box<create::CreateQueueArgs>),
     List(show::ListQueuesArgs),
     Describe(show::DescribeQueueArgs),
+    History(activity::QueueHistoryArgs),
+    Consumers(activity::QueueConsumersArgs),
+    Peek(peek::PeekMessagesArgs),
     Delete(delete::DeleteQueueArgs),
     Purge(delete::PurgeQueueArgs),
     Send(send::SendMessagesArgs),
@@ -87,6 +94,9 @@ pub(crate) async fn run(command: QueueCliCommand, session: &CliSession) -> Resul
         QueueCliAction::Create(args) => create::run(*args, admin, session).await,
         QueueCliAction::List(args) => show::list(args, admin, session).await,
         QueueCliAction::Describe(args) => show::describe(args, admin, session).await,
+        QueueCliAction::History(args) => activity::history(args, admin, session).await,
+        QueueCliAction::Consumers(args) => activity::consumers(args, admin, session).await,
+        QueueCliAction::Peek(args) => peek::run(args, admin, session).await,
         QueueCliAction::Delete(args) => delete::delete(args, admin, session).await,
         QueueCliAction::Purge(args) => delete::purge(args, admin, session).await,
         QueueCliAction::Send(args) => send::run(args, admin, session).await,

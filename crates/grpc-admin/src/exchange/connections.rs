@@ -22,9 +22,11 @@ impl ExchangeService {
         request: v1::ListConnectionsRequest,
     ) -> Result<v1::ListConnectionsResponse, v1::Error> {
         if let Some((forward, to)) = self.elsewhere(caller, request.broker)? {
+            let broker = request.broker;
             let request = forward.request(request, Some(FORWARD_WAIT_MAX));
             let answer = forward.exchange(&to)?.list_connections(request).await;
-            return Ok(answer.map_err(|status| to.failure(&status))?.into_inner());
+            let page = answer.map_err(|status| to.failure(&status))?.into_inner();
+            return Ok(v1::ListConnectionsResponse { broker, ..page });
         }
         let size = page::size(request.page_size)?;
         let after = page::position(&request.page_token, |id| id.parse::<u64>().ok())?;
@@ -51,6 +53,7 @@ impl ExchangeService {
         Ok(v1::ListConnectionsResponse {
             connections: found.into_iter().map(info).collect(),
             next_page_token,
+            broker: Some(broker_id(self.broker.settings().identity.broker)),
         })
     }
 

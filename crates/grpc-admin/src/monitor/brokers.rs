@@ -38,7 +38,7 @@ pub(super) type SamplesByBroker = BTreeMap<i32, v1::GetBrokerSampleResponse>;
 
 pub(super) struct BrokerSamples {
     data_directory: Option<PathBuf>,
-    page_bytes: usize,
+    pub(super) page_bytes: usize,
     history: Mutex<own::BrokerHistory>,
     disk: SampleCache<Option<v1::DiskSpace>>,
     own: SampleCache<v1::GetBrokerSampleResponse>,

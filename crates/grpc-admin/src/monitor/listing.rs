@@ -43,7 +43,7 @@ pub(super) fn sort_value(amount: f64) -> i64 {
 
 /// The requested page of a sorted list.
 pub(super) struct SortedPage {
-    /// A `TopicOrder` or a `GroupOrder`; 0 is by name in both.
+    /// A `TopicOrder`, `GroupOrder` or `QueueOrder`; 0 is by name in each.
     order: i32,
     reverse: bool,
     size: usize,

@@ -152,17 +152,21 @@ const MONITOR: &[GrpcMethodRule] = &[
     rule("GetTopicSummary", PerResource),
     rule("ListGroupSummaries", PerResource),
     rule("GetGroupHistory", PerResource),
+    rule("ListQueueSummaries", PerResource),
+    rule("GetQueueActivity", PerResource),
     rule("GetClusterSummary", Cluster(Describe)),
     rule("PreviewDrain", Cluster(Describe)),
     rule("PreviewDecommission", Cluster(Describe)),
     rule("PreviewPartitions", PerResource),
     rule("GetBrokerSample", Cluster(Describe)),
     rule("GetGroupSample", Cluster(Describe)),
+    rule("GetQueueSample", Cluster(Describe)),
 ];
 
 const QUEUE: &[GrpcMethodRule] = &[
     limited("Send", ProduceBytes),
     limited("Take", FetchBytes),
+    limited("PeekMessages", FetchBytes),
     limited("ListDeadLetters", FetchBytes),
     rule("Acknowledge", PerResource),
     rule("ExtendLease", PerResource),

@@ -8,7 +8,7 @@ use queue_service::{QueueDeclaration, QueueDefinition, QueueService, WantedStora
 use rpc::{Reason, v1};
 
 use super::arguments::RequestedArguments;
-use super::listing::{SCAN_STEP, first_page, refresh_vhost, scan};
+use super::listing::{first_page, queues_after, refresh_vhost};
 use super::{QueueRpcService, describe};
 use crate::access::GrpcCaller;
 use crate::numbers::count;
@@ -127,19 +127,7 @@ impl QueueRpcService {
         let size = page::size(request.page_size)?;
         let after = page::position(&request.page_token, |name| Some(Arc::from(name)))?;
         let prefix = request.prefix.as_str();
-        let queues = scan::<Arc<QueueDefinition>>(
-            &self.queues,
-            after,
-            |known, after| {
-                known
-                    .queues(vhost, after)
-                    .take(SCAN_STEP)
-                    .cloned()
-                    .collect()
-            },
-            |queue| &queue.path().name,
-        );
-        let visible = queues
+        let visible = queues_after(&self.queues, vhost, after)
             .skip_while(|queue| *queue.path().name < *prefix)
             .take_while(|queue| queue.path().name.starts_with(prefix))
             .filter(|queue| caller.identity.may_queue(Operation::Describe, queue.path()));

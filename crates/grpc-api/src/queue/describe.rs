@@ -11,7 +11,8 @@ use rpc::v1;
 use crate::amqp_fields::show_table;
 use crate::numbers::count;
 
-pub(super) fn info(queue: &QueueDefinition, found: Option<&QueueCounts>) -> v1::QueueInfo {
+/// A queue, with its counts if they are known.
+pub fn info(queue: &QueueDefinition, found: Option<&QueueCounts>) -> v1::QueueInfo {
     let declared = &queue.declared;
     let kind = match queue.storage {
         QueueStorage::List { .. } => "list",
@@ -86,7 +87,8 @@ fn options(queue: &QueueDefinition) -> v1::QueueOptions {
     }
 }
 
-pub(super) fn counts(found: &QueueCounts) -> v1::MessageCounts {
+/// The counts without those of dropped messages.
+pub fn counts(found: &QueueCounts) -> v1::MessageCounts {
     v1::MessageCounts {
         ready: count(found.ready),
         delayed: count(found.delayed),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use amqp_wire::FieldTable;
 use boxed::boxed;
 use queue_service::QueueService;
-use queue_service::Topology;
+use queue_service::{QueueDefinition, Topology};
 use rpc::{Reason, v1};
 
 use crate::failure;
@@ -45,6 +45,26 @@ pub fn scan<T>(
         Some(entries)
     });
     steps.flatten()
+}
+
+/// A vhost's queues whose names follow `after`.
+pub fn queues_after(
+    queues: &QueueService,
+    vhost: &str,
+    after: Option<Arc<str>>,
+) -> impl Iterator<Item = Arc<QueueDefinition>> {
+    scan::<Arc<QueueDefinition>>(
+        queues,
+        after,
+        move |known, after| {
+            known
+                .queues(vhost, after)
+                .take(SCAN_STEP)
+                .cloned()
+                .collect()
+        },
+        |queue| &queue.path().name,
+    )
 }
 
 /// The first `size` entries, or fewer if their tables are large, and whether more follow.

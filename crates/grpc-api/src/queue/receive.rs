@@ -9,8 +9,11 @@ use std::time::Duration;
 use broker::FetchPermit;
 use futures_util::stream::{self, FuturesOrdered};
 use futures_util::{Stream, StreamExt};
-use model::access::{Operation, QuotaKey};
-use queue_service::{ConsumerTerms, LeaseTerm, QueueDefinition, QueueSubscription, Settlement};
+use model::access::{Operation, Principal, QuotaKey};
+use queue_service::{
+    ConsumerDetails, ConsumerTerms, LeaseTerm, ListedConsumer, QueueDefinition, QueueSubscription,
+    Settlement,
+};
 use rpc::v1::receive_request::Request;
 use rpc::{InvalidField, v1};
 use tokio::sync::mpsc;
@@ -43,6 +46,7 @@ struct ReceiveSession {
     service: QueueRpcService,
     caller: GrpcCaller,
     queue: Arc<QueueDefinition>,
+    listed: ListedConsumer,
     held_max: u32,
     lease: Duration,
     messages: mpsc::Sender<ReceiveOutput>,
@@ -97,7 +101,23 @@ impl QueueRpcService {
             lease: LeaseTerm::Timed(lease),
         };
         let subscription = self.queues.subscribe_queue(&queue, terms).await;
+        let subscription = subscription.map_err(failure::queue)?;
+        let details = ConsumerDetails {
+            channel: None,
+            name: caller.client_id().chars().take(u8::MAX.into()).collect(),
+            user: match caller.identity.principal() {
+                Principal::User(name) => name.to_string(),
+                other => other.to_string(),
+            },
+            host: caller.identity.host(),
+            prefetch: Some(held_max),
+            acknowledges: true,
+            since: self.broker.clock().now(),
+        };
         let session = ReceiveSession {
+            listed: self
+                .queues
+                .list_consumer(queue.number, details, subscription.held_messages()),
             service: self.clone(),
             caller,
             queue,
@@ -106,7 +126,7 @@ impl QueueRpcService {
             messages,
             results,
         };
-        Ok((session, subscription.map_err(failure::queue)?))
+        Ok((session, subscription))
     }
 }
 
@@ -144,6 +164,7 @@ impl ReceiveSession {
             () = stop.stopped() => Err(shutting_down().into()),
             () = self.messages.closed() => Ok(()),
         };
+        drop(self.listed);
         match outcome {
             // If this fails, the consumer ends with the broker's session.
             Ok(()) => drop(subscription.cancel().await),

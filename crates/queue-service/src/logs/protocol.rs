@@ -15,8 +15,9 @@ use bytes::Bytes;
 use model::batch::{Batch, BatchBuilder, Codec, Record, Records};
 use model::{Offset, ReplicaId, SpacePriority, Timestamp};
 use queues::{
-    ActionOutcome, ConsumerNumber, DeathReason, DropReason, LeaseRun, MessageId, QueueAction,
-    QueueCounts, QueueNumber, QueueSessionId, SessionEvent,
+    ActionOutcome, ConsumerLoad, ConsumerNumber, DeathReason, DropReason, LeaseRun, LivingState,
+    MessageFacts, MessageId, PeekPosition, QueueAction, QueueCounts, QueueNumber, QueueSessionId,
+    SessionEvent,
 };
 use replication::{ProposeError, ServiceMessage};
 use serde::de::DeserializeOwned;
@@ -76,6 +77,18 @@ pub(super) enum LeaderRequest {
     Offset(LogPoint),
     /// Produces the batch.
     Append,
+    /// Version 0.1.0 takes this and the later ones for malformed.
+    Peek(PeekQuery),
+    Loads(QueueNumber, Vec<(QueueSessionId, ConsumerNumber)>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct PeekQuery {
+    pub(crate) queue: QueueNumber,
+    pub(crate) state: LivingState,
+    pub(crate) from: PeekPosition,
+    pub(crate) count: u32,
+    pub(crate) bytes_max: usize,
 }
 
 /// What a request writes beside its action, and how.
@@ -138,6 +151,9 @@ pub(super) enum LeaderReply {
         lease_left: Option<Duration>,
         absent: Vec<LeaseRun>,
     },
+    /// Each message with whether it has a record, and where to go on.
+    Peeked(Vec<(MessageId, MessageFacts, bool)>, Option<PeekPosition>),
+    Loads(Vec<Option<ConsumerLoad>>),
 }
 
 /// A reply and its records.

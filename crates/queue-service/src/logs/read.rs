@@ -34,7 +34,7 @@ const WAITER_PAUSE_MIN: Duration = Duration::from_millis(1);
 const WAITER_PAUSE_MAX: Duration = Duration::from_millis(250);
 
 /// How often a read looks again for records that the mover or the log start has moved.
-const RELOCATIONS_MAX: usize = 4;
+pub(super) const RELOCATIONS_MAX: usize = 4;
 
 /// How far the search for the last batch goes back.
 const TRAILING_MARKERS_MAX: usize = 100;
@@ -456,11 +456,11 @@ fn leased(
     LeaderAnswer { reply, records }
 }
 
-fn offsets_of(run: &LocatedRun) -> (Offset, u32) {
+pub(super) fn offsets_of(run: &LocatedRun) -> (Offset, u32) {
     (run.offset, run.messages.count)
 }
 
-fn keeps_moving() -> LeaderFault {
+pub(super) fn keeps_moving() -> LeaderFault {
     LeaderFault::Unavailable("the log start has passed the records; try again".to_owned())
 }
 

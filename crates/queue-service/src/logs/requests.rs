@@ -280,7 +280,7 @@ impl QueueService {
     }
 }
 
-async fn ask_about(
+pub(super) async fn ask_about(
     service: &Arc<QueueService>,
     log: &QueueLogId,
     queue: Option<QueueNumber>,
@@ -290,7 +290,7 @@ async fn ask_about(
     answer.map_err(|fault| error_of(service, log, queue, fault))
 }
 
-fn malformed() -> QueueError {
+pub(super) fn malformed() -> QueueError {
     let reason = LeaderFault::malformed().to_string();
     QueueError::Unavailable { reason }
 }

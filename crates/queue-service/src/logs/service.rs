@@ -153,6 +153,10 @@ pub(super) async fn begin(
             wait,
         } => served.fetch(from, bytes_max, wait).boxed(),
         LeaderRequest::Offset(at) => served.offset(at).boxed(),
+        LeaderRequest::Peek(query) => served.peek(query).boxed(),
+        LeaderRequest::Loads(queue, consumers) => {
+            std::future::ready(Ok(served.loads(queue, &consumers).into())).boxed()
+        }
         LeaderRequest::Append => {
             let batch = write.batch.ok_or_else(LeaderFault::malformed)?;
             append(served, batch, write.priority).boxed()

@@ -1,13 +1,15 @@
 //! The counts of the queues in the logs led here, with their ages as of now. A window with only markers, aborted records or gaps
 //! left has no ready message.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Isolation, Offset, PartitionIndex, Timestamp};
 use queues::{QueueCounts, QueueNumber};
 use replication::process::spawn_on;
-use topology::{QueueDefinition, share_group_isolation};
+use topology::{QueueDefinition, QueueStorage, share_group_isolation};
 
 use super::leader::{LedLog, ServedLog, time_between};
 use super::protocol::{LeaderReply, LeaderResult};
@@ -25,6 +27,8 @@ pub struct QueueStats {
     pub partition: PartitionIndex,
     /// Its counts there.
     pub counts: QueueCounts,
+    /// Grows by one with each new message. Its start differs between brokers.
+    pub arrivals: u64,
 }
 
 /// How far the search for a window's oldest record has come.
@@ -73,6 +77,11 @@ impl QueueService {
                     queue,
                     partition,
                     counts,
+                    arrivals: led
+                        .served
+                        .engine(|it| it.arrivals(number))
+                        .flatten()
+                        .unwrap_or(0),
                 });
             }
             let exists =
@@ -91,9 +100,62 @@ impl QueueService {
         }
         stats
     }
+
+    /// What [`Self::queue_stats`] lacks of these queues in the logs led here: streams, and queues that were never used.
+    pub fn stats_without_engine(
+        self: &Arc<Self>,
+        queues: &[Arc<QueueDefinition>],
+    ) -> Vec<QueueStats> {
+        let (mut stats, mut logs) = (Vec::new(), BTreeMap::new());
+        for queue in queues {
+            for log in self.logs_of(queue).unwrap_or_default() {
+                if let Some(served) = logs
+                    .entry(log.key())
+                    .or_insert_with(|| ServedLog::find(self, &log).ok())
+                    && served
+                        .engine(|it| it.arrivals(queue.number))
+                        .flatten()
+                        .is_none()
+                {
+                    let unread = served.unread_without_engine(queue);
+                    stats.push(QueueStats {
+                        queue: queue.clone(),
+                        partition: log.partition,
+                        counts: QueueCounts {
+                            ready: unread.end.since(unread.start),
+                            ..QueueCounts::default()
+                        },
+                        arrivals: unread.end.get(),
+                    });
+                }
+            }
+        }
+        stats
+    }
 }
 
 impl ServedLog {
+    /// The messages of a queue that the engine does not know.
+    pub(super) fn unread_without_engine(&self, queue: &QueueDefinition) -> Range<Offset> {
+        let declared = match &queue.storage {
+            QueueStorage::List { .. } => return Range::default(),
+            QueueStorage::Window { starts, .. } => {
+                starts.get(self.id.partition.get() as usize).copied()
+            }
+            QueueStorage::Stream { .. } => None,
+        };
+        let ends = self.ends();
+        declared.unwrap_or_default().max(ends.log_start)..ends.last_stable
+    }
+
+    pub(super) fn configured_isolation(&self, queue: QueueNumber) -> Isolation {
+        let isolation = self.service.topology(|it| {
+            let group = it.queue_by_number(queue)?.declared.share_group.as_ref()?;
+            Some(share_group_isolation(&it.share_group_configs(group)))
+        });
+        isolation.unwrap_or(Isolation::ReadCommitted)
+    }
+
     pub(super) async fn counts(self, queues: Vec<QueueNumber>) -> LeaderResult {
         if self.engine(|_| ()).is_none() {
             return Ok(LeaderReply::Counts(vec![None; queues.len()]).into());
@@ -139,11 +201,7 @@ impl LedLog {
             self.window_searches.lock().remove(&queue);
             return None;
         }
-        let isolation = self.served.service.topology(|it| {
-            let group = it.queue_by_number(queue)?.declared.share_group.as_ref()?;
-            Some(share_group_isolation(&it.share_group_configs(group)))
-        });
-        let isolation = isolation.unwrap_or(Isolation::ReadCommitted);
+        let isolation = self.served.configured_isolation(queue);
         let last = self.window_searches.lock().get(&queue).copied();
         let last = last.filter(|it| (it.start, it.isolation) == (start, isolation));
         if last.is_some_and(|it| it.time.is_some()) {

@@ -231,7 +231,7 @@ impl QueueEngine {
         found
     }
 
-    fn records_of(
+    pub(super) fn records_of(
         &self,
         queue: &EngineQueue,
         mut ids: Range<u64>,
@@ -252,7 +252,7 @@ impl QueueEngine {
 }
 
 /// The runs that hold the first `most` numbers.
-fn limited<S: Copy>(
+pub(super) fn limited<S: Copy>(
     runs: impl Iterator<Item = StateRun<S>>,
     most: u32,
 ) -> impl Iterator<Item = StateRun<S>> {

@@ -49,6 +49,7 @@ impl QueueStep<'_> {
                 self.refuse(part);
             }
         }
+        self.queue.enqueued += accepted_end - first;
         Ok(OperationReply::Count(accepted_end - first))
     }
 

@@ -110,6 +110,15 @@ pub enum GroupLagSpan {
     Day,
 }
 
+impl GroupLagSpan {
+    pub(super) fn field(self) -> v1::HistorySpan {
+        match self {
+            Self::Hour => v1::HistorySpan::Hour,
+            Self::Day => v1::HistorySpan::Day,
+        }
+    }
+}
+
 /// A group's lag over time. The coordinator keeps it in memory, from when it took over the group.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -181,13 +190,9 @@ impl Admin {
         group: &str,
         span: GroupLagSpan,
     ) -> Result<GroupLagHistory, CallError> {
-        let span = match span {
-            GroupLagSpan::Hour => v1::HistorySpan::Hour,
-            GroupLagSpan::Day => v1::HistorySpan::Day,
-        };
         let request = v1::GetGroupHistoryRequest {
             group: group.to_owned(),
-            span: span.into(),
+            span: span.field().into(),
         };
         let answer = self
             .client

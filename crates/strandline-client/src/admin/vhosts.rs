@@ -223,9 +223,19 @@ impl Admin {
         &self,
         vhost: Option<&str>,
     ) -> Result<Vec<ConnectionDescription>, CallError> {
+        self.list_connections_at(None, vhost).await
+    }
+
+    /// The same of any broker; with `None`, of the responding one.
+    pub async fn list_connections_at(
+        &self,
+        broker: Option<model::BrokerId>,
+        vhost: Option<&str>,
+    ) -> Result<Vec<ConnectionDescription>, CallError> {
+        let broker = broker.map(wire::broker_field);
         let page = |page_token| async move {
             let request = v1::ListConnectionsRequest {
-                broker: None,
+                broker,
                 vhost: vhost.map(str::to_owned),
                 page_size: 0,
                 page_token,
@@ -234,6 +244,11 @@ impl Admin {
                 .client
                 .call(RetryPolicy::Never, request, Exchanges::list_connections)
                 .await?;
+            if broker.is_some() && page.broker != broker {
+                return Err(self
+                    .client
+                    .malformed("its version lists only its own connections; upgrade it"));
+            }
             Ok((page.connections, page.next_page_token))
         };
         let all = self.client.all_pages(page).await?;

@@ -100,7 +100,7 @@ impl OutgoingMessage {
 }
 
 impl QueueMessage {
-    fn read(message: Option<v1::QueueMessage>) -> Result<Self, Problem> {
+    pub(super) fn read(message: Option<v1::QueueMessage>) -> Result<Self, Problem> {
         let message = message.ok_or("the message is missing")?;
         let record = message.record.ok_or("the record is missing")?;
         let header = |v1::Header { key, value }| RecordHeader { key, value };

@@ -17,9 +17,10 @@ pub(crate) fn error_page(error: &PageError, address: &PageAddress, is_post: bool
     let (area, list, label) = match subject.rsplit('-').next().unwrap_or_default() {
         "topic" | "topics" | "write" => (ConsoleArea::Topics, "/topics", "All topics"),
         "group" | "groups" => (ConsoleArea::Groups, "/groups", "All groups"),
-        "queue" | "queues" | "letters" | "exchange" | "exchanges" => {
+        "queue" | "queues" | "letters" | "exchange" | "exchanges" | "bind" | "unbind" => {
             (ConsoleArea::Queues, "/queues", "All queues")
         }
+        "connection" => (ConsoleArea::Queues, "/connections", "All connections"),
         "drain" | "undrain" | "rebalance" | "decommission" => {
             (ConsoleArea::Brokers, "/brokers", "All brokers")
         }

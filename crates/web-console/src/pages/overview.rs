@@ -1,5 +1,6 @@
 //! The first page: what is wrong, or that nothing is, and then the statistics.
 
+mod queues;
 mod stats;
 
 use maud::{Markup, html};
@@ -36,7 +37,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         findings(visit),
         OverviewStats::load(visit, span, sees_cluster)
     );
-    let is_empty = stats.has_no_topics();
+    let is_empty = stats.has_no_topics() && stats.queues().is_none();
     let start = match is_empty && may_create {
         true => first_steps(visit).await,
         false => html! {},

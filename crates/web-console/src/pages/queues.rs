@@ -1,19 +1,28 @@
-//! Queues, exchanges and dead letters. Each page shows one vhost, which its address names in `vhost`.
+//! Queues, exchanges, dead letters and connections. Each page shows one vhost, which its address names in `vhost`.
 
+mod activity;
 mod amqp;
+pub(crate) mod bind;
 mod bindings;
+pub(crate) mod connection;
+pub(crate) mod connections;
 pub(crate) mod create;
+pub(crate) mod create_exchange;
 pub(crate) mod dead_letters;
 pub(crate) mod delete;
+pub(crate) mod delete_exchange;
 pub(crate) mod detail;
 pub(crate) mod exchange;
 pub(crate) mod exchanges;
 mod letters;
 pub(crate) mod list;
+mod message;
+pub(crate) mod peek;
 pub(crate) mod purge;
 pub(crate) mod redrive;
 pub(crate) mod send;
 mod settings;
+pub(crate) mod unbind;
 
 use maud::{Markup, html};
 use model::access::AmqpResource;
@@ -88,7 +97,7 @@ impl ShownQueue {
         links::queue(&self.info.vhost, &self.info.name)
     }
 
-    /// `queue/send`, `queue/purge` or `queue/delete`.
+    /// `queue/messages`, `queue/send`, `queue/purge` or `queue/delete`.
     fn action(&self, path: &str) -> PageAddress {
         links::in_vhost(path, &self.info.vhost).with("name", &self.info.name)
     }
@@ -115,29 +124,58 @@ fn letters_address(path: &str, queue: &v1::QueueInfo) -> PageAddress {
     links::in_vhost(path, &queue.vhost).with("queue", &queue.name)
 }
 
-/// A page of the queues whose names start with `prefix`.
-async fn queue_page(
-    visit: &Visit,
-    prefix: &str,
-    page_size: i32,
-    page_token: &str,
-) -> Result<v1::ListQueuesResponse, PageError> {
-    let request = v1::ListQueuesRequest {
-        vhost: vhost(visit).to_owned(),
-        prefix: prefix.to_owned(),
-        page_size,
-        page_token: page_token.to_owned(),
-    };
-    let listed = visit.api.queue().list_queues(request).await?;
-    Ok(listed.into_inner())
+/// `strand queue VERB …` in the page's vhost.
+fn queue_command(visit: &Visit, verb: &str, options: Vec<String>, operands: &[&str]) -> String {
+    vhost_command(visit, &["queue", verb], options, operands)
 }
 
-/// `strand queue VERB …` in the page's vhost.
-fn queue_command(visit: &Visit, verb: &str, mut options: Vec<String>, operands: &[&str]) -> String {
+fn vhost_command(
+    visit: &Visit,
+    words: &[&str],
+    mut options: Vec<String>,
+    operands: &[&str],
+) -> String {
     if vhost(visit) != DEFAULT_VHOST {
         options.push(format!("--vhost={}", vhost(visit)));
     }
-    command_with(&["queue", verb], &options, operands)
+    command_with(words, &options, operands)
+}
+
+/// An operation on an exchange of the page's vhost.
+fn on_exchange(visit: &Visit, operation: Operation, name: &str) -> v1::AccessQuery {
+    on_topic(
+        operation,
+        &AmqpResource::topic_name(vhost(visit), "exchange", name),
+    )
+}
+
+async fn describe_exchange(
+    visit: &Visit,
+    name: &str,
+) -> Result<v1::DescribeExchangeResponse, PageError> {
+    let request = v1::DescribeExchangeRequest {
+        vhost: vhost(visit).to_owned(),
+        exchange: name.to_owned(),
+    };
+    Ok(visit
+        .api
+        .exchange()
+        .describe_exchange(request)
+        .await?
+        .into_inner())
+}
+
+fn exchange_preview<'a>(
+    visit: &Visit,
+    title: &'a str,
+    error: Option<PageError>,
+) -> PreviewFrame<'a> {
+    PreviewFrame {
+        area: ConsoleArea::Queues,
+        trail: vec![(links::in_vhost("exchanges", vhost(visit)), "Exchanges")],
+        title,
+        error,
+    }
 }
 
 /// The area's tabs and the form below them, with the vhost unless there is only one.
@@ -146,22 +184,29 @@ async fn navigation(visit: &Visit, current: &str, is_searchable: bool) -> Markup
         ("queues", "Queues"),
         ("exchanges", "Exchanges"),
         ("dead-letters", "Dead letters"),
+        ("connections", "Connections"),
     ];
+    // Asking first keeps a page that refreshes out of the audit log.
+    let [may_list] = visit.may([on_cluster(Operation::Describe)]).await;
+    let views = views
+        .into_iter()
+        .filter(|(path, _)| may_list || *path != "connections");
     let views = views.map(|(path, label)| ViewTab {
         label,
         address: links::in_vhost(path, vhost(visit)),
         count: None,
         is_current: path == current,
     });
-    let chooser = vhost_chooser(visit).await;
+    let chooser = vhost_chooser(visit, may_list).await;
     html! {
         (tabs("views", "Queues", views))
         @if is_searchable || chooser.is_some() {
             form.filters action=(visit.address.path()) {
+                (visit.query().hidden_except(&["vhost", "find", "after"]))
                 @if let Some(chooser) = &chooser { (chooser) }
                 @if is_searchable {
                     label.grow {
-                        "Name starts with"
+                        "Name contains"
                         input name="find" type="search" value=(visit.query().text("find"));
                     }
                 }
@@ -171,9 +216,7 @@ async fn navigation(visit: &Visit, current: &str, is_searchable: bool) -> Markup
     }
 }
 
-async fn vhost_chooser(visit: &Visit) -> Option<Markup> {
-    // Asking first keeps a page that refreshes out of the audit log.
-    let [may_list] = visit.may([on_cluster(Operation::Describe)]).await;
+async fn vhost_chooser(visit: &Visit, may_list: bool) -> Option<Markup> {
     let mut names = Vec::new();
     if may_list {
         let mut exchanges = visit.api.exchange();
@@ -210,7 +253,7 @@ fn parse_millis(field: &str, text: &str) -> Result<Option<i64>, PageError> {
     }
 }
 
-fn millis_span(millis: i64) -> String {
+pub(crate) fn millis_span(millis: i64) -> String {
     match millis {
         1..100 => format!("{millis} ms"),
         _ => span(millis as f64 / 1_000.0),

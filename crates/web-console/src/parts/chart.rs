@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use readable::{byte_rate, clock_time, format_millis, moment, span};
+use readable::{byte_rate, clock_time, count, format_millis, moment, rate, span};
 use rpc::v1::{self, HistorySpan};
 
 use super::finding::Tone;
@@ -25,6 +25,8 @@ const DAY_WINDOWS: [i64; 6] = [40, 120, 240, 480, 720, 1440];
 pub(crate) enum ChartUnit {
     ByteRate,
     Seconds,
+    Count,
+    Rate,
 }
 
 pub(crate) struct ChartLine<'a> {
@@ -59,7 +61,12 @@ pub(crate) fn chosen_span(visit: &Visit) -> Result<v1::HistorySpan, PageError> {
 }
 
 impl TimeChart<'_> {
-    pub(crate) fn render(mut self, visit: &Visit) -> Markup {
+    pub(crate) fn render(self, visit: &Visit) -> Markup {
+        self.render_as("chart", visit)
+    }
+
+    /// For a page with several charts.
+    pub(crate) fn render_as(mut self, id: &str, visit: &Visit) -> Markup {
         let (windows, interval) = match self.span {
             HistorySpan::Hour => (HOUR_WINDOWS, 10_000),
             HistorySpan::Day => (DAY_WINDOWS, 300_000),
@@ -92,7 +99,7 @@ impl TimeChart<'_> {
             .map(|(time, text)| format!("{:.1} {} {text}", scale.x(*time), clock_time(*time)));
         let stops = stops.collect::<Vec<_>>().join("\n");
         html! {
-            figure #chart .chart data-points=(stops) {
+            figure.chart id=(id) data-points=(stops) {
                 figcaption {
                     h2 { (self.title) }
                     @for (index, line) in self.lines.iter().enumerate() { span.key.is-other[index > 0] { (line.label) } }
@@ -165,7 +172,7 @@ impl TimeChart<'_> {
             (HistorySpan::Day, "Day", Some("day")),
         ];
         html! {
-            nav.spans aria-label="Time span" {
+            nav.spans aria-label={ "Time span: " (self.title) } {
                 @for (one, label, word) in links {
                     a href=(visit.here().with_optional("span", word)) aria-current=[(one == self.span).then_some("true")] { (label) }
                 }
@@ -224,6 +231,8 @@ impl ChartUnit {
         match self {
             Self::ByteRate => byte_rate(value),
             Self::Seconds => span(value),
+            Self::Count => count(value.round() as i64),
+            Self::Rate => format!("{}/s", rate(value)),
         }
     }
 
@@ -241,6 +250,7 @@ impl ChartUnit {
         match self {
             // Above 500 of one unit comes 1 of the next.
             Self::ByteRate => round_in(1024_f64.powf((least / 500.0).log(1024.0).ceil().max(0.0))),
+            Self::Count | Self::Rate => round_in(1.0),
             Self::Seconds => CLOCK_STEPS
                 .into_iter()
                 .find(|step| *step >= least)

@@ -1,12 +1,12 @@
-//! `strand queue connections`: one broker's AMQP connections.
+//! `strand queue connections`: AMQP connections.
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use strandline_client::{AmqpValue, ConnectionDescription};
+use strandline_client::{AmqpValue, BrokerState, ConnectionDescription};
 
 use crate::amqp_table;
 use crate::failure::{CliError, ExitKind};
-use crate::output::{escaped, write_json, write_line, write_table};
+use crate::output::{escaped, notice, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -14,6 +14,7 @@ const AFTER_HELP: &str = "\
 Each broker has its own connections and ids; --server selects the broker. Without --vhost, all vhosts are listed.
 
 Examples:
+  strand queue connections list --all-brokers
   strand queue connections list --server broker-2:7700
   strand queue connections close 17 --server broker-2:7700 --reason 'moving to broker 3'";
 
@@ -28,7 +29,11 @@ pub(super) struct ConnectionsCommand {
 #[derive(Debug, Subcommand)]
 enum ConnectionsAction {
     /// List the connections; the default
-    List,
+    List {
+        /// Those of every broker, each with the --server that closes it
+        #[arg(long)]
+        all_brokers: bool,
+    },
     /// Close a connection; its unacknowledged messages return and its exclusive queues are deleted
     Close {
         /// The connection's id
@@ -48,6 +53,9 @@ pub(super) async fn run(
     vhost: Option<&str>,
     session: &CliSession,
 ) -> Result<(), CliError> {
+    if let Some(ConnectionsAction::List { all_brokers: true }) = command.action {
+        return list_all(vhost, session).await;
+    }
     let admin = session.admin();
     if let Some(ConnectionsAction::Close { id, reason }) = command.action {
         if let Some(name) = vhost {
@@ -80,6 +88,53 @@ pub(super) async fn run(
         ["ID", "USER", "VHOST", "FROM", "CLIENT", "NAME"],
         connections.iter().map(row),
     )
+}
+
+async fn list_all(vhost: Option<&str>, session: &CliSession) -> Result<(), CliError> {
+    let (admin, mut rows) = (session.admin(), Vec::new());
+    for broker in answered(admin.list_brokers()).await? {
+        let connections = match broker.state {
+            BrokerState::Decommissioned => continue,
+            BrokerState::Unreachable => {
+                notice(&format!(
+                    "warning: broker {} is unreachable, and left out",
+                    broker.id
+                ));
+                continue;
+            }
+            _ => answered(admin.list_connections_at(Some(broker.id), vhost)).await?,
+        };
+        for connection in &connections {
+            if session.json() {
+                let mut shown = connection_json(connection);
+                (shown["broker"], shown["server"]) =
+                    (json!(broker.id.get()), json!(broker.grpc_address));
+                write_json(&shown)?;
+                continue;
+            }
+            let [id, user, vhost, from, client, name] = row(connection);
+            rows.push([
+                broker.id.to_string(),
+                broker.grpc_address.clone(),
+                id,
+                user,
+                vhost,
+                from,
+                client,
+                name,
+            ]);
+        }
+    }
+    match (session.json(), rows.is_empty()) {
+        (true, _) => Ok(()),
+        (false, true) => write_line("no AMQP connections"),
+        (false, false) => write_table(
+            [
+                "BROKER", "SERVER", "ID", "USER", "VHOST", "FROM", "CLIENT", "NAME",
+            ],
+            rows,
+        ),
+    }
 }
 
 fn connection_json(connection: &ConnectionDescription) -> Value {

@@ -11,6 +11,7 @@ use strandline_client::{
     QueuePartitionDescription,
 };
 
+use super::search::QueueSearchArgs;
 use crate::amqp_table;
 use crate::failure::CliError;
 use crate::output::{escaped, notice, write_json, write_line, write_table};
@@ -21,14 +22,17 @@ use crate::waiting::answered;
 const LIST_HELP: &str = "\
 Examples:
   strand queue list
-  strand queue list --vhost shop --prefix mail. --json";
+  strand queue list --vhost shop --prefix mail. --json
+  strand queue list --all-vhosts --sort oldest --limit 10       where messages have waited longest
+
+Every option but --prefix implies --wide. Rates are messages per second; `?` is unknown.";
 
 const DESCRIBE_HELP: &str = "\
 Examples:
   strand queue describe mail
   strand queue describe billing:orders --json        the share group billing, in the topic orders";
 
-const HEADINGS: [&str; 8] = [
+pub(super) const HEADINGS: [&str; 8] = [
     "QUEUE",
     "KIND",
     "READY",
@@ -46,6 +50,8 @@ pub(super) struct ListQueuesArgs {
     /// Only queues whose names start with this prefix
     #[arg(long, default_value = "", hide_default_value = true)]
     prefix: String,
+    #[command(flatten)]
+    search: Option<QueueSearchArgs>,
 }
 
 /// Show a queue's counts and settings
@@ -61,6 +67,9 @@ pub(super) async fn list(
     admin: &Admin,
     session: &CliSession,
 ) -> Result<(), CliError> {
+    if let Some(search) = args.search {
+        return search.run(admin, session).await;
+    }
     let queues = answered(admin.list_queues(&args.prefix)).await?;
     if queues.iter().any(|queue| queue.counts.is_none()) {
         notice("warning: some counts are missing, because a leader did not answer");
@@ -125,7 +134,7 @@ fn drop_list(by_reason: &BTreeMap<String, u64>) -> String {
     }
 }
 
-fn queue_row(queue: &QueueDescription) -> [String; 8] {
+pub(super) fn queue_row(queue: &QueueDescription) -> [String; 8] {
     let count = |pick: fn(MessageCounts) -> u64| known_number(queue.counts.map(pick));
     // A stream has no leases.
     let leased = |pick| match queue.kind.as_str() {
@@ -163,7 +172,7 @@ fn partition_row(partition: &QueuePartitionDescription) -> [String; 6] {
     ]
 }
 
-fn or_dash(value: Option<impl ToString>) -> String {
+pub(super) fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 

@@ -49,7 +49,7 @@ impl BrokerHistory {
 }
 
 impl MonitorService {
-    /// Adds a point to the histories of traffic and disk, and notes what waits.
+    /// Adds a point to the histories of traffic, queues and disk, and notes what waits.
     pub(in crate::monitor) async fn sample_broker(&self) {
         let now_ms = self.now_ms();
         let disk = self.read_disk().await;
@@ -64,6 +64,8 @@ impl MonitorService {
             if let Some(disk) = disk {
                 history.disk.record(now_ms, disk);
             }
+            drop(history);
+            this.record_flows(queues, now_ms, taken);
         })
         .await;
     }
@@ -105,7 +107,7 @@ impl MonitorService {
     }
 
     /// The queues in the logs led here, without hidden ones, which no command can name.
-    fn named_queues(&self) -> Vec<QueueStats> {
+    pub(in crate::monitor) fn named_queues(&self) -> Vec<QueueStats> {
         let mut stats = self.queues.queue_stats();
         stats.retain(|QueueStats { queue, .. }| {
             let path = queue.path();

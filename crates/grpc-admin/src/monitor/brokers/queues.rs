@@ -50,6 +50,7 @@ impl QueueHistory {
             queue,
             partition,
             counts,
+            ..
         } in stats
         {
             let forwards_dead = queue.settings.dead_letters == DeadLetterPolicy::Forward;

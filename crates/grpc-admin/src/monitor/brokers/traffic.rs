@@ -13,7 +13,7 @@ use crate::monitor::series::{
 };
 
 /// Rates are unknown if no round has run for this long.
-const RATES_AGE_MAX: Duration = Duration::from_secs(45);
+pub(in crate::monitor) const RATES_AGE_MAX: Duration = Duration::from_secs(45);
 
 pub(in crate::monitor) fn add_rates(a: v1::TrafficRates, b: v1::TrafficRates) -> v1::TrafficRates {
     v1::TrafficRates {

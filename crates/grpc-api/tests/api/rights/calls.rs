@@ -323,6 +323,7 @@ fn monitor() -> Vec<Call> {
         preview_partitions [Alter Topic] PreviewPartitionsRequest { name: name.into(), total: 2 };
         get_broker_sample [Describe Cluster] GetBrokerSampleRequest { topic: name.into() };
         get_group_sample [Describe Cluster] GetGroupSampleRequest {};
+        get_queue_sample [Describe Cluster] GetQueueSampleRequest {};
     }
 }
 
@@ -339,6 +340,7 @@ fn queues() -> Vec<Call> {
         release [Read Queue] ReleaseRequest { queue: name.into() };
         reject [Read Queue] RejectRequest { queue: name.into() };
         extend_lease [Read Queue] ExtendLeaseRequest { queue: name.into() };
+        peek_messages [Read Queue] PeekMessagesRequest { queue: name.into() };
         list_dead_letters [Read Queue] ListDeadLettersRequest { queue: name.into() };
         redrive [Read Queue] RedriveRequest { queue: name.into(), all: true };
         delete_dead_letters [Read Queue] DeleteDeadLettersRequest { queue: name.into(), all: true };
@@ -359,6 +361,10 @@ fn exchanges() -> Vec<Call> {
         unbind [Read Exchange, Write Queue] UnbindRequest { binding: binding(name, name, "") };
         delete_exchange [Delete Exchange] DeleteExchangeRequest { exchange: name.into() };
     };
+    calls.extend(unary! { MonitorClient, name:
+        list_queue_summaries [Describe Queue] ListQueueSummariesRequest {};
+        get_queue_activity [Describe Queue] GetQueueActivityRequest { queue: name.into() };
+    });
     calls.extend(unary! { QueueClient, name:
         delete_queue [Delete Queue] DeleteQueueRequest { queue: name.into() };
     });

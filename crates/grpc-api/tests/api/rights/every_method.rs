@@ -24,6 +24,7 @@ fn is_refusal(call: &Call, answer: &str) -> bool {
         "list_topics"
         | "list_groups"
         | "list_queues"
+        | "list_queue_summaries"
         | "list_transactions"
         | "list_exchanges"
         | "list_bindings"

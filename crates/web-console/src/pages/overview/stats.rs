@@ -1,9 +1,10 @@
-//! The overview's facts, traffic chart, groups and brokers. Each part is shown if its call has succeeded.
+//! The overview's facts, traffic chart, queues, groups and brokers. Each part is shown if its call has succeeded.
 
 use maud::{Markup, html};
 use readable::{count, rate, size, span};
 use rpc::v1;
 
+use super::queues;
 use crate::links;
 use crate::pages::brokers::{broker_state, disk_bar};
 use crate::pages::groups::{behind_since, progress};
@@ -23,6 +24,7 @@ pub(super) struct OverviewStats {
     cluster: Result<Option<v1::GetClusterSummaryResponse>, PageError>,
     topics: Result<v1::TopicCounts, PageError>,
     groups: Result<v1::ListGroupSummariesResponse, PageError>,
+    queues: Result<v1::ListQueueSummariesResponse, PageError>,
 }
 
 impl OverviewStats {
@@ -67,11 +69,13 @@ impl OverviewStats {
                     .into_inner(),
             )
         };
-        let (cluster, topics, groups) = tokio::join!(cluster, topics, groups);
+        let (cluster, topics, groups, queues) =
+            tokio::join!(cluster, topics, groups, queues::load(visit));
         Self {
             cluster,
             topics,
             groups,
+            queues,
         }
     }
 
@@ -80,12 +84,21 @@ impl OverviewStats {
         sees_none && self.summary().is_none_or(|cluster| cluster.topics == 0)
     }
 
+    /// `None` if the visitor sees none.
+    pub(super) fn queues(&self) -> Option<&v1::ListQueueSummariesResponse> {
+        self.queues
+            .as_ref()
+            .ok()
+            .filter(|it| it.totals.is_some_and(|it| it.queues > 0))
+    }
+
     /// Says which parts are missing, and why.
     pub(super) fn failures(&self) -> Markup {
         html! {
             @if let Err(error) = &self.cluster { (refusal("The brokers' figures are missing.", error)) }
             @if let Err(error) = &self.topics { (refusal("The topics are missing.", error)) }
             @if let Err(error) = &self.groups { (refusal("The groups are missing.", error)) }
+            @if let Err(error) = &self.queues { (refusal("The queues are missing.", error)) }
         }
     }
 
@@ -98,6 +111,7 @@ impl OverviewStats {
         html! {
             (self.facts())
             @if let Some(cluster) = used { (traffic(cluster, history).render(visit)) } @else { div #chart {} }
+            @if let Some(page) = self.queues() { (queues::render(page)) } @else { div #queues {} }
             div #lists .two {
                 @if let (Ok(groups), false) = (&self.groups, self.has_no_topics()) { (groups_behind(groups, visit)) }
                 @if let Some(cluster) = self.summary() { (brokers(&cluster.brokers)) }

@@ -5,6 +5,9 @@ use std::collections::HashMap;
 use readable::{format_millis, size};
 use rpc::v1::{self, amqp_value::Kind};
 
+use crate::records::parse_headers;
+use crate::reply::PageError;
+
 /// `a=1, b="text"`, sorted by key and cut after `chars_max`.
 pub(super) fn table_text(table: &HashMap<String, v1::AmqpValue>, chars_max: usize) -> String {
     let mut entries: Vec<_> = table.iter().collect();
@@ -39,8 +42,43 @@ fn value_text(value: &v1::AmqpValue, chars_max: usize) -> String {
     }
 }
 
+/// Lines of `name: value`, with [`parse_value`]'s types.
+pub(super) fn parse_table(lines: &str) -> Result<HashMap<String, v1::AmqpValue>, PageError> {
+    let mut table = HashMap::new();
+    for header in parse_headers(&lines.replace("\r\n", "\n"))? {
+        let (key, value) = (
+            String::from_utf8_lossy(&header.key),
+            String::from_utf8_lossy(header.value()),
+        );
+        if table.insert(key.to_string(), parse_value(&value)).is_some() {
+            return Err(PageError::invalid(format!(
+                "`{key}` is given twice; keep one"
+            )));
+        }
+    }
+    Ok(table)
+}
+
+/// `--argument` for each entry. `None` for a table with other types than [`parse_value`]'s.
+pub(super) fn argument_flags(table: &HashMap<String, v1::AmqpValue>) -> Option<Vec<String>> {
+    let flag = |(key, value): (&String, &v1::AmqpValue)| {
+        let json = match value.kind.as_ref().filter(|_| !key.contains('='))? {
+            Kind::Text(text) if !text.contains(char::is_control) => {
+                format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+            }
+            Kind::Number(number) => format!("{number:?}"),
+            Kind::Integer(_) | Kind::Flag(_) => value_text(value, usize::MAX),
+            _ => return None,
+        };
+        Some(format!("--argument={key}={json}"))
+    };
+    let mut flags = table.iter().map(flag).collect::<Option<Vec<_>>>()?;
+    flags.sort();
+    Some(flags)
+}
+
 /// A typed value: an integer, a decimal, `true` or `false`, or else text. Quotes force text.
-pub(super) fn parse_value(text: &str) -> v1::AmqpValue {
+fn parse_value(text: &str) -> v1::AmqpValue {
     let is_exact = |shown: String| shown == text;
     let unquoted = text
         .strip_prefix('"')

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use rpc::v1;
 
 use super::amqp::table_text;
-use super::vhost;
+use super::{unbind, vhost};
 use crate::links;
 use crate::parts::finding::{Tone, finding};
 use crate::parts::list::{PAGE_SIZE, pager, table};
@@ -47,6 +47,7 @@ pub(super) async fn binding_list(
         th scope="col" { @if source.is_some() { "To" } @else { "From the exchange" } }
         th scope="col" { "Key" }
         th.late scope="col" { "Arguments" }
+        th.n scope="col" { "Action" }
     };
     let rows = html! {
         @for binding in &page.bindings {
@@ -60,6 +61,7 @@ pub(super) async fn binding_list(
                 }
                 td.wrap.mono { @if binding.key.is_empty() { (none()) } @else { (name(&binding.key)) } }
                 td.wrap.mono.late { (name(&table_text(&binding.arguments, 200))) }
+                td.n { a href=(unbind::address(vhost(visit), binding)) { "Remove" } }
             }
         }
     };

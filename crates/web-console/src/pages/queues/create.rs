@@ -6,7 +6,7 @@ use model::access::AmqpResource;
 use readable::counted;
 use rpc::v1::{self, Operation, queue_window::Start};
 
-use super::{millis_span, parse_millis, queue_command, queue_page, vhost};
+use super::{millis_span, parse_millis, queue_command, vhost};
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, unless_allowed};
@@ -117,11 +117,22 @@ async fn preview(visit: &Visit) -> Result<Markup, PageError> {
         topics.get_topic(v1::GetTopicRequest { name }).await?;
     }
     let resource = AmqpResource::topic_name(&request.vhost, "queue", &request.name);
+    let same_name = v1::ListQueuesRequest {
+        vhost: request.vhost.clone(),
+        prefix: request.name.clone(),
+        page_size: 1,
+        ..Default::default()
+    };
+    let mut queues = visit.api.queue();
     let (first, [may_create]) = tokio::join!(
-        queue_page(visit, &request.name, 1, ""),
+        queues.list_queues(same_name),
         visit.may([on_topic(Operation::Create, &resource)]),
     );
-    let exists = first?.queues.iter().any(|one| one.name == request.name);
+    let exists = first?
+        .get_ref()
+        .queues
+        .iter()
+        .any(|one| one.name == request.name);
     let options = request.options.clone().unwrap_or_default();
     let button = ActionButton {
         label: &format!("Create {}", request.name),

@@ -5,19 +5,15 @@ use readable::counted;
 use rpc::v1;
 
 use super::letters::{letter_list, read_letters};
-use super::list::queue_table;
-use super::{ShownQueue, letters_address, navigation, queue_page};
+use super::list::{queue_table, search};
+use super::{ShownQueue, letters_address, navigation};
 use crate::parts::finding::{Tone, remark};
 use crate::parts::frame::{PageHeading, empty};
-use crate::parts::list::{PAGE_SIZE, pager};
-use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
+use crate::parts::list::pager;
+use crate::reply::{ConsoleArea, ConsolePage, PageResult};
 use crate::visit::Visit;
 
 const LETTERS_PER_PAGE: usize = 20;
-
-/// One request looks at this many pages of queues, and starts no further one after this time.
-const SCAN_PAGES_MAX: usize = 40;
-const SCAN_MILLIS_MAX: i64 = 2_000;
 
 pub(crate) async fn show(visit: &Visit) -> PageResult {
     match visit.query().get("queue") {
@@ -26,56 +22,14 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     }
 }
 
-/// How far a search for queues with dead letters came.
-#[derive(Default)]
-struct DeadLetterScan {
-    found: Vec<v1::QueueInfo>,
-    looked_at: i64,
-    /// The queues whose leader did not answer.
-    unknown: i64,
-    next_page_token: String,
-}
-
-async fn scan(visit: &Visit) -> Result<DeadLetterScan, PageError> {
-    let mut scan = DeadLetterScan {
-        next_page_token: visit.query().text("after").to_owned(),
-        ..DeadLetterScan::default()
-    };
-    for _ in 0..SCAN_PAGES_MAX {
-        let page = queue_page(
-            visit,
-            visit.query().text("find"),
-            PAGE_SIZE,
-            &scan.next_page_token,
-        )
-        .await?;
-        scan.next_page_token = page.next_page_token;
-        for queue in page.queues {
-            scan.looked_at += 1;
-            match queue.counts.as_ref().map(|counts| counts.dead) {
-                None => scan.unknown += 1,
-                Some(0) => {}
-                Some(_) => scan.found.push(queue),
-            }
-        }
-        let is_late = visit.clock.now().as_millis() - visit.now > SCAN_MILLIS_MAX;
-        if scan.next_page_token.is_empty() || scan.found.len() >= PAGE_SIZE as usize || is_late {
-            break;
-        }
-    }
-    Ok(scan)
-}
-
 async fn of_vhost(visit: &Visit) -> PageResult {
-    let (scan, navigation) = tokio::join!(scan(visit), navigation(visit, "dead-letters", true));
-    let scan = scan?;
-    let is_rest = scan.next_page_token.is_empty();
-    let is_all = is_rest && visit.query().get("after").is_none() && scan.unknown == 0;
-    let looked = format!(
-        "Looked at {}{}",
-        counted(scan.looked_at, "queue"),
-        if is_rest { "." } else { "; more follow." }
+    let (page, navigation) = tokio::join!(
+        search(visit, v1::QueueFilter::DeadLetters),
+        navigation(visit, "dead-letters", true)
     );
+    let page = page?;
+    let uncounted = page.totals.unwrap_or_default().uncounted;
+    let is_all = visit.query().get("after").is_none() && uncounted == 0;
     let title = match is_all && visit.query().get("find").is_none() && !visit.is_cluster_closed {
         true => "No queue has dead letters",
         false => "No dead letters in the queues looked at",
@@ -86,18 +40,17 @@ async fn of_vhost(visit: &Visit) -> PageResult {
         ..PageHeading::default()
     };
     let unknown = format!(
-        "The leader of {} did not answer.",
-        counted(scan.unknown, "queue")
+        "The leader of {} has not reported.",
+        counted(uncounted, "queue")
     );
     let content = html! {
         (heading.render())
         (navigation)
-        @if scan.unknown > 0 { (remark(Tone::Warning, "This page is incomplete.", &unknown)) }
+        @if uncounted > 0 { (remark(Tone::Warning, "This page is incomplete.", &unknown)) }
         div {
-            @if scan.found.is_empty() {
+            @if page.queues.is_empty() {
                 (empty(title, html! { p { "Only a queue that keeps its dead letters, or has yet to forward them, appears here." } }))
-            } @else { (queue_table(&scan.found)) }
-            (pager(visit, &looked, &scan.next_page_token))
+            } @else { (queue_table(visit, &page)) }
         }
     };
     Ok(ConsolePage::new(ConsoleArea::Queues, "Dead letters", content).into())

@@ -1,4 +1,4 @@
-//! `/queue`: what is wrong with a queue, its counts, settings and bindings. Looking takes no lease.
+//! `/queue`: what is wrong with a queue, its counts, history, consumers, settings and bindings. Looking takes no lease.
 
 use std::cmp::Reverse;
 
@@ -6,6 +6,7 @@ use maud::{Markup, html};
 use readable::{count, counted, size};
 use rpc::v1::{self, DeadLetterAction};
 
+use super::activity::ShownActivity;
 use super::bindings::binding_list;
 use super::settings::settings;
 use super::{ShownQueue, letters_address, millis_span, queue_command};
@@ -24,19 +25,23 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         is_exchange: false,
     };
     let if_none = "No binding leads here. The default exchange reaches the queue by its name.";
-    let (queue, bindings) = tokio::join!(
+    let (queue, activity, bindings) = tokio::join!(
         ShownQueue::load(visit, "name"),
+        ShownActivity::load(visit),
         binding_list(visit, None, Some(destination), if_none),
     );
-    let queue = queue?;
+    let (queue, activity) = (queue?, activity?);
+    let bind = links::in_vhost("bind", &queue.info.vhost).with("to", &queue.info.name);
+    let bind = html! { @if !queue.info.exclusive { a.more href=(bind) { "Add a binding" } } };
     let receive = queue_command(visit, "receive", Vec::new(), &[queue.info.name.as_str()]);
     let content = html! {
         (heading(&queue))
         div #findings .findings { @if !queue.is_stream() { (findings(&queue, &receive)) } }
         (facts(&queue))
+        (activity.render(visit, &queue))
         (section("settings", "Settings", html! {}, settings(&queue.info)))
         @if !queue.partitions.is_empty() { (partitions(&queue)) }
-        (section("bindings", "Bindings that lead here", html! {}, bindings))
+        (section("bindings", "Bindings that lead here", bind, bindings))
     };
     let page = ConsolePage::new(ConsoleArea::Queues, queue.info.name.as_str(), content);
     Ok(page.refreshing().into())
@@ -54,6 +59,7 @@ fn heading(queue: &ShownQueue) -> Markup {
     let may_purge = queue.may_read && !queue.is_stream() && !info.exclusive;
     let actions = html! {
         @if queue.may_write { a.button.primary href=(queue.action("queue/send")) { "Send a message" } }
+        @if queue.may_read && !info.exclusive { a.button href=(queue.action("queue/messages")) { "Look at messages" } }
         @if may_purge { a.button href=(queue.action("queue/purge")) { "Purge" } }
         @if queue.may_delete { a.button.danger href=(queue.action("queue/delete")) { "Delete" } }
     };

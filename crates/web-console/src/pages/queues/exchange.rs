@@ -5,19 +5,18 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 use model::exchange::ExchangeKind;
 use readable::counted;
-use rpc::v1;
+use rpc::v1::{self, Operation};
 
-use super::amqp::{parse_value, table_text};
+use super::amqp::{parse_table, table_text};
 use super::bindings::{binding_list, destination_link, exchange_link, exchange_title};
 use super::exchanges::flags;
-use super::{millis_span, vhost};
+use super::{describe_exchange, millis_span, on_exchange, vhost};
 use crate::links;
 use crate::parts::finding::{Tone, refusal, remark};
 use crate::parts::frame::{PageHeading, ViewTab, fact, section, tabs};
 use crate::parts::list::{PAGE_SIZE, chosen, table};
 use crate::parts::preview::{lines_field, text_field};
 use crate::parts::text::name;
-use crate::records::parse_headers;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 use crate::visit::Visit;
 
@@ -25,23 +24,27 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     let Some(exchange) = visit.query().present("name") else {
         return Err(PageError::invalid("the request lacks `name`"));
     };
-    let request = v1::DescribeExchangeRequest {
-        vhost: vhost(visit).to_owned(),
-        exchange: exchange.to_owned(),
-    };
-    let mut client = visit.api.exchange();
-    let (described, bindings, route) = tokio::join!(
-        client.describe_exchange(request),
+    let rights = [Operation::Read, Operation::Delete].map(|it| on_exchange(visit, it, exchange));
+    let (described, [may_bind, may_delete], bindings, route) = tokio::join!(
+        describe_exchange(visit, exchange),
+        visit.may(rights),
         bindings(visit, exchange),
         route(visit, exchange),
     );
-    let info = described?.into_inner().exchange.unwrap_or_default();
+    let info = described?.exchange.unwrap_or_default();
     let (title, query) = (exchange_title(exchange), visit.query());
     let heading = PageHeading {
         trail: vec![(links::in_vhost("exchanges", vhost(visit)), "Exchanges")],
         title,
         summary: html! { (routing(&info)) @if info.internal { " Only other exchanges may route to it." } },
-        ..PageHeading::default()
+        actions: html! {
+            @if may_bind && !exchange.is_empty() {
+                a.button.primary href=(links::in_vhost("bind", vhost(visit)).with("source", exchange)) { "Add a binding" }
+            }
+            @if may_delete && !is_built_in(exchange) {
+                a.button.danger href=(links::in_vhost("exchange/delete", vhost(visit)).with("name", exchange)) { "Delete" }
+            }
+        },
     };
     let test = html! {
         div.aside {
@@ -77,7 +80,11 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     Ok(page.refused(route.as_ref().err()).into())
 }
 
-fn routing(exchange: &v1::ExchangeInfo) -> &'static str {
+pub(super) fn is_built_in(name: &str) -> bool {
+    name.is_empty() || name.starts_with("amq.")
+}
+
+pub(super) fn routing(exchange: &v1::ExchangeInfo) -> &'static str {
     match ExchangeKind::from_name(&exchange.r#type) {
         _ if exchange.name.is_empty() => {
             "Routes a message to the queue that its routing key names. It has no bindings."
@@ -137,13 +144,10 @@ async fn route(visit: &Visit, exchange: &str) -> Result<Markup, PageError> {
     let Some(key) = visit.query().present("key") else {
         return Ok(html! {});
     };
-    let mut properties = v1::AmqpProperties::default();
-    for header in parse_headers(&visit.query().text("headers").replace("\r\n", "\n"))? {
-        let value = parse_value(&String::from_utf8_lossy(header.value()));
-        properties
-            .headers
-            .insert(String::from_utf8_lossy(&header.key).into_owned(), value);
-    }
+    let properties = v1::AmqpProperties {
+        headers: parse_table(visit.query().text("headers"))?,
+        ..Default::default()
+    };
     let request = v1::ExplainRouteRequest {
         vhost: vhost(visit).to_owned(),
         exchange: exchange.to_owned(),

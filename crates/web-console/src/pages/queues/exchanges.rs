@@ -1,16 +1,17 @@
 //! `/exchanges`: the exchanges of a vhost.
 
 use maud::html;
-use rpc::v1;
+use rpc::v1::{self, Operation};
 
 use super::amqp::table_text;
 use super::bindings::exchange_link;
 use super::{navigation, vhost};
+use crate::links;
 use crate::parts::frame::{PageHeading, empty};
 use crate::parts::list::{PAGE_SIZE, pager, table};
 use crate::parts::text::name;
 use crate::reply::{ConsoleArea, ConsolePage, PageResult};
-use crate::visit::Visit;
+use crate::visit::{Visit, on_any_topic};
 
 pub(crate) async fn show(visit: &Visit) -> PageResult {
     let request = v1::ListExchangesRequest {
@@ -19,9 +20,10 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         page_token: visit.query().text("after").to_owned(),
     };
     let mut client = visit.api.exchange();
-    let (page, navigation) = tokio::join!(
+    let (page, navigation, [may_create]) = tokio::join!(
         client.list_exchanges(request),
-        navigation(visit, "exchanges", false)
+        navigation(visit, "exchanges", false),
+        visit.may([on_any_topic(Operation::Create)])
     );
     let page = page?.into_inner();
     let columns = html! {
@@ -43,6 +45,9 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     let heading = PageHeading {
         title: "Exchanges",
         summary: html! { "An exchange routes each message by its bindings, to queues and other exchanges." },
+        actions: html! {
+            @if may_create { a.button.primary href=(links::in_vhost("create-exchange", vhost(visit))) { "Create an exchange" } }
+        },
         ..PageHeading::default()
     };
     let content = html! {

@@ -1,21 +1,57 @@
-//! `/queues`: the queues of a vhost, with their counts.
+//! `/queues`: the queues of a vhost, with their counts and rates.
 
 use maud::{Markup, html};
-use readable::count;
-use rpc::v1::{self, Operation};
+use readable::{count, rate};
+use rpc::v1::{self, Operation, QueueOrder};
 
-use super::{letters_address, millis_span, navigation, queue_command, queue_page, vhost};
+use super::{letters_address, millis_span, navigation, queue_command, vhost};
 use crate::links;
+use crate::parts::chart::sparkline;
+use crate::parts::finding::{Tone, gaps};
 use crate::parts::frame::{PageHeading, empty};
-use crate::parts::list::{PAGE_SIZE, pager, table};
+use crate::parts::list::{PAGE_SIZE, chosen, is_reversed, position, sort_column, table};
 use crate::parts::text::{known, name, name_link, none};
-use crate::reply::{ConsoleArea, ConsolePage, PageResult};
+use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 use crate::visit::{Visit, on_any_topic};
+
+const ORDERS: [(&str, QueueOrder); 9] = [
+    ("name", QueueOrder::Name),
+    ("ready", QueueOrder::Ready),
+    ("delayed", QueueOrder::Delayed),
+    ("held", QueueOrder::Held),
+    ("dead", QueueOrder::Dead),
+    ("consumers", QueueOrder::Consumers),
+    ("oldest", QueueOrder::Oldest),
+    ("sent", QueueOrder::Sent),
+    ("acknowledged", QueueOrder::Acknowledged),
+];
+
+/// The page that the address selects.
+pub(super) async fn search(
+    visit: &Visit,
+    filter: v1::QueueFilter,
+) -> Result<v1::ListQueueSummariesResponse, PageError> {
+    let request = v1::ListQueueSummariesRequest {
+        vhost: Some(vhost(visit).to_owned()),
+        contains: visit.query().text("find").to_owned(),
+        filter: filter.into(),
+        order: chosen(visit, "sort", &ORDERS)?.1.into(),
+        reverse: is_reversed(visit),
+        page_size: PAGE_SIZE,
+        page_token: visit.query().text("after").to_owned(),
+    };
+    Ok(visit
+        .api
+        .monitor()
+        .list_queue_summaries(request)
+        .await?
+        .into_inner())
+}
 
 pub(crate) async fn show(visit: &Visit) -> PageResult {
     let (find, after) = (visit.query().text("find"), visit.query().text("after"));
     let (page, navigation, [may_create]) = tokio::join!(
-        queue_page(visit, find, PAGE_SIZE, after),
+        search(visit, v1::QueueFilter::All),
         navigation(visit, "queues", true),
         visit.may([on_any_topic(Operation::Create)]),
     );
@@ -29,15 +65,15 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     };
     let content = html! {
         (heading.render())
+        (gaps(page.coverage.as_ref()))
         (navigation)
         div #list {
             @if !page.queues.is_empty() || !after.is_empty() {
-                (queue_table(&page.queues))
-                (pager(visit, "", &page.next_page_token))
+                (queue_table(visit, &page))
             } @else if find.is_empty() {
                 (first_queue(visit))
             } @else {
-                (empty("No queue matches", html! { p { "No name starts with " code { (name(find)) } "." } }))
+                (empty("No queue matches", html! { p { "No name contains " code { (name(find)) } "." } }))
             }
         }
     };
@@ -63,24 +99,28 @@ fn first_queue(visit: &Visit) -> Markup {
     empty(title, content)
 }
 
-pub(super) fn queue_table(queues: &[v1::QueueInfo]) -> Markup {
+pub(super) fn queue_table(visit: &Visit, page: &v1::ListQueueSummariesResponse) -> Markup {
+    let sort = visit.query().get("sort").unwrap_or("name");
     let columns = html! {
-        th scope="col" { "Queue" }
-        th.n scope="col" { "Ready" }
-        th.n.later scope="col" { "Delayed" }
-        th.n.late scope="col" { "Held" }
-        th.n scope="col" { "Dead" }
-        th.n.late scope="col" { "Consumers" }
-        th.n.later scope="col" { "Oldest" }
+        (sort_column(visit, sort, ("name", "Queue"), ""))
+        (sort_column(visit, sort, ("ready", "Ready"), "n"))
+        (sort_column(visit, sort, ("delayed", "Delayed"), "n later"))
+        (sort_column(visit, sort, ("held", "Held"), "n late"))
+        (sort_column(visit, sort, ("dead", "Dead"), "n"))
+        (sort_column(visit, sort, ("consumers", "Consumers"), "n late"))
+        (sort_column(visit, sort, ("oldest", "Oldest"), "n late"))
+        (sort_column(visit, sort, ("sent", "Sent/s"), "n late"))
+        (sort_column(visit, sort, ("acknowledged", "Acked/s"), "n later"))
+        th.n.later scope="col" { "Last hour" }
     };
-    table(
-        "Queues",
-        columns,
-        html! { @for queue in queues { (row(queue)) } },
-    )
+    html! {
+        (table("Queues", columns, html! { @for queue in &page.queues { (row(queue)) } }))
+        @if let Some(page_position) = &page.position { (position(visit, page_position, page.queues.len())) }
+    }
 }
 
-fn row(queue: &v1::QueueInfo) -> Markup {
+fn row(summary: &v1::QueueSummary) -> Markup {
+    let queue = &summary.info.clone().unwrap_or_default();
     let counts = queue.counts.as_ref();
     let number = |pick: fn(&v1::MessageCounts) -> i64| known(counts.map(pick).map(count));
     // A stream has no leases, and its readers are not counted.
@@ -109,7 +149,13 @@ fn row(queue: &v1::QueueInfo) -> Markup {
         ("n late", leased(|counts| counts.held)),
         ("n", dead),
         ("n late", consumers),
-        ("n later", known(oldest)),
+        ("n late", known(oldest)),
+        ("n late", known(summary.rates.map(|it| rate(it.sent)))),
+        (
+            "n later",
+            known(summary.rates.and_then(|it| it.acknowledged).map(rate)),
+        ),
+        ("later", sparkline(&summary.last_hour, Tone::Good)),
     ];
     html! {
         tr data-row {
@@ -129,7 +175,7 @@ mod tests {
 
     #[test]
     fn missing_counts_are_not_shown_as_zero() {
-        let shown = row(&v1::QueueInfo::default()).into_string();
-        assert_eq!(shown.matches("Not known").count(), 6, "{shown}");
+        let shown = row(&v1::QueueSummary::default()).into_string();
+        assert_eq!(shown.matches("Not known").count(), 8, "{shown}");
     }
 }

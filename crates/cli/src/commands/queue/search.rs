@@ -1,0 +1,89 @@
+//! `strand queue list --wide`.
+
+use std::array;
+use std::num::NonZeroUsize;
+
+use clap::Args;
+use strandline_client::{Admin, QueueSearch, QueueSearchOrder};
+
+use super::activity::{RATE_HEADINGS, rate_cells, rates_json};
+use super::show::{HEADINGS, queue_json, queue_row};
+use crate::arguments::one_of;
+use crate::failure::CliError;
+use crate::output::{escaped, write_json, write_line, write_table};
+use crate::session::CliSession;
+use crate::stats::note_omissions;
+use crate::waiting::answered;
+
+const ORDERS: &[(&str, QueueSearchOrder)] = &[
+    ("name", QueueSearchOrder::Name),
+    ("ready", QueueSearchOrder::Ready),
+    ("delayed", QueueSearchOrder::Delayed),
+    ("held", QueueSearchOrder::Held),
+    ("dead", QueueSearchOrder::Dead),
+    ("consumers", QueueSearchOrder::Consumers),
+    ("oldest", QueueSearchOrder::Oldest),
+    ("sent", QueueSearchOrder::Sent),
+    ("acknowledged", QueueSearchOrder::Acknowledged),
+];
+
+#[derive(Debug, Args)]
+#[group(conflicts_with = "prefix")]
+pub(super) struct QueueSearchArgs {
+    /// Also show the rates
+    #[arg(long = "wide")]
+    _wide: bool,
+    /// List the queues of every vhost
+    #[arg(long, conflicts_with = "vhost")]
+    all_vhosts: bool,
+    /// Only queues whose names contain this text, ignoring case
+    #[arg(long, value_name = "TEXT")]
+    contains: Option<String>,
+    /// Names ascend and the other values descend [default: name]
+    #[arg(long, value_name = "BY", value_parser = one_of(ORDERS))]
+    sort: Option<QueueSearchOrder>,
+    /// Reverse the order
+    #[arg(long)]
+    reverse: bool,
+    /// Show at most this many queues
+    #[arg(long, value_name = "N")]
+    limit: Option<NonZeroUsize>,
+}
+
+impl QueueSearchArgs {
+    pub(super) async fn run(self, admin: &Admin, session: &CliSession) -> Result<(), CliError> {
+        let search = QueueSearch {
+            all_vhosts: self.all_vhosts,
+            contains: self.contains.unwrap_or_default(),
+            order: self.sort.unwrap_or_default(),
+            reverse: self.reverse,
+            limit: self.limit.map(NonZeroUsize::get),
+        };
+        let found = answered(admin.search_queues(&search)).await?;
+        note_omissions(&found);
+        if session.json() {
+            return found.entries.iter().try_for_each(|usage| {
+                let mut shown = queue_json(&usage.queue);
+                shown["arguments"].take();
+                shown["rates"] = usage.rates.map(rates_json).into();
+                write_json(&shown)
+            });
+        }
+        if found.entries.is_empty() {
+            return write_line("no queues");
+        }
+        let rows = found.entries.iter().map(|it| {
+            joined(
+                queue_row(&it.queue),
+                rate_cells(it.rates),
+                escaped(&it.queue.vhost),
+            )
+        });
+        write_table(joined(HEADINGS, RATE_HEADINGS, "VHOST"), rows)
+    }
+}
+
+fn joined<T: Default>(counts: [T; 8], rates: [T; 3], vhost: T) -> [T; 12] {
+    let mut cells = counts.into_iter().chain(rates).chain([vhost]);
+    array::from_fn(|_| cells.next().unwrap_or_default())
+}

@@ -1,0 +1,165 @@
+//! Lists this broker's consumers. Their listeners know who they are, and the logs' leaders what they hold.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use boxed::boxed;
+use futures_util::future::join_all;
+use model::{PartitionIndex, Timestamp};
+use parking_lot::Mutex;
+use queues::{ConsumerLoad, ConsumerNumber, QueueNumber, QueueSessionId};
+use tokio::time::timeout;
+use topology::QueueDefinition;
+
+use crate::QueueService;
+
+/// A load that takes longer is unknown.
+const LOAD_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// What an operator sees of a consumer.
+#[derive(Clone, Debug)]
+pub struct ConsumerDetails {
+    /// The AMQP connection's number, and the channel. `None` over gRPC.
+    pub channel: Option<(u64, u16)>,
+    /// Its consumer tag, or its client id.
+    pub name: String,
+    /// Who has logged in.
+    pub user: String,
+    /// The client's address.
+    pub host: Option<std::net::IpAddr>,
+    /// How many messages it may hold.
+    pub prefetch: Option<u32>,
+    /// False if its messages are settled as they are sent.
+    pub acknowledges: bool,
+    /// When it began.
+    pub since: Timestamp,
+}
+
+/// A consumer's names in the logs of its queue.
+pub type ConsumerAttachments = Arc<Mutex<Vec<(PartitionIndex, (QueueSessionId, ConsumerNumber))>>>;
+
+/// How to learn what a consumer holds.
+#[derive(Clone)]
+pub enum HeldMessages {
+    /// From the logs.
+    Leased(ConsumerAttachments),
+    /// A stream has no leases. The consumer and each unacknowledged delivery have one reference to this value.
+    Referenced(Weak<dyn Any + Send + Sync>),
+}
+
+#[derive(Default)]
+pub(crate) struct ConsumerRegistry {
+    all: Mutex<BTreeMap<(QueueNumber, u64), (ConsumerDetails, HeldMessages)>>,
+    last: AtomicU64,
+}
+
+/// Keeps a consumer listed until it is dropped.
+pub struct ListedConsumer {
+    service: Arc<QueueService>,
+    key: (QueueNumber, u64),
+}
+
+impl QueueService {
+    /// Adds a consumer to those that [`Self::local_consumers`] returns.
+    pub fn list_consumer(
+        self: &Arc<Self>,
+        queue: QueueNumber,
+        details: ConsumerDetails,
+        held: HeldMessages,
+    ) -> ListedConsumer {
+        let registry = &self.queue_clients.consumers;
+        let key = (queue, registry.last.fetch_add(1, Ordering::Relaxed));
+        registry.all.lock().insert(key, (details, held));
+        ListedConsumer {
+            service: self.clone(),
+            key,
+        }
+    }
+
+    /// The `most` oldest consumers of a queue at this broker, each with its load if that is known, and the number of all.
+    #[boxed]
+    pub async fn local_consumers(
+        self: &Arc<Self>,
+        queue: &Arc<QueueDefinition>,
+        most: usize,
+    ) -> (Vec<(ConsumerDetails, Option<ConsumerLoad>)>, usize) {
+        let (mut found, mut by_partition) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        let (listed, total): (Vec<_>, _) = {
+            let all = self.queue_clients.consumers.all.lock();
+            let own = all.range((queue.number, 0)..=(queue.number, u64::MAX));
+            (
+                own.clone().take(most).map(|(_, it)| it.clone()).collect(),
+                own.count(),
+            )
+        };
+        for (details, held) in listed {
+            let mut load = ConsumerLoad::default();
+            match held {
+                HeldMessages::Referenced(shared) => {
+                    (load.held, load.is_active) =
+                        (shared.strong_count().saturating_sub(1) as u32, true)
+                }
+                HeldMessages::Leased(attachments) => {
+                    for (partition, key) in attachments.lock().iter() {
+                        by_partition
+                            .entry(*partition)
+                            .or_default()
+                            .push((found.len(), *key));
+                    }
+                }
+            }
+            found.push((details, Some(load)));
+        }
+        let mut calls = Vec::new();
+        for (partition, consumers) in &by_partition {
+            let keys = consumers.iter().map(|(_, key)| *key).collect();
+            calls.push(timeout(LOAD_WAIT_MAX, async {
+                self.loads_in(&self.log_of(queue, *partition)?, queue.number, keys)
+                    .await
+            }));
+        }
+        for (answer, consumers) in join_all(calls).await.into_iter().zip(by_partition.values()) {
+            let mut loads = answer.into_iter().flatten().flatten();
+            for (index, _) in consumers {
+                let sum = &mut found[*index].1;
+                *sum = sum
+                    .zip(loads.next().flatten())
+                    .map(|(sum, part)| ConsumerLoad {
+                        held: sum.held.saturating_add(part.held),
+                        is_active: sum.is_active || part.is_active,
+                    });
+            }
+        }
+        (found, total)
+    }
+}
+
+impl ListedConsumer {
+    /// Changes what is shown, not the limit.
+    pub fn show_prefetch(&self, prefetch: Option<u32>) {
+        if let Some((details, _)) = self
+            .service
+            .queue_clients
+            .consumers
+            .all
+            .lock()
+            .get_mut(&self.key)
+        {
+            details.prefetch = prefetch;
+        }
+    }
+}
+
+impl Drop for ListedConsumer {
+    fn drop(&mut self) {
+        self.service
+            .queue_clients
+            .consumers
+            .all
+            .lock()
+            .remove(&self.key);
+    }
+}

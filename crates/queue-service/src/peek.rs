@@ -1,0 +1,76 @@
+//! Reads a queue's messages without leasing them. It counts no delivery, and does not keep a queue from expiring.
+
+use std::sync::Arc;
+
+use boxed::boxed;
+use model::PartitionIndex;
+use model::batch::Record;
+use queues::{LivingState, MessageFacts, MessageId, PeekPosition};
+use topology::QueueDefinition;
+
+use crate::logs::PeekQuery;
+use crate::stream::memory_of;
+use crate::{QueueError, QueueService};
+
+/// The reads of one partition for one page. Aborted and compacted records can make each of them empty.
+const READS_MAX: usize = 64;
+
+/// Where a page begins.
+pub type PeekCursor = (PartitionIndex, PeekPosition);
+
+/// A message that stays as it is.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeekedRecord {
+    pub partition: PartitionIndex,
+    pub id: MessageId,
+    pub facts: MessageFacts,
+    /// `None` if it cannot be decoded.
+    pub record: Option<Record>,
+}
+
+impl QueueService {
+    /// Up to `count` messages of about `bytes_max`, by partition, and where the next page begins. That one may be empty.
+    #[boxed]
+    pub async fn peek_messages(
+        self: &Arc<Self>,
+        queue: &Arc<QueueDefinition>,
+        state: LivingState,
+        from: Option<PeekCursor>,
+        count: u32,
+        bytes_max: usize,
+    ) -> Result<(Vec<PeekedRecord>, Option<PeekCursor>), QueueError> {
+        let (first, from) = from.unwrap_or((PartitionIndex::new(0), PeekPosition::FIRST));
+        let mut query = PeekQuery {
+            queue: queue.number,
+            state,
+            from,
+            count,
+            bytes_max: bytes_max.max(1),
+        };
+        let (mut found, mut logs) = (Vec::new(), self.logs_of(queue)?);
+        logs.retain(|log| log.partition >= first);
+        for log in logs {
+            self.queue_link(&log).flushed().await;
+            for reads in 0.. {
+                if query.count == 0 || query.bytes_max == 0 || reads == READS_MAX {
+                    return Ok((found, Some((log.partition, query.from))));
+                }
+                let (messages, next) = self.peek_in(&log, query).await?;
+                let bytes: u64 = messages
+                    .iter()
+                    .flat_map(|it| &it.record)
+                    .map(memory_of)
+                    .sum();
+                query.count = query.count.saturating_sub(messages.len() as u32);
+                query.bytes_max = query.bytes_max.saturating_sub(bytes as usize);
+                query.from = next.unwrap_or(PeekPosition::FIRST);
+                found.extend(messages);
+                if next.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok((found, None))
+    }
+}

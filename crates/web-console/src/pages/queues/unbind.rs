@@ -1,0 +1,124 @@
+//! `/unbind`: removes a binding. Its arguments can be too long for an address, which has their digest.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use futures_util::TryFutureExt;
+use maud::html;
+use rpc::v1::{self, Operation};
+
+use super::amqp::table_text;
+use super::bind::{about, binding_command, requested};
+use super::{describe_exchange, exchange_preview, on_exchange, vhost};
+use crate::address::PageAddress;
+use crate::links;
+use crate::parts::action::{ActionButton, unless_allowed};
+use crate::reply::{PageError, PageReply, PageResult};
+use crate::visit::Visit;
+
+pub(super) fn address(vhost: &str, binding: &v1::BindingInfo) -> PageAddress {
+    let to = binding.destination.clone().unwrap_or_default();
+    links::in_vhost("unbind", vhost)
+        .with("source", &binding.source)
+        .with_optional("kind", to.is_exchange.then_some("exchange"))
+        .with("to", to.name)
+        .with("key", &binding.key)
+        .with_optional("digest", digest(binding))
+}
+
+pub(crate) async fn show(visit: &Visit) -> PageResult {
+    page(visit, None).await
+}
+
+pub(crate) async fn act(visit: &Visit) -> PageResult {
+    unbind(visit)
+        .or_else(|error| page(visit, Some(error)))
+        .await
+}
+
+async fn unbind(visit: &Visit) -> PageResult {
+    let binding = find(visit).await?;
+    let source = binding.source.clone();
+    let request = v1::UnbindRequest {
+        vhost: vhost(visit).to_owned(),
+        binding: Some(binding),
+    };
+    if !visit
+        .api
+        .exchange()
+        .unbind(request)
+        .await?
+        .get_ref()
+        .removed
+    {
+        return Err(PageError::outdated(
+            "the binding has arguments that only an AMQP client can name; unbind it there",
+        ));
+    }
+    let address = match describe_exchange(visit, &source).await {
+        Ok(_) => links::exchange(vhost(visit), &source),
+        Err(_) => links::in_vhost("exchanges", vhost(visit)),
+    };
+    Ok(PageReply::done(address, "The binding is removed."))
+}
+
+async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+    let binding = find(visit).await?;
+    let source = describe_exchange(visit, &binding.source)
+        .await?
+        .exchange
+        .unwrap_or_default();
+    let [may_unbind] = visit
+        .may([on_exchange(visit, Operation::Read, &binding.source)])
+        .await;
+    let button = ActionButton {
+        label: "Remove the binding",
+        obstacle: unless_allowed(may_unbind),
+        command: binding_command(visit, "unbind", &binding),
+        ..ActionButton::default()
+    };
+    exchange_preview(visit, "Remove a binding", error).around(html! {
+        div.panel.fields {
+            (about(visit, &binding))
+            p {
+                "A message that no other binding matches is then dropped, unless there is an alternate exchange."
+                @if source.auto_delete { " The exchange is deleted with its last binding." }
+            }
+            (button.render(visit))
+        }
+    })
+}
+
+async fn find(visit: &Visit) -> Result<v1::BindingInfo, PageError> {
+    let (wanted, arguments) = (requested(visit)?, visit.query().number("digest")?);
+    let mut request = v1::ListBindingsRequest {
+        vhost: vhost(visit).to_owned(),
+        source: Some(wanted.source),
+        destination: wanted.destination,
+        ..Default::default()
+    };
+    loop {
+        let page = visit
+            .api
+            .exchange()
+            .list_bindings(request.clone())
+            .await?
+            .into_inner();
+        match page
+            .bindings
+            .into_iter()
+            .find(|it| it.key == wanted.key && digest(it) == arguments)
+        {
+            Some(binding) => return Ok(binding),
+            None if page.next_page_token.is_empty() => {
+                return Err(PageError::not_found("there is no such binding"));
+            }
+            None => request.page_token = page.next_page_token,
+        }
+    }
+}
+
+fn digest(binding: &v1::BindingInfo) -> Option<u64> {
+    let mut hasher = DefaultHasher::new();
+    table_text(&binding.arguments, usize::MAX).hash(&mut hasher);
+    (!binding.arguments.is_empty()).then(|| hasher.finish())
+}
