@@ -1,6 +1,7 @@
 """Runs Strandline or RabbitMQ on loopback, with data of its own."""
 
 import contextlib
+import json
 import os
 import re
 import select
@@ -64,18 +65,23 @@ def wait_until_ready(process: "subprocess.Popen[str]") -> Strandline:
     return Strandline(ready[1], int(ready[2]), int(ready[3] or 0))
 
 
-@contextlib.contextmanager
-def rabbitmq(config: str, port: int = 0, disk: str | None = None, management_port: int = 0, home: str = "") -> Iterator[int]:
-    """The AMQP port of a ready node with these lines in its `rabbitmq.conf`. It has a port mapper of its own.
-
-    It is killed at the end. A given `home` keeps its data for another start.
-    """
+def require_rabbitmq() -> None:
+    """Skips the test unless RabbitMQ is installed."""
     if not (RABBITMQ / "installed").exists():
         if not shutil.which("micromamba"):
             # Debian does not have it, so not even root can be expected to.
             list_skip("the AMQP tests with rabbitmq-server", "RabbitMQ 4 is installed by micromamba, which is not on PATH")
             raise unittest.SkipTest("no micromamba")
         skip("the AMQP tests with rabbitmq-server", "it cannot be installed")
+
+
+@contextlib.contextmanager
+def rabbitmq(config: str, port: int = 0, disk: str | None = None, management_port: int = 0, home: str = "") -> Iterator[int]:
+    """The AMQP port of a ready node with these lines in its `rabbitmq.conf`. It has a port mapper of its own.
+
+    It is killed at the end. A given `home` keeps its data for another start.
+    """
+    require_rabbitmq()
     port, mapper_port, node_port = port or free_port(), free_port(), free_port()
     plugins = ["rabbitmq_jms_topic_exchange", "rabbitmq_consistent_hash_exchange"]
     if management_port:
@@ -85,7 +91,7 @@ def rabbitmq(config: str, port: int = 0, disk: str | None = None, management_por
         home = home or temporary
         Path(home, "rabbitmq.conf").write_text(f"listeners.tcp.1 = 127.0.0.1:{port}\n{config}")
         Path(home, "plugins").write_text(f"[{','.join(plugins)}].")
-        environment = without_settings() | {
+        settings = {
             "HOME": home,
             "PATH": f"{RABBITMQ}/bin:{os.environ['PATH']}",
             "ERL_EPMD_PORT": str(mapper_port),
@@ -99,13 +105,24 @@ def rabbitmq(config: str, port: int = 0, disk: str | None = None, management_por
             "RABBITMQ_LOG_BASE": f"{home}/log",
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+S 1 +sbwt none +sbwtdcpu none +sbwtdio none -start_epmd false "
             "-kernel inet_dist_use_interface {127,0,0,1} -rabbit channel_tick_interval 500",
+            "RABBITMQ_CTL_ERL_ARGS": "+S 1 +fnu -start_epmd false -kernel inet_dist_use_interface {127,0,0,1}",
         }
+        Path(home, "settings.json").write_text(json.dumps(settings))
+        environment = without_settings() | settings
         with (
             running(["epmd", "-address", "127.0.0.1"], environment),
             running([f"{RABBITMQ}/lib/rabbitmq/sbin/rabbitmq-server"], environment) as process,
         ):
             wait_until_listening(process, port)
             yield port
+
+
+def rabbitmq_tool(home: str, tool: str, *arguments: str) -> None:
+    """Runs a command such as `rabbitmqctl` for the node that has this `home`."""
+    environment = without_settings() | json.loads(Path(home, "settings.json").read_text())
+    command = [f"{RABBITMQ}/lib/rabbitmq/sbin/{tool}", *arguments]
+    ran = subprocess.run(command, check=False, input="", capture_output=True, text=True, env=environment, timeout=READY_SECONDS)
+    assert ran.returncode == 0, ran
 
 
 @contextlib.contextmanager

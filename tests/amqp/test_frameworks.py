@@ -1,4 +1,4 @@
-"""Celery, aio-pika and Spring AMQP with their default settings, also while a broker is killed."""
+"""Celery, Flower, aio-pika and Spring AMQP with their default settings, also while a broker is killed."""
 
 import re
 import unittest
@@ -36,6 +36,9 @@ class Long(Case):
 
     def test_newest_aio_pika(self):
         self.check("newest", "with_aio_pika")
+
+    def test_flower(self):
+        self.check("newest", "with_flower")
 
     def test_spring_amqp(self):
         target = installed("spring-amqp", "spring/target/installed").parent

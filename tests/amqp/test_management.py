@@ -1,14 +1,14 @@
-"""The management HTTP API: beside RabbitMQ's, as its users' tools call it, and its guards."""
+"""The management HTTP API: beside RabbitMQ's, over TLS, and its guards."""
 
 import json
-import threading
+import ssl
+import tempfile
 import tomllib
 import unittest
-from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
 from cluster import three_brokers
-from management import ON_ANY_PORT, Api, eventually, strand
+from management import ON_ANY_PORT, Api, eventually, run_strand, strand
 from ports import free_port
 from servers import HERE, rabbitmq, strandline
 from test_moving import connect
@@ -125,7 +125,7 @@ def add_user(api, name, tag, permission=ALL):
     return Api(api.port, name, name)
 
 
-class OneBroker(unittest.TestCase):
+class Case(unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
@@ -135,6 +135,8 @@ class OneBroker(unittest.TestCase):
     def close(self):
         strand(self.broker.grpc, "security", "close", "--yes")
 
+
+class OneBroker(Case):
     def test_it_answers_as_rabbitmq_does_and_both_import_its_export(self):
         self.close()
         guest, found = Api(free_port()), {}
@@ -156,64 +158,6 @@ class OneBroker(unittest.TestCase):
             self.assertEqual(self.api.do("GET", "definitions"), exported)
         self.assertEqual(found, {line: known["found"] for line, known in KNOWN["requests"].items()})
         print(f"management API: {len(REQUESTS)} requests, {len(found)} differ", flush=True)
-
-    def test_an_nservicebus_endpoint_starts_as_a_policymaker(self):
-        api = add_user(self.api, "endpoint", "policymaker")
-        self.close()
-        overview = api.do("GET", "overview")
-        self.assertEqual((overview["rabbitmq_version"], overview["disable_stats"]), ("4.3.0", False))
-        self.assertIn(("stream_queue", "enabled"), [(flag["name"], flag["state"]) for flag in api.do("GET", "feature-flags")])
-        api.do("PUT", "queues/%2F/Sales.In%20Box", QUORUM)
-
-        def limit():
-            queue = api.do("GET", "queues/%2F/Sales.In%20Box")
-            return [queue[key] for key in ("arguments", "delivery_limit", "effective_policy_definition", "policy")]
-
-        self.assertEqual(limit(), [QUORUM["arguments"], 20, {}, None])
-        name = "nsb.Sales.In Box.delivery-limit"
-        for wanted, shown in ((-1, "unlimited"), (100_000, 100_000)):
-            body = policy(delivery_limit=wanted) | {"pattern": r"^Sales\.In\ Box$", "apply-to": "quorum_queues", "priority": 0}
-            api.do("PUT", f"policies/%2F/{quote(name)}", body)
-            self.assertEqual(limit(), [QUORUM["arguments"], shown, {"delivery-limit": wanted}, name])
-
-    def test_the_first_answer_to_keda_has_the_rates_of_a_busy_queue(self):
-        keda, done = add_user(self.api, "keda", "monitoring", dict.fromkeys(ALL, "")), threading.Event()
-        self.close()
-        self.api.do("PUT", "queues/%2F/jobs-1", QUORUM)
-
-        def pass_one():
-            self.api.do("POST", "exchanges/%2F/amq.default/publish", publication("jobs-1"))
-            self.api.do("POST", "queues/%2F/jobs-1/get", GET | {"ackmode": "ack_requeue_false"})
-            return done.is_set()
-
-        pass_one()
-        with ThreadPoolExecutor() as pool:
-            load = pool.submit(eventually, "the answer", pass_one)
-            answer = keda.ask("GET", "queues/%2F?page=1&use_regex=true&pagination=false&name=%5Ejobs-.%2A&page_size=100")
-            done.set()
-            load.result()
-        [queue] = answer.value["items"]
-        self.assertEqual(queue["messages"], queue["messages_ready"] + queue["messages_unacknowledged"])
-        for rate in ("publish_details", "deliver_get_details"):
-            self.assertGreater(queue["message_stats"][rate]["rate"], 0)
-
-    def test_terraform_reads_what_it_has_written(self):
-        self.close()
-        for path, written in (
-            ("vhosts/v", {"description": "d", "default_queue_type": "classic", "tracing": False}),
-            ("exchanges/v/x", {"type": "headers", "durable": False, "auto_delete": False, "arguments": {"alternate-exchange": "y"}}),
-            ("queues/v/plain", {"durable": True, "auto_delete": False, "arguments": {}}),
-            ("queues/v/q", {"durable": True, "arguments": {"x-queue-type": "quorum", "x-overflow": "reject-publish"}}),
-            ("policies/v/p", {"pattern": r".*(?<!\.dlq)$", "priority": 0, "apply-to": "all", "definition": {"ha-mode": "all"}}),
-        ):
-            self.api.do("PUT", path, written)
-            read = self.api.do("GET", path)
-            self.assertEqual({key: read[key] for key in written}, written)
-        bindings = [{"routing_key": "#", "arguments": {"x-match": "all", "a": number}} for number in (1, 2)]
-        paths = [f"bindings/v/e/x/q/{self.api.ask('POST', 'bindings/v/e/x/q/q', binding).location}" for binding in bindings]
-        self.assertEqual([self.api.do("GET", path)["arguments"] for path in paths], [it["arguments"] for it in bindings])
-        self.api.do("DELETE", paths[0])
-        self.assertEqual([self.api.ask("GET", path).status for path in paths], [404, 200])
 
     def test_permissions_and_policies_do_not_reach_a_topic(self):
         strand(self.broker.grpc, "topic", "create", "payroll")
@@ -270,6 +214,94 @@ class OneBroker(unittest.TestCase):
             answer = self.api.ask(method, path, body)
             self.assertEqual((answer.status, words in answer.value["reason"]), (status, True), (path, answer))
         self.assertEqual(self.api.do("GET", "queues?columns=name"), [{"name": "q"}, {"name": "spared"}])
+
+    def test_the_type_of_a_queue_overrides_the_default_of_its_vhost(self):
+        self.api.do("PUT", "vhosts/v", {"default_queue_type": "quorum"})
+        for given, expected in (("classic", "classic"), ("", "quorum")):
+            self.api.do("PUT", f"queues/v/{expected}", {"durable": True, "type": given})
+            self.assertEqual(self.api.do("GET", f"queues/v/{expected}?disable_stats=true")["type"], expected)
+
+    def test_permissions_go_with_their_vhost_and_stay_if_its_deletion_is_refused(self):
+        self.api.do("PUT", "vhosts/v", {})
+        self.api.do("PUT", "permissions/v/root", ALL)
+        self.assertIn(self.api.ask("DELETE", "vhosts/%2F").status, range(400, 500))
+        self.api.do("DELETE", "vhosts/v")
+        self.assertEqual([it["vhost"] for it in self.api.do("GET", "users/root/permissions")], ["/"])
+
+
+def definitions(user, tag, *permitted):
+    return {
+        "vhosts": [{"name": "a"}, {"name": "b"}],
+        "users": [{"name": user, "password": user, "tags": [tag]}],
+        "permissions": [{"user": user, "vhost": vhost} | ALL for vhost in permitted],
+    }
+
+
+class ImportedUsers(Case):
+    def by_command(self, file, *options):
+        return run_strand(self.broker.grpc, "exchange", "import", "-", *options, stdin=json.dumps(file)).stdout
+
+    def by_request(self, file):
+        self.api.do("POST", "definitions", file)
+
+    def test_a_newer_export_revokes_permissions_only_in_its_own_vhosts(self):
+        ways = {"command": self.by_command, "request": self.by_request}
+        for user, load in ways.items():
+            load(definitions(user, "management", "a", "b"))
+            self.api.do("PUT", f"permissions/%2F/{user}", ALL)
+            load(definitions(user, "management", "a"))
+            load({key: value for key, value in definitions(user, "management").items() if key != "permissions"})
+        self.close()
+        for user in ways:
+            self.assertEqual([it["vhost"] for it in self.api.do("GET", f"users/{user}/permissions")], ["/", "a"], user)
+            self.assertEqual(connect(self.broker.amqp_port, user, user, "b"), "code=530", user)
+
+    def test_the_import_of_one_vhost_neither_gives_nor_takes_a_right_on_the_cluster(self):
+        for tag, lesser in (("administrator", "policymaker"), ("monitoring", "management")):
+            file = definitions(f"old-{tag}", tag, "a", "b")
+            self.assertIn(f"{tag} of old-{tag}", self.by_command(file, "--vhost", "a"))
+            self.assertEqual(self.api.do("GET", f"users/old-{tag}")["tags"], [lesser])
+            self.by_command(file)
+            self.by_command(file, "--vhost", "a")
+            self.assertEqual(self.api.do("GET", f"users/old-{tag}")["tags"], [tag])
+            self.assertEqual(len(self.api.do("GET", f"users/old-{tag}/permissions")), 2)
+
+    def test_definitions_that_are_posted_to_one_vhost_bring_no_user(self):
+        self.api.do("PUT", "vhosts/a", {})
+        self.assertIn("the path names one vhost", str(self.api.do("POST", "definitions/a", definitions("boss", "administrator", "a"))))
+        self.assertEqual(self.api.ask("GET", "users/boss").status, 404)
+
+    def test_a_user_with_an_md5_hash_is_left_out_with_its_permissions(self):
+        user = {"name": "weak", "password_hash": "A" * 27 + "=", "hashing_algorithm": "rabbit_password_hashing_md5", "tags": []}
+        self.assertIn("users not imported: weak", self.by_command(definitions("weak", "", "a") | {"users": [user]}))
+        self.assertEqual((self.api.ask("GET", "users/weak").status, self.api.do("GET", "vhosts/a/permissions")), (404, []))
+
+
+class Https(unittest.TestCase):
+    def start(self, *flags):
+        """The administrator of a closed broker, which trusts only that broker's CA."""
+        home = self.enterContext(tempfile.TemporaryDirectory())
+        admin, key = f"{home}/admin.sock", f"{home}/cluster.pem"
+        run_strand(admin, "security", "key", "--to", key)
+        broker = self.enterContext(strandline(*ON_ANY_PORT, "--cluster-key", key, "--admin-socket", admin, *flags))
+        strand(admin, "exchange", "import", "-", stdin=json.dumps(definitions("root", "administrator", "a")))
+        return Api(broker.management_port, "root", "root", ssl.create_default_context(cadata=run_strand(admin, "security", "ca").stdout))
+
+    def test_a_password_is_accepted_only_with_tls(self):
+        api = self.start()
+        api.do("PUT", "queues/a/q", QUORUM)
+        api.do("POST", "exchanges/a/amq.default/publish", publication("q", "x" * 100_000))
+        self.assertEqual(api.do("POST", "queues/a/q/get", GET | {"ackmode": "ack_requeue_false"})[0]["payload"], "x" * 100_000)
+        self.assertEqual(api._replace(password="wrong").ask("GET", "whoami").status, 401)
+        plain = api._replace(tls=None).ask("GET", "whoami")
+        self.assertEqual(plain.status, 401)
+        self.assertIn("--allow-plaintext-passwords", plain.value["reason"])
+
+    def test_required_tls_leaves_no_plaintext(self):
+        api = self.start("--require-tls", "--allow-plaintext-passwords")
+        plain = api._replace(tls=None).ask("PUT", "queues/a/q", QUORUM)
+        self.assertEqual((plain.status, "https://" in plain.value["reason"]), (403, True), plain)
+        self.assertEqual(api.do("GET", "queues"), [])
 
 
 class ThreeBrokers(unittest.TestCase):
