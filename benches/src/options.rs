@@ -204,6 +204,8 @@ pub(crate) enum Target {
     DeepQueue,
     /// 50,000 queues; 10,000 AMQP connections.
     ManyQueues,
+    /// Importing messages from RabbitMQ 4, and listing 10,000 queues over the management API.
+    Moving,
     /// Topics, groups, queues and producers that come and go on three brokers; memory after a drain.
     Churn,
     /// The console's pages with 10,000 topics and 10,000 groups.
@@ -244,6 +246,7 @@ impl Target {
                     | Self::Cleaner
                     | Self::CleanerMemory
                     | Self::Rabbitmq
+                    | Self::Moving
                     | Self::Profile
                     | Self::Versus
             )

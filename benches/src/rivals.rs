@@ -85,6 +85,15 @@ pub(crate) fn nats_version(program: &Path) -> Result<(String, bool)> {
 impl Rival {
     /// One node without plugins.
     pub(crate) fn rabbitmq(program: &Path, home: &Path) -> Result<Self> {
+        Self::rabbitmq_with(program, home, None)
+    }
+
+    /// With a port, also the management plugin.
+    pub(crate) fn rabbitmq_with(
+        program: &Path,
+        home: &Path,
+        management: Option<u16>,
+    ) -> Result<Self> {
         fs::create_dir_all(home)?;
         let ports = free_ports(3)?;
         let (amqp, mapper, distribution) = (ports[0], ports[1], ports[2]);
@@ -97,9 +106,15 @@ impl Rival {
         epmd.env("PATH", &path)
             .args(["-address", "127.0.0.1", "-port", &mapper.to_string()]);
         let port_mapper = Self::start(&mut epmd, home, mapper)?.process;
-        let settings = format!(
+        let mut settings = format!(
             "listeners.tcp.1 = 127.0.0.1:{amqp}\nvm_memory_high_watermark.relative = 0.6\n"
         );
+        settings.extend(
+            management.map(|port| {
+                format!("management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {port}\n")
+            }),
+        );
+        let plugins = management.map_or("[].\n", |_| "[rabbitmq_management].\n");
         let mut command = Command::new(program);
         for (variable, name, text) in [
             ("RABBITMQ_CONF_ENV_FILE", "env.conf", ""),
@@ -109,7 +124,7 @@ impl Rival {
                 "advanced.config",
                 RABBITMQ_TUNING,
             ),
-            ("RABBITMQ_ENABLED_PLUGINS_FILE", "plugins", "[].\n"),
+            ("RABBITMQ_ENABLED_PLUGINS_FILE", "plugins", plugins),
         ] {
             fs::write(home.join(name), text)?;
             command.env(variable, home.join(name));

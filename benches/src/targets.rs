@@ -22,6 +22,7 @@ mod kafka;
 mod many_partitions;
 mod many_queues;
 mod memory;
+mod moving;
 mod queue_cost;
 mod queues;
 mod quiet_partitions;
@@ -93,7 +94,7 @@ pub(crate) fn method(target: Target, setup: &Setup) -> Result<Option<String>> {
         {
             Ok(None)
         }
-        Target::Queues if setup.without_peer => {
+        Target::Queues | Target::Moving if setup.without_peer => {
             anyhow::bail!("it always runs its peers: leave out --without-peer")
         }
         Target::Rabbitmq => Ok(Some(rabbitmq::method())),
@@ -136,6 +137,7 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::CleanerMemory => kafka::cleaner::memory(setup),
         Target::QuietPartitions => quiet_partitions::measure(setup),
         Target::Rabbitmq => rabbitmq::measure(setup),
+        Target::Moving => moving::measure(setup),
         Target::Hibernation => hibernation::measure(setup),
         Target::Profile => kafka::profile::measure(setup),
         Target::Client => client::measure(setup),

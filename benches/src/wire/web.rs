@@ -1,4 +1,4 @@
-//! An HTTP/1.1 client that sends only GET, for the console's pages and event streams.
+//! An HTTP/1.1 client that sends only GET, for the console's pages and event streams, and the management API.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -44,7 +44,16 @@ impl WebConnection {
 
     /// Sends a request and reads the response's headers. Fails unless the status is 200.
     pub(crate) async fn get(&mut self, path: &str) -> Result<()> {
-        let request = format!("GET {path} HTTP/1.1\r\nhost: {}\r\n\r\n", self.server);
+        // guest:guest
+        let login = if path.starts_with("/api/") {
+            "authorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\n"
+        } else {
+            ""
+        };
+        let request = format!(
+            "GET {path} HTTP/1.1\r\nhost: {}\r\n{login}\r\n",
+            self.server
+        );
         let status = tokio::time::timeout(SILENCE_MAX, self.exchange(&request)).await;
         let status = status.with_context(|| format!("no response to {path} in {SILENCE_MAX:?}"))?;
         let status = status.with_context(|| format!("requesting {path}"))?;
