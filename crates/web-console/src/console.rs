@@ -25,7 +25,7 @@ use tonic::Code;
 use tonic::service::Routes;
 
 use crate::address::{FormFields, PageAddress};
-use crate::api::{CHANGE_TIMEOUT, READ_TIMEOUT, VisitorApi};
+use crate::api::{CHANGE_TIMEOUT, READ_TIMEOUT, VisitorApi, across_handovers};
 use crate::layout::{self, BarePage};
 use crate::records::ReadSlots;
 use crate::reply::{PageError, PageReply, PageResult};
@@ -304,7 +304,11 @@ async fn render(
 async fn show(visit: &Visit) -> PageResult {
     let segments = visit.address.segments();
     let path: Vec<&str> = segments.iter().map(String::as_str).collect();
-    let shown = timeout(PAGE_TIME_MAX, routes::show(visit, &path)).await;
+    let shown = timeout(
+        PAGE_TIME_MAX,
+        across_handovers(|| routes::show(visit, &path)),
+    )
+    .await;
     shown.unwrap_or_else(|_| {
         let message = format!(
             "the page was not ready within {} s",
