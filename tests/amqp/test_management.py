@@ -215,6 +215,25 @@ class OneBroker(Case):
             self.assertEqual((answer.status, words in answer.value["reason"]), (status, True), (path, answer))
         self.assertEqual(self.api.do("GET", "queues?columns=name"), [{"name": "q"}, {"name": "spared"}])
 
+    def test_a_list_of_large_items_is_refused_by_its_size(self):
+        large = {"type": "direct", "arguments": {"note": "x" * 60_000}}
+        for number in range(570):
+            self.api.do("PUT", f"exchanges/%2F/e{number}", large)
+        self.assertIn("more than 32 MiB", self.api.ask("GET", "exchanges").body["reason"])
+
+    def test_an_export_keeps_whose_rights_the_dead_letters_of_a_queue_have(self):
+        def declarers():
+            return [it["arguments"].get("x-strandline-declarer") for it in self.api.do("GET", "definitions/%2F")["queues"]]
+
+        self.close()
+        add_user(self.api, "app", "management")
+        arguments = {"x-dead-letter-exchange": "", "x-strandline-declarer": "User:admin from "}
+        Api(self.api.port, "app", "app").do("PUT", "queues/%2F/q", {"durable": True, "arguments": arguments})
+        exported = self.api.do("GET", "definitions/%2F")
+        self.api.do("DELETE", "queues/%2F/q")
+        self.api.do("POST", "definitions/%2F", exported)
+        self.assertEqual(declarers(), ["User:app from 127.0.0.1"])
+
     def test_the_type_of_a_queue_overrides_the_default_of_its_vhost(self):
         self.api.do("PUT", "vhosts/v", {"default_queue_type": "quorum"})
         for given, expected in (("classic", "classic"), ("", "quorum")):

@@ -89,7 +89,7 @@ class Import(Case):
         trusted, other = (["--from-ca", f"{self.home}/{name}.pem"] for name in ("ca", "other"))
         for host, options, words in (("127.0.0.1", [], "issuer"), ("127.0.0.1", other, "issuer"), ("localhost", trusted, "localhost")):
             refusal = self.move("q", *options, source=f"amqps://{host}:{self.tls_port}/shop", status=UNAVAILABLE).stderr
-            self.assertRegex(refusal, f"(?i)certificate.*{words}")
+            self.assertRegex(refusal, f"(?i)certificate.*{words}.*--from-ca")
         self.assertEqual(self.count_there("q"), 2)
         self.move("q", *trusted, source=f"amqps://127.0.0.1:{self.tls_port}/shop")
         here = self.connect(self.broker.amqp_port)
@@ -103,14 +103,15 @@ class Import(Case):
         self.assertIn("it is auto-delete:", self.move("q", status=REFUSED).stderr)
         self.assertEqual(self.count_there("q"), 1)
 
-    def test_a_user_who_may_only_read_must_name_the_queue(self):
+    def test_a_user_who_may_only_read_must_name_the_queue_and_force_it(self):
         self.declare("q", CLASSIC, b"m")
         self.old.do("PUT", "users/reader", {"password": "p", "tags": ""})
         self.old.do("PUT", "permissions/shop/reader", ALL | {"configure": "", "write": ""})
         source = self.source.replace("//", "//reader:p@")
         self.assertIn("does not tell whether it is auto-delete", self.move("--all", source=source).stdout)
+        self.move("q", source=source, status=REFUSED)
         self.assertEqual(self.count_here("q"), 0)
-        self.move("q", source=source)
+        self.move("q", "--force", source=source)
         self.assertEqual(self.count_here("q"), 1)
 
     def test_a_message_that_never_fits_uses_up_no_delivery_of_the_others(self):
@@ -164,6 +165,16 @@ class Import(Case):
             self.assertEqual(json.loads(command.communicate(timeout=WAIT_SECONDS)[0])["state"], "failed")
             self.assertIn(command.returncode, (REFUSED, UNAVAILABLE))
         self.assertEqual(self.count_here("s"), 4)
+
+    def test_a_stream_that_was_declared_again_and_has_grown_longer_is_not_continued(self):
+        self.declare("s", STREAM, b"0", b"1")
+        self.move("s")
+        self.old.do("DELETE", "queues/shop/s")
+        self.there = self.connect(self.port)
+        self.declare("s", STREAM, b"a", b"b", b"c")
+        for options in ([], ["--follow"]):
+            self.assertIn("lacks the message at offset 1", self.move("s", *options, status=REFUSED).stderr)
+        self.assertEqual(self.count_here("s"), 2)
 
 
 class WayBack(Case):

@@ -222,4 +222,4 @@ class TopologyOperator(Tool):
             self.assertEqual(self.api.do("GET", path), [], key)
 
     def test_it_deletes_a_binding_by_a_key_of_its_own_making(self):
-        self.check_unbinding("", "a.*.#", "a/b c", "a~b")
+        self.check_unbinding("a~b.#", "", "a.*.#", "a/b c", "a~b")

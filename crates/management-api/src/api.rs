@@ -185,6 +185,7 @@ impl ManagementApi {
             .into_owned()
             .collect();
         let call = ManagementCall {
+            listed: Default::default(),
             shared: self.clone(),
             api,
             caller,

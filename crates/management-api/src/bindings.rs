@@ -3,6 +3,7 @@
 use axum::http::StatusCode;
 use axum::http::header::LOCATION;
 use axum::response::IntoResponse;
+use percent_encoding::percent_decode_str;
 use rpc::v1;
 use serde_json::{Value, json};
 use siphasher::sip::SipHasher13;
@@ -32,7 +33,7 @@ pub(crate) async fn explicit(
         destination,
         ..Default::default()
     };
-    all_pages!(call.api.exchange(), list_bindings, bindings, request).await
+    all_pages!(call, exchange, list_bindings, bindings, request).await
 }
 
 /// With the default exchange's binding of each queue.
@@ -52,7 +53,7 @@ async fn matching(
             prefix,
             ..Default::default()
         };
-        for queue in all_pages!(call.api.queue(), list_queues, queues, request).await? {
+        for queue in all_pages!(call, queue, list_queues, queues, request).await? {
             if to.as_ref().is_none_or(|to| to.name == queue.name) {
                 all.push(v1::BindingInfo {
                     destination: destination("q", &queue.name),
@@ -94,11 +95,14 @@ async fn find(
     let mut listed = matching(call, vhost, Some(source), Some(to)).await?;
     // RabbitMQ decodes the key once more, so it also takes one that a client has not encoded.
     let at = listed.iter().position(|it| properties_key(it) == key);
-    let at = at.or_else(|| {
+    let plain = |key: &str| {
         listed
             .iter()
             .position(|it| it.key == key && it.arguments.is_empty())
-    });
+    };
+    let at = at
+        .or_else(|| plain(&percent_decode_str(key).decode_utf8_lossy()))
+        .or_else(|| plain(key));
     at.map(|at| listed.swap_remove(at))
         .ok_or_else(ManagementError::not_found)
 }

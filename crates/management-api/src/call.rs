@@ -12,6 +12,7 @@ use rpc::v1::{self, Operation, ResourceType};
 use serde_json::{Map, Value};
 
 use crate::ManagementApi;
+use crate::listing::ListedBytes;
 use crate::reply::{ApiResult, ManagementError};
 
 pub(crate) type ArgumentMap = HashMap<String, v1::AmqpValue>;
@@ -24,6 +25,7 @@ pub(crate) struct ManagementCall {
     pub(crate) headers: HeaderMap,
     /// An object.
     pub(crate) body: Value,
+    pub(crate) listed: ListedBytes,
 }
 
 impl ManagementCall {
@@ -225,11 +227,17 @@ pub(crate) fn unless_deleted<T>(
 
 /// Calls a list for each of its pages, and joins their `$items`.
 macro_rules! all_pages {
-    ($client:expr, $method:ident, $items:ident, $request:expr) => {
+    ($call:expr, $client:ident, $method:ident, $items:ident, $request:expr) => {
         async {
             let (mut request, mut all) = ($request, Vec::new());
             loop {
-                let page = $client.$method(request.clone()).await?.into_inner();
+                let page = $call
+                    .api
+                    .$client()
+                    .$method(request.clone())
+                    .await?
+                    .into_inner();
+                $call.listed.add(prost::Message::encoded_len(&page))?;
                 all.extend(page.$items);
                 $crate::listing::check_length(all.len())?;
                 if page.next_page_token.is_empty() {

@@ -25,7 +25,7 @@ pub(crate) async fn all(
                 ..Default::default()
             };
             let mut listed =
-                all_pages!(call.api.exchange(), list_connections, connections, request).await?;
+                all_pages!(call, exchange, list_connections, connections, request).await?;
             listed.retain(|it| user.is_none_or(|user| user == it.user));
             all.extend(listed.into_iter().map(|it| (broker.id, it)));
             listing::check_length(all.len())?;

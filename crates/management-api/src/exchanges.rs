@@ -19,7 +19,7 @@ pub(crate) async fn all(call: &ManagementCall, named: Option<&str>) -> ApiResult
             vhost: vhost.clone(),
             ..Default::default()
         };
-        let listed = all_pages!(call.api.exchange(), list_exchanges, exchanges, request).await;
+        let listed = all_pages!(call, exchange, list_exchanges, exchanges, request).await;
         all.extend(
             unless_deleted(listed, named)?
                 .iter()

@@ -1,6 +1,7 @@
 //! The parameters of every list: `name`, `use_regex`, `sort`, `sort_reverse`, `page`, `page_size` and `columns`.
 
 use std::cmp::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use regex::bytes::{Regex, RegexBuilder};
 use serde_json::{Map, Value};
@@ -10,18 +11,40 @@ use crate::reply::{ApiResult, ManagementError, json_text};
 
 /// A list is in memory as a whole.
 const ITEMS_MAX: usize = 100_000;
+const LISTED_BYTES_MAX: usize = 32 << 20;
 const PAGE_SIZE_DEFAULT: usize = 100;
 const PAGE_SIZE_MAX: usize = 500;
 const PATTERN_BYTES_MAX: usize = 1024;
 const COMPILED_BYTES_MAX: usize = 64 << 10;
 const COLUMNS_BYTES_MAX: usize = 2048;
 
+/// The size of what one request has listed. An item's arguments can be large.
+#[derive(Default)]
+pub(crate) struct ListedBytes(AtomicUsize);
+
+impl ListedBytes {
+    pub(crate) fn add(&self, bytes: usize) -> ApiResult<()> {
+        match self.0.fetch_add(bytes, Relaxed) + bytes <= LISTED_BYTES_MAX {
+            true => Ok(()),
+            false => Err(too_long(&format!("{} MiB", LISTED_BYTES_MAX >> 20))),
+        }
+    }
+
+    pub(crate) fn reset(&self) {
+        self.0.store(0, Relaxed);
+    }
+}
+
+fn too_long(limit: &str) -> ManagementError {
+    ManagementError::invalid(format!(
+        "the list has more than {limit}; ask for one vhost or one object, or use `strand`"
+    ))
+}
+
 pub(crate) fn check_length(items: usize) -> ApiResult<()> {
     match items <= ITEMS_MAX {
         true => Ok(()),
-        false => Err(ManagementError::invalid(format!(
-            "the list has more than {ITEMS_MAX} items; ask for one vhost or one object, or use `strand`"
-        ))),
+        false => Err(too_long(&format!("{ITEMS_MAX} items"))),
     }
 }
 

@@ -38,7 +38,7 @@ pub(crate) async fn all(
             ..Default::default()
         };
         all.extend(unless_deleted(
-            all_pages!(call.api.queue(), list_queues, queues, request).await,
+            all_pages!(call, queue, list_queues, queues, request).await,
             named,
         )?);
         listing::check_length(all.len())?;
@@ -104,6 +104,7 @@ pub(crate) async fn measured(
         }
         first.get_or_insert_with(|| queues.iter().map(|it| key(&it.info)).collect());
         drop(queues);
+        call.listed.reset();
         sleep(SPAN_MIN).await;
     }
     Err(ManagementError::unavailable(
@@ -199,7 +200,9 @@ pub(crate) async fn delete(call: &ManagementCall, vhost: &str, name: &str) -> Ap
 /// What declares the queue. Tools compare the arguments with those that they wrote, so ours appear only `with_defaults`.
 pub(crate) fn definition(queue: &v1::QueueInfo, with_defaults: bool) -> Value {
     let mut arguments = show_table(&queue.arguments);
-    arguments.remove("x-strandline-declarer");
+    if !with_defaults {
+        arguments.remove("x-strandline-declarer");
+    }
     if !with_defaults
         && let Some(Value::String(defaults)) = arguments.remove("x-strandline-defaults")
     {

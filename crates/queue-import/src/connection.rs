@@ -69,7 +69,9 @@ impl SourceConnection {
             let tcp = TcpStream::connect((source.host.as_str(), source.port)).await?;
             tcp.set_nodelay(true)?;
             match tls {
-                Some(tls) => tls.handshake(&source.host, tcp).await,
+                Some(tls) => tls.handshake(&source.host, tcp).await.map_err(|error| {
+std::io::Error::other(format!("{error}; give its TLS port, a name in its certificate, and its CA with --from-ca"))
+}),
                 None => Ok(Socket::plain(tcp)),
             }
         };

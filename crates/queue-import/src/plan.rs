@@ -13,7 +13,7 @@ use tls::HttpsDialer;
 use crate::connection::SourceConnection;
 use crate::{QueueImportError, SourceAddress};
 
-/// A quorum queue with fewer attempts is imported only by name.
+/// A quorum queue with fewer attempts is imported only by force.
 const SAFE_ATTEMPTS: u64 = 10;
 
 /// What to import.
@@ -29,6 +29,8 @@ pub struct QueueImportSettings {
     pub queues: BTreeSet<String>,
     /// Whether to go on when the queues are empty.
     pub follows: bool,
+    /// Also imports queues that may be auto-delete at the source, or have a low delivery limit.
+    pub accepts_risks: bool,
 }
 
 /// A planned import, and its progress.
@@ -59,6 +61,8 @@ pub struct ImportedQueue {
     pub state: RefCell<QueueImportState>,
     /// The offsets of a stream that the source has passed over: deleted, compressed, or no messages.
     pub undelivered: Cell<u64>,
+    /// The CRC-32 of the body at `position`.
+    pub(crate) last_crc: Cell<Option<u32>>,
     pub(crate) moved_bytes: Cell<u64>,
     /// The first offset that a stream has got at the source since the run began.
     pub(crate) stream_end: Cell<Option<u64>>,
@@ -146,6 +150,7 @@ impl QueueImport {
                 described,
                 at_source: None,
                 position: Cell::default(),
+                last_crc: Cell::default(),
                 moved: Cell::default(),
                 undelivered: Cell::default(),
                 moved_bytes: Cell::default(),
@@ -193,15 +198,15 @@ impl QueueImport {
         };
         match is_auto_delete {
             Some(true) => return Ok(Some("it is auto-delete: the source would delete it, and what is left in it, when the import ends".to_owned())),
-            None if !is_named => return Ok(Some("the source does not tell whether it is auto-delete; let the user configure it, or name the queue if it is not".to_owned())),
+            None if !self.settings.accepts_risks => return Ok(Some("the source does not tell whether it is auto-delete; let the user configure it, or name it with --force if it is not".to_owned())),
             _ => {}
         }
         if let Some(attempts @ ..SAFE_ATTEMPTS) = here.options.attempts
             && here.amqp_type == "quorum"
-            && !is_named
+            && !self.settings.accepts_risks
         {
             return Ok(Some(format!(
-                "the source gives a message up after {attempts} deliveries, and a killed import uses one; name the queue to accept that"
+                "the source gives a message up after {attempts} deliveries, and a killed import uses one; name it with --force to accept that"
             )));
         }
         // For a list this only checks the rights, before a message is taken.
@@ -211,7 +216,10 @@ impl QueueImport {
         {
             Err(CallError::Refused(refusal))
                 if refusal.is(Reason::UnsupportedByQueue) && !queue.is_stream() => {}
-            position => queue.position.set(position?),
+            found => {
+                let (position, last_crc) = found?.unzip();
+                (queue.position, queue.last_crc) = (position.into(), last_crc.into());
+            }
         }
         Ok(None)
     }

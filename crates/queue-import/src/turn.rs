@@ -347,6 +347,12 @@ impl<'a> ImportTurn<'a> {
             return Err(QueueImportError::NoStream);
         }
         if delivery.consumer == END_CONSUMER {
+            if let Some(last) = self.queue.position.get()
+                && self.taken == 0
+                && message.source_offset <= Some(last)
+            {
+                return Err(QueueImportError::OtherStream { last });
+            }
             self.queue
                 .stream_end
                 .update(|end| end.or(message.source_offset));
@@ -357,8 +363,9 @@ impl<'a> ImportTurn<'a> {
             .batch
             .last()
             .map_or(self.queue.position.get(), |last| last.source_offset);
+        let is_other = || self.queue.last_crc.get() != Some(crc32fast::hash(&message.body));
         match message.source_offset.zip(last) {
-            Some((offset, last)) if offset < last => {
+            Some((offset, last)) if offset < last || (offset == last && is_other()) => {
                 return Err(QueueImportError::OtherStream { last });
             }
             Some((offset, last)) if offset == last => {
@@ -392,6 +399,9 @@ impl<'a> ImportTurn<'a> {
             if let Some(last) = self.batch.drain(..stored).next_back() {
                 self.stored_tag = self.tags.drain(..stored).next_back();
                 queue.position.set(last.source_offset);
+                queue
+                    .last_crc
+                    .set(last.source_offset.map(|_| crc32fast::hash(&last.body)));
                 queue.moved.set(queue.moved.get() + stored as u64);
                 *queue.state.borrow_mut() = QueueImportState::Moving;
                 since = Instant::now();

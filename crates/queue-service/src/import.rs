@@ -1,7 +1,7 @@
 //! Adds another broker's messages to a queue, in order, and stops before the first one that it could not keep.
 //!
-//! A source keeps the messages of a stream, so a repeated import must know where to go on. The last record of each call
-//! says so in a header. It is written only once the others are committed, so no gap can lie before it.
+//! Messages are written in chunks, each atomic and only after the one before, so a refused one is never overtaken. A source
+//! keeps the messages of a stream, so a repeated import must know where to go on: each chunk's last record says so in a header.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,9 +10,9 @@ use boxed::boxed;
 use bytes::Bytes;
 use model::Offset;
 use model::batch::{Record, RecordHeader};
-use topology::{AmqpMessage, IMPORT_HEADER, Publication, QueueDefinition};
+use topology::{AmqpMessage, IMPORT_HEADER, Publication, QueueDefinition, QueueStorage};
 
-use crate::logs::{LogPoint, QueueLogId};
+use crate::logs::{LogPoint, QueueLogId, RoundTicket, record_bytes};
 use crate::operate::is_stream;
 use crate::publish::check;
 use crate::{QueueError, QueueService};
@@ -21,14 +21,16 @@ use crate::{QueueError, QueueService};
 const SEARCH_RECORDS: u64 = 2_000;
 const SEARCH_BYTES: usize = 256 << 10;
 
-/// Bounds what a record and its batch add to a message.
-const RECORD_OVERHEAD_BYTES: usize = 4 << 10;
+/// The most record bytes in a chunk of several messages.
+const CHUNK_BYTES_MAX: u64 = 2 << 20;
+/// Bounds what the batch's header and the position add to a chunk.
+const CHUNK_OVERHEAD_BYTES: u64 = 2 << 10;
 
 /// The result of one step of the search for an import's position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ImportPosition {
-    /// The source's messages up to this offset are stored.
-    Found(u64),
+    /// The source's messages up to this offset are stored. The second value is the CRC-32 of the last one's body.
+    Found(u64, u32),
     /// Search on before this offset.
     Before(Offset),
     /// The stream has nothing of that source.
@@ -47,26 +49,24 @@ impl QueueService {
     ) -> (usize, Result<(), QueueError>) {
         let mut fitting = Vec::with_capacity(messages.len());
         let rest = self.collect_fitting(queue, &messages, &mut fitting).await;
-        let last = messages.iter().take(fitting.len()).next_back();
-        let position = last
-            .and_then(|(_, offset)| *offset)
-            .filter(|_| is_stream(queue));
-        if let (Some(offset), Some((last, waits))) = (position, fitting.last_mut()) {
-            *waits = true;
-            last.headers.push(RecordHeader {
-                key: Bytes::from_static(IMPORT_HEADER),
-                value: Some(format!("{offset} {source}").into()),
-            });
-        }
         let mut stored = 0;
         let written = async {
-            for run in fitting.chunk_by(|_, (_, waits)| !waits) {
-                let mut tickets = Vec::with_capacity(run.len());
-                for (publication, _) in run {
-                    tickets.push(self.publish(std::slice::from_ref(publication)).await);
+            let limit = queue.topic().and_then(|(_, id)| {
+                self.broker
+                    .state(|it| Some(it.topic(id)?.config().batch_bytes_max))
+            });
+            let bytes_max = limit.unwrap_or(u64::MAX).min(CHUNK_BYTES_MAX);
+            while stored < fitting.len() {
+                let end = stored + chunk_length(&fitting[stored..], bytes_max);
+                if let Some(offset) = messages[end - 1].1.filter(|_| is_stream(queue)) {
+                    fitting[end - 1].headers.push(RecordHeader {
+                        key: Bytes::from_static(IMPORT_HEADER),
+                        value: Some(format!("{offset} {source}").into()),
+                    });
                 }
-                for ticket in tickets {
-                    ticket.wait().await?;
+                for ticket in self.write_chunk(queue, &fitting[stored..end]).await? {
+                    ticket.wait().await;
+                    ticket.stored()?;
                     stored += 1;
                 }
             }
@@ -85,28 +85,36 @@ impl QueueService {
         }
     }
 
-    /// Converts messages up to the first that is invalid or exceeds a limit. Each comes with whether it must wait for the
-    /// outcome of those before it.
+    /// Returns a ticket for each message.
+    async fn write_chunk(
+        self: &Arc<Self>,
+        queue: &QueueDefinition,
+        chunk: &[Publication],
+    ) -> Result<Vec<RoundTicket>, QueueError> {
+        let QueueStorage::List { log } = queue.storage else {
+            return self.append_together(&self.only_log(queue)?, chunk).await;
+        };
+        let enqueues: Vec<_> = chunk.iter().map(|it| (it.queues.clone(), it)).collect();
+        self.queue_link(&self.log_of(queue, log)?)
+            .transact(&enqueues, Vec::new(), None)
+            .await
+    }
+
+    /// Converts messages up to the first that is invalid or exceeds a limit.
     async fn collect_fitting(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
         messages: &[(AmqpMessage, Option<u64>)],
-        fitting: &mut Vec<(Publication, bool)>,
+        fitting: &mut Vec<Publication>,
     ) -> Result<(), QueueError> {
         let settings = &queue.settings;
-        let (mut length, mut bytes, mut batch_bytes_max) = (0, 0, u64::MAX);
+        let (mut length, mut bytes) = (0, 0);
         let is_limited =
             queue.topic().is_none() && settings.length_max.or(settings.bytes_max).is_some();
         if is_limited {
             let counts = self.queue_status(queue).await?.total;
             (length, bytes) = (counts.ready + counts.delayed, counts.bytes);
-        } else if queue.topic().is_some() {
-            let id = self.only_log(queue)?.id;
-            batch_bytes_max = self
-                .broker
-                .state(|state| state.topic(id).map_or(0, |it| it.config().batch_bytes_max));
         }
-        let mut may_be_refused = false;
         for (message, _) in messages {
             if let Some(limit) = settings
                 .bytes_max
@@ -127,10 +135,7 @@ impl QueueService {
             let publication = Publication::imported(queue, message)?;
             check(&publication)?;
             self.check_queue_memory(std::slice::from_ref(&publication))?;
-            fitting.push((publication, may_be_refused));
-            // A topic's record has the text headers twice.
-            let size = message.body.len() + 2 * message.properties.len() + RECORD_OVERHEAD_BYTES;
-            may_be_refused = size as u64 > batch_bytes_max;
+            fitting.push(publication);
         }
         Ok(())
     }
@@ -162,7 +167,7 @@ impl QueueService {
             from = records.last().map_or(end, |last| last.offset.next());
         }
         Ok(match found {
-            Some(offset) => ImportPosition::Found(offset),
+            Some((offset, checksum)) => ImportPosition::Found(offset, checksum),
             None if first > start => ImportPosition::Before(first),
             None => ImportPosition::Missing,
         })
@@ -179,10 +184,24 @@ impl QueueService {
     }
 }
 
-fn position_in(record: &Record, source: &str) -> Option<u64> {
+/// At least 1.
+fn chunk_length(messages: &[Publication], bytes_max: u64) -> usize {
+    let mut bytes = CHUNK_OVERHEAD_BYTES;
+    let fits = |message: &&Publication| {
+        bytes += record_bytes(message) as u64;
+        bytes <= bytes_max
+    };
+    messages.iter().take_while(fits).count().max(1)
+}
+
+fn position_in(record: &Record, source: &str) -> Option<(u64, u32)> {
     let header = record.headers.iter().find(|it| it.key == IMPORT_HEADER)?;
     let (offset, of) = str::from_utf8(header.value.as_ref()?)
         .ok()?
         .split_once(' ')?;
-    offset.parse().ok().filter(|_| of == source)
+    let offset = offset.parse().ok().filter(|_| of == source)?;
+    Some((
+        offset,
+        crc32fast::hash(record.value.as_deref().unwrap_or_default()),
+    ))
 }

@@ -54,6 +54,7 @@ pub(crate) use consumer::{ConsumerEvent, LinkConsumer};
 pub(crate) use link::QueueLink;
 pub use losses::SessionLosses;
 pub(crate) use protocol::{LogPoint, PeekQuery};
+pub(crate) use records::record_bytes;
 pub use requests::DeadLetter;
 pub(crate) use requests::LeasedRecords;
 pub(crate) use round::split_settlement;

@@ -15,7 +15,7 @@ use crate::{QueueError, QueueService};
 const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
 const DEAD_LETTER_KEY: &str = "x-dead-letter-routing-key";
 
-/// An argument that only the broker sets, such as `User:app from 10.0.0.7`.
+/// An argument that only the broker and administrators set, such as `User:app from 10.0.0.7`.
 const DECLARER: &str = "x-strandline-declarer";
 const BEFORE_HOST: &str = " from ";
 
@@ -168,6 +168,9 @@ impl QueueRights for Caller {
             let host = self.host().map(|host| host.to_string()).unwrap_or_default();
             let declarer = format!("{}{BEFORE_HOST}{host}", self.principal());
             arguments.with(DECLARER, declarer.as_str().into())
+        } else if self.may(Operation::Alter, Resource::CLUSTER) {
+            // It only restricts, and must survive an export and import.
+            declaration.arguments.clone()
         } else {
             arguments
         };

@@ -62,14 +62,15 @@ impl QueueRpcService {
             &request.source,
             request.before.map(Offset::new),
         );
-        let (source_offset, before) = match found.await.map_err(failure::queue)? {
-            ImportPosition::Found(offset) => (Some(offset), None),
-            ImportPosition::Before(offset) => (None, Some(offset.get())),
-            ImportPosition::Missing => (None, None),
+        let (source_offset, before, body_crc) = match found.await.map_err(failure::queue)? {
+            ImportPosition::Found(offset, crc) => (Some(offset), None, crc),
+            ImportPosition::Before(offset) => (None, Some(offset.get()), 0),
+            ImportPosition::Missing => (None, None, 0),
         };
         Ok(v1::FindImportPositionResponse {
             source_offset,
             before,
+            body_crc,
         })
     }
 }

@@ -91,6 +91,37 @@ impl QueueService {
             }
         }
     }
+
+    /// Adds records as one batch. Waits for memory.
+    pub(crate) async fn append_together(
+        self: &Arc<Self>,
+        log: &QueueLogId,
+        publications: &[Publication],
+    ) -> Result<Vec<RoundTicket>, QueueError> {
+        let bytes = publications.iter().map(record_bytes).sum();
+        check_size(bytes)?;
+        let Some(first) = publications.first() else {
+            return Ok(Vec::new());
+        };
+        let (mut appender, shared) = (appender_of(self, log)?, &self.queue_logs.appenders.memory);
+        let memory = RecordMemory::reserve(&appender.memory, shared, bytes).await;
+        let mut draft = AppendDraft::new(self, log, first, SpacePriority::Producing);
+        // Others' records must not be refused with these.
+        draft.bytes_max = 0;
+        draft.records.add_memory(memory);
+        let tickets = publications
+            .iter()
+            .map(|it| draft.push(self, log, it))
+            .collect();
+        loop {
+            if let Some(waiting) = appender.waiting.lock().as_mut() {
+                waiting.push_back(draft);
+                appender.news.notify_one();
+                return Ok(tickets);
+            }
+            appender = appender_of(self, log)?;
+        }
+    }
 }
 
 fn appender_of(
@@ -145,18 +176,7 @@ impl TopicAppender {
         if let Some(memory) = memory.take() {
             draft.records.add_memory(memory);
         }
-        for queue in &publication.queues {
-            if queue.topic().is_some_and(|(_, id)| id == log.id) {
-                (draft.queues.entry(queue.number)).or_insert_with(|| queue.clone());
-            }
-        }
-        let index = draft
-            .records
-            .push(publication, service.broker.clock().now());
-        Some(RoundTicket {
-            outcome: draft.outcome.clone(),
-            position: TicketPosition::Record(index),
-        })
+        Some(draft.push(service, log, publication))
     }
 
     /// The next batch. If there is none and `may_end`, the appender ends under the same lock.
@@ -173,6 +193,24 @@ impl TopicAppender {
 }
 
 impl AppendDraft {
+    fn push(
+        &mut self,
+        service: &QueueService,
+        log: &QueueLogId,
+        publication: &Publication,
+    ) -> RoundTicket {
+        for queue in &publication.queues {
+            if queue.topic().is_some_and(|(_, id)| id == log.id) {
+                (self.queues.entry(queue.number)).or_insert_with(|| queue.clone());
+            }
+        }
+        let index = self.records.push(publication, service.broker.clock().now());
+        RoundTicket {
+            outcome: self.outcome.clone(),
+            position: TicketPosition::Record(index),
+        }
+    }
+
     fn new(
         service: &QueueService,
         log: &QueueLogId,

@@ -99,7 +99,7 @@ pub(super) fn overhead_bytes(headers: &[RecordHeader]) -> usize {
 }
 
 /// An upper bound of what a publication takes in a batch.
-pub(super) fn record_bytes(publication: &Publication) -> usize {
+pub(crate) fn record_bytes(publication: &Publication) -> usize {
     let headers = &publication.headers;
     payload_bytes(&publication.key, &publication.value, headers) + overhead_bytes(headers)
 }

@@ -1,8 +1,10 @@
 //! Work queues on one broker, and what the tests of queues share.
 
 mod dead_letters;
+mod import;
 mod lists;
 mod outages;
+mod peek;
 mod removal;
 mod space;
 mod steps;

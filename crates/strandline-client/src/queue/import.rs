@@ -61,8 +61,8 @@ impl WorkQueue {
         }
     }
 
-    /// The offset up to which a stream has the messages of `source`; `None` if it has none.
-    pub async fn import_position(&self, source: &str) -> Result<Option<u64>, CallError> {
+    /// The offset up to which a stream has the messages of `source`, and the CRC-32 of the last one's body; `None` if it has none.
+    pub async fn import_position(&self, source: &str) -> Result<Option<(u64, u32)>, CallError> {
         let mut before = None;
         loop {
             let request = v1::FindImportPositionRequest {
@@ -77,7 +77,7 @@ impl WorkQueue {
                 .await?;
             before = answer.before;
             if before.is_none() {
-                return Ok(answer.source_offset);
+                return Ok(answer.source_offset.map(|offset| (offset, answer.body_crc)));
             }
         }
     }

@@ -58,6 +58,9 @@ pub(super) struct ImportMessagesArgs {
     /// Go on with the messages that arrive later, until interrupted
     #[arg(long)]
     follow: bool,
+    /// Also import the named queues that are skipped because the source could drop messages
+    #[arg(long, conflicts_with = "all")]
+    force: bool,
     /// Only show the plan
     #[arg(long)]
     dry_run: bool,
@@ -152,6 +155,7 @@ fn settings(
         ca: args.from_ca.clone(),
         queues: args.queues.iter().cloned().collect(),
         follows: args.follow,
+        accepts_risks: args.force,
     })
 }
 

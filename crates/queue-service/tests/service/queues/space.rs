@@ -32,6 +32,7 @@ async fn old_messages_are_copied_so_that_dead_segments_can_go() {
     })
     .await;
     queue.settle(&held, Settlement::Requeue).await;
+    assert_eq!(queue.peek(queue_service::LivingState::Ready).await, old);
     let again = queue.take(3, LeaseTerm::Session).await;
     assert_eq!(bodies(&again), old);
     assert_eq!(again[0].lease.message, held[0].lease.message);
