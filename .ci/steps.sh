@@ -70,7 +70,7 @@ step_script_lints() {
 
 # check_types DIRECTORY ARGUMENT...
 check_types() {
-  (cd "$1" && MYPYPATH=$root/tests/scripts "$root/.ci/.venv/bin/mypy" --cache-dir "$root/.ci/.venv/mypy/$1" "${@:2}")
+  (cd "$1" && MYPYPATH=$root/tests/scripts:$root/tests/amqp "$root/.ci/.venv/bin/mypy" --cache-dir "$root/.ci/.venv/mypy/$1" "${@:2}")
 }
 
 step_build() {

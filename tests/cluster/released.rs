@@ -1,6 +1,7 @@
 //! The binaries and data of earlier releases, from archives next to the checkout.
 
 mod data;
+mod queues;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;

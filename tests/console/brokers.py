@@ -11,10 +11,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from oracle.client import Connection, Play
 from ports import free_port
 from processes import PATIENCE_SECONDS, running, wait_until, without_settings
 
-PORTS = ("grpc", "peer", "http", "kafka")
+PORTS = ("grpc", "peer", "http", "kafka", "amqp")
 
 
 class Cluster:
@@ -66,6 +67,20 @@ class Cluster:
     def start(self, line: str, *arguments: str, **options: Any) -> "subprocess.Popen[bytes]":
         """Starts a command that ends with the cluster at the latest."""
         return self.stack.enter_context(running(self.command(line, *arguments), **options))
+
+    def consume(self, broker: int, queue: str, tag: str, prefetch: int) -> Connection:
+        """An AMQP consumer that acknowledges nothing by itself. Its connection is named `tag` too."""
+        client = Play("", self.ports[broker]["amqp"]).socket()
+        self.stack.callback(client.socket.close)
+        client.greet()
+        properties = {"connection_name": tag, "product": tag}
+        client.call("connection.start-ok", 0, properties=properties, mechanism="PLAIN", response=b"\0guest\0guest")
+        client.tune()
+        client.call("connection.open", 0, vhost="/")
+        client.call("channel.open")
+        client.call("basic.qos", count=prefetch)
+        assert client.call("basic.consume", queue=queue, consumer=tag)["method"] == "basic.consume-ok"
+        return client
 
     def start_stuck_member(self, group: str, topic: str) -> "subprocess.Popen[bytes]":
         """A member that heartbeats but never commits: `strand consume` commits only what its pipe's reader has read."""

@@ -30,7 +30,7 @@ atexit.register(RESOURCES.close)
 
 
 class FilledCluster:
-    """`texts` each name a group, transaction, queue, exchange and user, and are key, value and header of a record in `texts`."""
+    """`texts` each name a group, transaction, queue, exchange, consumer and user, and are key, value and header in `texts`."""
 
     def __init__(self, brokers: Cluster) -> None:
         self.brokers, self.texts = brokers, [PLAIN_TEXT, *hostile_texts()]
@@ -87,6 +87,8 @@ class FilledCluster:
         open_transaction(self.brokers, text, "texts")
         run("queue create --", text)
         self.brokers.add_dead_letter(text, text, f"--key={text}", f"--header=name={text}")
+        run("queue send", f"--key={text}", f"--header=name={text}", "--", text, text, text)
+        self.brokers.consume(2, text, text, 1).receive()
         run("exchange create --", text)
         run("exchange bind", f"--queue={text}", f"--key={text}", "--", text)
         run("security user add --no-password --", text)

@@ -47,6 +47,7 @@ def state(brokers: Cluster) -> dict[str, Any]:
     lists = [
         "queue list",
         "queue list --vhost shop",
+        "queue connections list --all-brokers",
         "transaction list",
         "exchange list",
         "exchange bindings",

@@ -15,6 +15,7 @@ ELEMENTS = """[...new Set([...document.querySelectorAll('*')]
 # What the texts would make if they were markup.
 PLANTED = "document.querySelector('img, marquee, body script, [planted], [onerror], [onload]')?.outerHTML"
 LISTS = ["/groups?show=all", "/topics/texts/groups", "/topics/texts", "/queues", "/exchanges", "/users", "/transactions"]
+LISTS += ["/connections"]
 # The pages that show a name, with its parameter.
 NAMED = {
     "/group": "name",
@@ -23,6 +24,7 @@ NAMED = {
     "/transaction": "name",
     "/transaction/abort": "name",
     "/queue": "name",
+    "/queue/messages": "name",
     "/queue/send": "name",
     "/queue/purge": "name",
     "/queue/delete": "name",
@@ -30,6 +32,8 @@ NAMED = {
     "/dead-letters/redrive": "queue",
     "/dead-letters/delete": "queue",
     "/exchange": "name",
+    "/exchange/delete": "name",
+    "/create-exchange": "name",
     "/user": "name",
     "/user/rule": "name",
     "/user/delete": "name",
@@ -69,6 +73,10 @@ class TextTest(BrowserTest):
     def test_pages_show_their_name_as_text(self) -> None:
         for path, parameter in NAMED.items():
             self.assert_is_like_plain_text(lambda text: query(path, **{parameter: text}))  # noqa: B023
+
+    def test_a_binding_is_text(self) -> None:
+        for path in ("/bind", "/unbind"):
+            self.assert_is_like_plain_text(lambda text: query(path, source=text, to=text, key=text))  # noqa: B023
 
     def test_an_error_shows_a_name_as_text(self) -> None:
         self.assert_is_like_plain_text(lambda text: query("/queue", name=f"no {text}"), status=404)

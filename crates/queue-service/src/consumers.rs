@@ -19,6 +19,9 @@ use crate::QueueService;
 /// A load that takes longer is unknown.
 const LOAD_WAIT_MAX: Duration = Duration::from_millis(500);
 
+/// The pairs of consumer and partition that one call asks about. The loads of further consumers are unknown.
+const ATTACHMENTS_MAX: usize = 20_000;
+
 /// What an operator sees of a consumer.
 #[derive(Clone, Debug)]
 pub struct ConsumerDetails {
@@ -95,6 +98,7 @@ impl QueueService {
                 own.count(),
             )
         };
+        let mut asked = 0;
         for (details, held) in listed {
             let mut load = ConsumerLoad::default();
             match held {
@@ -102,8 +106,13 @@ impl QueueService {
                     (load.held, load.is_active) =
                         (shared.strong_count().saturating_sub(1) as u32, true)
                 }
+                HeldMessages::Leased(_) if asked >= ATTACHMENTS_MAX => {
+                    found.push((details, None));
+                    continue;
+                }
                 HeldMessages::Leased(attachments) => {
                     for (partition, key) in attachments.lock().iter() {
+                        asked += 1;
                         by_partition
                             .entry(*partition)
                             .or_default()

@@ -1,11 +1,13 @@
 //! Reads a queue's messages without leasing them. It counts no delivery, and does not keep a queue from expiring.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use boxed::boxed;
 use model::PartitionIndex;
 use model::batch::Record;
 use queues::{LivingState, MessageFacts, MessageId, PeekPosition};
+use tokio::time::timeout;
 use topology::QueueDefinition;
 
 use crate::logs::PeekQuery;
@@ -14,6 +16,9 @@ use crate::{QueueError, QueueService};
 
 /// The reads of one partition for one page. Aborted and compacted records can make each of them empty.
 const READS_MAX: usize = 64;
+
+/// How long a page that has messages waits for more.
+const FURTHER_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Where a page begins.
 pub type PeekCursor = (PartitionIndex, PeekPosition);
@@ -51,12 +56,22 @@ impl QueueService {
         let (mut found, mut logs) = (Vec::new(), self.logs_of(queue)?);
         logs.retain(|log| log.partition >= first);
         for log in logs {
-            self.queue_link(&log).flushed().await;
             for reads in 0.. {
                 if query.count == 0 || query.bytes_max == 0 || reads == READS_MAX {
                     return Ok((found, Some((log.partition, query.from))));
                 }
-                let (messages, next) = self.peek_in(&log, query).await?;
+                let read = async {
+                    self.queue_link(&log).flushed().await;
+                    self.peek_in(&log, query).await
+                };
+                let (messages, next) = match found.is_empty() {
+                    true => read.await?,
+                    false => match timeout(FURTHER_WAIT_MAX, read).await {
+                        Ok(Ok(more)) => more,
+                        // The next page waits for this partition, or reports its error.
+                        _ => return Ok((found, Some((log.partition, query.from)))),
+                    },
+                };
                 let bytes: u64 = messages
                     .iter()
                     .flat_map(|it| &it.record)

@@ -53,7 +53,7 @@ pub use queue_description::{
 };
 pub use queue_summaries::{
     ConsumerDescription, MessageRates, QueueActivity, QueueHistoryPoint, QueueSearch,
-    QueueSearchOrder, QueueUsage,
+    QueueSearchOrder, QueueSearchState, QueueUsage,
 };
 pub use queues::{CreatedQueue, NewQueue, QueueStart};
 pub use summaries::{SummaryCoverage, SummaryList, SummaryRates};

@@ -60,12 +60,12 @@ pub use admin::{
     LogStart, MessageCounts, MessageRates, Move, MoveState, NewQueue, NewTopic, OffsetPosition,
     OffsetsError, OverflowAction, PartitionDescription, PlannedDecommission, PlannedDrain,
     PolicyDescription, QueueActivity, QueueDescription, QueueHistoryPoint, QueueOptions,
-    QueuePartitionDescription, QueueSearch, QueueSearchOrder, QueueStart, QueueUsage, Reassigned,
-    Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop, RoutedMessage,
-    RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates, TokenDescription,
-    TopicChange, TopicDescription, TopicSearch, TopicSearchOrder, TopicSearchState, TopicUsage,
-    TransactionDescription, TransactionListing, TransactionListings, UserDescription, UserUpdate,
-    VhostOptions, VhostPermission,
+    QueuePartitionDescription, QueueSearch, QueueSearchOrder, QueueSearchState, QueueStart,
+    QueueUsage, Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop,
+    RoutedMessage, RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates,
+    TokenDescription, TopicChange, TopicDescription, TopicSearch, TopicSearchOrder,
+    TopicSearchState, TopicUsage, TransactionDescription, TransactionListing, TransactionListings,
+    UserDescription, UserUpdate, VhostOptions, VhostPermission,
 };
 pub use admin_socket::admin_socket_path;
 pub use amqp::{AmqpEnvelope, AmqpProperties, AmqpTable, AmqpValue};

@@ -1,6 +1,7 @@
 //! The service `Queue`: definitions and sending. The helpers here serve its other files and `exchanges` too.
 
 mod leases;
+mod peek;
 mod receive;
 
 use amqp_wire::FieldValue;

@@ -66,8 +66,13 @@ impl ServedLog {
         queue: QueueNumber,
         consumers: &[(QueueSessionId, ConsumerNumber)],
     ) -> LeaderReply {
-        let load = |consumer: &_| self.engine(|engine| engine.consumer_load(queue, *consumer))?;
-        LeaderReply::Loads(consumers.iter().map(load).collect())
+        let loads = self.engine(|engine| {
+            consumers
+                .iter()
+                .map(|it| engine.consumer_load(queue, *it))
+                .collect()
+        });
+        LeaderReply::Loads(loads.unwrap_or_default())
     }
 
     pub(super) async fn peek(self, mut query: PeekQuery) -> LeaderResult {

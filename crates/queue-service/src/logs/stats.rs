@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Isolation, Offset, PartitionIndex, Timestamp};
-use queues::{QueueCounts, QueueNumber};
+use queues::{QueueCounts, QueueEngine, QueueNumber};
 use replication::process::spawn_on;
 use topology::{QueueDefinition, QueueStorage, share_group_isolation};
 
@@ -29,6 +29,8 @@ pub struct QueueStats {
     pub counts: QueueCounts,
     /// Grows by one with each new message. Its start differs between brokers.
     pub arrivals: u64,
+    /// When its oldest message there arrived.
+    pub oldest: Option<Timestamp>,
 }
 
 /// How far the search for a window's oldest record has come.
@@ -61,6 +63,13 @@ impl QueueService {
                 let (Some(queue), Some(mut counts)) = (queue, counts) else {
                     continue;
                 };
+                let read = |it: &QueueEngine| {
+                    Some((
+                        it.arrivals(number)?,
+                        it.counts(number)?.oldest_age.map(|age| it.now().minus(age)),
+                    ))
+                };
+                let (arrivals, mut oldest) = led.served.engine(read).flatten().unwrap_or_default();
                 if let Some(mut search) = led.search_in_memory(number, &counts) {
                     if !led.is_over(&search) {
                         cold.push((number, search));
@@ -71,17 +80,15 @@ impl QueueService {
                             .and_then(|it| it.time);
                     }
                     led.complete(&mut counts, &search);
+                    oldest = search.time;
                 }
                 let partition = led.served.id.partition;
                 stats.push(QueueStats {
                     queue,
                     partition,
                     counts,
-                    arrivals: led
-                        .served
-                        .engine(|it| it.arrivals(number))
-                        .flatten()
-                        .unwrap_or(0),
+                    arrivals,
+                    oldest,
                 });
             }
             let exists =
@@ -126,6 +133,7 @@ impl QueueService {
                             ..QueueCounts::default()
                         },
                         arrivals: unread.end.get(),
+                        oldest: None,
                     });
                 }
             }

@@ -15,12 +15,24 @@ pub struct QueueSearch {
     pub all_vhosts: bool,
     /// Only names that contain this text, ignoring case.
     pub contains: String,
+    /// Only queues in this state.
+    pub state: Option<QueueSearchState>,
     /// The order.
     pub order: QueueSearchOrder,
     /// Reverses the order of the known values.
     pub reverse: bool,
     /// The maximum number of queues.
     pub limit: Option<usize>,
+}
+
+/// A state that selects queues. A stream, or a queue whose counts are unknown, has none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum QueueSearchState {
+    /// With ready or held messages.
+    Waiting,
+    /// With dead letters.
+    DeadLetters,
 }
 
 /// The order of queues. Names ascend and the other values descend; unknown values come last.
@@ -78,7 +90,7 @@ pub struct QueueActivity {
     pub rates: Option<MessageRates>,
     /// Oldest first. The leaders keep them in memory.
     pub points: Vec<QueueHistoryPoint>,
-    /// Up to 1,000; those that hold most come first.
+    /// Up to 1,000, of each broker's 1,000 oldest; those that hold most come first.
     pub consumers: Vec<ConsumerDescription>,
     /// The consumers beyond that limit.
     pub omitted_consumers: u64,
@@ -112,7 +124,7 @@ pub struct ConsumerDescription {
     pub channel: Option<u64>,
     /// Its consumer tag, or its client id.
     pub name: String,
-    /// Who has logged in.
+    /// Who has logged in. This and `host` are empty unless the caller may describe the cluster.
     pub user: String,
     /// The client's IP address; empty on the admin socket.
     pub host: String,
@@ -134,6 +146,11 @@ impl Admin {
         &self,
         search: &QueueSearch,
     ) -> Result<SummaryList<QueueUsage>, CallError> {
+        let filter = match search.state {
+            None => v1::QueueFilter::All,
+            Some(QueueSearchState::Waiting) => v1::QueueFilter::Waiting,
+            Some(QueueSearchState::DeadLetters) => v1::QueueFilter::DeadLetters,
+        };
         let order = match search.order {
             QueueSearchOrder::Name => v1::QueueOrder::Name,
             QueueSearchOrder::Ready => v1::QueueOrder::Ready,
@@ -149,7 +166,7 @@ impl Admin {
             let request = v1::ListQueueSummariesRequest {
                 vhost: (!search.all_vhosts).then(|| self.vhost.clone()),
                 contains: search.contains.clone(),
-                filter: v1::QueueFilter::All.into(),
+                filter: filter.into(),
                 order: order.into(),
                 reverse: search.reverse,
                 page_size,

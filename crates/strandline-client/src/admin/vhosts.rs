@@ -267,8 +267,22 @@ impl Admin {
 
     /// Closes an AMQP connection of that broker. Its client gets `reason`.
     pub async fn close_connection(&self, id: u64, reason: &str) -> Result<(), CallError> {
+        self.close_connection_at(None, id, reason).await
+    }
+
+    /// The same at any broker; with `None`, at the responding one.
+    pub async fn close_connection_at(
+        &self,
+        broker: Option<model::BrokerId>,
+        id: u64,
+        reason: &str,
+    ) -> Result<(), CallError> {
+        if broker.is_some() {
+            // It fails at a broker of 0.1.0, which would close a connection of its own.
+            self.list_connections_at(broker, None).await?;
+        }
         let request = v1::CloseConnectionRequest {
-            broker: None,
+            broker: broker.map(wire::broker_field),
             id: wire::number_field(id),
             reason: reason.to_owned(),
         };

@@ -58,7 +58,7 @@ pub(crate) async fn run(args: GroupHistoryArgs, session: &CliSession) -> Result<
     }
     // At least a minute, so that a group that keeps up has short bars.
     let scale = largest_seconds(&history.points).max(60.0);
-    let step = |point: &GroupLagPoint| point.time.as_millis().div_euclid(step_ms);
+    let step = |point: &GroupLagPoint| (point.time.as_millis() - 1).div_euclid(step_ms);
     let steps = history.points.chunk_by(|one, next| step(one) == step(next));
     let rows = steps.map(|points| {
         let seconds = largest_seconds(points);

@@ -72,7 +72,7 @@ pub(super) async fn history(
     if found.points.is_empty() {
         return write_line("no history yet");
     }
-    let step = |point: &QueueHistoryPoint| point.time.as_millis().div_euclid(step_ms);
+    let step = |point: &QueueHistoryPoint| (point.time.as_millis() - 1).div_euclid(step_ms);
     let rows = found
         .points
         .chunk_by(|one, next| step(one) == step(next))
@@ -118,7 +118,11 @@ pub(super) async fn consumers(
             .try_for_each(|one| write_json(&consumer_json(one)));
     }
     if found.consumers.is_empty() {
-        return write_line("no consumers");
+        return write_line(if found.coverage.is_complete() {
+            "no consumers"
+        } else {
+            "no consumers at the brokers that answered"
+        });
     }
     let rows = found.consumers.iter().map(|one| {
         [

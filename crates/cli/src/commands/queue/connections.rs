@@ -2,7 +2,9 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use strandline_client::{AmqpValue, BrokerState, ConnectionDescription};
+use strandline_client::{
+    AmqpValue, BrokerId, BrokerState, CallError, ConnectionDescription, ExitClass,
+};
 
 use crate::amqp_table;
 use crate::failure::{CliError, ExitKind};
@@ -16,7 +18,7 @@ Each broker has its own connections and ids; --server selects the broker. Withou
 Examples:
   strand queue connections list --all-brokers
   strand queue connections list --server broker-2:7700
-  strand queue connections close 17 --server broker-2:7700 --reason 'moving to broker 3'";
+  strand queue connections close 17 --on 2 --reason 'moving to broker 3'";
 
 /// List and close a broker's AMQP connections
 #[derive(Debug, Args)]
@@ -30,7 +32,7 @@ pub(super) struct ConnectionsCommand {
 enum ConnectionsAction {
     /// List the connections; the default
     List {
-        /// Those of every broker, each with the --server that closes it
+        /// Those of every broker
         #[arg(long)]
         all_brokers: bool,
     },
@@ -38,6 +40,9 @@ enum ConnectionsAction {
     Close {
         /// The connection's id
         id: u64,
+        /// Its broker [default: the one that --server names]
+        #[arg(long, value_name = "ID")]
+        on: Option<u32>,
         /// The text that its client gets
         #[arg(
             long,
@@ -57,9 +62,10 @@ pub(super) async fn run(
         return list_all(vhost, session).await;
     }
     let admin = session.admin();
-    if let Some(ConnectionsAction::Close { id, reason }) = command.action {
+    if let Some(ConnectionsAction::Close { id, on, reason }) = command.action {
+        let on = on.map(BrokerId::new);
         if let Some(name) = vhost {
-            let connections = answered(admin.list_connections(vhost)).await?;
+            let connections = answered(admin.list_connections_at(on, vhost)).await?;
             if connections.iter().all(|connection| connection.id != id) {
                 let message = format!("vhost '{name}' has no connection {id} at this broker");
                 return Err(CliError::new(
@@ -69,7 +75,7 @@ pub(super) async fn run(
                 ));
             }
         }
-        admin.close_connection(id, &reason).await?;
+        admin.close_connection_at(on, id, &reason).await?;
         return session.write(&json!({"id": id}), &format!("connection {id} closed"));
     }
     let connections = answered(admin.list_connections(vhost)).await?;
@@ -93,45 +99,37 @@ pub(super) async fn run(
 async fn list_all(vhost: Option<&str>, session: &CliSession) -> Result<(), CliError> {
     let (admin, mut rows) = (session.admin(), Vec::new());
     for broker in answered(admin.list_brokers()).await? {
-        let connections = match broker.state {
+        let listed = match broker.state {
             BrokerState::Decommissioned => continue,
-            BrokerState::Unreachable => {
-                notice(&format!(
-                    "warning: broker {} is unreachable, and left out",
-                    broker.id
-                ));
-                continue;
-            }
-            _ => answered(admin.list_connections_at(Some(broker.id), vhost)).await?,
+            BrokerState::Unreachable => None,
+            _ => match admin.list_connections_at(Some(broker.id), vhost).await {
+                Err(CallError::Refused(it)) if it.exit_class == ExitClass::Unavailable => None,
+                listed => Some(listed?),
+            },
+        };
+        let Some(connections) = listed else {
+            notice(&format!(
+                "warning: broker {} does not answer, and is left out",
+                broker.id
+            ));
+            continue;
         };
         for connection in &connections {
             if session.json() {
                 let mut shown = connection_json(connection);
-                (shown["broker"], shown["server"]) =
-                    (json!(broker.id.get()), json!(broker.grpc_address));
+                shown["broker"] = broker.id.get().into();
                 write_json(&shown)?;
                 continue;
             }
             let [id, user, vhost, from, client, name] = row(connection);
-            rows.push([
-                broker.id.to_string(),
-                broker.grpc_address.clone(),
-                id,
-                user,
-                vhost,
-                from,
-                client,
-                name,
-            ]);
+            rows.push([broker.id.to_string(), id, user, vhost, from, client, name]);
         }
     }
     match (session.json(), rows.is_empty()) {
         (true, _) => Ok(()),
         (false, true) => write_line("no AMQP connections"),
         (false, false) => write_table(
-            [
-                "BROKER", "SERVER", "ID", "USER", "VHOST", "FROM", "CLIENT", "NAME",
-            ],
+            ["BROKER", "ID", "USER", "VHOST", "FROM", "CLIENT", "NAME"],
             rows,
         ),
     }

@@ -4,7 +4,8 @@ use std::array;
 use std::num::NonZeroUsize;
 
 use clap::Args;
-use strandline_client::{Admin, QueueSearch, QueueSearchOrder};
+use readable::rate;
+use strandline_client::{Admin, QueueSearch, QueueSearchOrder, QueueSearchState};
 
 use super::activity::{RATE_HEADINGS, rate_cells, rates_json};
 use super::show::{HEADINGS, queue_json, queue_row};
@@ -12,8 +13,13 @@ use crate::arguments::one_of;
 use crate::failure::CliError;
 use crate::output::{escaped, write_json, write_line, write_table};
 use crate::session::CliSession;
-use crate::stats::note_omissions;
+use crate::stats::{known, known_count, note_omissions};
 use crate::waiting::answered;
+
+const STATES: &[(&str, QueueSearchState)] = &[
+    ("waiting", QueueSearchState::Waiting),
+    ("dead-letters", QueueSearchState::DeadLetters),
+];
 
 const ORDERS: &[(&str, QueueSearchOrder)] = &[
     ("name", QueueSearchOrder::Name),
@@ -30,7 +36,7 @@ const ORDERS: &[(&str, QueueSearchOrder)] = &[
 #[derive(Debug, Args)]
 #[group(conflicts_with = "prefix")]
 pub(super) struct QueueSearchArgs {
-    /// Also show the rates
+    /// Also show rates and totals; JSON then has no arguments
     #[arg(long = "wide")]
     _wide: bool,
     /// List the queues of every vhost
@@ -39,6 +45,9 @@ pub(super) struct QueueSearchArgs {
     /// Only queues whose names contain this text, ignoring case
     #[arg(long, value_name = "TEXT")]
     contains: Option<String>,
+    /// Only queues with ready or held messages, or with dead letters
+    #[arg(long, value_name = "STATE", value_parser = one_of(STATES))]
+    show: Option<QueueSearchState>,
     /// Names ascend and the other values descend [default: name]
     #[arg(long, value_name = "BY", value_parser = one_of(ORDERS))]
     sort: Option<QueueSearchOrder>,
@@ -55,6 +64,7 @@ impl QueueSearchArgs {
         let search = QueueSearch {
             all_vhosts: self.all_vhosts,
             contains: self.contains.unwrap_or_default(),
+            state: self.show,
             order: self.sort.unwrap_or_default(),
             reverse: self.reverse,
             limit: self.limit.map(NonZeroUsize::get),
@@ -79,7 +89,15 @@ impl QueueSearchArgs {
                 escaped(&it.queue.vhost),
             )
         });
-        write_table(joined(HEADINGS, RATE_HEADINGS, "VHOST"), rows)
+        write_table(joined(HEADINGS, RATE_HEADINGS, "VHOST"), rows)?;
+        let leased = found.entries.iter().filter(|it| it.queue.kind != "stream");
+        let counts = leased.clone().map(|it| it.queue.counts);
+        let ready = known_count(counts.clone().map(|it| Some(it?.ready)).sum());
+        let held = known_count(counts.map(|it| Some(it?.held)).sum());
+        let sent = known(leased.map(|it| Some(it.rates?.sent)).sum(), rate);
+        write_line(&format!(
+            "\nin these queues, without streams: {ready} ready, {held} held, {sent} sent per second"
+        ))
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use grpc_api::access::GrpcCaller;
 use grpc_api::numbers::{broker_id, count};
 use grpc_api::{amqp_fields, failure};
-use model::access::Operation;
+use model::access::{Operation, Resource};
 use queue_service::{QueueDefinition, QueueRights};
 use rpc::v1;
 use tokio::time::Instant;
@@ -54,6 +54,11 @@ impl MonitorService {
             .chain(&mut all.rates)
         {
             *rates = known_rates(&queue, *rates);
+        }
+        if !caller.identity.may(Operation::Describe, Resource::CLUSTER) {
+            for consumer in &mut all.consumers {
+                (consumer.user, consumer.host) = Default::default();
+            }
         }
         all.coverage = Some(coverage);
         Ok(all)
@@ -124,7 +129,7 @@ fn merged(
                     sum.rates = add(sum.rates, point.rates);
                     sum.ready += point.ready;
                     sum.held += point.held;
-                    sum.partitions += point.partitions;
+                    sum.share += point.share;
                 });
             sum.or_insert(point);
         }
@@ -132,7 +137,7 @@ fn merged(
     all.points.extend(
         points
             .into_values()
-            .filter(|it| Some(it.partitions) == partitions),
+            .filter(|it| (it.share - 1.0).abs() < 1e-6),
     );
     all.consumers
         .sort_by_key(|it| (Reverse(it.held), it.since_ms));
@@ -150,7 +155,7 @@ mod tests {
         let sample = |measured_partitions, points: &[(i64, i32)]| {
             let point = |&(time_ms, partitions)| v1::QueuePoint {
                 time_ms,
-                partitions,
+                share: f64::from(partitions) / 2.0,
                 ready: 5.0,
                 ..Default::default()
             };

@@ -23,6 +23,9 @@ pub(super) struct FlowReading {
     /// Messages sent, delivered and acknowledged.
     totals: [u64; 3],
     counts: v1::MessageCounts,
+    oldest_ms: Option<i64>,
+    /// Those of the whole queue.
+    partitions: i32,
 }
 
 #[derive(Default)]
@@ -44,8 +47,8 @@ struct FlowPoint {
     rates: [f32; 3],
     ready: f32,
     held: f32,
-    /// Those after the first.
-    more_partitions: f32,
+    /// The fraction of the partitions that it lacks.
+    lacking: f32,
 }
 
 /// The mean.
@@ -55,13 +58,13 @@ impl SeriesPoint for FlowPoint {
             rates: array::from_fn(|at| self.rates[at].merge(count, next.rates[at])),
             ready: self.ready.merge(count, next.ready),
             held: self.held.merge(count, next.held),
-            more_partitions: self.more_partitions.merge(count, next.more_partitions),
+            lacking: self.lacking.merge(count, next.lacking),
         }
     }
 }
 
 impl FlowReading {
-    pub(super) fn of(stats: &QueueStats) -> Self {
+    pub(super) fn of(stats: &QueueStats, partitions: i32) -> Self {
         Self {
             key: (stats.queue.number.0, stats.partition.get()),
             totals: [
@@ -70,6 +73,8 @@ impl FlowReading {
                 stats.counts.accepted_total,
             ],
             counts: describe::counts(&stats.counts),
+            oldest_ms: stats.oldest.map(|it| it.as_millis()),
+            partitions,
         }
     }
 }
@@ -85,12 +90,9 @@ impl FlowHistory {
             .last_round
             .replace(taken)
             .map_or(0.0, |last| (taken - last).as_secs_f32());
-        let mut points = BTreeMap::new();
-        let measure = |&FlowReading {
-                           key,
-                           totals,
-                           counts,
-                       }: &FlowReading| {
+        let mut points = BTreeMap::<_, (i32, FlowPoint)>::new();
+        let measure = |reading: &FlowReading| {
+            let (key, totals, counts) = (reading.key, reading.totals, reading.counts);
             let before = self.last.get(&key).map(|it| it.totals);
             // A total starts again when a replica is reopened.
             let before = before
@@ -98,10 +100,9 @@ impl FlowHistory {
             let rates = before
                 .map(|before| array::from_fn(|at| (totals[at] - before[at]) as f32 / seconds));
             if let Some(rates) = rates {
-                let point: &mut FlowPoint = points
-                    .entry(key.0)
-                    .and_modify(|it: &mut FlowPoint| it.more_partitions += 1.0)
-                    .or_default();
+                let (measured, point) = points.entry(key.0).or_default();
+                *measured += 1;
+                point.lacking = 1.0 - *measured as f32 / reading.partitions as f32;
                 point.rates = array::from_fn(|at| point.rates[at] + rates[at]);
                 point.ready += counts.ready as f32;
                 point.held += counts.held as f32;
@@ -111,18 +112,18 @@ impl FlowHistory {
         self.last = readings.iter().map(measure).collect();
         self.choose_histories(&points, now_ms);
         for (number, (_, history)) in &mut self.histories {
-            if let Some(point) = points.get(number) {
+            if let Some((_, point)) = points.get(number) {
                 history.record(now_ms, *point);
             }
         }
     }
 
     /// Keeps those of the queues that had traffic last. Among equals, an existing one stays.
-    fn choose_histories(&mut self, points: &BTreeMap<u64, FlowPoint>, now_ms: i64) {
+    fn choose_histories(&mut self, points: &BTreeMap<u64, (i32, FlowPoint)>, now_ms: i64) {
         let traffic_ms = |number: &u64| {
             points
                 .get(number)
-                .filter(|it| it.rates != [0.0; 3])
+                .filter(|(_, it)| it.rates != [0.0; 3])
                 .map(|_| now_ms)
         };
         let mut earlier = std::mem::take(&mut self.histories);
@@ -159,10 +160,7 @@ impl FlowHistory {
                 partitions: 1,
                 counts: Some(reading.counts),
                 rates: measured.and_then(|it| it.rates).map(wire_rates),
-                oldest_ms: reading
-                    .counts
-                    .oldest_age_ms
-                    .map(|age| now_ms.saturating_sub(age)),
+                oldest_ms: reading.oldest_ms,
                 last_hour: Vec::new(),
             };
             add_part(&mut samples, part);
@@ -201,7 +199,7 @@ impl FlowHistory {
             rates: Some(wire_rates(point.rates)),
             ready: point.ready.into(),
             held: point.held.into(),
-            partitions: point.more_partitions.round() as i32 + 1,
+            share: 1.0 - f64::from(point.lacking),
         });
         points.collect()
     }
@@ -235,6 +233,8 @@ mod tests {
                 key: (queue, partition),
                 totals: [sent, 0, 0],
                 counts: v1::MessageCounts::default(),
+                oldest_ms: None,
+                partitions: if queue == 1 { 2 } else { 1 },
             };
             now += Duration::from_secs(10);
             history.record(
@@ -259,11 +259,11 @@ mod tests {
         ]);
         let points = history.points(1, v1::HistorySpan::Hour, 60_000).into_iter();
         let points: Vec<_> = points
-            .map(|it| (it.time_ms, it.rates.unwrap().sent, it.partitions))
+            .map(|it| (it.time_ms, it.rates.unwrap().sent, it.share))
             .collect();
         assert_eq!(
             points,
-            [(10_000, 2.0, 1), (20_000, 5.0, 2), (60_000, 0.0, 1)]
+            [(10_000, 2.0, 0.5), (20_000, 5.0, 1.0), (60_000, 0.0, 0.5)]
         );
         assert_eq!(history.rates(1, now), (Some(wire_rates([0.0; 3])), 1));
         assert_eq!(history.rates(1, now + RATES_AGE_MAX), (None, 0));

@@ -8,7 +8,7 @@ use grpc_api::amqp_fields;
 use grpc_api::queue::describe;
 use grpc_api::queue::listing::refresh_vhost;
 use model::access::Operation;
-use queue_service::{QueueDefinition, QueueRights};
+use queue_service::{QueueCounts, QueueDefinition, QueueRights};
 use rpc::{InvalidField, v1};
 
 use super::SampledQueues;
@@ -62,18 +62,17 @@ impl MonitorService {
         let (queues, mut response) = self
             .off_thread(move |this| this.select(&identity, &selection, &merged))
             .await;
-        let totals = self.queues.queue_totals(&queues).await;
-        caller.check_still_admitted()?;
-        for ((summary, queue), counts) in response.queues.iter_mut().zip(queues).zip(totals) {
-            summary
-                .info
-                .insert(describe::info(&queue, counts.as_ref()))
-                .arguments = Default::default();
+        if request.vhost.is_some() {
+            let totals = self.queues.queue_totals(&queues).await;
+            for ((summary, queue), counts) in response.queues.iter_mut().zip(queues).zip(totals) {
+                summary.info = Some(short_info(&queue, counts.as_ref()));
+            }
         }
+        caller.check_still_admitted()?;
         Ok(response)
     }
 
-    /// The page's queues, and the response without their `info`.
+    /// The page's queues, and the response with sampled counts.
     fn select(
         &self,
         caller: &Caller,
@@ -114,7 +113,10 @@ impl MonitorService {
                     ((value, name.as_str()), (queue, *sample))
                 }));
         let summaries = page.iter().map(|(queue, sample)| v1::QueueSummary {
-            info: None,
+            info: Some(v1::QueueInfo {
+                counts: sample.and_then(|it| it.counts),
+                ..short_info(queue, None)
+            }),
             rates: sample.and_then(|it| Some(known_rates(queue, it.rates?))),
             last_hour: sample.map(|it| it.last_hour.clone()).unwrap_or_default(),
         });
@@ -128,6 +130,14 @@ impl MonitorService {
             page.into_iter().map(|(queue, _)| queue.clone()).collect(),
             response,
         )
+    }
+}
+
+/// Arguments can be large.
+fn short_info(queue: &QueueDefinition, counts: Option<&QueueCounts>) -> v1::QueueInfo {
+    v1::QueueInfo {
+        arguments: Default::default(),
+        ..describe::info(queue, counts)
     }
 }
 

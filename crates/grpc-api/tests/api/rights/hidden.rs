@@ -7,8 +7,10 @@ use model::access::{AccessRule, PatternType};
 use rpc::v1;
 use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::monitor_client::MonitorClient;
+use rpc::v1::queue_client::QueueClient;
 
 use super::{Client, FOUND, closed_stage, rule, set_rules};
+use crate::queues::{list, of_q};
 use crate::stage::{Stage, from, plain, reason, reason_in};
 
 fn reasons(errors: impl Iterator<Item = Option<v1::Error>>) -> Vec<String> {
@@ -360,4 +362,47 @@ async fn the_right_on_the_cluster_shows_no_hidden_topic_or_group() {
         let findings = api.list_findings(request).await.unwrap().into_inner();
         assert_eq!(findings.is_whole_cluster, sees_all);
     }
+}
+
+#[tokio::test]
+async fn totals_leave_out_hidden_queues_and_who_consumes_needs_describe_on_the_cluster() {
+    let stage = closed_stage(&[]).await;
+    let (admin, app) = (Client::admin(&stage), Client::app(&stage));
+    let (mut queues, mut monitor) = (
+        QueueClient::new(admin.routes.clone()),
+        MonitorClient::new(app.routes.clone()),
+    );
+    for name in ["q", "secret"] {
+        queues
+            .create_queue(admin.request(list(name, v1::QueueOptions::default())))
+            .await
+            .unwrap();
+    }
+    let request = Some(v1::receive_request::Request::Start(of_q!(ReceiveStart)));
+    let _consumer = queues
+        .receive(admin.request(tokio_stream::once(v1::ReceiveRequest { request })))
+        .await
+        .unwrap();
+    let rules = [
+        rule(Write, Topic, "/queues/q"),
+        rule(Describe, Cluster, FOUND),
+    ];
+    for (rules, is_hidden) in [(&rules[..1], true), (&rules[..], false)] {
+        set_rules(&stage, rules).await;
+        let found = monitor
+            .get_queue_activity(app.request(of_q!(GetQueueActivityRequest)))
+            .await
+            .unwrap();
+        assert_eq!(found.get_ref().consumers[0].user.is_empty(), is_hidden);
+        let listed = monitor
+            .list_queue_summaries(app.request(Default::default()))
+            .await
+            .unwrap();
+        assert_eq!(listed.get_ref().totals.unwrap().queues, 1);
+    }
+    let sample = monitor
+        .get_queue_sample(app.request(Default::default()))
+        .await
+        .unwrap();
+    assert_eq!(sample.get_ref().queues.len(), 1);
 }

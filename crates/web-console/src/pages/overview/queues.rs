@@ -62,7 +62,9 @@ pub(super) fn render(page: &v1::ListQueueSummariesResponse) -> Markup {
             }
         }
     };
-    let beside = html! { p { "Of all vhosts, longest wait first" } a.more href=(links::page("queues")) { "All queues" } };
+    let first = page.queues.first().and_then(|it| it.info.as_ref());
+    let list = links::in_vhost("queues", first.map_or("", |it| &it.vhost)).with("sort", "oldest");
+    let beside = html! { p { "Of all vhosts, longest wait first" } a.more href=(list) { "Queues by vhost" } };
     section("queues", "Waiting messages", beside, content)
 }
 

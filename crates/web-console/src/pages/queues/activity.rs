@@ -147,8 +147,8 @@ impl ShownActivity {
                 td.n {
                     @if let Some(limit) = one.prefetch { (count(limit)) } @else if one.acknowledges { "no limit" } @else { "auto-ack" }
                 }
-                td.wrap.late { (name(&one.user)) }
-                td.later { (one.host) }
+                td.wrap.late { (known(self.sees_connections.then(|| name(&one.user)))) }
+                td.later { (known(self.sees_connections.then_some(&one.host))) }
                 td.n.later { (time(one.since_ms, &moment(one.since_ms, now))) }
             }
         }

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use readable::{format_millis, size};
 use rpc::v1::{self, amqp_value::Kind};
 
+use crate::address::FormFields;
 use crate::records::parse_headers;
 use crate::reply::PageError;
 
@@ -42,10 +43,20 @@ fn value_text(value: &v1::AmqpValue, chars_max: usize) -> String {
     }
 }
 
-/// Lines of `name: value`, with [`parse_value`]'s types.
-pub(super) fn parse_table(lines: &str) -> Result<HashMap<String, v1::AmqpValue>, PageError> {
+/// A field's lines of `name: value`, with [`parse_value`]'s types.
+pub(super) fn parse_table(
+    fields: &FormFields,
+    field: &str,
+) -> Result<HashMap<String, v1::AmqpValue>, PageError> {
     let mut table = HashMap::new();
-    for header in parse_headers(&lines.replace("\r\n", "\n"))? {
+    let renamed = |error: PageError| {
+        PageError::invalid(
+            error
+                .message
+                .replacen("the headers", &format!("the {field}"), 1),
+        )
+    };
+    for header in parse_headers(&fields.text(field).replace("\r\n", "\n")).map_err(renamed)? {
         let (key, value) = (
             String::from_utf8_lossy(&header.key),
             String::from_utf8_lossy(header.value()),

@@ -49,7 +49,7 @@ pub(super) fn requested(visit: &Visit) -> Result<v1::BindingInfo, PageError> {
             is_exchange: chosen(visit, "kind", &[("queue", false), ("exchange", true)])?.1,
         }),
         key: query.text("key").to_owned(),
-        arguments: parse_table(query.text("arguments"))?,
+        arguments: parse_table(query, "arguments")?,
     })
 }
 

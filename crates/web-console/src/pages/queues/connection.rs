@@ -5,7 +5,6 @@ use maud::html;
 use rpc::v1::{self, Operation};
 
 use super::amqp::table_text;
-use super::connections::brokers;
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, check_pinned, command, unless_allowed};
@@ -39,17 +38,8 @@ async fn close(visit: &Visit) -> PageResult {
 }
 
 async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
-    let (found, brokers, [may_close]) = tokio::join!(
-        find(visit),
-        brokers(visit),
-        visit.may([on_cluster(Operation::Alter)])
-    );
+    let (found, [may_close]) = tokio::join!(find(visit), visit.may([on_cluster(Operation::Alter)]));
     let (broker, connection) = found?;
-    let server = brokers?
-        .into_iter()
-        .find(|it| it.id == broker)
-        .unwrap_or_default()
-        .grpc_address;
     let button = ActionButton {
         label: "Close the connection",
         fields: html! {
@@ -62,8 +52,8 @@ async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
             "connections",
             "close",
             &connection.id.to_string(),
-            "--server",
-            &server,
+            "--on",
+            &broker.to_string(),
         ]),
         ..ActionButton::default()
     };

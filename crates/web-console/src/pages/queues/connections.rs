@@ -112,7 +112,7 @@ async fn read(visit: &Visit) -> Result<ConnectionPage, PageError> {
 }
 
 /// Sorted by id.
-pub(super) async fn brokers(visit: &Visit) -> Result<Vec<v1::BrokerInfo>, PageError> {
+async fn brokers(visit: &Visit) -> Result<Vec<v1::BrokerInfo>, PageError> {
     let listed = visit
         .api
         .cluster()

@@ -69,7 +69,7 @@ fn requested(visit: &Visit) -> Result<v1::ExchangeInfo, PageError> {
         internal: internal?.1,
         auto_delete: auto_delete?.1,
         transient: transient?.1,
-        arguments: parse_table(visit.query().text("arguments"))?,
+        arguments: parse_table(visit.query(), "arguments")?,
     })
 }
 
@@ -125,7 +125,7 @@ async fn preview(visit: &Visit) -> Result<Markup, PageError> {
             ul.bullets {
                 li { (routing(&exchange)) }
                 @if !exchange.arguments.is_empty() { li { "Arguments: " code { (name(&table_text(&exchange.arguments, 2_000))) } } }
-                li { "Afterwards, the cluster cannot go back to a version without this type of exchange." }
+                @if exchange.r#type.ends_with("-hash") { li { "Afterwards, the cluster cannot go back to 0.1.0." } }
             }
             (button.render(visit))
         }

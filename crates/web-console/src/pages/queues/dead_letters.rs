@@ -7,7 +7,7 @@ use rpc::v1;
 use super::letters::{letter_list, read_letters};
 use super::list::{queue_table, search};
 use super::{ShownQueue, letters_address, navigation};
-use crate::parts::finding::{Tone, remark};
+use crate::parts::finding::{Tone, gaps, remark};
 use crate::parts::frame::{PageHeading, empty};
 use crate::parts::list::pager;
 use crate::reply::{ConsoleArea, ConsolePage, PageResult};
@@ -45,6 +45,7 @@ async fn of_vhost(visit: &Visit) -> PageResult {
     );
     let content = html! {
         (heading.render())
+        (gaps(page.coverage.as_ref()))
         (navigation)
         @if uncounted > 0 { (remark(Tone::Warning, "This page is incomplete.", &unknown)) }
         div {

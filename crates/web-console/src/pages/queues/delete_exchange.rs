@@ -63,6 +63,7 @@ async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
             }
             ul.bullets {
                 li { "Publishing to it fails from then on. Queues keep their messages." }
+                li { "An auto-delete exchange whose last binding leads here is deleted too, with any messages that it delays." }
                 @if is_delaying { li { "The messages that it delays are lost." } }
             }
             (button.render(visit))

@@ -12,7 +12,7 @@ use super::settings::settings;
 use super::{ShownQueue, letters_address, millis_span, queue_command};
 use crate::links;
 use crate::parts::action::copy_button;
-use crate::parts::finding::{Tone, finding};
+use crate::parts::finding::{Tone, finding, refusal};
 use crate::parts::frame::{PageHeading, fact, section};
 use crate::parts::list::{PAGE_SIZE, table};
 use crate::parts::text::{name_link, none};
@@ -30,7 +30,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         ShownActivity::load(visit),
         binding_list(visit, None, Some(destination), if_none),
     );
-    let (queue, activity) = (queue?, activity?);
+    let queue = queue?;
     let bind = links::in_vhost("bind", &queue.info.vhost).with("to", &queue.info.name);
     let bind = html! { @if !queue.info.exclusive { a.more href=(bind) { "Add a binding" } } };
     let receive = queue_command(visit, "receive", Vec::new(), &[queue.info.name.as_str()]);
@@ -38,7 +38,13 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         (heading(&queue))
         div #findings .findings { @if !queue.is_stream() { (findings(&queue, &receive)) } }
         (facts(&queue))
-        (activity.render(visit, &queue))
+        @match &activity {
+            Ok(activity) => { (activity.render(visit, &queue)) }
+            Err(error) => {
+                div #rates { (refusal("Its rates and consumers are missing.", error)) }
+                div #gaps {} div #charts {} div #consumers {}
+            }
+        }
         (section("settings", "Settings", html! {}, settings(&queue.info)))
         @if !queue.partitions.is_empty() { (partitions(&queue)) }
         (section("bindings", "Bindings that lead here", bind, bindings))

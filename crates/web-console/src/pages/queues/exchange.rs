@@ -145,7 +145,7 @@ async fn route(visit: &Visit, exchange: &str) -> Result<Markup, PageError> {
         return Ok(html! {});
     };
     let properties = v1::AmqpProperties {
-        headers: parse_table(visit.query().text("headers"))?,
+        headers: parse_table(visit.query(), "headers")?,
         ..Default::default()
     };
     let request = v1::ExplainRouteRequest {

@@ -1,17 +1,17 @@
 //! `/unbind`: removes a binding. Its arguments can be too long for an address, which has their digest.
 
+use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use futures_util::TryFutureExt;
 use maud::html;
-use rpc::v1::{self, Operation};
+use rpc::v1::{self, Operation, amqp_value::Kind};
 
-use super::amqp::table_text;
 use super::bind::{about, binding_command, requested};
 use super::{describe_exchange, exchange_preview, on_exchange, vhost};
 use crate::address::PageAddress;
 use crate::links;
-use crate::parts::action::{ActionButton, unless_allowed};
+use crate::parts::action::{ActionButton, check_typed, unless_allowed};
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
@@ -38,6 +38,13 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
 async fn unbind(visit: &Visit) -> PageResult {
     let binding = find(visit).await?;
     let source = binding.source.clone();
+    if describe_exchange(visit, &source)
+        .await?
+        .exchange
+        .is_some_and(|it| it.auto_delete)
+    {
+        check_typed(visit, &source)?;
+    }
     let request = v1::UnbindRequest {
         vhost: vhost(visit).to_owned(),
         binding: Some(binding),
@@ -72,6 +79,7 @@ async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
         .await;
     let button = ActionButton {
         label: "Remove the binding",
+        typed_name: source.auto_delete.then_some(&source.name),
         obstacle: unless_allowed(may_unbind),
         command: binding_command(visit, "unbind", &binding),
         ..ActionButton::default()
@@ -81,7 +89,7 @@ async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
             (about(visit, &binding))
             p {
                 "A message that no other binding matches is then dropped, unless there is an alternate exchange."
-                @if source.auto_delete { " The exchange is deleted with its last binding." }
+                @if source.auto_delete { " The exchange is deleted with its last binding, and any messages that it delays are lost." }
             }
             (button.render(visit))
         }
@@ -119,6 +127,52 @@ async fn find(visit: &Visit) -> Result<v1::BindingInfo, PageError> {
 
 fn digest(binding: &v1::BindingInfo) -> Option<u64> {
     let mut hasher = DefaultHasher::new();
-    table_text(&binding.arguments, usize::MAX).hash(&mut hasher);
+    hash_table(&binding.arguments, &mut hasher);
     (!binding.arguments.is_empty()).then(|| hasher.finish())
+}
+
+fn hash_table(table: &HashMap<String, v1::AmqpValue>, hasher: &mut DefaultHasher) {
+    ("table", table.len()).hash(hasher);
+    for (key, value) in BTreeMap::from_iter(table) {
+        key.hash(hasher);
+        hash_value(value, hasher);
+    }
+}
+
+fn hash_value(value: &v1::AmqpValue, hasher: &mut DefaultHasher) {
+    match &value.kind {
+        Some(Kind::Table(table)) => hash_table(&table.entries, hasher),
+        Some(Kind::Array(array)) => {
+            ("array", array.values.len()).hash(hasher);
+            array.values.iter().for_each(|it| hash_value(it, hasher));
+        }
+        plain => format!("{plain:?}").hash(hasher),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arguments_that_are_shown_alike_have_different_addresses() {
+        let kinds = [
+            Kind::Binary("a".into()),
+            Kind::Binary("b".into()),
+            Kind::Integer(1),
+            Kind::Number(1.0),
+        ];
+        let addresses = kinds.map(|kind| {
+            let arguments = [("tenant".to_owned(), v1::AmqpValue { kind: Some(kind) })].into();
+            address(
+                "/",
+                &v1::BindingInfo {
+                    arguments,
+                    ..Default::default()
+                },
+            )
+            .to_string()
+        });
+        assert_eq!(std::collections::BTreeSet::from(addresses).len(), 4);
+    }
 }
