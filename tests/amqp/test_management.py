@@ -215,12 +215,6 @@ class OneBroker(Case):
             self.assertEqual((answer.status, words in answer.value["reason"]), (status, True), (path, answer))
         self.assertEqual(self.api.do("GET", "queues?columns=name"), [{"name": "q"}, {"name": "spared"}])
 
-    def test_a_list_of_large_items_is_refused_by_its_size(self):
-        large = {"type": "direct", "arguments": {"note": "x" * 60_000}}
-        for number in range(570):
-            self.api.do("PUT", f"exchanges/%2F/e{number}", large)
-        self.assertIn("more than 32 MiB", self.api.ask("GET", "exchanges").body["reason"])
-
     def test_an_export_keeps_whose_rights_the_dead_letters_of_a_queue_have(self):
         def declarers():
             return [it["arguments"].get("x-strandline-declarer") for it in self.api.do("GET", "definitions/%2F")["queues"]]

@@ -74,6 +74,9 @@ def shop(brokers: Cluster) -> Iterator[Callable[[], None]]:
     for number in range(TOPICS[MAIN_TOPIC][0]):
         member = start_member(brokers, STUCK_GROUP, MAIN_TOPIC)
         threads.append(threading.Thread(target=read, args=[member, None, is_over if number else is_stuck], daemon=True))
+    brokers.run(f"queue create packing --topic {MAIN_TOPIC}")
+    for _ in range(2):
+        brokers.start("queue work packing -- sleep 0.04", stderr=subprocess.DEVNULL)
     for thread in threads:
         thread.start()
     try:

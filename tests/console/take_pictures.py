@@ -23,6 +23,8 @@ PREVIEWS = [
     f"/group/reset?name={STUCK_GROUP}&to=shift&shift=1",
     "/exchange?name=events",
     "/queue?name=mail",
+    "/queue?name=packing",
+    "/bind?source=events&to=mail&key=order.*",
     f"/topics/{MAIN_TOPIC}",
     f"/group?name={STUCK_GROUP}",
     "/undrain?broker=0",
@@ -54,7 +56,7 @@ def main() -> None:
 def take_for_the_manual(browser: Chromium, origin: str) -> None:
     tab = Tab(browser)
     tab.open(origin)
-    save(tab, MANUAL / "overview.png", 1100)
+    save(tab, MANUAL / "overview.png", 1600)
     tab.open(f"{origin}/topics/{MAIN_TOPIC}")
     MouseVisitor(tab).activate(element(".record:nth-of-type(3) summary"))
     tab.call("Input.dispatchMouseEvent", type="mouseMoved", x=0, y=0)

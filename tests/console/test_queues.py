@@ -39,7 +39,7 @@ class QueuesTest(BrowserTest):
 
     def route(self, visitor: Visitor, name: str) -> None:
         def bindings() -> list[Any]:
-            return [(it["key"], it["arguments"]) for it in self.brokers.rows("exchange bindings", name)]
+            return [(it["routing_key"], it["arguments"]) for it in self.brokers.rows("exchange bindings", name)]
 
         visitor.follow(element("main a", "Exchanges"))
         visitor.follow(element("main a", "Create an exchange"))

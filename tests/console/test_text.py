@@ -8,9 +8,9 @@ from shared import PLAIN_TEXT, BrowserTest, filled
 from tab import PHONE_WIDTH, Tab, element
 from texts import FIXED, NUMBERS, shown
 
-# Each kind of element with its attributes. Charts and findings come and go with time.
+# Each kind of element with its attributes. Charts, findings and the loads of consumers come and go with time.
 ELEMENTS = """[...new Set([...document.querySelectorAll('*')]
-    .filter(e => !e.closest('.chart, .findings, .facts, svg'))
+    .filter(e => !e.closest('.chart, .findings, .facts, #consumers, svg'))
     .map(e => [e.localName, ...e.getAttributeNames()].join(' ')))]"""
 # What the texts would make if they were markup.
 PLANTED = "document.querySelector('img, marquee, body script, [planted], [onerror], [onload]')?.outerHTML"
