@@ -279,6 +279,15 @@ class ImportedUsers(Case):
             self.assertEqual(self.api.do("GET", f"users/old-{tag}")["tags"], [tag])
             self.assertEqual(len(self.api.do("GET", f"users/old-{tag}/permissions")), 2)
 
+    def test_the_import_of_one_vhost_revokes_there_and_replaces_no_password(self):
+        self.by_command(definitions("boss", "administrator", "a", "b"))
+        other = definitions("boss", "", "a") | {"users": [{"name": "boss", "password": "other", "tags": []}]}
+        self.assertIn("passwords not imported: boss", self.by_command(other, "--vhost", "a"))
+        self.by_command(definitions("boss", ""), "--vhost", "a")
+        self.close()
+        self.assertEqual([Api(self.api.port, "boss", it).ask("GET", "whoami").status for it in ("boss", "other")], [200, 401])
+        self.assertEqual([it["vhost"] for it in self.api.do("GET", "users/boss/permissions")], ["b"])
+
     def test_definitions_that_are_posted_to_one_vhost_bring_no_user(self):
         self.api.do("PUT", "vhosts/a", {})
         self.assertIn("the path names one vhost", str(self.api.do("POST", "definitions/a", definitions("boss", "administrator", "a"))))

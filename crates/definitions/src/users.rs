@@ -118,6 +118,8 @@ pub struct UserPlan {
     /// The vhosts of which the file has every permission.
     pub(crate) complete_in: BTreeSet<String>,
     is_of_one_vhost: bool,
+    /// The file's users without a permission in that vhost.
+    outsiders: Vec<String>,
 }
 
 impl UserPlan {
@@ -165,8 +167,10 @@ impl UserPlan {
                 );
             }
         }
+        let mut outsiders = Vec::new();
         for user in users {
             if chosen.is_some() && !updates.contains_key(&user.name) {
+                outsiders.push(user.name.clone());
                 continue;
             }
             let update = updates.entry(user.name.clone()).or_default();
@@ -200,6 +204,7 @@ impl UserPlan {
         }
         Self {
             updates,
+            outsiders,
             complete_in: BTreeSet::new(),
             is_of_one_vhost: chosen.is_some(),
         }
@@ -207,7 +212,7 @@ impl UserPlan {
 
     /// Whether the file has neither users nor permissions.
     pub fn is_empty(&self) -> bool {
-        self.updates.is_empty()
+        self.updates.is_empty() && self.outsiders.is_empty()
     }
 
     /// Leaves out every user.
@@ -258,6 +263,15 @@ impl UserPlan {
                             vhosts.iter().filter(is_revoked).cloned().collect();
                     }
                     if self.is_of_one_vhost {
+                        if known.is_some() && update.password.take().is_some() {
+                            let reason = "the user exists, and may have rights beyond this vhost";
+                            omissions.leave_out(
+                                ImportKind::Passwords,
+                                name.to_string(),
+                                reason,
+                                "if it has changed, import the whole file",
+                            );
+                        }
                         update.tags = update.tags.filter(|_| known.is_none());
                         confine(
                             name.as_str(),
@@ -270,6 +284,18 @@ impl UserPlan {
                 }
             };
             omissions.leave_out_user(&name, &update, &reason, remedy);
+        }
+        for name in self.outsiders {
+            let vhosts = existing.get(&name).into_iter().flatten().flatten();
+            let mut update = AmqpUserUpdate::default();
+            update
+                .clear_permissions
+                .extend(vhosts.filter(|it| self.complete_in.contains(*it)).cloned());
+            if let Ok(name) = UserName::new(&name)
+                && !update.clear_permissions.is_empty()
+            {
+                changes.push((name, update));
+            }
         }
         changes
     }
