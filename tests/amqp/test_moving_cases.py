@@ -147,6 +147,14 @@ class Import(Case):
         # A further turn may have taken the late one.
         self.assertEqual({it["queue"]: it["moved"] + it["left"] for it in results}, {"done": 2, "full": 2})
 
+    def test_a_source_that_goes_away_ends_a_pause(self):
+        self.declare("q", CLASSIC, b"a", b"123456789")
+        self.new.do("PUT", "policies/shop/p", {"pattern": "q", "definition": {"max-length-bytes": 9}})
+        with self.moving("q") as command:
+            eventually("it holds what does not fit", lambda: self.count_here("q") == 1 and self.count_there("q") == 0)
+            self.old.do("DELETE", "connections/username/guest")
+            self.assertEqual(command.wait(2 * WAIT_SECONDS), UNAVAILABLE)
+
     def test_large_messages_are_prefetched_by_their_size(self):
         self.declare("q", CLASSIC, *[bytes(512 << 10)] * 3)
         with self.moving("q", "--follow"):
@@ -161,9 +169,9 @@ class Import(Case):
         self.old.do("DELETE", "queues/shop/s")
         self.there = self.connect(self.port)
         self.declare("s", STREAM, b"new")
-        with self.moving("s") as command:
+        with self.moving("s", "--follow") as command:
             self.assertEqual(json.loads(command.communicate(timeout=WAIT_SECONDS)[0])["state"], "failed")
-            self.assertIn(command.returncode, (REFUSED, UNAVAILABLE))
+            self.assertEqual(command.returncode, REFUSED)
         self.assertEqual(self.count_here("s"), 4)
 
     def test_a_stream_that_was_declared_again_and_has_grown_longer_is_not_continued(self):

@@ -30,6 +30,8 @@ const BEAT_INTERVAL: Duration = Duration::from_secs(4);
 /// How long the source may be silent, or take to answer.
 pub(crate) const ANSWER_WAIT_MAX: Duration = Duration::from_secs(30);
 
+const TLS_REMEDY: &str = "give its TLS port, a name in its certificate, and its CA with --from-ca";
+
 /// The reply codes of a connection that lacks a right.
 const REFUSALS: [u16; 2] = [403, 530];
 
@@ -69,9 +71,10 @@ impl SourceConnection {
             let tcp = TcpStream::connect((source.host.as_str(), source.port)).await?;
             tcp.set_nodelay(true)?;
             match tls {
-                Some(tls) => tls.handshake(&source.host, tcp).await.map_err(|error| {
-std::io::Error::other(format!("{error}; give its TLS port, a name in its certificate, and its CA with --from-ca"))
-}),
+                Some(tls) => tls
+                    .handshake(&source.host, tcp)
+                    .await
+                    .map_err(|error| std::io::Error::other(format!("{error}; {TLS_REMEDY}"))),
                 None => Ok(Socket::plain(tcp)),
             }
         };
@@ -305,6 +308,13 @@ std::io::Error::other(format!("{error}; give its TLS port, a name in its certifi
                 Err(_) => return work.await,
             }
         }
+    }
+
+    /// Keeps the connection alive for a while. Fails if the source goes away.
+    pub(crate) async fn idle(&mut self, time: Duration) -> SourceResult<()> {
+        let until = Instant::now() + time;
+        while self.read_or(sleep_until(until)).await?.is_none() {}
+        Ok(())
     }
 
     /// Reads once, or beats once, unless `other` completes first.

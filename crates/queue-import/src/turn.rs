@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, BasicProperties, FieldTable, FieldValue};
 use strandline_client::{CallError, ExitClass, ImportedMessage, Reason};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::connection::{
     ANSWER_WAIT_MAX, SourceConnection, SourceDelivery, SourceEvent, passive_declaration,
@@ -37,7 +37,7 @@ const STREAM_QUIET: Duration = Duration::from_secs(2);
 const SLICE: Duration = Duration::from_secs(2);
 
 const RETRY_DELAY: Duration = Duration::from_millis(200);
-/// How long this cluster may be unavailable.
+/// How long this cluster may be unavailable, or out of space.
 const RETRY_FOR: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -172,6 +172,12 @@ impl<'a> ImportTurn<'a> {
             let is_quiet = !self.step().await?;
             if !is_quiet {
                 heard_at = Instant::now();
+            }
+            if let Some(last) = self.queue.position.get().filter(|_| self.taken == 0) {
+                match began.elapsed() < ANSWER_WAIT_MAX {
+                    true => continue,
+                    false => return Err(QueueImportError::OtherStream { last }),
+                }
             }
             // A stream has no count that would show that its first message is only slow to come.
             let is_idle = is_quiet && (self.taken > 0 || !self.queue.is_stream());
@@ -372,10 +378,11 @@ impl<'a> ImportTurn<'a> {
                 self.stored_tag = Some(delivery.tag);
                 return Ok(());
             }
+            // The first delivery should have been `last` itself.
             Some((offset, last)) => self
                 .queue
                 .undelivered
-                .update(|gaps| gaps + (offset - last - 1)),
+                .update(|gaps| gaps + (offset - last - u64::from(self.taken > 1))),
             None => {}
         }
         self.batch.push(message);
@@ -407,7 +414,7 @@ impl<'a> ImportTurn<'a> {
                 since = Instant::now();
             }
             if let Some(error) = error {
-                if is_full(&error) {
+                if matches!(&error, CallError::Refused(it) if it.is(Reason::QueueFull)) {
                     since = Instant::now();
                 }
                 self.pause(error, since).await?;
@@ -427,8 +434,7 @@ impl<'a> ImportTurn<'a> {
             return Err(error.into());
         }
         *self.queue.state.borrow_mut() = QueueImportState::Paused(error.to_string());
-        self.source.beside(sleep(RETRY_DELAY)).await;
-        Ok(())
+        self.source.idle(RETRY_DELAY).await
     }
 
     async fn acknowledge(&mut self) -> TurnResult<()> {
