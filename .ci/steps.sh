@@ -160,9 +160,10 @@ step_semver() {
   fi
   local tools=$root/target/semver-checks-$SEMVER_CHECKS_VERSION
   PATH+=:$tools/bin
-  # Unoptimized, because compiling it takes far longer than running it.
+  # Unoptimized, because compiling it takes far longer than running it. Its own manifest would optimise its dependencies.
   type -P cargo-semver-checks >/dev/null ||
-    cargo install --locked --debug --config profile.dev.debug=false --root "$tools" cargo-semver-checks@$SEMVER_CHECKS_VERSION
+    cargo install --locked --debug --config profile.dev.debug=false --config 'profile.dev.package."*".opt-level=0' \
+      --root "$tools" cargo-semver-checks@$SEMVER_CHECKS_VERSION
   # From 0.1 to 0.2 counts as a major release, which may break anything.
   cargo semver-checks --package strandline-client --baseline-rev $LAST_RELEASE --release-type minor
 }
