@@ -117,6 +117,14 @@ class SignInTest(BrowserTest):
         visitor.tab.reload()
         self.assertIn("Your session has ended", visitor.tab.text())
 
+    def test_the_tag_monitoring_is_offered_the_brokers_but_not_the_users(self) -> None:
+        self.brokers.add_user("watcher", PASSWORD)
+        self.brokers.run("security user tags watcher monitoring")
+        visitor = self.at_the_form("/topics")
+        self.sign_in(visitor, "watcher")
+        page = self.ask_as(self.cookies(visitor)[0]["value"], "/topics").body
+        self.assertEqual((b'href="/brokers"' in page, b'href="/users"' in page), (True, False))
+
     def test_a_reader_sees_and_is_offered_only_what_it_may(self) -> None:
         visitor = self.at_the_form("/topics/news")
         self.sign_in(visitor, "reader")

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use broker::{AccessDenied, Broker, Caller};
-use model::access::{QuotaKey, Resource};
+use model::access::{Operation, QuotaKey, Resource};
 use rpc::{Reason, v1};
 use tonic::Status;
 use tonic::body::Body;
@@ -83,6 +83,12 @@ impl GrpcAccess {
         match method.right {
             GrpcRight::Admitted => caller.check_admitted()?,
             GrpcRight::Cluster(operation) => caller.check(operation, Resource::CLUSTER).await?,
+            GrpcRight::DescribeUsers => {
+                caller
+                    .catch_up_for(Operation::Describe, Resource::CLUSTER)
+                    .await;
+                caller.require(Caller::check_describe_users)?;
+            }
             GrpcRight::Nothing | GrpcRight::PerResource => {}
         }
         if !caller.debt(method.quota).is_zero() {

@@ -113,8 +113,10 @@ fn brand(label: &str) -> Markup {
 }
 
 fn areas(viewer: &Viewer) -> Vec<(ConsoleArea, &'static str, &'static str, &'static str)> {
-    let is_offered = |area| {
-        viewer.may_describe_cluster || !matches!(area, ConsoleArea::Brokers | ConsoleArea::Users)
+    let is_offered = |area| match area {
+        ConsoleArea::Brokers => viewer.may_describe_cluster,
+        ConsoleArea::Users => viewer.may_describe_users,
+        _ => true,
     };
     AREAS
         .into_iter()

@@ -31,6 +31,7 @@ pub(crate) struct Viewer {
     /// False for a header or a certificate, which the browser would send again.
     pub(crate) can_sign_out: bool,
     pub(crate) may_describe_cluster: bool,
+    pub(crate) may_describe_users: bool,
 }
 
 /// Gives the visit its credentials. The error is the response to send instead of a page, which includes the sign-in's.
@@ -50,6 +51,7 @@ pub(crate) async fn identify(
                 user: None,
                 can_sign_out: false,
                 may_describe_cluster: true,
+                may_describe_users: true,
             }),
         };
     }
@@ -157,10 +159,13 @@ async fn viewer(visit: &Visit, can_sign_out: bool) -> Result<Viewer, PageError> 
         .principal
         .strip_prefix("User:")
         .unwrap_or(&identity.principal);
+    let has_tag = |tag: &str| identity.tags.iter().any(|it| it == tag);
     Ok(Viewer {
         user: Some(user.to_owned()),
         can_sign_out,
         may_describe_cluster,
+        may_describe_users: may_describe_cluster
+            && (has_tag("administrator") || !has_tag("monitoring")),
     })
 }
 

@@ -210,6 +210,12 @@ impl Caller {
         }
     }
 
+    /// Checks for Describe on the cluster, in order to see users, tokens or rules.
+    pub fn check_describe_users(&self) -> Result<(), AccessDenied> {
+        let kind = AccessQuestionKind::Users;
+        self.ask(AccessQuestion { kind, name: "" })
+    }
+
     /// Checks for Write on the topic that stands for a queue, in order to bind or unbind it.
     pub fn check_bind_queue(&self, name: &str) -> Result<(), AccessDenied> {
         let kind = AccessQuestionKind::BindQueue;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use metadata::{AccessDecision, AccessState, AmqpAccount};
-use model::access::{METRICS_RESOURCE, Operation, Resource, ResourceType, UserName};
+use model::access::{METRICS_RESOURCE, Operation, Resource, ResourceType, UserName, UserTag};
 
 use super::pattern::literal_prefixes;
 
@@ -29,6 +29,8 @@ pub(super) enum AccessQuestionKind {
     Pattern,
     /// Describe on the cluster or on [`METRICS_RESOURCE`].
     Metrics,
+    /// Describe on the cluster in order to see its users, which the tag `monitoring` does not allow.
+    Users,
     /// Write on a queue as the destination of a binding, which permissions tell from sending to it.
     BindQueue,
     /// To open the vhost (Read), or to send direct replies in it (Write). Only a user that has an AMQP account and no
@@ -58,7 +60,9 @@ impl<'a> AccessQuestion<'a> {
     pub(super) fn right(self) -> (Operation, Resource<'a>) {
         let name = self.name;
         match self.kind {
-            AccessQuestionKind::Admission => (Operation::Describe, Resource::CLUSTER),
+            AccessQuestionKind::Admission | AccessQuestionKind::Users => {
+                (Operation::Describe, Resource::CLUSTER)
+            }
             AccessQuestionKind::Operation(operation, kind)
             | AccessQuestionKind::OnAny(operation, kind) => (operation, Resource { kind, name }),
             AccessQuestionKind::BindQueue => (Operation::Write, Resource::topic(name)),
@@ -101,6 +105,9 @@ impl<'a> ClientRights<'a> {
                 allows(operation, resource)
                     || state.allows_on_any(user, host, Operation::Write, ResourceType::Topic)
             }
+            AccessQuestionKind::Users => self.allow_or(operation, resource, &|account| {
+                account.has_tag(UserTag::Administrator)
+            }),
             AccessQuestionKind::BindQueue => self.allow_or(operation, resource, &|account| {
                 account.allows_binding(resource)
             }),

@@ -110,10 +110,15 @@ impl GrpcCaller {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Result<(), v1::Error> {
+        self.catch_up_for(operation, resource).await;
+        self.check_now(operation, resource)
+    }
+
+    /// The broker that has forwarded a call may know newer rules.
+    pub(super) async fn catch_up_for(&self, operation: Operation, resource: Resource<'_>) {
         if self.route == CallRoute::FromBroker && !self.identity.may(operation, resource) {
             self.access.broker.refresh_metadata().await;
         }
-        self.check_now(operation, resource)
     }
 
     /// Checks a right against the rules that are applied here.

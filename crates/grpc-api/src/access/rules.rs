@@ -3,7 +3,7 @@
 use model::access::Operation::{self, Alter, AlterConfigs, Describe, DescribeConfigs};
 use model::access::QuotaKey::{self, FetchBytes, ProduceBytes, TopicChanges};
 
-use GrpcRight::{Admitted, Cluster, Nothing, PerResource};
+use GrpcRight::{Admitted, Cluster, DescribeUsers, Nothing, PerResource};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum GrpcRight {
@@ -13,6 +13,8 @@ pub(super) enum GrpcRight {
     Admitted,
     /// This operation on the cluster.
     Cluster(Operation),
+    /// Describe on the cluster, but not by the tag `monitoring`.
+    DescribeUsers,
     /// The caller is admitted, and the handler checks the topics, groups, queues and exchanges that the request names.
     PerResource,
 }
@@ -128,11 +130,11 @@ const SECURITY: &[GrpcMethodRule] = &[
     // These two concern only the caller's own sessions.
     rule("CreateSession", Admitted),
     rule("DeleteSession", Admitted),
-    rule("GetReport", Cluster(Describe)),
-    rule("CheckAccess", Cluster(Describe)),
-    rule("ListUsers", Cluster(Describe)),
-    rule("ListTokens", Cluster(Describe)),
-    rule("ListRules", Cluster(Describe)),
+    rule("GetReport", DescribeUsers),
+    rule("CheckAccess", DescribeUsers),
+    rule("ListUsers", DescribeUsers),
+    rule("ListTokens", DescribeUsers),
+    rule("ListRules", DescribeUsers),
     rule("SetClosed", Cluster(Alter)),
     rule("CreateUser", Cluster(Alter)),
     rule("UpdateUser", Cluster(Alter)),

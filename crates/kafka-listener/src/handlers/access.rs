@@ -63,7 +63,10 @@ pub(super) fn check_request(
     operation: Operation,
     entries: usize,
 ) -> Result<(), AccessRejection> {
-    let allowed = call.caller.check(operation, Resource::CLUSTER);
+    let allowed = match operation {
+        Operation::Describe => call.caller.check_describe_users(),
+        _ => call.caller.check(operation, Resource::CLUSTER),
+    };
     allowed
         .map_err(|denied| AccessRejection::new(ErrorCode::ClusterAuthorizationFailed, denied))?;
     if entries > ENTRIES_MAX {

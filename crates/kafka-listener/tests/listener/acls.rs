@@ -1,5 +1,6 @@
 //! Creating, describing and deleting ACLs.
 
+use broker::{AccessChange, AmqpUserChange, UserExpectation};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::create_acls::{AclCreation, CreateAclsRequest};
 use kafka_wire::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
@@ -7,7 +8,7 @@ use kafka_wire::messages::describe_acls::DescribeAclsRequest;
 use model::access::{Operation, Resource, RuleFilter, UserName};
 
 use crate::stage::{Client, Stage};
-use crate::users::add_user;
+use crate::users::{add_user, change, encrypted};
 
 const ANY: i8 = 1;
 const MATCH: i8 = 2;
@@ -246,4 +247,25 @@ async fn an_acl_on_all_topics_covers_no_queue_and_a_stored_one_keeps_its_meaning
     crate::users::change(&stage, broker::AccessChange::UpdateRules { add, remove }).await;
     assert_eq!(create(&mut client, vec![all], 3).await, [0]);
     assert_eq!(rule_for("/queues/mail"), Some(rule));
+}
+
+#[tokio::test]
+async fn of_the_tags_only_administrator_shows_acls() {
+    let stage = Stage::closed().await;
+    for (tag, is_refused) in [("monitoring", true), ("administrator", false)] {
+        let user = add_user(&stage, tag).await;
+        let mut tagged = AmqpUserChange::new(user.clone(), UserExpectation::Existing);
+        tagged.tags = Some(vec![tag.to_owned()]);
+        change(&stage, AccessChange::PutAmqpUser(tagged)).await;
+        let mut client = encrypted(&stage, Some(&user)).await;
+        let code = client
+            .ask(&DescribeAclsRequest::default(), 3)
+            .await
+            .error_code;
+        assert_eq!(
+            code == i16::from(ErrorCode::ClusterAuthorizationFailed),
+            is_refused,
+            "{tag}"
+        );
+    }
 }

@@ -1,5 +1,6 @@
 //! Requests and responses with some topics that the caller may use, and some that it may not.
 
+use broker::{AccessChange, AmqpUserChange, UserExpectation};
 use model::TopicName;
 use model::access::Operation::{Create, Describe, DescribeConfigs, Read, Write};
 use model::access::ResourceType::{Cluster, Group, Topic};
@@ -9,7 +10,7 @@ use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::queue_client::QueueClient;
 
-use super::{Client, FOUND, closed_stage, rule, set_rules};
+use super::{Client, FOUND, app, closed_stage, rule, set_rules};
 use crate::queues::{list, of_q};
 use crate::stage::{Stage, from, plain, reason, reason_in};
 
@@ -405,4 +406,48 @@ async fn totals_leave_out_hidden_queues_and_who_consumes_needs_describe_on_the_c
         .await
         .unwrap();
     assert_eq!(sample.get_ref().queues.len(), 1);
+}
+
+#[tokio::test]
+async fn the_tag_monitoring_shows_the_cluster_but_not_its_users() {
+    let stage = closed_stage(&[]).await;
+    let (client, admin) = (Client::app(&stage), stage.broker.admin_caller());
+    for (tag, sees_users) in [("monitoring", false), ("administrator", true)] {
+        let mut tagged = AmqpUserChange::new(app(), UserExpectation::Existing);
+        tagged.tags = Some(vec![tag.to_owned()]);
+        stage
+            .broker
+            .change_access(&admin, AccessChange::PutAmqpUser(tagged))
+            .await
+            .unwrap();
+        let mut cluster = ClusterClient::new(stage.routes.clone());
+        cluster
+            .list_moves(client.request(v1::ListMovesRequest::default()))
+            .await
+            .unwrap();
+        let mut api = client.security();
+        let question = v1::CheckAccessRequest {
+            principal: "User:app".into(),
+            operation: v1::Operation::Read.into(),
+            resource_type: v1::ResourceType::Topic.into(),
+            name: FOUND.into(),
+            ..Default::default()
+        };
+        let seen = [
+            api.check_access(client.request(question)).await.is_ok(),
+            api.list_users(client.request(v1::ListUsersRequest {}))
+                .await
+                .is_ok(),
+            api.list_tokens(client.request(v1::ListTokensRequest::default()))
+                .await
+                .is_ok(),
+            api.list_rules(client.request(v1::ListRulesRequest::default()))
+                .await
+                .is_ok(),
+            api.get_report(client.request(v1::GetReportRequest {}))
+                .await
+                .is_ok(),
+        ];
+        assert_eq!(seen, [sees_users; 5], "{tag}");
+    }
 }
