@@ -191,6 +191,10 @@ class OutageTest(BrowserTest):
         with cluster(3) as brokers:
             brokers.run("topic create lone --partitions 3 --replication-factor 1")
             brokers.run("queue create lone --topic lone")
+            brokers.run("queue list --show waiting")
+            brokers.run("queue create unsampled")
+            brokers.run("queue list --show waiting")
+            brokers.run("queue delete unsampled --yes")
             brokers.run("queue send lone a b c")
             visitor = self.visitor(brokers.console())
             visitor.tab.wait_for(element("#queues dl div", "Ready3"))
@@ -201,6 +205,7 @@ class OutageTest(BrowserTest):
             visitor.tab.wait_for(element("#queues dl div", "Ready? 1 queue unknown"))
             visitor.tab.open(f"{brokers.console()}/dead-letters")
             self.assertIn(f"No figures from broker {lost}", visitor.tab.text())
+            self.assertRaisesRegex(AssertionError, "with 5:(?s:.*)1 queue are unknown", brokers.run, "queue list --show waiting")
             [queue] = brokers.rows("queue list --wide")
             self.assertEqual((queue["counts"], queue["rates"]), (None, None))
             visitor.tab.open(f"{brokers.console()}/connections")

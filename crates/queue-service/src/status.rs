@@ -136,6 +136,16 @@ impl QueueService {
         self: &Arc<Self>,
         queues: &[Arc<QueueDefinition>],
     ) -> Vec<Option<QueueCounts>> {
+        self.queue_totals_within(queues, LISTING_WAIT_MAX).await
+    }
+
+    /// The same with another limit for each log's answer.
+    #[boxed]
+    pub async fn queue_totals_within(
+        self: &Arc<Self>,
+        queues: &[Arc<QueueDefinition>],
+        wait_max: Duration,
+    ) -> Vec<Option<QueueCounts>> {
         let mut lists = BTreeMap::<_, Vec<usize>>::new();
         let mut groups = Vec::new();
         for (at, queue) in queues.iter().enumerate() {
@@ -147,7 +157,7 @@ impl QueueService {
         groups.extend(lists.into_values());
         let ask = |group: &Vec<usize>| {
             let group = group.iter().map(|at| queues[*at].clone()).collect();
-            timeout(LISTING_WAIT_MAX, self.totals_of(group))
+            timeout(wait_max, self.totals_of(group))
         };
         let asked: Vec<_> = groups.iter().map(ask).collect();
         let answers = join_all(asked).await;

@@ -22,9 +22,9 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use super::MonitorService;
 use super::cache::SampleCache;
 use super::series::history_span;
+use super::{MonitorService, PEER_TIMEOUT};
 
 /// Further queues of older brokers stay unknown.
 const UNSAMPLED_MAX: usize = 2_000;
@@ -173,7 +173,13 @@ impl MonitorService {
                 && samples.get(&queue.number.0).map(|it| it.partitions) != self.partitions_of(queue)
         });
         queues.truncate(UNSAMPLED_MAX);
-        for (counts, queue) in self.queues.queue_totals(&queues).await.iter().zip(queues) {
+        for (counts, queue) in self
+            .queues
+            .queue_totals_within(&queues, PEER_TIMEOUT / 2)
+            .await
+            .iter()
+            .zip(queues)
+        {
             let counts = counts.as_ref().map(describe::counts);
             let sample = v1::LedQueueSample {
                 queue: queue.number.0,

@@ -1,5 +1,7 @@
 //! Searches and sorts queues, and reads their rates, histories and consumers.
 
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
 use model::{BrokerId, Timestamp};
 use rpc::v1;
 
@@ -162,6 +164,7 @@ impl Admin {
             QueueSearchOrder::Sent => v1::QueueOrder::Sent,
             QueueSearchOrder::Acknowledged => v1::QueueOrder::Acknowledged,
         };
+        let uncounted = &AtomicU64::new(0);
         let page = |page_token: String, page_size: i32| async move {
             let request = v1::ListQueueSummariesRequest {
                 vhost: (!search.all_vhosts).then(|| self.vhost.clone()),
@@ -177,7 +180,11 @@ impl Admin {
                 request,
                 MonitorApi::list_queue_summaries,
             );
-            call.await.map(|it| (it.queues, it.position, it.coverage))
+            let page = call.await?;
+            if let Some(totals) = page.totals.filter(|_| search.state.is_some()) {
+                uncounted.fetch_max(totals.uncounted.unsigned_abs(), Relaxed);
+            }
+            Ok((page.queues, page.position, page.coverage))
         };
         let read = |summary: v1::QueueSummary| {
             Ok(QueueUsage {
@@ -185,7 +192,11 @@ impl Admin {
                 rates: summary.rates.map(read_rates),
             })
         };
-        self.summary_pages(search.limit, read, page).await
+        let list = self.summary_pages(search.limit, read, page).await?;
+        Ok(SummaryList {
+            uncounted: uncounted.load(Relaxed),
+            ..list
+        })
     }
 
     /// Returns a queue's rates, its history over the same spans as a group's, and its consumers at all brokers.

@@ -49,6 +49,8 @@ pub struct SummaryList<T> {
     pub entries: Vec<T>,
     /// The number of matches, including those beyond the limit.
     pub total: u64,
+    /// In a search for queues by state, those left out because their counts are unknown.
+    pub uncounted: u64,
     /// How current and complete they are.
     pub coverage: SummaryCoverage,
 }
@@ -127,6 +129,7 @@ impl Admin {
             if position.next_page_token.is_empty() || entries.len() == limit {
                 return Ok(SummaryList {
                     entries,
+                    uncounted: 0,
                     total: self.checked(wire::count("total", position.total))?,
                     coverage,
                 });

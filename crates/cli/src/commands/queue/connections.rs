@@ -102,7 +102,7 @@ async fn list_all(vhost: Option<&str>, session: &CliSession) -> Result<(), CliEr
         let listed = match broker.state {
             BrokerState::Decommissioned => continue,
             BrokerState::Unreachable => None,
-            _ => match admin.list_connections_at(Some(broker.id), vhost).await {
+            _ => match answered(admin.list_connections_at(Some(broker.id), vhost)).await {
                 Err(CallError::Refused(it)) if it.exit_class == ExitClass::Unavailable => None,
                 listed => Some(listed?),
             },
@@ -127,7 +127,7 @@ async fn list_all(vhost: Option<&str>, session: &CliSession) -> Result<(), CliEr
     }
     match (session.json(), rows.is_empty()) {
         (true, _) => Ok(()),
-        (false, true) => write_line("no AMQP connections"),
+        (false, true) => write_line("no AMQP connections at the brokers that answered"),
         (false, false) => write_table(
             ["BROKER", "ID", "USER", "VHOST", "FROM", "CLIENT", "NAME"],
             rows,

@@ -10,8 +10,8 @@ use strandline_client::{Admin, QueueSearch, QueueSearchOrder, QueueSearchState};
 use super::activity::{RATE_HEADINGS, rate_cells, rates_json};
 use super::show::{HEADINGS, queue_json, queue_row};
 use crate::arguments::one_of;
-use crate::failure::CliError;
-use crate::output::{escaped, write_json, write_line, write_table};
+use crate::failure::{CliError, ExitKind};
+use crate::output::{escaped, notice, quantity, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::stats::{known, known_count, note_omissions};
 use crate::waiting::answered;
@@ -71,6 +71,17 @@ impl QueueSearchArgs {
         };
         let found = answered(admin.search_queues(&search)).await?;
         note_omissions(&found);
+        if found.uncounted > 0 {
+            let message = format!(
+                "the counts of {} are unknown; try again, or leave out --show",
+                quantity(found.uncounted, "queue")
+            );
+            // If every broker has answered, they may only be newer than the sample.
+            match found.entries.is_empty() && !found.coverage.is_complete() {
+                true => return Err(CliError::new(ExitKind::Unavailable, "NOT_LEADER", message)),
+                false => notice(&format!("warning: {message}")),
+            }
+        }
         if session.json() {
             return found.entries.iter().try_for_each(|usage| {
                 let mut shown = queue_json(&usage.queue);
