@@ -282,8 +282,11 @@ class ImportedUsers(Case):
     def test_the_import_of_one_vhost_revokes_there_and_replaces_no_password(self):
         self.by_command(definitions("boss", "administrator", "a", "b"))
         other = definitions("boss", "", "a") | {"users": [{"name": "boss", "password": "other", "tags": []}]}
-        self.assertIn("passwords not imported: boss", self.by_command(other, "--vhost", "a"))
-        self.by_command(definitions("boss", ""), "--vhost", "a")
+        for kind in ("passwords", "tags"):
+            self.assertIn(f"{kind} not imported: boss", self.by_command(other, "--vhost", "a"))
+        for options, words in ((["--dry-run"], "would lose"), ([], "has lost")):
+            ran = run_strand(self.broker.grpc, "exchange", "import", "-", "--vhost=a", *options, stdin=json.dumps(definitions("boss", "")))
+            self.assertIn(f"boss {words} its permission in vhost a", ran.stderr)
         self.close()
         self.assertEqual([Api(self.api.port, "boss", it).ask("GET", "whoami").status for it in ("boss", "other")], [200, 401])
         self.assertEqual([it["vhost"] for it in self.api.do("GET", "users/boss/permissions")], ["b"])

@@ -263,16 +263,19 @@ impl UserPlan {
                             vhosts.iter().filter(is_revoked).cloned().collect();
                     }
                     if self.is_of_one_vhost {
-                        if known.is_some() && update.password.take().is_some() {
+                        if known.is_some() {
                             let reason = "the user exists, and may have rights beyond this vhost";
-                            omissions.leave_out(
-                                ImportKind::Passwords,
-                                name.to_string(),
-                                reason,
-                                "if it has changed, import the whole file",
-                            );
+                            let password = update.password.take().map(|_| ImportKind::Passwords);
+                            let tags = update.tags.take().map(|_| ImportKind::Tags);
+                            for kind in password.into_iter().chain(tags) {
+                                omissions.leave_out(
+                                    kind,
+                                    name.to_string(),
+                                    reason,
+                                    "after a change, import the whole file",
+                                );
+                            }
                         }
-                        update.tags = update.tags.filter(|_| known.is_none());
                         confine(
                             name.as_str(),
                             update.tags.as_deref_mut().unwrap_or_default(),

@@ -11,6 +11,7 @@ use strandline_client::{Admin, CallError, Code, ExitClass, Reason, Refusal, Vhos
 
 use super::apply::RETRY_FOR;
 use super::report::ImportReport;
+use crate::output::{escaped, notice};
 use crate::progress;
 use crate::retry::retry_quietly;
 
@@ -68,6 +69,15 @@ pub(super) async fn import(
         match outcome {
             Ok(is_changed) => {
                 report.count(ImportKind::Users, is_changed);
+                for vhost in &update.clear_permissions {
+                    let loses = if is_dry_run { "would lose" } else { "has lost" };
+                    bar.suspend(|| {
+                        notice(&format!(
+                            "{name} {loses} its permission in vhost {}, which the file lacks",
+                            escaped(vhost)
+                        ))
+                    });
+                }
                 for permission in &update.set_permissions {
                     let had = before
                         .get(name.as_str())
