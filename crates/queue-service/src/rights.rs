@@ -246,7 +246,7 @@ fn check_arguments(
 
 impl QueueService {
     /// Checks the rights of `queue`'s declarer to the `target` of a dead letter, as far as the declaration could not.
-    pub(crate) fn check_dead_letter(
+    pub fn check_dead_letter(
         &self,
         queue: &QueueDefinition,
         target: &QueueDefinition,

@@ -9,7 +9,8 @@ use broker_fixture::{
 use model::GroupId;
 use model::batch::RecordHeader;
 use queue_service::{
-    ConsumerTerms, FieldValue, LeaseTerm, Publication, QueueDelivery, QueueService, Settlement,
+    ConsumerTerms, FieldTable, FieldValue, LeaseTerm, Publication, QueueDelivery, QueueService,
+    Settlement, TopologyChange, TopologyPolicy,
 };
 use segment_log::disk::SimulatedDisk;
 use tokio::time::{sleep, timeout};
@@ -386,5 +387,42 @@ async fn a_last_attempt_does_not_wait_for_the_backlog_of_another_partition() {
         assert!(before < 100, "its partition stands still");
         queue.settle(&held, Settlement::Accept).await;
     }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_letter_that_a_policymaker_has_routed_reaches_no_topic_once_that_policy_is_gone() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queues = &node.queues;
+    node.create("t", 1, &[]).await;
+    let window = TestQueue::declare(queues, "w", &[("x-strandline-topic", "t".into())]).await;
+    let allowed = TopologyPolicy {
+        vhost: "/".into(),
+        name: "p".into(),
+        pattern: "^q$".into(),
+        apply_to: "queues".into(),
+        priority: 0,
+        definition: FieldTable::default().with("dead-letter-exchange", "".into()),
+    };
+    let mut kept = allowed.clone();
+    kept.keep_from_topics();
+    let set = async |policy| {
+        queues
+            .change_topology(TopologyChange::SetPolicy(policy))
+            .await
+            .unwrap();
+        TestQueue::declare(queues, "q", &[]).await.queue
+    };
+    assert_eq!(
+        queues.check_dead_letter(&*set(allowed).await, &window.queue),
+        Ok(())
+    );
+    let routed_by = set(kept).await;
+    let (vhost, name) = ("/".into(), "p".into());
+    queues
+        .change_topology(TopologyChange::DeletePolicy { vhost, name })
+        .await
+        .unwrap();
+    assert!(queues.check_dead_letter(&routed_by, &window.queue).is_err());
     node.stop().await;
 }
