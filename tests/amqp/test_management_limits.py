@@ -79,7 +79,7 @@ class Short(Case):
         eventually("the first letter follows", lambda: count("window") == 1)
 
 
-class RefusedSettlement(unittest.TestCase):
+class PausedGet(unittest.TestCase):
     def setUp(self):
         self.admin = f"{self.enterContext(tempfile.TemporaryDirectory())}/admin.sock"
         broker = self.enterContext(strandline(*ON_ANY_PORT, "--allow-plaintext-passwords", "--admin-socket", self.admin))
@@ -97,6 +97,8 @@ class RefusedSettlement(unittest.TestCase):
         eventually("the lease", lambda: self.api.do("GET", "queues/%2F/q?disable_stats=true")["messages_unacknowledged"] == 1)
         return held
 
+
+class RefusedSettlement(PausedGet):
     def resume(self, held):
         strand(self.admin, "security", "quota", "remove", "--user", "app")
         return held.answer()[0]
@@ -111,6 +113,18 @@ class RefusedSettlement(unittest.TestCase):
         held = self.paused_get("ack_requeue_true")
         self.api.do("DELETE", "queues/%2F/q")
         self.assertEqual(self.resume(held), 404)
+
+    def test_a_get_says_so_if_it_could_not_acknowledge_what_it_returns(self):
+        held = self.paused_get("ack_requeue_false")
+        self.api.do("DELETE", "queues/%2F/q")
+        strand(self.admin, "security", "quota", "remove", "--user", "app")
+        [message] = json.loads(held.answer()[1])
+        self.assertEqual((message["payload"], "settle_error" in message), ("hello", True))
+
+
+class OverQuota(PausedGet):
+    def test_a_get_fails_if_its_acknowledgement_is_never_admitted(self):
+        self.assertEqual(self.paused_get("ack_requeue_false").answer()[0], 503)
 
 
 class Limits(Case):

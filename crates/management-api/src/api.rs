@@ -56,6 +56,8 @@ pub struct ManagementSettings {
     pub listeners: Vec<(&'static str, SocketAddr)>,
     /// Why publishers are blocked, if they are.
     pub alarm: Box<dyn Fn() -> Option<String> + Send + Sync>,
+    /// How long the operator's certificate is still valid, if there is one.
+    pub certificate_left: Box<dyn Fn() -> Option<Duration> + Send + Sync>,
     /// Whether this broker is ready.
     pub is_ready: Box<dyn Fn() -> bool + Send + Sync>,
 }

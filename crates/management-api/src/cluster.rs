@@ -162,6 +162,7 @@ pub(crate) async fn health(call: &ManagementCall, check: &[&str]) -> ApiResult {
                 ),
             }
         }
+        ["certificate-expiration", within, unit] => certificate_expiration(call, within, unit),
         ["node-is-quorum-critical"] => {
             let cluster = describe(call).await?;
             let needed = cluster
@@ -182,6 +183,23 @@ pub(crate) async fn health(call: &ManagementCall, check: &[&str]) -> ApiResult {
             "there is no such health check here; /readyz on the HTTP port says whether the broker serves",
         )),
     }
+}
+
+fn certificate_expiration(call: &ManagementCall, within: &str, unit: &str) -> ApiResult {
+    let within: u32 = within.parse().map_err(|_| mistyped("within", "a number"))?;
+    let days = match unit {
+        "days" => 1,
+        "weeks" => 7,
+        "months" => 31,
+        "years" => 365,
+        _ => return Err(mistyped("unit", "days, weeks, months or years")),
+    };
+    let left = (call.shared.settings.certificate_left)().map(|left| left.as_secs() / 86_400);
+    let left = left.filter(|left| *left < u64::from(within) * days);
+    verdict(
+        left.map(|left| format!("the certificate of --tls-certificate has {left} whole days left")),
+        json!({}),
+    )
 }
 
 /// As in RabbitMQ 4, it publishes nothing.

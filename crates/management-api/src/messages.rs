@@ -1,7 +1,7 @@
 //! Publishes, gets and purges messages.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use rpc::v1;
+use rpc::{Reason, v1};
 use serde_json::{Map, Value, json};
 use tonic::Code;
 
@@ -87,7 +87,7 @@ pub(crate) async fn get(call: &ManagementCall, vhost: &str, name: &str) -> ApiRe
     let leases: Vec<_> = taken.messages.iter().map(|it| it.lease.clone()).collect();
     let mut left = taken.ready + leases.len() as i64;
     let settled = match (verb, requeue) {
-        _ if leases.is_empty() => Ok(()),
+        _ if leases.is_empty() => Ok(Vec::new()),
         (_, "true") => api
             .release(v1::ReleaseRequest {
                 vhost,
@@ -97,7 +97,7 @@ pub(crate) async fn get(call: &ManagementCall, vhost: &str, name: &str) -> ApiRe
                 uncounted: true,
             })
             .await
-            .map(drop),
+            .map(|it| it.into_inner().results),
         ("ack", _) => api
             .acknowledge(v1::AcknowledgeRequest {
                 vhost,
@@ -105,7 +105,7 @@ pub(crate) async fn get(call: &ManagementCall, vhost: &str, name: &str) -> ApiRe
                 leases,
             })
             .await
-            .map(drop),
+            .map(|it| it.into_inner().results),
         _ => api
             .reject(v1::RejectRequest {
                 vhost,
@@ -113,31 +113,42 @@ pub(crate) async fn get(call: &ManagementCall, vhost: &str, name: &str) -> ApiRe
                 leases,
             })
             .await
-            .map(drop),
+            .map(|it| it.into_inner().results),
     };
-    // After an unknown outcome the messages are shown all the same: they may have left the queue.
-    if let Err(status) = settled
-        && (requeue == "true"
-            || matches!(
-                status.code(),
-                Code::PermissionDenied | Code::Unauthenticated
-            ))
-    {
-        return Err(status.into());
-    }
-    let shown = taken.messages.into_iter().map(|leased| {
-        let mut message = shown(
-            leased.message.unwrap_or_default(),
-            name,
-            truncate,
-            encoding == "auto",
-        );
-        left -= 1;
-        (message["redelivered"], message["message_count"]) =
-            (leased.redelivered.into(), left.into());
-        message
-    });
+    let errors: Vec<_> = match settled.map_err(|status| v1::Error::from_status(&status)) {
+        Ok(results) => results.into_iter().map(|it| it.error).collect(),
+        Err(error) if requeue == "true" || had_no_effect(&error) => return Err(error.into()),
+        // The messages are shown all the same: they may have left the queue.
+        Err(error) => vec![Some(error); taken.messages.len()],
+    };
+    let shown = taken
+        .messages
+        .into_iter()
+        .zip(errors)
+        .map(|(leased, error)| {
+            let mut message = shown(
+                leased.message.unwrap_or_default(),
+                name,
+                truncate,
+                encoding == "auto",
+            );
+            if let Some(error) = error {
+                message["settle_error"] = error.message.into();
+            }
+            left -= 1;
+            (message["redelivered"], message["message_count"]) =
+                (leased.redelivered.into(), left.into());
+            message
+        });
     Ok(json(&shown.collect()))
+}
+
+fn had_no_effect(error: &v1::Error) -> bool {
+    error.reason == Reason::Overloaded.as_str()
+        || matches!(
+            Code::from_i32(error.code),
+            Code::PermissionDenied | Code::Unauthenticated
+        )
 }
 
 fn shown(message: v1::QueueMessage, queue: &str, truncate: usize, prefers_text: bool) -> Value {

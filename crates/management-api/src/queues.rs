@@ -202,11 +202,9 @@ pub(crate) fn definition(queue: &v1::QueueInfo, with_defaults: bool) -> Value {
     let mut arguments = show_table(&queue.arguments);
     if !with_defaults {
         arguments.remove("x-strandline-declarer");
-    }
-    if !with_defaults
-        && let Some(Value::String(defaults)) = arguments.remove("x-strandline-defaults")
-    {
-        arguments.retain(|key, _| !defaults.split(',').any(|default| default == key));
+        if let Some(Value::String(defaults)) = arguments.remove("x-strandline-defaults") {
+            arguments.retain(|key, _| !defaults.split(',').any(|default| default == key));
+        }
     }
     json!({
         "vhost": queue.vhost,

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, UNIX_EPOCH};
 
 use axum::extract::{ConnectInfo, Request};
 use axum::http::Extensions;
@@ -21,6 +22,7 @@ use crate::{console, http};
 pub(crate) fn api_settings(
     settings: &Settings,
     health: &Arc<Health>,
+    tls: BrokerTls,
     amqp: Option<SocketAddr>,
     own: SocketAddr,
 ) -> ManagementSettings {
@@ -36,6 +38,11 @@ pub(crate) fn api_settings(
             .chain([("http", own)])
             .collect(),
         alarm: Box::new(move || of_alarms.queues()?.queues_blocked()),
+        certificate_left: Box::new(move || {
+            let expiry =
+                Duration::from_millis(tls.operator_expiry()?.as_millis().try_into().unwrap_or(0));
+            Some(expiry.saturating_sub(UNIX_EPOCH.elapsed().unwrap_or_default()))
+        }),
         is_ready: Box::new(move || health.report().ready),
     }
 }

@@ -101,6 +101,11 @@ impl BrokerTls {
         files.report(&self.configs(), now);
     }
 
+    /// When the operator's certificate expires. The broker's own renews itself.
+    pub fn operator_expiry(&self) -> Option<Timestamp> {
+        self.0.files.lock().operator_expiry()
+    }
+
     /// Whether client ports speak TLS.
     pub fn is_enabled(&self) -> bool {
         self.0.is_enabled

@@ -123,6 +123,17 @@ impl TlsFiles {
         built.ok()
     }
 
+    pub(crate) fn operator_expiry(&self) -> Option<Timestamp> {
+        let seconds = self
+            .certificate
+            .as_ref()?
+            .value
+            .validity
+            .not_after
+            .timestamp();
+        Some(Timestamp::from_millis(seconds.saturating_mul(1_000)))
+    }
+
     /// Sets the gauges, and warns once if the certificate that clients see is not valid now.
     pub(crate) fn report(&mut self, configs: &TlsConfigs, now: Timestamp) {
         const EXPIRY: &str = "strandline_certificate_expiry_timestamp_seconds";

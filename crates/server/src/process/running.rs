@@ -103,7 +103,8 @@ impl Running {
         let console_thread = BackgroundThread::start("console").await?;
         let monitor_thread = BackgroundThread::start("monitor").await?;
         let management = listeners.management.map(|port| {
-            let settings = management::api_settings(settings, health, amqp_address, port.address);
+            let settings =
+                management::api_settings(settings, health, tls.clone(), amqp_address, port.address);
             let api = Arc::new(ManagementApi::new(settings, api.console_routes.clone()));
             console_thread
                 .runtime()
