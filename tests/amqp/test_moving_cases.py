@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -19,8 +20,8 @@ REFUSED, UNAVAILABLE, OVER_LIMIT = 4, 5, 6
 
 
 def make_certificates(home):
-    """`server.pem` is for 127.0.0.1, and signed by `ca.pem`; `other.pem` is another CA."""
-    signed = "-CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE"
+    """`server.pem` is for 127.0.0.1 and `new`, and signed by `ca.pem`; `other.pem` is another CA."""
+    signed = "-CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1,DNS:new -addext basicConstraints=CA:FALSE"
     for name, more in (("ca", ""), ("other", ""), ("server", signed)):
         words = f"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN={name} -keyout {name}.key -out {name}.pem {more}"
         subprocess.run([RABBITMQ / "bin/openssl", *words.split()], cwd=home, check=True, capture_output=True, timeout=WAIT_SECONDS)
@@ -45,7 +46,8 @@ class Case(unittest.TestCase):
         cls.source = f"amqp://127.0.0.1:{cls.port}/shop"
 
     def setUp(self):
-        self.broker = self.enterContext(strandline(*ON_ANY_PORT, "--allow-plaintext-passwords"))
+        tls = f"--tls-certificate={self.home}/server.pem", f"--tls-key={self.home}/server.key"
+        self.broker = self.enterContext(strandline(*ON_ANY_PORT, *tls, "--allow-plaintext-passwords"))
         self.new = Api(self.broker.management_port)
         for api in (self.old, self.new):
             api.do("PUT", "vhosts/shop", {})
@@ -95,6 +97,10 @@ class Import(Case):
         here = self.connect(self.broker.amqp_port)
         self.assertEqual([here.call("basic.get", queue="q")["body"] for _ in bodies], bodies)
         self.assertEqual(self.count_there("q"), 0)
+
+    def test_the_health_check_fails_once_its_span_reaches_the_expiry_of_the_certificate(self):
+        for span, status in (("4/weeks", 200), ("31/days", 503), ("1/eons", 400)):
+            self.assertEqual(self.new.ask("GET", f"health/checks/certificate-expiration/{span}").status, status)
 
     def test_a_queue_that_is_auto_delete_only_at_the_source_is_refused_even_by_name(self):
         self.old.do("PUT", "queues/shop/q", CLASSIC | {"auto_delete": True})
@@ -169,9 +175,14 @@ class Import(Case):
         self.old.do("DELETE", "queues/shop/s")
         self.there = self.connect(self.port)
         self.declare("s", STREAM, b"new")
+        eventually("no consumer is listed", lambda: not self.old.do("GET", "consumers/shop"))
+        with self.moving("s", "--follow") as command:
+            eventually("it waits for its last offset", lambda: self.old.do("GET", "consumers/shop"))
+            command.send_signal(signal.SIGINT)
+            self.assertEqual(command.wait(WAIT_SECONDS), 0)
         with self.moving("s", "--follow") as command:
             self.assertEqual(json.loads(command.communicate(timeout=WAIT_SECONDS)[0])["state"], "failed")
-            self.assertEqual(command.returncode, REFUSED)
+            self.assertEqual(command.returncode, UNAVAILABLE)
         self.assertEqual(self.count_here("s"), 4)
 
     def test_a_stream_that_was_declared_again_and_has_grown_longer_is_not_continued(self):
@@ -179,7 +190,10 @@ class Import(Case):
         self.move("s")
         self.old.do("DELETE", "queues/shop/s")
         self.there = self.connect(self.port)
-        self.declare("s", STREAM, b"a", b"b", b"c")
+        self.declare("s", STREAM, b"a")
+        self.there.publish("s", b"1", message_id="only a property differs")
+        self.there.read_method()
+        self.send("s", b"c")
         for options in ([], ["--follow"]):
             self.assertIn("lacks the message at offset 1", self.move("s", *options, status=REFUSED).stderr)
         self.assertEqual(self.count_here("s"), 2)
@@ -217,9 +231,10 @@ class WayBack(Case):
         self.assertEqual(self.old.do("GET", "users"), users)
 
         rabbitmq_tool(self.home, "rabbitmq-plugins", "enable", "rabbitmq_shovel")
-        for queue in queues:
-            ends = {"src-uri": f"amqp://admin:secret@127.0.0.1:{self.broker.amqp_port}/shop", "dest-uri": "amqp:///shop"}
-            shovel = json.dumps(ends | {"src-queue": queue, "dest-queue": queue})
+        address = f"admin:secret@127.0.0.1:{self.broker.amqp_port}/shop"
+        sources = (f"amqp://{address}", f"amqps://{address}?verify=verify_peer&cacertfile={self.home}/ca.pem&server_name_indication=new")
+        for queue, source in zip(queues, sources, strict=True):
+            shovel = json.dumps({"src-uri": source, "src-queue": queue, "dest-uri": "amqp:///shop", "dest-queue": queue})
             rabbitmq_tool(self.home, "rabbitmqctl", "set_parameter", "-p", "shop", "shovel", queue, shovel)
         eventually("the shovels have taken all", lambda: not any(map(self.count_here, queues)))
         self.assertEqual(self.there.call("basic.get", queue="orders")["body"], b"there and back")

@@ -199,8 +199,7 @@ class Short(Case):
         self.start(Stream, STREAM, {"s": offsets})
         self.assertNotIn("did not deliver", self.move().stderr)
         offsets[:] = [4, 5]
-        # Offset 1 counts too: the import asks for it again, to recognise the stream.
-        self.assertEqual(self.results("moved", "undelivered_offsets"), [(2, 3)])
+        self.assertEqual(self.results("moved", "undelivered_offsets"), [(2, 2)])
 
 
 class Timeouts(Case):

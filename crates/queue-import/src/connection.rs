@@ -390,6 +390,7 @@ impl SourceConnection {
                     properties: Bytes::new(),
                     body: Bytes::new(),
                     source_offset: None,
+                    checksum: 0,
                 };
                 self.partial = Some((
                     SourceDelivery {

@@ -26,6 +26,10 @@ pub enum QueueImportError {
     )]
     OtherStream { last: u64 },
     #[error(
+        "the source has not delivered offset {last}, up to which an earlier import has copied; check that its stream has a leader, and was not declared again"
+    )]
+    SilentStream { last: u64 },
+    #[error(
         "the source counts {messages} messages, but delivers none; check that its queue has a leader and no other active consumer, and is the one that was exported"
     )]
     Stalled { messages: u32 },
@@ -46,6 +50,7 @@ impl QueueImportError {
             Self::SourceRefused { .. }
             | Self::NoStream
             | Self::OtherStream { .. }
+            | Self::SilentStream { .. }
             | Self::Stalled { .. }
             | Self::Cancelled
             | Self::TooLarge { .. } => false,

@@ -61,8 +61,8 @@ pub struct ImportedQueue {
     pub state: RefCell<QueueImportState>,
     /// The offsets of a stream that the source has passed over: deleted, compressed, or no messages.
     pub undelivered: Cell<u64>,
-    /// The CRC-32 of the body at `position`.
-    pub(crate) last_crc: Cell<Option<u32>>,
+    /// That of the message at `position`.
+    pub(crate) checksum: Cell<Option<u32>>,
     pub(crate) moved_bytes: Cell<u64>,
     /// The first offset that a stream has got at the source since the run began.
     pub(crate) stream_end: Cell<Option<u64>>,
@@ -150,7 +150,7 @@ impl QueueImport {
                 described,
                 at_source: None,
                 position: Cell::default(),
-                last_crc: Cell::default(),
+                checksum: Cell::default(),
                 moved: Cell::default(),
                 undelivered: Cell::default(),
                 moved_bytes: Cell::default(),
@@ -217,8 +217,8 @@ impl QueueImport {
             Err(CallError::Refused(refusal))
                 if refusal.is(Reason::UnsupportedByQueue) && !queue.is_stream() => {}
             found => {
-                let (position, last_crc) = found?.unzip();
-                (queue.position, queue.last_crc) = (position.into(), last_crc.into());
+                let (position, checksum) = found?.unzip();
+                (queue.position, queue.checksum) = (position.into(), checksum.into());
             }
         }
         Ok(None)

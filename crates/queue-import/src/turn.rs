@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, BasicProperties, FieldTable, FieldValue};
 use strandline_client::{CallError, ExitClass, ImportedMessage, Reason};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::connection::{
     ANSWER_WAIT_MAX, SourceConnection, SourceDelivery, SourceEvent, passive_declaration,
@@ -21,6 +21,8 @@ const PREFETCH: u64 = 2_000;
 const PREFETCH_BYTES: u64 = 32 << 20;
 const BATCH_MESSAGES: usize = 1_000;
 const BATCH_BYTES: usize = 2 << 20;
+/// The wait after a small batch. Each batch costs a sync here.
+const LINGER: Duration = Duration::from_millis(10);
 
 const CONSUMER: &str = "import";
 /// Reads a stream from its end, which its first delivery thus reveals.
@@ -175,8 +177,9 @@ impl<'a> ImportTurn<'a> {
             }
             if let Some(last) = self.queue.position.get().filter(|_| self.taken == 0) {
                 match began.elapsed() < ANSWER_WAIT_MAX {
+                    _ if self.import.is_stopping.get() => break TurnEnd::Over,
                     true => continue,
-                    false => return Err(QueueImportError::OtherStream { last }),
+                    false => return Err(QueueImportError::SilentStream { last }),
                 }
             }
             // A stream has no count that would show that its first message is only slow to come.
@@ -192,7 +195,11 @@ impl<'a> ImportTurn<'a> {
             {
                 break TurnEnd::Over;
             }
+            let is_small = self.taken - self.acknowledged < PREFETCH / 4;
             self.acknowledge().await?;
+            if is_small && prefetch == PREFETCH {
+                self.source.beside(sleep(LINGER)).await;
+            }
         };
         if !self.queue.is_stream() {
             let until = Instant::now() + SLICE;
@@ -349,8 +356,9 @@ impl<'a> ImportTurn<'a> {
             properties.headers = Some(own).filter(|own| !own.is_empty());
             message.properties = properties.encode();
         }
-        if self.queue.is_stream() && message.source_offset.is_none() {
-            return Err(QueueImportError::NoStream);
+        if self.queue.is_stream() {
+            message.source_offset.ok_or(QueueImportError::NoStream)?;
+            message.checksum = checksum(&message);
         }
         if delivery.consumer == END_CONSUMER {
             if let Some(last) = self.queue.position.get()
@@ -369,20 +377,19 @@ impl<'a> ImportTurn<'a> {
             .batch
             .last()
             .map_or(self.queue.position.get(), |last| last.source_offset);
-        let is_other = || self.queue.last_crc.get() != Some(crc32fast::hash(&message.body));
+        let is_other = self.queue.checksum.get() != Some(message.checksum);
         match message.source_offset.zip(last) {
-            Some((offset, last)) if offset < last || (offset == last && is_other()) => {
+            Some((offset, last)) if offset < last || (offset == last && is_other) => {
                 return Err(QueueImportError::OtherStream { last });
             }
             Some((offset, last)) if offset == last => {
                 self.stored_tag = Some(delivery.tag);
                 return Ok(());
             }
-            // The first delivery should have been `last` itself.
             Some((offset, last)) => self
                 .queue
                 .undelivered
-                .update(|gaps| gaps + (offset - last - u64::from(self.taken > 1))),
+                .update(|gaps| gaps + (offset - last - 1)),
             None => {}
         }
         self.batch.push(message);
@@ -406,9 +413,7 @@ impl<'a> ImportTurn<'a> {
             if let Some(last) = self.batch.drain(..stored).next_back() {
                 self.stored_tag = self.tags.drain(..stored).next_back();
                 queue.position.set(last.source_offset);
-                queue
-                    .last_crc
-                    .set(last.source_offset.map(|_| crc32fast::hash(&last.body)));
+                queue.checksum.set(Some(last.checksum));
                 queue.moved.set(queue.moved.get() + stored as u64);
                 *queue.state.borrow_mut() = QueueImportState::Moving;
                 since = Instant::now();
@@ -444,6 +449,19 @@ impl<'a> ImportTurn<'a> {
             None => Ok(()),
         }
     }
+}
+
+fn checksum(message: &ImportedMessage) -> u32 {
+    let mut hasher = crc32fast::Hasher::new();
+    for part in [
+        message.exchange.as_bytes(),
+        &message.routing_key,
+        &message.properties,
+        &message.body,
+    ] {
+        hasher.update(part);
+    }
+    hasher.finalize()
 }
 
 fn is_full(error: &CallError) -> bool {

@@ -1,7 +1,9 @@
 //! Adds another broker's messages to a queue, in order, and stops before the first one that it could not keep.
 //!
-//! Messages are written in chunks, each atomic and only after the one before, so a refused one is never overtaken. A source
-//! keeps the messages of a stream, so a repeated import must know where to go on: each chunk's last record says so in a header.
+//! Messages are written in chunks, each in one entry and only after the one before, so a failed write is never overtaken.
+//! A length limit is checked beforehand: if another publisher then exceeds it, the queue's overflow applies.
+//!
+//! A source keeps the messages of a stream, so a repeated import must know where to go on: each chunk's last record says so.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +31,7 @@ const CHUNK_OVERHEAD_BYTES: u64 = 2 << 10;
 /// The result of one step of the search for an import's position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ImportPosition {
-    /// The source's messages up to this offset are stored. The second value is the CRC-32 of the last one's body.
+    /// The source's messages up to this offset are stored. The second value is the last one's checksum.
     Found(u64, u32),
     /// Search on before this offset.
     Before(Offset),
@@ -39,12 +41,12 @@ pub enum ImportPosition {
 
 impl QueueService {
     /// Returns how many of the messages, from the first, are committed, and why the next one is not. Each comes with its
-    /// offset in `source`, if that is a stream.
+    /// offset and checksum in `source`, if that is a stream.
     #[boxed]
     pub async fn import_messages(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
-        messages: Vec<(AmqpMessage, Option<u64>)>,
+        messages: Vec<(AmqpMessage, Option<(u64, u32)>)>,
         source: &str,
     ) -> (usize, Result<(), QueueError>) {
         let mut fitting = Vec::with_capacity(messages.len());
@@ -58,10 +60,10 @@ impl QueueService {
             let bytes_max = limit.unwrap_or(u64::MAX).min(CHUNK_BYTES_MAX);
             while stored < fitting.len() {
                 let end = stored + chunk_length(&fitting[stored..], bytes_max);
-                if let Some(offset) = messages[end - 1].1.filter(|_| is_stream(queue)) {
+                if let Some((offset, checksum)) = messages[end - 1].1.filter(|_| is_stream(queue)) {
                     fitting[end - 1].headers.push(RecordHeader {
                         key: Bytes::from_static(IMPORT_HEADER),
-                        value: Some(format!("{offset} {source}").into()),
+                        value: Some(format!("{offset} {checksum} {source}").into()),
                     });
                 }
                 for ticket in self.write_chunk(queue, &fitting[stored..end]).await? {
@@ -104,7 +106,7 @@ impl QueueService {
     async fn collect_fitting(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
-        messages: &[(AmqpMessage, Option<u64>)],
+        messages: &[(AmqpMessage, Option<(u64, u32)>)],
         fitting: &mut Vec<Publication>,
     ) -> Result<(), QueueError> {
         let settings = &queue.settings;
@@ -196,12 +198,7 @@ fn chunk_length(messages: &[Publication], bytes_max: u64) -> usize {
 
 fn position_in(record: &Record, source: &str) -> Option<(u64, u32)> {
     let header = record.headers.iter().find(|it| it.key == IMPORT_HEADER)?;
-    let (offset, of) = str::from_utf8(header.value.as_ref()?)
-        .ok()?
-        .split_once(' ')?;
-    let offset = offset.parse().ok().filter(|_| of == source)?;
-    Some((
-        offset,
-        crc32fast::hash(record.value.as_deref().unwrap_or_default()),
-    ))
+    let mut parts = str::from_utf8(header.value.as_ref()?).ok()?.splitn(3, ' ');
+    let position = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+    (parts.next()? == source).then_some(position)
 }

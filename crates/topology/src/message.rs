@@ -8,7 +8,7 @@
 //! header amqp-bcc     a field table with BCC, if the message may be routed again
 //! header amqp-deaths  a field table whose keys are the queues that it has died in since it was published or
 //!                     rejected, if it may die again
-//! header amqp-import  in a stream, the offset up to which an import is complete, a space, and that import's source
+//! header amqp-import  in a stream, how far an import is complete: `OFFSET CHECKSUM SOURCE`
 //! ```
 //! A record without a valid header `amqp` comes from Kafka or gRPC. Its headers become the message's, and its key
 //! becomes `x-partition-key`.

@@ -37,7 +37,10 @@ impl QueueRpcService {
                 properties: entry.properties,
                 body: entry.body,
             };
-            (message, entry.source_offset)
+            (
+                message,
+                entry.source_offset.map(|offset| (offset, entry.checksum)),
+            )
         });
         let (stored, outcome) = self
             .queues
@@ -62,15 +65,15 @@ impl QueueRpcService {
             &request.source,
             request.before.map(Offset::new),
         );
-        let (source_offset, before, body_crc) = match found.await.map_err(failure::queue)? {
-            ImportPosition::Found(offset, crc) => (Some(offset), None, crc),
+        let (source_offset, before, checksum) = match found.await.map_err(failure::queue)? {
+            ImportPosition::Found(offset, checksum) => (Some(offset), None, checksum),
             ImportPosition::Before(offset) => (None, Some(offset.get()), 0),
             ImportPosition::Missing => (None, None, 0),
         };
         Ok(v1::FindImportPositionResponse {
             source_offset,
             before,
-            body_crc,
+            checksum,
         })
     }
 }

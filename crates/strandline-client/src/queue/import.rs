@@ -21,6 +21,8 @@ pub struct ImportedMessage {
     pub body: Bytes,
     /// Its offset in the source, if that is a stream.
     pub source_offset: Option<u64>,
+    /// With an offset: any checksum of the message, which tells the source from a later stream of its name.
+    pub checksum: u32,
 }
 
 impl WorkQueue {
@@ -39,6 +41,7 @@ impl WorkQueue {
             properties: it.properties,
             body: it.body,
             source_offset: it.source_offset,
+            checksum: it.checksum,
         };
         let request = v1::ImportMessagesRequest {
             vhost: self.vhost.clone(),
@@ -61,7 +64,7 @@ impl WorkQueue {
         }
     }
 
-    /// The offset up to which a stream has the messages of `source`, and the CRC-32 of the last one's body; `None` if it has none.
+    /// The offset up to which a stream has the messages of `source`, and the last one's checksum; `None` if it has none.
     pub async fn import_position(&self, source: &str) -> Result<Option<(u64, u32)>, CallError> {
         let mut before = None;
         loop {
@@ -77,7 +80,7 @@ impl WorkQueue {
                 .await?;
             before = answer.before;
             if before.is_none() {
-                return Ok(answer.source_offset.map(|offset| (offset, answer.body_crc)));
+                return Ok(answer.source_offset.map(|offset| (offset, answer.checksum)));
             }
         }
     }

@@ -301,6 +301,7 @@ fn failure(error: QueueImportError) -> CliError {
         QueueImportError::Target(error) => return error.into(),
         QueueImportError::SourceLost { .. }
         | QueueImportError::Cancelled
+        | QueueImportError::SilentStream { .. }
         | QueueImportError::Stalled { .. } => (ExitKind::Unavailable, "SOURCE_UNAVAILABLE"),
         QueueImportError::SourceRefused { code: 404, .. } => (ExitKind::NotFound, "UNKNOWN_QUEUE"),
         QueueImportError::SourceRefused { .. } => (ExitKind::Refused, "SOURCE_REFUSED"),

@@ -7,7 +7,7 @@ use segment_log::disk::SimulatedDisk;
 
 use super::TestQueue;
 
-/// Messages of these sizes, from offset 0.
+/// Messages of these sizes, from offset 0. A size is also the checksum.
 async fn import(into: &TestQueue, sizes: &[usize]) -> (usize, Result<(), QueueError>) {
     let message = |(size, offset): (&usize, u64)| {
         let message = AmqpMessage {
@@ -16,7 +16,7 @@ async fn import(into: &TestQueue, sizes: &[usize]) -> (usize, Result<(), QueueEr
             properties: Bytes::from_static(&[0, 0]),
             body: vec![b'x'; *size].into(),
         };
-        (message, Some(offset))
+        (message, Some((offset, *size as u32)))
     };
     into.queues
         .import_messages(
@@ -69,6 +69,6 @@ async fn a_stream_knows_its_position_also_when_a_later_message_is_refused() {
         .queues
         .find_import_position(&stream.queue, "old", None)
         .await;
-    assert_eq!(found, Ok(ImportPosition::Found(4, crc32fast::hash(b"xx"))));
+    assert_eq!(found, Ok(ImportPosition::Found(4, 2)));
     node.stop().await;
 }
