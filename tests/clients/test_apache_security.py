@@ -65,7 +65,7 @@ class SecurityTools(unittest.TestCase):
         tools, configs = self.tools, f"kafka-configs {self.as_admin} --entity-type users"
         tools.succeed(f"{configs} --entity-name bob --alter --add-config SCRAM-SHA-256=[iterations=8192,password=secret]")
         tools.succeed(f"{configs} --entity-name bob --describe", "SCRAM-SHA-256=iterations=8192")
-        self.assertIn({"user": "bob", "roles": [], "mechanisms": ["SCRAM-SHA-256"]}, self.broker.json("security user list"))
+        self.assertIn({"user": "bob", "roles": [], "tags": [], "mechanisms": ["SCRAM-SHA-256"]}, self.broker.json("security user list"))
         # SCRAM works without TLS too.
         as_bob = "--command-config " + self.files.write(
             "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n"
@@ -74,7 +74,7 @@ class SecurityTools(unittest.TestCase):
         tools.succeed(f"kafka-cluster cluster-id {as_bob}", "Cluster ID")
 
         tools.succeed(f"{configs} --entity-name bob --alter --delete-config SCRAM-SHA-256")
-        self.assertIn({"user": "bob", "roles": [], "mechanisms": []}, self.broker.json("security user list"))
+        self.assertIn({"user": "bob", "roles": [], "tags": [], "mechanisms": []}, self.broker.json("security user list"))
         tools.fail(f"kafka-cluster cluster-id {as_bob}", "login failed")
         tools.succeed(f"{configs} --describe", "'operator' are SCRAM-SHA-256=iterations=4096, SCRAM-SHA-512=iterations=4096")
 
