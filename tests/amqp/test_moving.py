@@ -214,7 +214,10 @@ class Messages(unittest.TestCase):
             self.check_that_auto_delete_queues_stay(old, new, lambda: strand(servers, *arguments, "--dry-run"))
 
         for kind, length in zip(self.KINDS, lengths(), strict=True):
-            self.assertEqual(self.first_copies(brokers[2].amqp_port, kind, length), each, kind)
+            numbers = self.first_copies(brokers[2].amqp_port, kind, length)
+            self.assertEqual(len(set(numbers) ^ set(range(each))), 0, f"{kind} has lost messages")
+            jumps = [(one, following) for one, following in itertools.pairwise(numbers) if following != one + 1]
+            self.assertEqual(jumps[:10], [], f"{kind} has every message, but in another order")
             print(f"{kind}: {each} messages moved in order, {length - each} of them twice", flush=True)
 
     def check_that_auto_delete_queues_stay(self, old, new, plan):
@@ -226,15 +229,14 @@ class Messages(unittest.TestCase):
             new.do("DELETE", path)
 
     def first_copies(self, port, queue, length):
-        connection, expected = connect(port), 0
+        connection, numbers = connect(port), []
         with connection.socket:
             connection.call("basic.qos", count=PREFETCH)
             connection.call("basic.consume", queue=queue, arguments={"x-stream-offset": "first"} if queue == "stream" else {})
             for tag in range(1, length + 1):
                 delivery = connection.read_method()
                 number = int(delivery["message_id"])
-                self.assertLessEqual(number, expected, queue)
-                expected += number == expected
+                numbers.append(number)
                 sent = message(number)
                 if queue == "stream":
                     del delivery["headers"]["x-stream-offset"]
@@ -244,4 +246,4 @@ class Messages(unittest.TestCase):
                 self.assertEqual({key: value for key, value in delivery.items() if key not in own and value != {}}, sent)
                 if tag % 500 == 0:
                     connection.send("basic.ack", tag=tag, multiple=True)
-        return expected
+        return list(dict.fromkeys(numbers))
