@@ -155,6 +155,7 @@ impl Connections {
     /// before its handshake. Order: idle or mute on a large host, then any idle, then any on a large host. Ties go to one
     /// that has been silent for a second, then a mute one, then the longest idle. An active connection is evicted only for
     /// a newcomer from a small host, and one with a console response in progress only if there is no other.
+    /// Where connections count as idle at once, being mute counts only after that second.
     fn victim(
         &self,
         open: &HashMap<SocketAddr, Arc<ConnectionActivity>>,
@@ -179,7 +180,8 @@ impl Connections {
             let may_go = is_idle || is_mute || (is_large && is_newcomer_small);
             let floods = is_large && (is_idle || is_mute);
             let is_free = activity.responses.load(Relaxed) == 0;
-            let rank = (is_free, floods, is_idle, is_large, is_stale, is_mute);
+            let yields = is_mute && (is_stale || !is_idle);
+            let rank = (is_free, floods, is_idle, is_large, is_stale, yields);
             may_go.then_some((rank, silent, *client))
         });
         candidates.max().map(|(.., client)| client)
@@ -343,6 +345,14 @@ mod tests {
         slots[0].activity.responses.store(1, Relaxed);
         slots.extend((3..6).filter_map(|port| connections.admit(client(1, port))));
         assert_eq!(closed(&slots), [1, 2]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_burst_of_tabs_does_not_close_a_probe_that_has_not_asked_yet() {
+        let (mut connections, slots) = full().await;
+        connections.limits.idle_after = Duration::ZERO;
+        assert!(connections.admit(client(1, 8)).is_some());
+        assert_eq!(closed(&slots), [0]);
     }
 
     #[tokio::test(start_paused = true)]
