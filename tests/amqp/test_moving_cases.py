@@ -167,6 +167,18 @@ class Import(Case):
             eventually("32 MiB", lambda: [it["prefetch_count"] for it in self.old.do("GET", "consumers/shop")] == [64])
             eventually("all are here", lambda: self.count_here("q") == 3)
 
+    def test_a_quorum_queue_is_followed_only_once_it_counts_a_message(self):
+        self.declare("classic", CLASSIC)
+        self.declare("quorum", QUORUM)
+        with self.moving("--all", "--follow"):
+            for count in range(1, 6):
+                self.send("classic", b"m")
+                eventually("the other queue moves", lambda count=count: self.count_here("classic") == count)
+                self.assertEqual(self.there.call("queue.declare", queue="quorum", passive=True)["consumers"], 0)
+            for count in range(1, 4):
+                self.send("quorum", b"m")
+                eventually("it moves", lambda count=count: self.count_here("quorum") == count)
+
     def test_a_stream_goes_on_but_fails_if_the_source_has_become_shorter(self):
         self.declare("s", STREAM, b"0", b"1", b"2")
         self.move("s")

@@ -90,10 +90,13 @@ impl<'a> ImportTurn<'a> {
 
     pub(crate) async fn run(mut self, others_wait: &dyn Fn() -> bool) -> TurnResult<TurnEnd> {
         let queue = self.queue;
+        // A quorum queue also counts 0 while its leader is slow or missing.
+        let is_quorum = queue.described.amqp_type == "quorum";
         let stays = match self.import.settings.follows {
-            true => !others_wait(),
-            // It counts 0 while its leader is slow or missing.
-            false => queue.described.amqp_type == "quorum",
+            // Who subscribes during a recovery gets a lost consumer's messages after newer ones.
+            true => !is_quorum && !others_wait(),
+            // Only subscribing shows that it is empty.
+            false => is_quorum,
         };
         let (ready, _) = self.source.count(&queue.described.name).await?;
         if ready == 0 && !stays && !queue.is_stream() {
