@@ -279,6 +279,11 @@ class ImportedUsers(Case):
             self.assertEqual(self.api.do("GET", f"users/old-{tag}")["tags"], [tag])
             self.assertEqual(len(self.api.do("GET", f"users/old-{tag}/permissions")), 2)
 
+    def test_a_request_lists_the_permissions_that_it_revokes(self):
+        self.by_request(definitions("app", "management", "a", "b"))
+        answer = self.api.do("POST", "definitions", definitions("app", "management", "a"))
+        self.assertEqual(answer["revoked"], [{"user": "app", "vhost": "b"}])
+
     def test_the_import_of_one_vhost_revokes_there_and_replaces_no_password(self):
         self.by_command(definitions("boss", "administrator", "a", "b"))
         other = definitions("boss", "", "a") | {"users": [{"name": "boss", "password": "other", "tags": []}]}

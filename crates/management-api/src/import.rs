@@ -22,6 +22,7 @@ struct ImportedDefinitions {
     counts: BTreeMap<&'static str, u64>,
     omissions: ImportOmissions,
     refused: Vec<Value>,
+    revoked: Vec<Value>,
     first_refusal: Option<ManagementError>,
 }
 
@@ -51,9 +52,9 @@ pub(crate) async fn run(call: &ManagementCall, file: &[u8], vhost: Option<&str>)
         .await
         .err()
         .or(imported.first_refusal);
-    let mut report = json!({"imported": imported.counts, "not_imported": imported.omissions.to_json(), "refused": imported.refused});
+    let mut report = json!({"imported": imported.counts, "not_imported": imported.omissions.to_json(), "refused": imported.refused, "revoked": imported.revoked});
     match error {
-        None if imported.omissions.0.is_empty() => done(),
+        None if imported.omissions.0.is_empty() && imported.revoked.is_empty() => done(),
         None => Ok(json(&report)),
         Some(error) => {
             report["error"] = error.error.into();
@@ -104,7 +105,12 @@ impl ImportedDefinitions {
         );
         changes.sort_by_key(|(name, _)| Some(name.as_str()) == sender.as_deref());
         for (name, change) in changes {
+            let lost = change.clear_permissions.clone();
             let outcome = users::update(call, name.as_str(), change.into()).await;
+            if outcome.is_ok() {
+                let entry = |vhost| json!({"user": name.as_str(), "vhost": vhost});
+                self.revoked.extend(lost.iter().map(entry));
+            }
             self.note(ImportKind::Users, name.as_str(), outcome.map(drop))?;
         }
         Ok(())
