@@ -179,6 +179,49 @@ class Import(Case):
                 self.send("quorum", b"m")
                 eventually("it moves", lambda count=count: self.count_here("quorum") == count)
 
+    def test_what_a_leaving_consumer_returns_to_a_quorum_queue_comes_first(self):
+        self.declare("classic", CLASSIC)
+        self.declare("quorum", QUORUM, b"a", b"b")
+        leaving = self.connect(self.port)
+        leaving.call("basic.qos", count=1)
+        leaving.call("basic.consume", queue="quorum")
+        leaving.receive()
+        with self.moving("--all", "--follow"):
+            for count in range(1, 4):
+                self.send("classic", b"m")
+                eventually("the other queue moves", lambda count=count: self.count_here("classic") == count)
+            leaving.socket.close()
+            eventually("both are here", lambda: self.count_here("quorum") == 2)
+        here = self.connect(self.broker.amqp_port)
+        self.assertEqual([here.call("basic.get", queue="quorum")["body"] for _ in range(2)], [b"a", b"b"])
+
+    def test_a_quorum_queue_has_nothing_left_only_if_its_leader_says_so(self):
+        self.declare("q", QUORUM, b"m")
+        with self.moving("q", "--follow") as command:
+            eventually("it is here", lambda: self.count_here("q") == 1)
+            command.send_signal(signal.SIGINT)
+            self.assertIsNone(json.loads(command.communicate(timeout=WAIT_SECONDS)[0])["left"])
+        self.assertEqual(json.loads(self.move("q", "--json").stdout)["left"], 0)
+
+    def test_a_stream_without_the_last_copied_offset_goes_on_only_by_force(self):
+        def has_lost_its_start():
+            self.send("s", bytes(2000))
+            reader = self.connect(self.port)
+            reader.call("basic.qos", count=1)
+            reader.call("basic.consume", queue="s", arguments={"x-stream-offset": "first"})
+            return reader.read_method()["body"] != b"0"
+
+        limits = {"x-max-length-bytes": 5000, "x-stream-max-segment-size-bytes": 1000}
+        self.old.do("PUT", "queues/shop/s", STREAM | {"arguments": STREAM["arguments"] | limits})
+        self.new.do("PUT", "queues/shop/s", STREAM)
+        self.send("s", b"0")
+        self.move("s")
+        eventually("retention", has_lost_its_start)
+        self.assertIn("--force", self.move("s", status=REFUSED).stderr)
+        self.assertEqual(self.count_here("s"), 1)
+        self.move("s", "--force")
+        self.assertGreater(self.count_here("s"), 1)
+
     def test_a_stream_goes_on_but_fails_if_the_source_has_become_shorter(self):
         self.declare("s", STREAM, b"0", b"1", b"2")
         self.move("s")

@@ -1,6 +1,6 @@
 //! Decides which queues to import, and counts their messages. It changes nothing on either side.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -9,6 +9,7 @@ use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use strandline_client::{Admin, CallError, Client, QueueDescription, Reason, WorkQueue};
 use tls::HttpsDialer;
+use tokio::time::Instant;
 
 use crate::connection::SourceConnection;
 use crate::{QueueImportError, SourceAddress};
@@ -29,7 +30,7 @@ pub struct QueueImportSettings {
     pub queues: BTreeSet<String>,
     /// Whether to go on when the queues are empty.
     pub follows: bool,
-    /// Also imports queues that may be auto-delete at the source, or have a low delivery limit.
+    /// Also imports queues that may be auto-delete at the source or have a low delivery limit, and streams that lack the last copied offset.
     pub accepts_risks: bool,
 }
 
@@ -66,6 +67,8 @@ pub struct ImportedQueue {
     pub(crate) moved_bytes: Cell<u64>,
     /// The first offset that a stream has got at the source since the run began.
     pub(crate) stream_end: Cell<Option<u64>>,
+    /// When a turn first found another consumer at the source.
+    pub(crate) shared_since: OnceCell<Instant>,
     pub(crate) target: WorkQueue,
 }
 
@@ -88,6 +91,11 @@ impl ImportedQueue {
     /// Whether the source keeps what is imported.
     pub fn is_stream(&self) -> bool {
         self.described.kind == "stream"
+    }
+
+    /// Whether the source also counts 0 while the queue's leader is slow or missing.
+    pub(crate) fn is_quorum(&self) -> bool {
+        self.described.amqp_type == "quorum"
     }
 
     /// About how many messages were to be moved when the plan was made. Call it before the run.
@@ -155,6 +163,7 @@ impl QueueImport {
                 undelivered: Cell::default(),
                 moved_bytes: Cell::default(),
                 stream_end: Cell::default(),
+                shared_since: OnceCell::new(),
                 left: Cell::default(),
                 state: RefCell::new(QueueImportState::Moving),
             };
@@ -202,7 +211,7 @@ impl QueueImport {
             _ => {}
         }
         if let Some(attempts @ ..SAFE_ATTEMPTS) = here.options.attempts
-            && here.amqp_type == "quorum"
+            && queue.is_quorum()
             && !self.settings.accepts_risks
         {
             return Ok(Some(format!(

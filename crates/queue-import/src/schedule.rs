@@ -58,8 +58,11 @@ impl QueueImport {
             .iter()
             .filter(|it| it.at_source.is_some() && !it.is_stream())
         {
+            let is_done = matches!(*queue.state.borrow(), QueueImportState::Done);
             match source.count(&queue.described.name).await {
                 Err(error) if error.ends_all() => return Err(error),
+                // No leader has confirmed that it is empty.
+                Ok((0, 0)) if queue.is_quorum() && !is_done => {}
                 counted => queue.left.set(counted.ok().map(|(ready, _)| ready)),
             }
         }
@@ -90,7 +93,7 @@ impl QueueImport {
                 Ok(TurnEnd::Empty) if !self.settings.follows => {
                     *queue.state.borrow_mut() = QueueImportState::Done
                 }
-                Ok(TurnEnd::Empty | TurnEnd::Full) => again(REVISIT_AFTER),
+                Ok(TurnEnd::Empty | TurnEnd::Later) => again(REVISIT_AFTER),
                 Ok(TurnEnd::Over) => again(Duration::ZERO),
                 Err(error) if error.ends_all() => return Err(error),
                 Err(error) => *queue.state.borrow_mut() = QueueImportState::Failed(error),

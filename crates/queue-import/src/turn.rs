@@ -38,6 +38,9 @@ const STREAM_QUIET: Duration = Duration::from_secs(2);
 /// How long a turn lasts while other queues wait.
 const SLICE: Duration = Duration::from_secs(2);
 
+/// A restarted quorum queue counts its lost consumers until it has taken their messages back. One that stays longer is alive.
+const LOST_CONSUMER_WAIT: Duration = Duration::from_secs(10);
+
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// How long this cluster may be unavailable, or out of space.
 const RETRY_FOR: Duration = Duration::from_secs(120);
@@ -46,8 +49,8 @@ const RETRY_FOR: Duration = Duration::from_secs(120);
 pub(crate) enum TurnEnd {
     /// The source has no more.
     Empty,
-    /// The queue here is at its length limit.
-    Full,
+    /// The queue here is at its length limit, or the source may be about to take messages back.
+    Later,
     /// Its time or its room is used up, or the import stops.
     Over,
 }
@@ -90,23 +93,29 @@ impl<'a> ImportTurn<'a> {
 
     pub(crate) async fn run(mut self, others_wait: &dyn Fn() -> bool) -> TurnResult<TurnEnd> {
         let queue = self.queue;
-        // A quorum queue also counts 0 while its leader is slow or missing.
-        let is_quorum = queue.described.amqp_type == "quorum";
+        let is_quorum = queue.is_quorum();
         let stays = match self.import.settings.follows {
             // Who subscribes during a recovery gets a lost consumer's messages after newer ones.
             true => !is_quorum && !others_wait(),
             // Only subscribing shows that it is empty.
             false => is_quorum,
         };
-        let (ready, _) = self.source.count(&queue.described.name).await?;
+        let (ready, consumers) = self.source.count(&queue.described.name).await?;
         if ready == 0 && !stays && !queue.is_stream() {
             return Ok(TurnEnd::Empty);
+        }
+        if is_quorum
+            && consumers > 0
+            && queue.moved.get() == 0
+            && queue.shared_since.get_or_init(Instant::now).elapsed() < LOST_CONSUMER_WAIT
+        {
+            return Ok(TurnEnd::Later);
         }
         let room = self.room().await?;
         if room == 0 {
             let reason = "it is full here; consume messages or raise its length limit";
             *queue.state.borrow_mut() = QueueImportState::Paused(reason.to_owned());
-            return Ok(TurnEnd::Full);
+            return Ok(TurnEnd::Later);
         }
         let ended = self.consume(room, others_wait).await;
         if matches!(ended, Err(QueueImportError::SourceLost { .. })) {
@@ -198,7 +207,9 @@ impl<'a> ImportTurn<'a> {
             {
                 break TurnEnd::Over;
             }
-            let is_small = self.taken - self.acknowledged < PREFETCH / 4;
+            let messages = self.taken - self.acknowledged;
+            let is_small = messages < PREFETCH / 4
+                && messages * self.body_bytes().unwrap_or(0) < BATCH_BYTES as u64 / 2;
             self.acknowledge().await?;
             if is_small && prefetch == PREFETCH {
                 self.source.beside(sleep(LINGER)).await;
@@ -388,6 +399,9 @@ impl<'a> ImportTurn<'a> {
             Some((offset, last)) if offset == last => {
                 self.stored_tag = Some(delivery.tag);
                 return Ok(());
+            }
+            Some((_, last)) if self.taken == 1 && !self.import.settings.accepts_risks => {
+                return Err(QueueImportError::OtherStream { last });
             }
             Some((offset, last)) => self
                 .queue

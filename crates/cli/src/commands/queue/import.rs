@@ -58,7 +58,7 @@ pub(super) struct ImportMessagesArgs {
     /// Go on with the messages that arrive later, until interrupted
     #[arg(long)]
     follow: bool,
-    /// Also import the named queues that are skipped because the source could drop messages
+    /// Also import the named queues that are skipped because the source could drop messages; go on with a stream whose last copied message the source has deleted
     #[arg(long, conflicts_with = "all")]
     force: bool,
     /// Only show the plan
@@ -219,6 +219,11 @@ fn warn_of_the_rest(queue: &ImportedQueue) {
         notice(&format!(
             "warning: {name} still has {} at the source",
             quantity(left, "message")
+        ));
+    }
+    if queue.left.get().is_none() && !queue.is_stream() && state_of(queue).0 == "open" {
+        notice(&format!(
+            "warning: {name} may have messages left at the source; import once more without --follow"
         ));
     }
     if let Some((_, 1..)) = queue.at_source.filter(|_| !queue.is_stream()) {
