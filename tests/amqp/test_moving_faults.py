@@ -159,9 +159,9 @@ class Case(unittest.TestCase):
         threading.Thread(target=self.source.serve_forever, args=(0.05,), daemon=True).start()
         self.addCleanup(self.source.shutdown)
 
-    def move(self, *options, status=0):
+    def move(self, *options, queue="--all", status=0):
         source = f"amqp://127.0.0.1:{self.source.server_address[1]}"
-        return run_strand(self.broker.grpc, "queue", "import", "--from", source, "--all", *options, status=status)
+        return run_strand(self.broker.grpc, "queue", "import", "--from", source, queue, *options, status=status)
 
     def results(self, *keys, status=0):
         """Imports, and returns these fields for each queue."""
@@ -199,7 +199,9 @@ class Short(Case):
         self.start(Stream, STREAM, {"s": offsets})
         self.assertNotIn("did not deliver", self.move().stderr)
         offsets[:] = [4, 5]
-        self.assertEqual(self.results("moved", "undelivered_offsets"), [(2, 2)])
+        self.assertEqual(self.results("moved", status=REFUSED), [(0,)])
+        forced = json.loads(self.move("--force", "--json", queue="s").stdout)
+        self.assertEqual((forced["moved"], forced["undelivered_offsets"]), (2, 2))
 
 
 class Timeouts(Case):
