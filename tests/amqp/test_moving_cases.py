@@ -203,7 +203,7 @@ class Import(Case):
             self.assertIsNone(json.loads(command.communicate(timeout=WAIT_SECONDS)[0])["left"])
         self.assertEqual(json.loads(self.move("q", "--json").stdout)["left"], 0)
 
-    def test_a_stream_without_the_last_copied_offset_goes_on_only_by_force(self):
+    def test_a_stream_goes_on_after_retention_has_passed_the_last_copied_offset(self):
         def has_lost_its_start():
             self.send("s", bytes(2000))
             reader = self.connect(self.port)
@@ -217,9 +217,7 @@ class Import(Case):
         self.send("s", b"0")
         self.move("s")
         eventually("retention", has_lost_its_start)
-        self.assertIn("--force", self.move("s", status=REFUSED).stderr)
-        self.assertEqual(self.count_here("s"), 1)
-        self.move("s", "--force")
+        self.move("s")
         self.assertGreater(self.count_here("s"), 1)
 
     def test_a_stream_goes_on_but_fails_if_the_source_has_become_shorter(self):

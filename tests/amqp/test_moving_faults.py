@@ -3,8 +3,10 @@
 import contextlib
 import json
 import os
+import select
 import socketserver
 import struct
+import subprocess
 import threading
 import time
 import unittest
@@ -12,7 +14,7 @@ import unittest
 from management import ON_ANY_PORT, WAIT_SECONDS, Api, eventually, run_strand
 from oracle import codec
 from oracle.full_disk import resize
-from servers import DISK_BYTES, own_disk, strandline
+from servers import DISK_BYTES, own_disk, strandline, without_settings
 from skips import skip
 from test_management import GET, QUORUM
 from test_moving_cases import CLASSIC, OVER_LIMIT, REFUSED, STREAM, UNAVAILABLE
@@ -123,6 +125,38 @@ class Crossing(Source):
         super().answer(method, fields)
 
 
+class Joined(Source):
+    """Has another consumer once it is empty."""
+
+    def counts(self):
+        return super().counts() | {"consumers": bool(self.consumer) + (not self.waiting)}
+
+
+class Committing(Source):
+    """Once it is empty, a new connection's first count still has the cancelled consumer."""
+
+    asked = 0
+
+    def counts(self):
+        self.asked += 1
+        return super().counts() | ({"consumers": 1} if self.asked == 1 and not self.waiting else {})
+
+
+class Refilled(Committing):
+    """That count also has new messages, and then the leader is gone."""
+
+    def counts(self):
+        return super().counts() | ({"messages": 5} if self.asked == 1 and not self.waiting else {})
+
+
+class Vanishing(Source):
+    """Hangs up on a consumer."""
+
+    def deliver(self):
+        if self.consumer:
+            raise ConnectionError
+
+
 class Stream(Source):
     """A message's number is its offset. Consumers start where they ask to, and remove nothing."""
 
@@ -144,6 +178,15 @@ class Stream(Source):
             self.send_message(offset, headers={"x-stream-offset": codec.Typed("l", offset)})
 
 
+class Shrinking(Stream):
+    """Deletes its first message once it has delivered it."""
+
+    def send_message(self, number, **properties):
+        if number == 0:
+            self.waiting.remove(number)
+        super().send_message(number, **properties)
+
+
 class Case(unittest.TestCase):
     maxDiff = None
 
@@ -158,10 +201,10 @@ class Case(unittest.TestCase):
         self.source.queues, self.source.daemon_threads = queues, True
         threading.Thread(target=self.source.serve_forever, args=(0.05,), daemon=True).start()
         self.addCleanup(self.source.shutdown)
+        self.command = ["queue", "import", "--from", f"amqp://127.0.0.1:{self.source.server_address[1]}"]
 
     def move(self, *options, queue="--all", status=0):
-        source = f"amqp://127.0.0.1:{self.source.server_address[1]}"
-        return run_strand(self.broker.grpc, "queue", "import", "--from", source, queue, *options, status=status)
+        return run_strand(self.broker.grpc, *self.command, queue, *options, status=status)
 
     def results(self, *keys, status=0):
         """Imports, and returns these fields for each queue."""
@@ -199,9 +242,49 @@ class Short(Case):
         self.start(Stream, STREAM, {"s": offsets})
         self.assertNotIn("did not deliver", self.move().stderr)
         offsets[:] = [4, 5]
+        self.assertEqual(self.results("moved", "undelivered_offsets"), [(2, 2)])
+        offsets[:] = [9]
+        self.assertIn("retention at the source has deleted 3 uncopied offsets of s", self.move().stderr)
+
+    def test_retention_between_two_turns_does_not_end_the_import(self):
+        self.start(Shrinking, STREAM, {"s": [0, 1, 2]})
+        self.assertEqual(self.results("state", "moved", "undelivered_offsets"), [("done", 3, 0)])
+
+    def test_another_stream_with_a_gap_at_the_last_copied_offset_is_refused(self):
+        offsets = [0, 1]
+        self.start(Stream, STREAM, {"s": offsets})
+        self.move()
+        offsets[:] = [0, 2, 3]
         self.assertEqual(self.results("moved", status=REFUSED), [(0,)])
-        forced = json.loads(self.move("--force", "--json", queue="s").stdout)
-        self.assertEqual((forced["moved"], forced["undelivered_offsets"]), (2, 2))
+        self.assertIn("declared again", self.move("--force", queue="s", status=REFUSED).stderr)
+
+    def test_a_consumer_that_the_plan_has_not_seen_is_reported(self):
+        self.start(Joined, QUORUM, {"q": [1]})
+        self.assertIn("q had consumers at the source", self.move().stderr)
+        self.source.queues["q"].append(2)
+        self.assertEqual(self.results("source_consumers", "left", "consumers_left"), [(0, 0, 1)])
+
+    def test_its_own_consumer_is_not_reported(self):
+        self.start(Committing, QUORUM, {"q": [1]})
+        self.assertEqual(self.results("left", "consumers_left"), [(0, 0)])
+
+    def test_messages_that_a_leader_has_counted_stay_reported(self):
+        self.start(Refilled, QUORUM, {"q": [1]})
+        self.assertEqual(self.results("left"), [(5,)])
+
+    def test_a_gap_is_reported_while_the_import_runs(self):
+        self.start(Stream, STREAM, {"s": [0, 3]})
+        command = [os.environ["STRAND"], "--server", self.broker.grpc, "--json", *self.command, "s", "--follow"]
+        following = self.enterContext(subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, env=without_settings()))
+        self.addCleanup(following.kill)
+        self.assertTrue(select.select([following.stderr], [], [], WAIT_SECONDS)[0])
+        self.assertIn("did not deliver 2 offsets of s", following.stderr.readline())
+
+    def test_after_a_lost_source_the_advice_is_the_same_command(self):
+        self.start(Vanishing, CLASSIC, {"q": [1]})
+        said = self.move("--follow", status=UNAVAILABLE).stderr
+        self.assertIn("run the command again", said)
+        self.assertNotIn("without --follow", said)
 
 
 class Timeouts(Case):

@@ -22,7 +22,7 @@ pub enum QueueImportError {
     #[error("it is a stream here, but not at the source; declare it alike on both")]
     NoStream,
     #[error(
-        "the source's stream lacks the message at offset {last} that an earlier import has copied; if it was declared again there, do that here too; if retention has deleted that message, name the stream with --force"
+        "the source's stream lacks the message at offset {last} that an earlier import has copied; if it was declared again there, do that here too"
     )]
     OtherStream { last: u64 },
     #[error(

@@ -30,7 +30,7 @@ pub struct QueueImportSettings {
     pub queues: BTreeSet<String>,
     /// Whether to go on when the queues are empty.
     pub follows: bool,
-    /// Also imports queues that may be auto-delete at the source or have a low delivery limit, and streams that lack the last copied offset.
+    /// Also imports queues that may be auto-delete at the source, or have a low delivery limit.
     pub accepts_risks: bool,
 }
 
@@ -58,15 +58,21 @@ pub struct ImportedQueue {
     pub moved: Cell<u64>,
     /// For a list, the source's ready messages at the end of the run.
     pub left: Cell<Option<u64>>,
+    /// Its consumers at that time, which may hold more.
+    pub consumers_left: Cell<Option<u32>>,
     /// How it goes.
     pub state: RefCell<QueueImportState>,
     /// The offsets of a stream that the source has passed over: deleted, compressed, or no messages.
     pub undelivered: Cell<u64>,
+    /// Those of them that retention has deleted between turns or runs. Who reports them resets it.
+    pub newly_deleted: Cell<u64>,
     /// That of the message at `position`.
     pub(crate) checksum: Cell<Option<u32>>,
     pub(crate) moved_bytes: Cell<u64>,
     /// The first offset that a stream has got at the source since the run began.
     pub(crate) stream_end: Cell<Option<u64>>,
+    /// Whether a stream has passed over `position`, so that the next turn must read from its start.
+    pub(crate) must_rewind: Cell<bool>,
     /// When a turn first found another consumer at the source.
     pub(crate) shared_since: OnceCell<Instant>,
     pub(crate) target: WorkQueue,
@@ -161,10 +167,13 @@ impl QueueImport {
                 checksum: Cell::default(),
                 moved: Cell::default(),
                 undelivered: Cell::default(),
+                newly_deleted: Cell::default(),
                 moved_bytes: Cell::default(),
                 stream_end: Cell::default(),
                 shared_since: OnceCell::new(),
+                must_rewind: Cell::default(),
                 left: Cell::default(),
+                consumers_left: Cell::default(),
                 state: RefCell::new(QueueImportState::Moving),
             };
             *queue.state.get_mut() = match import.examine(&mut queue, &mut source).await {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, join_all};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::connection::SourceConnection;
 use crate::turn::{ImportTurn, TurnEnd};
@@ -17,6 +17,10 @@ const CONNECTIONS_MAX: usize = 16;
 
 /// How soon a queue that was empty there, or full here, is looked at again.
 const REVISIT_AFTER: Duration = Duration::from_millis(250);
+
+/// A quorum queue counts a cancelled consumer until it has committed its last acknowledgement.
+const OWN_CONSUMER_WAIT: Duration = Duration::from_secs(1);
+const RECOUNT_AFTER: Duration = Duration::from_millis(20);
 
 /// The queues without a connection, each with when it is due.
 type WaitingQueues<'a> = RefCell<VecDeque<(&'a ImportedQueue, Instant)>>;
@@ -53,17 +57,30 @@ impl QueueImport {
     /// Publishers and dead letters may have refilled a queue that was done.
     async fn count_left(&self) -> Result<(), QueueImportError> {
         let mut source = SourceConnection::open(&self.settings.source, self.tls.as_ref()).await?;
+        let began = Instant::now();
         for queue in self
             .queues
             .iter()
             .filter(|it| it.at_source.is_some() && !it.is_stream())
         {
             let is_done = matches!(*queue.state.borrow(), QueueImportState::Done);
-            match source.count(&queue.described.name).await {
+            let counted = loop {
+                match source.count(&queue.described.name).await {
+                    Ok((0, 1)) if queue.is_quorum() && began.elapsed() < OWN_CONSUMER_WAIT => {
+                        sleep(RECOUNT_AFTER).await
+                    }
+                    counted => break counted,
+                }
+            };
+            match counted {
                 Err(error) if error.ends_all() => return Err(error),
                 // No leader has confirmed that it is empty.
                 Ok((0, 0)) if queue.is_quorum() && !is_done => {}
-                counted => queue.left.set(counted.ok().map(|(ready, _)| ready)),
+                counted => {
+                    let (ready, consumers) = counted.ok().unzip();
+                    queue.left.set(ready);
+                    queue.consumers_left.set(consumers);
+                }
             }
         }
         source.close().await;

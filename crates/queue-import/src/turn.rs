@@ -51,7 +51,7 @@ pub(crate) enum TurnEnd {
     Empty,
     /// The queue here is at its length limit, or the source may be about to take messages back.
     Later,
-    /// Its time or its room is used up, or the import stops.
+    /// Its time or its room is used up, a stream must be rewound, or the import stops.
     Over,
 }
 
@@ -65,6 +65,9 @@ pub(crate) struct ImportTurn<'a> {
     /// The deliveries so far, and those of them that are acknowledged.
     taken: u64,
     acknowledged: u64,
+    unacknowledged_bytes: usize,
+    /// Whether a stream is read from its start, instead of from the last copied offset.
+    is_rewound: bool,
     /// The last stored delivery, until it is acknowledged.
     stored_tag: Option<u64>,
     answer: Option<AmqpMethod>,
@@ -86,6 +89,8 @@ impl<'a> ImportTurn<'a> {
             tags: Vec::new(),
             taken: 0,
             acknowledged: 0,
+            unacknowledged_bytes: 0,
+            is_rewound: queue.must_rewind.take(),
             stored_tag: None,
             answer: None,
         }
@@ -123,6 +128,9 @@ impl<'a> ImportTurn<'a> {
         }
         self.acknowledge().await?;
         self.source.close_channel().await?;
+        if queue.must_rewind.get() {
+            return Ok(TurnEnd::Over);
+        }
         ended
     }
 
@@ -207,9 +215,8 @@ impl<'a> ImportTurn<'a> {
             {
                 break TurnEnd::Over;
             }
-            let messages = self.taken - self.acknowledged;
-            let is_small = messages < PREFETCH / 4
-                && messages * self.body_bytes().unwrap_or(0) < BATCH_BYTES as u64 / 2;
+            let is_small = self.taken - self.acknowledged < PREFETCH / 4
+                && self.unacknowledged_bytes < BATCH_BYTES / 2;
             self.acknowledge().await?;
             if is_small && prefetch == PREFETCH {
                 self.source.beside(sleep(LINGER)).await;
@@ -255,6 +262,7 @@ impl<'a> ImportTurn<'a> {
         let start = queue
             .position
             .get()
+            .filter(|_| !self.is_rewound)
             .map_or("first".into(), |last| FieldValue::I64(last.cast_signed()));
         self.call(&consume(CONSUMER, queue.is_stream().then_some(start)))
             .await
@@ -344,6 +352,7 @@ impl<'a> ImportTurn<'a> {
                 Err(error) => return Err(error),
             }
         }
+        self.unacknowledged_bytes += bytes;
         self.store().await?;
         Ok(self.taken > taken)
     }
@@ -400,13 +409,19 @@ impl<'a> ImportTurn<'a> {
                 self.stored_tag = Some(delivery.tag);
                 return Ok(());
             }
-            Some((_, last)) if self.taken == 1 && !self.import.settings.accepts_risks => {
+            // Retention has passed that offset, unless there are earlier messages: those would be another stream's.
+            // This error only ends the turn, and the next one looks for them.
+            Some((_, last)) if self.taken == 1 && !self.is_rewound => {
+                self.queue.must_rewind.set(true);
                 return Err(QueueImportError::OtherStream { last });
             }
-            Some((offset, last)) => self
-                .queue
-                .undelivered
-                .update(|gaps| gaps + (offset - last - 1)),
+            Some((offset, last)) => {
+                let gap = offset - last - 1;
+                self.queue.undelivered.update(|gaps| gaps + gap);
+                if self.taken == 1 {
+                    self.queue.newly_deleted.update(|gaps| gaps + gap);
+                }
+            }
             None => {}
         }
         self.batch.push(message);
@@ -460,7 +475,7 @@ impl<'a> ImportTurn<'a> {
     }
 
     async fn acknowledge(&mut self) -> TurnResult<()> {
-        self.acknowledged = self.taken;
+        (self.acknowledged, self.unacknowledged_bytes) = (self.taken, 0);
         match self.stored_tag.take() {
             Some(tag) => self.source.acknowledge(tag).await,
             None => Ok(()),

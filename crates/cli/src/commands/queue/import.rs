@@ -33,7 +33,7 @@ Examples:
 
 const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A queue that is paused again and again is reported this often.
+/// A queue that pauses or passes over offsets again and again is reported this often; what retention deletes, at once.
 const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Move the waiting messages from RabbitMQ or another AMQP broker
@@ -58,7 +58,7 @@ pub(super) struct ImportMessagesArgs {
     /// Go on with the messages that arrive later, until interrupted
     #[arg(long)]
     follow: bool,
-    /// Also import the named queues that are skipped because the source could drop messages; go on with a stream whose last copied message the source has deleted
+    /// Also import the named queues that are skipped because the source could drop messages
     #[arg(long, conflicts_with = "all")]
     force: bool,
     /// Only show the plan
@@ -116,7 +116,9 @@ pub(super) async fn run(
         )?,
     }
     if !session.json() && !args.dry_run {
-        import.queues.iter().for_each(warn_of_the_rest);
+        for queue in &import.queues {
+            warn_of_the_rest(queue, ended.is_ok());
+        }
     }
     ended.map_err(|error| {
         error.followed_by("the other messages are still at the source: run the command again")
@@ -189,14 +191,34 @@ async fn moved(import: &QueueImport, planned: u64, follows: bool) -> Result<(), 
     ended
 }
 
-/// Moves the bar, and reports the queues that pause or fail. Never returns.
+/// Moves the bar, and reports the queues that pause, fail or pass over offsets. Never returns.
 async fn watch(import: &QueueImport, bar: &ProgressBar) {
     let mut quiet_until = vec![Instant::now(); import.queues.len()];
+    let mut reported_gaps = vec![(0, Instant::now()); import.queues.len()];
     loop {
         sleep(WATCH_INTERVAL).await;
         let moved = import.queues.iter().map(|it| it.moved.get()).sum();
         bar.set_length(bar.length().unwrap_or(0).max(moved));
         bar.set_position(moved);
+        // A run that is killed prints no result, and the next one begins after the gap.
+        for (queue, (gaps, until)) in import.queues.iter().zip(&mut reported_gaps) {
+            if let deleted @ 1.. = queue.newly_deleted.take() {
+                *gaps += deleted;
+                let (offsets, name) = (
+                    quantity(deleted, "uncopied offset"),
+                    escaped(&queue.described.name),
+                );
+                bar.suspend(|| {
+                    notice(&format!(
+                        "warning: retention at the source has deleted {offsets} of {name}"
+                    ))
+                });
+            }
+            if queue.undelivered.get() > *gaps && *until <= Instant::now() {
+                (*gaps, *until) = (queue.undelivered.get(), Instant::now() + NOTICE_INTERVAL);
+                bar.suspend(|| warn_of_undelivered(queue));
+            }
+        }
         for (queue, until) in import.queues.iter().zip(&mut quiet_until) {
             if let (state @ ("paused" | "failed"), Some(why)) = state_of(queue)
                 && *until <= Instant::now()
@@ -213,7 +235,7 @@ async fn watch(import: &QueueImport, bar: &ProgressBar) {
     }
 }
 
-fn warn_of_the_rest(queue: &ImportedQueue) {
+fn warn_of_the_rest(queue: &ImportedQueue, has_ended_well: bool) {
     let name = escaped(&queue.described.name);
     if let Some(left @ 1..) = queue.left.get() {
         notice(&format!(
@@ -221,19 +243,30 @@ fn warn_of_the_rest(queue: &ImportedQueue) {
             quantity(left, "message")
         ));
     }
-    if queue.left.get().is_none() && !queue.is_stream() && state_of(queue).0 == "open" {
+    let is_unfinished = matches!(
+        *queue.state.borrow(),
+        QueueImportState::Moving | QueueImportState::Paused(_)
+    );
+    if has_ended_well && is_unfinished && queue.left.get().is_none() && !queue.is_stream() {
         notice(&format!(
             "warning: {name} may have messages left at the source; import once more without --follow"
         ));
     }
-    if let Some((_, 1..)) = queue.at_source.filter(|_| !queue.is_stream()) {
+    let had_consumers = matches!(queue.at_source, Some((_, 1..)))
+        || matches!(queue.consumers_left.get(), Some(1..));
+    if had_consumers && !queue.is_stream() {
         notice(&format!(
             "warning: {name} had consumers at the source; import again for what they return when they stop"
         ));
     }
+    warn_of_undelivered(queue);
+}
+
+fn warn_of_undelivered(queue: &ImportedQueue) {
     if let gaps @ 1.. = queue.undelivered.get() {
+        let name = escaped(&queue.described.name);
         notice(&format!(
-            "warning: the source did not deliver {} of {name}: its own entries, or messages that are deleted or in compressed batches",
+            "warning: the source did not deliver {} of {name} in this run: its own entries, or messages that are deleted or in compressed batches",
             quantity(gaps, "offset")
         ));
     }
@@ -298,6 +331,7 @@ fn queue_json(queue: &ImportedQueue) -> Value {
         "undelivered_offsets": queue.undelivered.get(),
         "moved": queue.moved.get(),
         "left": queue.left.get(),
+        "consumers_left": queue.consumers_left.get(),
     })
 }
 
