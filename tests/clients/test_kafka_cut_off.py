@@ -24,17 +24,32 @@ class CutOff(unittest.TestCase):
         self.cluster = Cluster("--hibernate-after", "10ms", links=self.links)
         self.addCleanup(self.cluster.close)
         self.addCleanup(self.links.close)
-        self.admin = AdminClient({**QUIET, "bootstrap.servers": self.cluster.kafka})
+        self.settings = {**QUIET, "bootstrap.servers": self.cluster.kafka}
+        self.admin = AdminClient(self.settings)
 
     def test_a_producer_and_a_committer_leave_a_broker_that_is_cut_off_both_ways(self):
-        self.go_on_after(lambda old, others: [pair for other in others for pair in ((old, other), (other, old))])
+        self.go_on_after(both_ways)
 
     def test_they_leave_a_broker_that_can_send_but_not_receive(self):
         self.go_on_after(lambda old, others: [(other, old) for other in others])
 
+    def test_a_consumer_that_assigns_finds_its_offset_when_the_coordinator_is_cut_off(self):
+        old = coordinator(self.settings)
+        others = [id for id in BROKERS if id != old]
+        self.admin.create_topics([NewTopic("t", 1, replica_assignment=[[*others, old]])])["t"].result()
+        producer = Producer(self.settings)
+        consumer = Consumer({**self.settings, "group.id": "readers", "enable.auto.commit": False})
+        self.addCleanup(consumer.close)
+        self.produce(producer)
+        self.produce(producer)
+        self.commit(consumer, 1)
+        self.links.cut(both_ways(old, others))
+        consumer.assign([TopicPartition("t", 0)])
+        self.assertEqual(next_offset(consumer), 1)
+
     def go_on_after(self, cut):
         """One broker leads the partition and coordinates the group, and is the clients' only address. The partition hibernates."""
-        old = self.admin.describe_consumer_groups(["readers"])["readers"].result().coordinator.id
+        old = coordinator(self.settings)
         others = [id for id in BROKERS if id != old]
         self.admin.create_topics([NewTopic("t", 1, replica_assignment=[[old, *others]])])["t"].result()
         settings = {**QUIET, "bootstrap.servers": self.cluster.kafka.split(",")[old]}
@@ -67,11 +82,33 @@ class CutOff(unittest.TestCase):
         self.assertEqual(errors, [None])
 
     def commit(self, consumer, offset):
-        deadline = time.monotonic() + WAIT_S
-        while True:
-            try:
-                return consumer.commit(offsets=[TopicPartition("t", 0, offset)], asynchronous=False)
-            except KafkaException:
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.1)
+        wait_until("it commits", lambda: consumer.commit(offsets=[TopicPartition("t", 0, offset)], asynchronous=False))
+
+
+def both_ways(old, others):
+    return [pair for other in others for pair in ((old, other), (other, old))]
+
+
+def coordinator(settings):
+    """Asks with a new client, because each keeps its first answer."""
+    admin = AdminClient(settings)
+    return admin.describe_consumer_groups(["readers"])["readers"].result().coordinator.id
+
+
+def next_offset(consumer):
+    record = consumer.poll(WAIT_S)
+    if record is None or record.error():
+        raise AssertionError("no record" if record is None else record.error().str())
+    return record.offset()
+
+
+def wait_until(what, condition):
+    deadline, failure = time.monotonic() + WAIT_S, None
+    while time.monotonic() < deadline:
+        try:
+            if condition():
+                return
+        except KafkaException as error:
+            failure = error
+        time.sleep(0.1)
+    raise AssertionError(f"timed out waiting until {what}") from failure

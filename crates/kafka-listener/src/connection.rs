@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
+use crate::forward::unreported_if_forwarded;
 use crate::frames::{KafkaFrame, KafkaFrameKind, KafkaFrameReader};
 use crate::handlers::produce::ProduceResponseIndex;
 use crate::handlers::{ConnectionTransactions, KafkaHandlerState, answer, api_versions};
@@ -98,6 +99,7 @@ impl KafkaConnection {
                     fetch_session: None,
                     transactions,
                     login,
+                    is_librdkafka: false,
                     share_sessions,
                 },
                 has_had_request: false,
@@ -329,15 +331,16 @@ impl ConnectionIo<'_> {
     }
 
     fn context(&self, asked: &mut ReceivedKafkaRequest, caller: Caller) -> KafkaRequestContext {
+        let client_id = asked.header.client_id.take().unwrap_or_default();
         KafkaRequestContext {
             broker: self.listener.broker.clone(),
             queues: self.listener.queues.clone(),
             settings: self.listener.settings.clone(),
-            caller: caller.ignoring_expiry(),
+            caller: unreported_if_forwarded(caller, asked.api, &client_id).ignoring_expiry(),
             version: asked.header.version,
             may_wait: asked.may_wait,
             oversized: asked.oversized,
-            client_id: asked.header.client_id.take().unwrap_or_default(),
+            client_id,
             client_host: self.client.host.clone(),
             listener: self.client.listener.clone(),
             can_send_files: CAN_SEND && !self.stream.is_encrypted(),

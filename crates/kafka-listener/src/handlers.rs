@@ -99,6 +99,8 @@ pub(crate) struct KafkaHandlerState {
     pub(crate) fetch_session: Option<Box<fetch::FetchSession>>,
     pub(crate) transactions: ConnectionTransactions,
     pub(crate) login: KafkaLogin,
+    /// As its ApiVersions request tells.
+    pub(crate) is_librdkafka: bool,
     /// Those of all connections.
     pub(crate) share_sessions: Arc<ShareSessions>,
 }
@@ -159,10 +161,7 @@ where
     }
     let response = request.handle(call).await;
     let patience = R::patience(&response, call);
-    Ok(match (encode::<R>(response, call)?, patience) {
-        (KafkaReply::Ready(body), Some(patience)) => KafkaReply::Leaderless(body, patience),
-        (reply, _) => reply,
-    })
+    Ok(encode::<R>(response, call)?.with_patience(patience))
 }
 
 fn encode<R: ApiRequest>(
@@ -261,6 +260,11 @@ macro_rules! handled {
                     let response = Box::pin(share_acknowledge::answer(read(body, call.version)?, call, &state.share_sessions)).await;
                     encode::<messages::share_acknowledge::ShareAcknowledgeRequest>(response, call)
                 }
+                Api::ApiVersions => {
+                    state.is_librdkafka = api_versions::is_librdkafka(&read(body, call.version)?);
+                    encode::<messages::api_versions::ApiVersionsRequest>(api_versions::supported(), call)
+                }
+                Api::OffsetFetch if state.is_librdkafka => Box::pin(offset_fetch::librdkafka::answer(read(body, call.version)?, call)).await,
                 Api::SaslHandshake => {
                     let response = state.login.handshake(&read(body, call.version)?, call);
                     encode::<messages::sasl_handshake::SaslHandshakeRequest>(response, call)
@@ -288,7 +292,6 @@ handled! {
     SyncGroup: sync_group::SyncGroupRequest;
     DescribeGroups: describe_groups::DescribeGroupsRequest;
     ListGroups: list_groups::ListGroupsRequest;
-    ApiVersions: api_versions::ApiVersionsRequest;
     CreateTopics: create_topics::CreateTopicsRequest;
     DeleteTopics: delete_topics::DeleteTopicsRequest;
     DeleteRecords: delete_records::DeleteRecordsRequest;

@@ -117,7 +117,7 @@ impl ConnectionIo<'_> {
     async fn send_away(&self) -> KafkaCloseReason {
         self.listener.meters.sent_away.increment(1);
         sleep(LAST_RESPONSE_LINGER).await;
-        let reason = "this broker is cut off from a leader, so the client must ask another";
+        let reason = "the client must ask another broker for its leader or coordinator";
         io::Error::new(io::ErrorKind::ConnectionAborted, reason).into()
     }
 

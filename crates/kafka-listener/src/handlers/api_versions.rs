@@ -5,32 +5,37 @@ use kafka_wire::messages::api_versions::{
 };
 use kafka_wire::{Api, ErrorCode, Wire, WireWriter};
 
-use super::KafkaHandler;
-use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
 use crate::reply::KafkaReply;
 
 /// At level 2, clients that can take a new epoch for each transaction do so (KIP-890).
 const TRANSACTION_FEATURE: &str = "transaction.version";
 
-impl KafkaHandler for ApiVersionsRequest {
-    async fn handle(self, _call: &KafkaRequestContext) -> ApiVersionsResponse {
-        ApiVersionsResponse {
-            api_keys: Api::ALL.iter().copied().map(advertised).collect(),
-            supported_features: vec![SupportedFeatureKey {
-                name: TRANSACTION_FEATURE.to_owned(),
-                min_version: 2,
-                max_version: 2,
-            }],
-            // Clients ignore the features of epoch -1.
-            finalized_features_epoch: 0,
-            finalized_features: vec![FinalizedFeatureKey {
-                name: TRANSACTION_FEATURE.to_owned(),
-                max_version_level: 2,
-                min_version_level: 2,
-            }],
-            ..ApiVersionsResponse::default()
-        }
+/// Whether the client is librdkafka or a binding. Those that change its name mostly keep it in their version.
+pub(super) fn is_librdkafka(request: &ApiVersionsRequest) -> bool {
+    let (name, version) = (
+        &request.client_software_name,
+        &request.client_software_version,
+    );
+    name.starts_with("confluent-kafka-") || name.contains("rdkafka") || version.contains("rdkafka")
+}
+
+pub(super) fn supported() -> ApiVersionsResponse {
+    ApiVersionsResponse {
+        api_keys: Api::ALL.iter().copied().map(advertised).collect(),
+        supported_features: vec![SupportedFeatureKey {
+            name: TRANSACTION_FEATURE.to_owned(),
+            min_version: 2,
+            max_version: 2,
+        }],
+        // Clients ignore the features of epoch -1.
+        finalized_features_epoch: 0,
+        finalized_features: vec![FinalizedFeatureKey {
+            name: TRANSACTION_FEATURE.to_owned(),
+            max_version_level: 2,
+            min_version_level: 2,
+        }],
+        ..ApiVersionsResponse::default()
     }
 }
 

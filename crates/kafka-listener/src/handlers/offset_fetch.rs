@@ -1,8 +1,10 @@
 //! Returns committed offsets.
 
+pub(super) mod librdkafka;
+
 use std::collections::{BTreeMap, HashSet};
 
-use broker::{CommittedOffset, FetchOffsets};
+use broker::{CommittedOffset, FetchOffsets, GroupError};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -29,30 +31,48 @@ type OffsetFetchTopics = Vec<(String, Vec<i32>)>;
 
 type OffsetsByTopic = BTreeMap<String, BTreeMap<i32, OffsetFetchResponsePartitions>>;
 
+#[derive(Clone, Copy)]
+struct OffsetLookup {
+    requires_stable: bool,
+    /// Whether to ask the coordinator if that is another broker.
+    forwards: bool,
+}
+
 impl KafkaHandler for OffsetFetchRequest {
     async fn handle(self, call: &KafkaRequestContext) -> OffsetFetchResponse {
-        if call.version < SEVERAL_SINCE {
-            return one(self, call).await;
+        respond(self, false, call).await
+    }
+}
+
+async fn respond(
+    request: OffsetFetchRequest,
+    forwards: bool,
+    call: &KafkaRequestContext,
+) -> OffsetFetchResponse {
+    let lookup = OffsetLookup {
+        requires_stable: request.require_stable,
+        forwards,
+    };
+    if call.version < SEVERAL_SINCE {
+        return one(request, lookup, call).await;
+    }
+    rights::allow_empty(call, &request.groups);
+    let mut groups = Vec::new();
+    let mut seen = HashSet::new();
+    for group in request.groups {
+        if seen.insert(group.group_id.clone()) {
+            groups.push(of_group(group, lookup, call).await);
         }
-        rights::allow_empty(call, &self.groups);
-        let mut groups = Vec::new();
-        let mut seen = HashSet::new();
-        for group in self.groups {
-            if !seen.insert(group.group_id.clone()) {
-                continue;
-            }
-            groups.push(of_group(group, self.require_stable, call).await);
-        }
-        OffsetFetchResponse {
-            groups,
-            ..OffsetFetchResponse::default()
-        }
+    }
+    OffsetFetchResponse {
+        groups,
+        ..OffsetFetchResponse::default()
     }
 }
 
 async fn of_group(
     group: OffsetFetchRequestGroup,
-    requires_stable: bool,
+    lookup: OffsetLookup,
     call: &KafkaRequestContext,
 ) -> OffsetFetchResponseGroup {
     let group_name = match rights::group(call, Operation::Describe, &group.group_id) {
@@ -84,7 +104,7 @@ async fn of_group(
         None
     };
     let asked = (group.topics).map(|asked| asked.into_iter().filter_map(&mut named).collect());
-    let found = find(group_name, asked, requires_stable, call).await;
+    let found = find(group_name, asked, lookup, call).await;
     let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
     for (name, partitions) in found.unwrap_or_default() {
         let id = numbers::topic(&name)
@@ -106,13 +126,17 @@ async fn of_group(
 }
 
 /// Handles the single-group versions.
-async fn one(request: OffsetFetchRequest, call: &KafkaRequestContext) -> OffsetFetchResponse {
+async fn one(
+    request: OffsetFetchRequest,
+    lookup: OffsetLookup,
+    call: &KafkaRequestContext,
+) -> OffsetFetchResponse {
     let asked = request.topics.map(|topics| {
         let pair = |topic: OffsetFetchRequestTopic| (topic.name, topic.partition_indexes);
         topics.into_iter().map(pair).collect::<OffsetFetchTopics>()
     });
     let found = match rights::group(call, Operation::Describe, &request.group_id) {
-        Ok(group) => find(group, asked.clone(), request.require_stable, call).await,
+        Ok(group) => find(group, asked.clone(), lookup, call).await,
         Err(refusal) => Err(refusal.code),
     };
     let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
@@ -144,7 +168,7 @@ async fn one(request: OffsetFetchRequest, call: &KafkaRequestContext) -> OffsetF
 async fn find(
     group: GroupName,
     mut asked: Option<OffsetFetchTopics>,
-    requires_stable: bool,
+    lookup: OffsetLookup,
     call: &KafkaRequestContext,
 ) -> Result<OffsetsByTopic, ErrorCode> {
     let asks_for_all = asked.is_none();
@@ -156,7 +180,7 @@ async fn find(
     // Invalid topics and partitions are reported as having no offset.
     let mut found = nothing(asked.clone().unwrap_or_default(), ErrorCode::None);
     found.extend(nothing(denied, ErrorCode::TopicAuthorizationFailed));
-    let partitions = asked.map(|topics| {
+    let partitions = asked.as_ref().map(|topics| {
         let named_partitions = |(name, partitions): &(String, Vec<i32>)| {
             let topic = numbers::topic(name).ok();
             let known = partitions
@@ -167,19 +191,35 @@ async fn find(
         topics.iter().flat_map(named_partitions).collect()
     });
     let request = FetchOffsets { group, partitions };
-    let committed = call.broker.stable_offsets(request).await;
-    let (committed, unstable) = committed.map_err(|error| failure::group(&error))?;
-    for ((topic, partition), kept) in committed {
-        let named = (topic.clone(), partition);
-        let shown = match requires_stable && unstable.contains(&named) {
-            true => blank(
-                numbers::wire_partition(partition),
-                ErrorCode::UnstableOffsetCommit,
-            ),
-            false => show((named, kept)),
-        };
-        let of_topic = found.entry(topic.to_string()).or_default();
-        of_topic.insert(shown.partition_index, shown);
+    match call.broker.stable_offsets(request).await {
+        Ok((committed, unstable)) => {
+            for ((topic, partition), kept) in committed {
+                let named = (topic.clone(), partition);
+                let shown = match lookup.requires_stable && unstable.contains(&named) {
+                    true => blank(
+                        numbers::wire_partition(partition),
+                        ErrorCode::UnstableOffsetCommit,
+                    ),
+                    false => show((named, kept)),
+                };
+                let of_topic = found.entry(topic.to_string()).or_default();
+                of_topic.insert(shown.partition_index, shown);
+            }
+        }
+        Err(GroupError::NotCoordinator {
+            group,
+            coordinator: Some(other),
+        }) if lookup.forwards => {
+            let asking =
+                librdkafka::ask_coordinator(other, &group, asked, lookup.requires_stable, call);
+            // Boxed: a TLS handshake's state is large, and rarely needed.
+            for topic in Box::pin(asking).await.ok_or(ErrorCode::NotCoordinator)? {
+                let shown = topic.partitions.into_iter();
+                let of_topic = found.entry(topic.name).or_default();
+                of_topic.extend(shown.map(|one| (one.partition_index, one)));
+            }
+        }
+        Err(error) => return Err(failure::group(&error)),
     }
     if asks_for_all {
         found.retain(|topic, _| rights::is_visible(call, topic));

@@ -2,12 +2,13 @@
 
 use broker_fixture::{Stage, eventually, name};
 use kafka_listener::{KafkaListenerSettings, KafkaProtocolListener};
-use kafka_wire::ApiRequest;
 use kafka_wire::messages::api_versions::ApiVersionsRequest;
 use kafka_wire::messages::create_acls::{AclCreation, CreateAclsRequest};
 use kafka_wire::messages::describe_cluster::DescribeClusterRequest;
 use kafka_wire::messages::find_coordinator::FindCoordinatorRequest;
 use kafka_wire::messages::metadata::MetadataRequest;
+use kafka_wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup};
+use kafka_wire::{ApiRequest, ErrorCode};
 use model::{BrokerId, GroupName};
 use tls::BrokerTls;
 use tokio::net::{TcpListener, TcpStream};
@@ -109,6 +110,57 @@ async fn a_broker_that_is_cut_off_sends_its_clients_away_and_still_describes_the
             .is_closed_by(&ApiVersionsRequest::default(), 0)
             .await
     );
+}
+
+#[tokio::test]
+async fn only_librdkafka_is_sent_away_if_the_broker_cannot_get_its_offsets() {
+    let stage = Stage::calm(3).await;
+    let group = GroupName::new("g").unwrap();
+    let known = || stage.broker(0).coordinator_of(&group);
+    eventually("it has a coordinator", async || known().is_some()).await;
+    let lost = (known().unwrap().get() + 1) % 3;
+    stage.cut_off(lost);
+    for broker in (0..3).filter(|other| *other != lost) {
+        stage.gossip.set_gone(BrokerId::new(broker), true);
+    }
+    let is_lost = async || stage.broker(lost).coordinator_of(&group).is_none();
+    eventually("it knows no coordinator", is_lost).await;
+    let fetch = OffsetFetchRequest {
+        group_id: group.to_string(),
+        groups: vec![OffsetFetchRequestGroup {
+            group_id: group.to_string(),
+            ..OffsetFetchRequestGroup::default()
+        }],
+        ..OffsetFetchRequest::default()
+    };
+    let retried = ErrorCode::CoordinatorLoadInProgress;
+    for (software, release, code) in [
+        ("librdkafka", "2.16.0", retried),
+        ("confluent-kafka-go", "2.16.0", retried),
+        ("binding", "1.0-librdkafka-2.16.0", retried),
+        ("kgo", "1.22.3", ErrorCode::NotCoordinator),
+    ] {
+        let hello = ApiVersionsRequest {
+            client_software_name: software.to_owned(),
+            client_software_version: release.to_owned(),
+        };
+        for version in [7, 9] {
+            let mut client = connect(&stage, lost).await;
+            client.ask(&hello, 3).await;
+            let answer = client.ask(&fetch, version).await;
+            let found = answer.groups.first().map(|one| one.error_code);
+            assert_eq!(
+                found.unwrap_or(answer.error_code),
+                i16::from(code),
+                "{software}"
+            );
+            assert_eq!(
+                client.is_closed_by(&hello, 3).await,
+                code == retried,
+                "{software}"
+            );
+        }
+    }
 }
 
 #[tokio::test]
