@@ -23,6 +23,15 @@ class FormerCoordinator(unittest.TestCase):
             consumer.incremental_assign([TopicPartition(topic, 0)])
         self.assertEqual([next_offset(consumer) for _ in TOPICS], [1, 1])
 
+    def test_it_finds_them_while_the_new_coordinator_is_replaced(self):
+        self.start()
+        consumer = self.commit()
+        self.move_coordinator()
+        self.cluster.kill(coordinator(self.settings))
+        for topic in TOPICS:
+            consumer.incremental_assign([TopicPartition(topic, 0)])
+        self.assertEqual([next_offset(consumer) for _ in TOPICS], [1, 1])
+
     def test_a_consumer_waits_for_the_offsets_of_an_open_transaction(self):
         self.start()
         consumer = self.commit()

@@ -25,7 +25,7 @@ pub(crate) struct KafkaRequestContext {
     pub(crate) caller: Caller,
     /// The request's API version.
     pub(crate) version: i16,
-    /// Whether the request got memory to wait for records or for other group members.
+    /// Whether the request got memory to wait for records, other group members or a coordinator.
     pub(crate) may_wait: bool,
     /// The length of a produce request above the limit, whose records were dropped.
     pub(crate) oversized: Option<usize>,

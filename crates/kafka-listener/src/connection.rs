@@ -18,7 +18,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
-use crate::forward::unreported_if_forwarded;
 use crate::frames::{KafkaFrame, KafkaFrameKind, KafkaFrameReader};
 use crate::handlers::produce::ProduceResponseIndex;
 use crate::handlers::{ConnectionTransactions, KafkaHandlerState, answer, api_versions};
@@ -331,16 +330,15 @@ impl ConnectionIo<'_> {
     }
 
     fn context(&self, asked: &mut ReceivedKafkaRequest, caller: Caller) -> KafkaRequestContext {
-        let client_id = asked.header.client_id.take().unwrap_or_default();
         KafkaRequestContext {
             broker: self.listener.broker.clone(),
             queues: self.listener.queues.clone(),
             settings: self.listener.settings.clone(),
-            caller: unreported_if_forwarded(caller, asked.api, &client_id).ignoring_expiry(),
+            caller: caller.ignoring_expiry(),
             version: asked.header.version,
             may_wait: asked.may_wait,
             oversized: asked.oversized,
-            client_id,
+            client_id: asked.header.client_id.take().unwrap_or_default(),
             client_host: self.client.host.clone(),
             listener: self.client.listener.clone(),
             can_send_files: CAN_SEND && !self.stream.is_encrypted(),
@@ -384,10 +382,10 @@ impl ConnectionIo<'_> {
     }
 }
 
-/// Whether the request may wait for records or for other group members.
+/// Whether the request may wait for records, other group members or a coordinator.
 const fn waits(api: Api) -> bool {
     matches!(
         api,
-        Api::Fetch | Api::ShareFetch | Api::JoinGroup | Api::SyncGroup
+        Api::Fetch | Api::ShareFetch | Api::JoinGroup | Api::SyncGroup | Api::OffsetFetch
     )
 }

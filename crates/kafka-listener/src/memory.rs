@@ -3,11 +3,21 @@
 //! ```text
 //! arriving   1/2   bytes of incoming requests; held while a request waits for its next budget
 //! answering  1/4   decoded requests that are handled at once
-//! waiting    1/8   decoded requests that wait for records or group members, and fetch sessions; never blocks
+//! waiting    1/8   decoded requests that wait for records, members or a coordinator, and fetch sessions; never blocks
 //! unsent     1/8   large responses not yet written to the socket; never blocks
 //! ```
+//! The replies to forwarded requests for offsets are bounded by their count instead: each may fill a frame between brokers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use broker::{ByteBudget, ByteShare, RequestMemoryPool};
+use model::BrokerId;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+/// Requests for offsets that are forwarded to one broker at a time.
+const FORWARDS_MAX: usize = 2;
 
 /// Smaller amounts are not counted: the connection limit bounds them.
 const UNCOUNTED_BYTES: usize = 16 << 10;
@@ -22,6 +32,7 @@ pub struct KafkaMemory {
     answering: ByteBudget,
     waiting: ByteBudget,
     unsent: ByteBudget,
+    forwards: Arc<Mutex<BTreeMap<Option<BrokerId>, Arc<Semaphore>>>>,
 }
 
 impl KafkaMemory {
@@ -32,6 +43,7 @@ impl KafkaMemory {
             answering: ByteBudget::new(bytes as u64 / 4),
             waiting: ByteBudget::new(bytes as u64 / 8),
             unsent: ByteBudget::new(bytes as u64 / 8),
+            forwards: Arc::default(),
         }
     }
 
@@ -73,8 +85,36 @@ impl KafkaMemory {
         }
     }
 
+    /// The turns to forward a request. Each coordinator has its own, so that a silent one delays no other.
+    pub(crate) fn forwards_to(&self, coordinator: Option<BrokerId>) -> Arc<Semaphore> {
+        let turns = || Arc::new(Semaphore::new(FORWARDS_MAX));
+        self.forwards
+            .lock()
+            .entry(coordinator)
+            .or_insert_with(turns)
+            .clone()
+    }
+
     /// Whether over half of the response budget is in use. Slow readers are then disconnected.
     pub(crate) fn is_short_for_responses(&self) -> bool {
         self.unsent.held() > self.unsent.bytes_max() / 2
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silent_coordinator_holds_only_its_own_turns() {
+        let memory = KafkaMemory::new(1 << 20, 8 << 20);
+        let turn = |to| {
+            memory
+                .forwards_to(Some(BrokerId::new(to)))
+                .try_acquire_owned()
+        };
+        let _held: Vec<_> = (0..FORWARDS_MAX).map(|_| turn(0).unwrap()).collect();
+        assert!(turn(0).is_err());
+        assert!(turn(1).is_ok());
     }
 }

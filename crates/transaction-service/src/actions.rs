@@ -117,7 +117,7 @@ pub(crate) async fn enlist(
         TransactionCall::Act(id.clone(), action),
     )
     .await;
-    match answer.map_err(|reason| unavailable(id, reason))? {
+    match answer.map_err(|failure| unavailable(id, failure.reason))? {
         Ok(TransactionGrant { number, .. }) => Ok(number),
         Err(TransactionError::NotCoordinator(_)) => {
             Err(unavailable(id, "its coordinator is changing"))

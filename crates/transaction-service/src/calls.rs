@@ -4,10 +4,10 @@ use std::ops::RangeInclusive;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use broker::Broker;
-use model::{BrokerId, ReplicaId, TransactionalId};
+use broker::{Broker, FetchOffsets, NamedPartition};
+use model::{BrokerId, GroupName, ReplicaId, TransactionalId};
 use replication::process::spawn_on;
-use replication::{PeerService, ServiceMessage, ServiceReply};
+use replication::{PeerService, ServiceCallError, ServiceMessage, ServiceReply};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
@@ -28,6 +28,38 @@ pub(crate) enum TransactionCall {
     Act(TransactionalId, TransactionAction),
     /// Its reply has a result for each participant, in the same order.
     Mark(TransactionDecision, Vec<Participant>),
+    /// Its reply is the result of [`Broker::stable_offsets`], with the error as text.
+    Offsets(GroupName, Option<Vec<NamedPartition>>),
+}
+
+/// Why a call to a broker has no result.
+#[derive(Debug)]
+pub struct CallFailure {
+    /// For people.
+    pub reason: String,
+    /// False if that broker is too old for the call, or the call or its reply is too large.
+    pub is_transient: bool,
+}
+
+impl CallFailure {
+    pub(crate) fn transient(reason: String) -> Self {
+        Self {
+            reason,
+            is_transient: true,
+        }
+    }
+}
+
+impl From<ServiceCallError> for CallFailure {
+    fn from(error: ServiceCallError) -> Self {
+        Self {
+            reason: error.to_string(),
+            is_transient: !matches!(
+                error,
+                ServiceCallError::Refused { .. } | ServiceCallError::TooLarge { .. }
+            ),
+        }
+    }
 }
 
 /// Calls a broker, which may be this one. After an error the call may have taken effect.
@@ -35,20 +67,20 @@ pub(crate) async fn call<R: DeserializeOwned>(
     broker: &Broker,
     to: Option<BrokerId>,
     call: TransactionCall,
-) -> Result<R, String> {
+) -> Result<R, CallFailure> {
     let to = broker
         .state(|state| Some(state.broker(to?)?.replica))
-        .ok_or("no leader is known")?;
+        .ok_or_else(|| CallFailure::transient("no leader is known".to_owned()))?;
     let queued =
         broker
             .replication()
             .call_service(to, ServiceMessage::encode(FORMAT, &call), CALL_TIMEOUT);
-    let reply = async { queued.await?.await }
-        .await
-        .map_err(|error| error.to_string())?;
-    reply
-        .decode(FORMAT)
-        .ok_or_else(|| format!("malformed response from replica {to}"))
+    let reply = queued.await?.await?;
+    // A broker whose only service is the queues replies in their format.
+    reply.decode(FORMAT).ok_or_else(|| CallFailure {
+        reason: format!("malformed response from replica {to}"),
+        is_transient: false,
+    })
 }
 
 pub(crate) struct TransactionPeerService {
@@ -71,7 +103,8 @@ impl PeerService for TransactionPeerService {
             return reply.refuse("this broker cannot read the call; upgrade it");
         };
         let Some(broker) = self.broker.upgrade() else {
-            return reply.refuse("the broker is shutting down");
+            // Dropped, not refused: the caller should try its successor.
+            return;
         };
         spawn_on(&self.runtime, async move {
             let answering = async {
@@ -81,6 +114,12 @@ impl PeerService for TransactionPeerService {
                     }
                     TransactionCall::Mark(decision, to) => {
                         ServiceMessage::encode(FORMAT, &write_here(&broker, decision, to).await)
+                    }
+                    TransactionCall::Offsets(group, partitions) => {
+                        let found = broker
+                            .stable_offsets(FetchOffsets { group, partitions })
+                            .await;
+                        ServiceMessage::encode(FORMAT, &found.map_err(|error| error.to_string()))
                     }
                 }
             };

@@ -152,8 +152,8 @@ async fn send(
             let mark = TransactionCall::Mark(decision, part.to_vec());
             match call::<Vec<_>>(broker, *leader, mark).await {
                 Ok(more) => results.extend(part.iter().zip(more)),
-                Err(reason) => {
-                    results.extend(part.first().map(|first| (first, Err(reason))));
+                Err(failure) => {
+                    results.extend(part.first().map(|first| (first, Err(failure.reason))));
                     break;
                 }
             }

@@ -2,7 +2,6 @@
 //! leaders, one hop at most.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use broker::PartitionDetails;
 use futures_util::future::join_all;
@@ -11,7 +10,7 @@ use kafka_wire::messages::elect_leaders::{
     ElectLeadersRequest, ElectLeadersResponse, ElectLeadersTopicPartitions, PartitionResult,
     ReplicaElectionResult,
 };
-use model::access::{Operation, Resource};
+use model::access::{Operation, Resource, ResourceType};
 use model::{BrokerId, PartitionIndex, TopicName};
 
 use super::KafkaHandler;
@@ -19,8 +18,6 @@ use crate::call::KafkaRequestContext;
 use crate::forward::{FORWARDED_CLIENT_ID, forward};
 use crate::rights::{self, KafkaRefusal};
 use crate::{failure, numbers};
-
-const FORWARD_MAX: Duration = Duration::from_secs(30);
 
 /// Election types. Unclean election, which may lose records, is not supported.
 const PREFERRED: i8 = 0;
@@ -32,7 +29,7 @@ type ElectionPartition = (TopicName, PartitionIndex);
 
 impl KafkaHandler for ElectLeadersRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ElectLeadersResponse {
-        if let Err(refusal) = rights::check(call, Operation::Alter, Resource::CLUSTER) {
+        if let Err(refusal) = check_right(call) {
             return denied(self.topic_partitions.unwrap_or_default(), &refusal, call);
         }
         if ![PREFERRED, UNCLEAN].contains(&self.election_type) {
@@ -91,6 +88,17 @@ impl KafkaHandler for ElectLeadersRequest {
             ..ElectLeadersResponse::default()
         }
     }
+}
+
+/// A forwarded request needs the right like any other; a broker with the cluster key has it. One without the key is
+/// anonymous, and is kept out of an open cluster's report, which already lists the original client.
+fn check_right(call: &KafkaRequestContext) -> Result<(), KafkaRefusal> {
+    if call.client_id != FORWARDED_CLIENT_ID {
+        return rights::check(call, Operation::Alter, Resource::CLUSTER);
+    }
+    let forwarder = call.caller.unreported();
+    let checked = forwarder.check(Operation::Alter, Resource::CLUSTER);
+    checked.map_err(|denied| KafkaRefusal::denied(ResourceType::Cluster, Some(&denied)))
 }
 
 /// Repeats the code for each partition, since version 0 has none for the whole request. Each topic's first partition
@@ -214,7 +222,7 @@ async fn forward_to_leader(
         ),
         ..ElectLeadersRequest::default()
     };
-    match forward(call, leader, &request, call.version, FORWARD_MAX).await {
+    match forward(call, leader, &request).await {
         Ok(answer) => {
             let topics = answer.replica_election_results.into_iter();
             let results = topics.flat_map(|topic| {

@@ -4,7 +4,7 @@ pub(super) mod librdkafka;
 
 use std::collections::{BTreeMap, HashSet};
 
-use broker::{CommittedOffset, FetchOffsets, GroupError};
+use broker::{CommittedOffset, FetchOffsets};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -13,6 +13,7 @@ use kafka_wire::messages::offset_fetch::{
 };
 use model::GroupName;
 use model::access::{Operation, Resource};
+use tokio::time::Instant;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
@@ -34,24 +35,24 @@ type OffsetsByTopic = BTreeMap<String, BTreeMap<i32, OffsetFetchResponsePartitio
 #[derive(Clone, Copy)]
 struct OffsetLookup {
     requires_stable: bool,
-    /// Whether to ask the coordinator if that is another broker.
-    forwards: bool,
+    /// Set if a coordinator on another broker is asked.
+    forwards_until: Option<Instant>,
 }
 
 impl KafkaHandler for OffsetFetchRequest {
     async fn handle(self, call: &KafkaRequestContext) -> OffsetFetchResponse {
-        respond(self, false, call).await
+        respond(self, None, call).await
     }
 }
 
 async fn respond(
     request: OffsetFetchRequest,
-    forwards: bool,
+    forwards_until: Option<Instant>,
     call: &KafkaRequestContext,
 ) -> OffsetFetchResponse {
     let lookup = OffsetLookup {
         requires_stable: request.require_stable,
-        forwards,
+        forwards_until,
     };
     if call.version < SEVERAL_SINCE {
         return one(request, lookup, call).await;
@@ -180,7 +181,7 @@ async fn find(
     // Invalid topics and partitions are reported as having no offset.
     let mut found = nothing(asked.clone().unwrap_or_default(), ErrorCode::None);
     found.extend(nothing(denied, ErrorCode::TopicAuthorizationFailed));
-    let partitions = asked.as_ref().map(|topics| {
+    let partitions = asked.map(|topics| {
         let named_partitions = |(name, partitions): &(String, Vec<i32>)| {
             let topic = numbers::topic(name).ok();
             let known = partitions
@@ -188,38 +189,30 @@ async fn find(
                 .filter_map(move |index| Some((topic.clone()?, numbers::partition(*index)?)));
             known.collect::<Vec<_>>()
         };
-        topics.iter().flat_map(named_partitions).collect()
+        let mut named: Vec<_> = topics.iter().flat_map(named_partitions).collect();
+        // Each repetition would copy the offset's metadata.
+        named.sort_unstable();
+        named.dedup();
+        named
     });
     let request = FetchOffsets { group, partitions };
-    match call.broker.stable_offsets(request).await {
-        Ok((committed, unstable)) => {
-            for ((topic, partition), kept) in committed {
-                let named = (topic.clone(), partition);
-                let shown = match lookup.requires_stable && unstable.contains(&named) {
-                    true => blank(
-                        numbers::wire_partition(partition),
-                        ErrorCode::UnstableOffsetCommit,
-                    ),
-                    false => show((named, kept)),
-                };
-                let of_topic = found.entry(topic.to_string()).or_default();
-                of_topic.insert(shown.partition_index, shown);
-            }
+    let (committed, unstable) = match lookup.forwards_until {
+        Some(deadline) => librdkafka::stable_offsets(request, deadline, call).await?,
+        None => {
+            (call.broker.stable_offsets(request).await).map_err(|error| failure::group(&error))?
         }
-        Err(GroupError::NotCoordinator {
-            group,
-            coordinator: Some(other),
-        }) if lookup.forwards => {
-            let asking =
-                librdkafka::ask_coordinator(other, &group, asked, lookup.requires_stable, call);
-            // Boxed: a TLS handshake's state is large, and rarely needed.
-            for topic in Box::pin(asking).await.ok_or(ErrorCode::NotCoordinator)? {
-                let shown = topic.partitions.into_iter();
-                let of_topic = found.entry(topic.name).or_default();
-                of_topic.extend(shown.map(|one| (one.partition_index, one)));
-            }
-        }
-        Err(error) => return Err(failure::group(&error)),
+    };
+    for ((topic, partition), kept) in committed {
+        let named = (topic.clone(), partition);
+        let shown = match lookup.requires_stable && unstable.contains(&named) {
+            true => blank(
+                numbers::wire_partition(partition),
+                ErrorCode::UnstableOffsetCommit,
+            ),
+            false => show((named, kept)),
+        };
+        let of_topic = found.entry(topic.to_string()).or_default();
+        of_topic.insert(shown.partition_index, shown);
     }
     if asks_for_all {
         found.retain(|topic, _| rights::is_visible(call, topic));

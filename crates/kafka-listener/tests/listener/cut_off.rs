@@ -1,15 +1,18 @@
 //! A broker disconnects a client that misses a leader only if another broker may know one.
 
-use broker_fixture::{Stage, eventually, name};
+use broker::{CommitOffsets, NewOffset};
+use broker_fixture::{Stage, eventually, eventually_some, name};
 use kafka_listener::{KafkaListenerSettings, KafkaProtocolListener};
 use kafka_wire::messages::api_versions::ApiVersionsRequest;
 use kafka_wire::messages::create_acls::{AclCreation, CreateAclsRequest};
 use kafka_wire::messages::describe_cluster::DescribeClusterRequest;
 use kafka_wire::messages::find_coordinator::FindCoordinatorRequest;
 use kafka_wire::messages::metadata::MetadataRequest;
-use kafka_wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup};
+use kafka_wire::messages::offset_fetch::{
+    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic,
+};
 use kafka_wire::{ApiRequest, ErrorCode};
-use model::{BrokerId, GroupName};
+use model::{BrokerId, GroupName, Offset, PartitionIndex};
 use tls::BrokerTls;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -32,6 +35,16 @@ async fn connect(stage: &Stage, broker: u32) -> Client {
         kafka.serve(socket, None, Box::new(|| {}), stopped).await;
     });
     Client::new(stream)
+}
+
+async fn connect_librdkafka(stage: &Stage, broker: u32) -> Client {
+    let hello = ApiVersionsRequest {
+        client_software_name: "librdkafka".to_owned(),
+        client_software_version: "2.16.0".to_owned(),
+    };
+    let mut client = connect(stage, broker).await;
+    client.ask(&hello, 3).await;
+    client
 }
 
 /// Asks until the broker closes the connection after a response.
@@ -113,12 +126,74 @@ async fn a_broker_that_is_cut_off_sends_its_clients_away_and_still_describes_the
 }
 
 #[tokio::test]
+async fn librdkafka_gets_its_offsets_from_another_broker_while_the_coordinator_is_replaced() {
+    let stage = Stage::calm(3).await;
+    stage.create(0, "t", 1, 3).await;
+    let group = GroupName::new("g").unwrap();
+    let offset = NewOffset {
+        offset: Some(Offset::new(7)),
+        leader_epoch: None,
+        metadata: String::new(),
+    };
+    let commit = CommitOffsets {
+        group: group.clone(),
+        by: None,
+        offsets: vec![((name("t"), PartitionIndex::new(0)), offset)],
+    };
+    let commits = async || {
+        let at = stage.broker(0).coordinator_of(&group)?.get();
+        let results = stage.broker(at).commit_offsets(commit.clone()).await.ok()?;
+        let know_topic = (0..3).all(|via| stage.broker(via).topic(&name("t")).is_ok());
+        (results[0].is_ok() && know_topic).then_some(at)
+    };
+    let old = eventually_some("it commits", commits).await;
+    let fetch = OffsetFetchRequest {
+        group_id: group.to_string(),
+        topics: None,
+        ..OffsetFetchRequest::default()
+    };
+    let finds_offset = async |via: u32| {
+        let mut client = connect_librdkafka(&stage, via % 3).await;
+        let answer = client.ask(&fetch, 7).await;
+        assert_eq!(answer.error_code, 0);
+        assert_eq!(answer.topics[0].partitions[0].committed_offset, 7);
+    };
+    finds_offset(old + 1).await;
+    stage.cut_off(old);
+    // One of the two becomes the coordinator itself.
+    tokio::join!(finds_offset(old + 1), finds_offset(old + 2));
+}
+
+#[tokio::test]
+async fn a_forwarded_request_names_each_partition_once_and_not_too_many() {
+    let stage = Stage::calm(3).await;
+    let group = GroupName::new("g").unwrap();
+    let known = async || stage.broker(0).coordinator_of(&group);
+    let other = (eventually_some("it has a coordinator", known).await.get() + 1) % 3;
+    for (partition_indexes, code) in [
+        (vec![0; 50_001], ErrorCode::None),
+        ((0..50_001).collect(), ErrorCode::CoordinatorLoadInProgress),
+    ] {
+        let name = "t".to_owned();
+        let fetch = OffsetFetchRequest {
+            group_id: group.to_string(),
+            topics: Some(vec![OffsetFetchRequestTopic {
+                name,
+                partition_indexes,
+            }]),
+            ..OffsetFetchRequest::default()
+        };
+        let mut client = connect_librdkafka(&stage, other).await;
+        assert_eq!(client.ask(&fetch, 7).await.error_code, i16::from(code));
+    }
+}
+
+#[tokio::test]
 async fn only_librdkafka_is_sent_away_if_the_broker_cannot_get_its_offsets() {
     let stage = Stage::calm(3).await;
     let group = GroupName::new("g").unwrap();
-    let known = || stage.broker(0).coordinator_of(&group);
-    eventually("it has a coordinator", async || known().is_some()).await;
-    let lost = (known().unwrap().get() + 1) % 3;
+    let known = async || stage.broker(0).coordinator_of(&group);
+    let lost = (eventually_some("it has a coordinator", known).await.get() + 1) % 3;
     stage.cut_off(lost);
     for broker in (0..3).filter(|other| *other != lost) {
         stage.gossip.set_gone(BrokerId::new(broker), true);

@@ -3,75 +3,73 @@
 
 use std::time::Duration;
 
+use broker::{Broker, FetchOffsets};
 use kafka_wire::ErrorCode;
-use kafka_wire::messages::offset_fetch::{
-    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
-    OffsetFetchResponseTopics,
-};
-use model::{BrokerId, GroupName};
+use kafka_wire::messages::offset_fetch::OffsetFetchRequest;
+use tokio::time::{Instant, sleep, timeout_at};
+use transaction_service::{StableOffsets, offsets_from_coordinator};
 
-use super::{OffsetFetchTopics, SEVERAL_SINCE, respond};
+use super::respond;
 use crate::call::KafkaRequestContext;
 use crate::closed::KafkaCloseReason;
-use crate::forward::forward;
 use crate::handlers::encode;
 use crate::reply::KafkaReply;
 
-const FORWARD_MAX: Duration = Duration::from_secs(3);
+/// Outlasts an election, and ends well before the client's `socket.timeout.ms`.
+const FORWARD_MAX: Duration = Duration::from_secs(15);
 
-/// Asks the coordinator for the client. If none answers, says that it is loading, which makes a consumer ask again, and closes
-/// the connection, which makes it look the coordinator up.
+const FORWARD_RETRY: Duration = Duration::from_millis(100);
+
+/// Makes a consumer ask again.
+const UNANSWERED: ErrorCode = ErrorCode::CoordinatorLoadInProgress;
+
+/// Asks the coordinator for the client. If none answers, closes the connection, which makes a consumer look it up again.
 pub(crate) async fn answer(
     request: OffsetFetchRequest,
     call: &KafkaRequestContext,
 ) -> Result<KafkaReply, KafkaCloseReason> {
-    // It names one group at a time. More would each cost a connection.
-    let forwards = request.groups.len() <= 1;
-    let mut response = respond(request, forwards, call).await;
-    let not_retried = [
-        ErrorCode::NotCoordinator,
-        ErrorCode::CoordinatorNotAvailable,
-    ];
-    let mut patience = None;
-    let codes = response.groups.iter_mut().map(|one| &mut one.error_code);
-    for code in codes.chain([&mut response.error_code]) {
-        if not_retried.map(i16::from).contains(code) {
-            *code = ErrorCode::CoordinatorLoadInProgress.into();
-            patience = Some(Duration::ZERO);
-        }
-    }
+    let response = respond(request, Some(Instant::now() + FORWARD_MAX), call).await;
+    let codes = response.groups.iter().map(|one| one.error_code);
+    let is_unanswered =
+        (codes.chain([response.error_code])).any(|code| code == i16::from(UNANSWERED));
+    let patience = is_unanswered.then_some(Duration::ZERO);
     Ok(encode::<OffsetFetchRequest>(response, call)?.with_patience(patience))
 }
 
-/// Asks with this broker's rights. The connection names no software, so the request is not forwarded again.
-pub(super) async fn ask_coordinator(
-    coordinator: BrokerId,
-    group: &GroupName,
-    asked: Option<OffsetFetchTopics>,
-    require_stable: bool,
+/// A group's offsets, from this broker or else from its coordinator, also while that moves.
+pub(super) async fn stable_offsets(
+    request: FetchOffsets,
+    deadline: Instant,
     call: &KafkaRequestContext,
-) -> Option<Vec<OffsetFetchResponseTopics>> {
-    let topic = |(name, partition_indexes)| OffsetFetchRequestTopics {
-        name,
-        partition_indexes,
-        ..OffsetFetchRequestTopics::default()
-    };
-    let request = OffsetFetchRequest {
-        groups: vec![OffsetFetchRequestGroup {
-            group_id: group.to_string(),
-            topics: asked.map(|topics| topics.into_iter().map(topic).collect()),
-            ..OffsetFetchRequestGroup::default()
-        }],
-        require_stable,
-        ..OffsetFetchRequest::default()
-    };
-    let response = forward(call, coordinator, &request, SEVERAL_SINCE, FORWARD_MAX).await;
-    let reason = match response.map(|mut response| response.groups.pop()) {
-        Ok(Some(answer)) if answer.error_code == 0 => return Some(answer.topics),
-        Ok(Some(answer)) => format!("error {}", answer.error_code),
-        Ok(None) => "the response has no group".to_owned(),
-        Err(reason) => reason,
-    };
-    tracing::debug!(%group, %coordinator, %reason, "forwarding OffsetFetch failed");
-    None
+) -> Result<StableOffsets, ErrorCode> {
+    let found = timeout_at(deadline, ask(request, call)).await;
+    found.ok().flatten().ok_or(UNANSWERED)
+}
+
+async fn ask(request: FetchOffsets, call: &KafkaRequestContext) -> Option<StableOffsets> {
+    let broker = &call.broker;
+    if let Ok(offsets) = broker.stable_offsets(request.clone()).await {
+        return Some(offsets);
+    }
+    if !call.may_wait {
+        return None;
+    }
+    loop {
+        let turns = (call.settings.memory).forwards_to(broker.coordinator_of(&request.group));
+        let turn = turns.acquire().await;
+        let failure = match offsets_from_coordinator(broker, request.clone()).await {
+            Ok(offsets) => return Some(offsets),
+            Err(failure) => failure,
+        };
+        drop(turn);
+        tracing::debug!(group = %request.group, reason = failure.reason, "forwarding OffsetFetch failed");
+        if !failure.is_transient || broker.is_stopping() || is_cut_off(broker) {
+            return None;
+        }
+        sleep(FORWARD_RETRY).await;
+    }
+}
+
+fn is_cut_off(broker: &Broker) -> bool {
+    broker.client_patience(&[broker.coordinator_candidates()]) == Some(Duration::ZERO)
 }

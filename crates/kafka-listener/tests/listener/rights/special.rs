@@ -4,7 +4,6 @@ use kafka_wire::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatReques
 use kafka_wire::messages::elect_leaders::ElectLeadersRequest;
 use kafka_wire::messages::fetch::FetchRequest;
 use kafka_wire::messages::metadata::MetadataRequest;
-use kafka_wire::messages::offset_fetch::OffsetFetchRequest;
 use kafka_wire::messages::produce::ProduceRequest;
 use kafka_wire::{ErrorCode, request_frame};
 use model::TopicName;
@@ -13,7 +12,6 @@ use tokio::io::AsyncWriteExt;
 
 use super::{GROUP, MISSING, TOPIC, allow, closed, existing, rule, update_rules};
 use crate::stage::Stage;
-use crate::users::add_user;
 
 const DENIED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 
@@ -171,24 +169,6 @@ async fn the_client_id_of_forwarded_requests_grants_nothing() {
         response.error_code,
         i16::from(ErrorCode::ClusterAuthorizationFailed)
     );
-}
-
-#[tokio::test]
-async fn an_open_cluster_does_not_report_the_broker_that_forwards_for_offsets() {
-    let stage = Stage::open().await;
-    add_user(&stage, "app").await;
-    let request = OffsetFetchRequest {
-        group_id: GROUP.to_owned(),
-        ..OffsetFetchRequest::default()
-    };
-    for (client_id, is_reported) in [("strandline-broker", false), ("app", true)] {
-        let mut client = stage.client().await;
-        let frame = request_frame(&request, 7, 1, client_id).unwrap();
-        client.stream.write_all(&frame.concat()).await.unwrap();
-        client.answer::<OffsetFetchRequest>(7, 1).await;
-        let (findings, _) = stage.broker.findings();
-        assert_eq!(!findings.is_empty(), is_reported, "{findings:?}");
-    }
 }
 
 #[tokio::test]
