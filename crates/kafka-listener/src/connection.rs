@@ -252,7 +252,7 @@ impl ConnectionIo<'_> {
             };
             return Ok((response, Duration::ZERO));
         }
-        let mut asked = self.admit(frame).await?;
+        let mut asked = self.admit(frame, state.handlers.is_librdkafka).await?;
         let (api, version) = (asked.api, asked.header.version);
         let client_id = asked.header.client_id.as_deref().unwrap_or_default();
         let debt = (state.debts).wait_before(api, state.handlers.login.caller(), client_id);
@@ -295,7 +295,11 @@ impl ConnectionIo<'_> {
     }
 
     /// Parses the header and reserves memory for decoding the body.
-    async fn admit(&self, frame: KafkaFrame) -> Result<ReceivedKafkaRequest, KafkaCloseReason> {
+    async fn admit(
+        &self,
+        frame: KafkaFrame,
+        is_librdkafka: bool,
+    ) -> Result<ReceivedKafkaRequest, KafkaCloseReason> {
         let bytes = frame.bytes.len();
         let mut body = WireReader::new(frame.bytes.clone());
         let header =
@@ -314,7 +318,11 @@ impl ConnectionIo<'_> {
             _ => bytes * MEMORY_PER_BYTE,
         };
         let room = &self.listener.settings.memory;
-        let waiting = waits(api).then(|| room.try_wait(memory)).flatten();
+        // A forwarded request waits too, but is not cancelled: the coordinator's reply would outlive its turn.
+        let may_forward = is_librdkafka && api == Api::OffsetFetch;
+        let waiting = (waits(api) || may_forward)
+            .then(|| room.try_wait(memory))
+            .flatten();
         Ok(ReceivedKafkaRequest {
             header,
             api,
@@ -382,10 +390,10 @@ impl ConnectionIo<'_> {
     }
 }
 
-/// Whether the request may wait for records, other group members or a coordinator.
+/// Whether the request may wait for records or for other group members.
 const fn waits(api: Api) -> bool {
     matches!(
         api,
-        Api::Fetch | Api::ShareFetch | Api::JoinGroup | Api::SyncGroup | Api::OffsetFetch
+        Api::Fetch | Api::ShareFetch | Api::JoinGroup | Api::SyncGroup
     )
 }

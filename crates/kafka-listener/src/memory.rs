@@ -6,7 +6,7 @@
 //! waiting    1/8   decoded requests that wait for records, members or a coordinator, and fetch sessions; never blocks
 //! unsent     1/8   large responses not yet written to the socket; never blocks
 //! ```
-//! The replies to forwarded requests for offsets are bounded by their count instead: each may fill a frame between brokers.
+//! The replies to forwarded requests for offsets come on top: about two frames for each broker that is asked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,10 +14,13 @@ use std::sync::Arc;
 use broker::{ByteBudget, ByteShare, RequestMemoryPool};
 use model::BrokerId;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Requests for offsets that are forwarded to one broker at a time.
-const FORWARDS_MAX: usize = 2;
+/// About so many offsets with the longest metadata fill a frame between brokers.
+const OFFSETS_PER_FRAME: usize = 4_096;
+
+/// The least that a forwarded request counts as.
+const OFFSETS_MIN: usize = 64;
 
 /// Smaller amounts are not counted: the connection limit bounds them.
 const UNCOUNTED_BYTES: usize = 16 << 10;
@@ -85,14 +88,18 @@ impl KafkaMemory {
         }
     }
 
-    /// The turns to forward a request. Each coordinator has its own, so that a silent one delays no other.
-    pub(crate) fn forwards_to(&self, coordinator: Option<BrokerId>) -> Arc<Semaphore> {
-        let turns = || Arc::new(Semaphore::new(FORWARDS_MAX));
-        self.forwards
-            .lock()
-            .entry(coordinator)
-            .or_insert_with(turns)
-            .clone()
+    /// Waits for a turn to ask a broker for the offsets of so many partitions, or of all. A silent broker delays no other.
+    pub(crate) async fn forward(
+        &self,
+        to: Option<BrokerId>,
+        partitions: Option<usize>,
+    ) -> Option<OwnedSemaphorePermit> {
+        let new = || Arc::new(Semaphore::new(2 * OFFSETS_PER_FRAME));
+        let turns = self.forwards.lock().entry(to).or_insert_with(new).clone();
+        let offsets = partitions
+            .unwrap_or(usize::MAX)
+            .clamp(OFFSETS_MIN, OFFSETS_PER_FRAME);
+        turns.acquire_many_owned(offsets as u32).await.ok()
     }
 
     /// Whether over half of the response budget is in use. Slow readers are then disconnected.
@@ -103,18 +110,23 @@ impl KafkaMemory {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     #[test]
-    fn a_silent_coordinator_holds_only_its_own_turns() {
+    fn each_broker_is_asked_for_two_large_replies_or_many_small_ones() {
         let memory = KafkaMemory::new(1 << 20, 8 << 20);
-        let turn = |to| {
-            memory
-                .forwards_to(Some(BrokerId::new(to)))
-                .try_acquire_owned()
-        };
-        let _held: Vec<_> = (0..FORWARDS_MAX).map(|_| turn(0).unwrap()).collect();
-        assert!(turn(0).is_err());
-        assert!(turn(1).is_ok());
+        let mut held = Vec::new();
+        for (to, partitions, most) in [(0, None, 2), (1, Some(50_000), 2), (2, Some(1), 128)] {
+            let turn = |_| {
+                memory
+                    .forward(Some(BrokerId::new(to)), partitions)
+                    .now_or_never()
+            };
+            let turns: Vec<_> = (0..1_000).map_while(turn).collect();
+            assert_eq!(turns.len(), most);
+            held.push(turns);
+        }
     }
 }

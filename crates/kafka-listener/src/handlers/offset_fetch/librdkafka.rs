@@ -15,7 +15,7 @@ use crate::closed::KafkaCloseReason;
 use crate::handlers::encode;
 use crate::reply::KafkaReply;
 
-/// Outlasts an election, and ends well before the client's `socket.timeout.ms`.
+/// No attempt begins later. It outlasts an election, and ends well before the client's `socket.timeout.ms`.
 const FORWARD_MAX: Duration = Duration::from_secs(15);
 
 const FORWARD_RETRY: Duration = Duration::from_millis(100);
@@ -28,7 +28,9 @@ pub(crate) async fn answer(
     request: OffsetFetchRequest,
     call: &KafkaRequestContext,
 ) -> Result<KafkaReply, KafkaCloseReason> {
-    let response = respond(request, Some(Instant::now() + FORWARD_MAX), call).await;
+    // It names one group at a time. The replies for more would pile up while the last one waits.
+    let deadline = (request.groups.len() <= 1).then(|| Instant::now() + FORWARD_MAX);
+    let response = respond(request, deadline, call).await;
     let codes = response.groups.iter().map(|one| one.error_code);
     let is_unanswered =
         (codes.chain([response.error_code])).any(|code| code == i16::from(UNANSWERED));
@@ -42,32 +44,30 @@ pub(super) async fn stable_offsets(
     deadline: Instant,
     call: &KafkaRequestContext,
 ) -> Result<StableOffsets, ErrorCode> {
-    let found = timeout_at(deadline, ask(request, call)).await;
-    found.ok().flatten().ok_or(UNANSWERED)
-}
-
-async fn ask(request: FetchOffsets, call: &KafkaRequestContext) -> Option<StableOffsets> {
     let broker = &call.broker;
     if let Ok(offsets) = broker.stable_offsets(request.clone()).await {
-        return Some(offsets);
+        return Ok(offsets);
     }
-    if !call.may_wait {
-        return None;
-    }
-    loop {
-        let turns = (call.settings.memory).forwards_to(broker.coordinator_of(&request.group));
-        let turn = turns.acquire().await;
+    let partitions = request.partitions.as_ref().map(Vec::len);
+    while call.may_wait && Instant::now() < deadline {
+        let coordinator = broker.coordinator_of(&request.group);
+        let turn = call.settings.memory.forward(coordinator, partitions);
+        let turn = timeout_at(deadline, turn).await.map_err(|_| UNANSWERED)?;
+        if coordinator != broker.coordinator_of(&request.group) {
+            continue;
+        }
         let failure = match offsets_from_coordinator(broker, request.clone()).await {
-            Ok(offsets) => return Some(offsets),
+            Ok(offsets) => return Ok(offsets),
             Err(failure) => failure,
         };
         drop(turn);
         tracing::debug!(group = %request.group, reason = failure.reason, "forwarding OffsetFetch failed");
         if !failure.is_transient || broker.is_stopping() || is_cut_off(broker) {
-            return None;
+            break;
         }
         sleep(FORWARD_RETRY).await;
     }
+    Err(UNANSWERED)
 }
 
 fn is_cut_off(broker: &Broker) -> bool {
