@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use protox::prost::Message as _;
 
-const FILES: [&str; 12] = [
+const FILES: [&str; 14] = [
     "strandline/v1/common.proto",
     "strandline/v1/producer.proto",
     "strandline/v1/consumer.proto",
@@ -18,6 +18,8 @@ const FILES: [&str; 12] = [
     "strandline/v1/queue.proto",
     "strandline/v1/exchange.proto",
     "strandline/v1/monitor.proto",
+    "strandline/v1/schema.proto",
+    "strandline/v1/transform.proto",
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -84,7 +84,7 @@ impl Release {
     pub(crate) fn await_shown(self, cluster: &Cluster, old: &[u32], metadata_format: u32) {
         let unknown = json!({"metadata": null, "peer": null});
         let of_release = json!({"metadata": self.metadata_format, "peer": self.peer_format});
-        let of_tested = json!({"metadata": 13, "peer": PEER_FORMAT});
+        let of_tested = json!({"metadata": 14, "peer": PEER_FORMAT});
         let least = if old.is_empty() {
             &of_tested
         } else {
@@ -126,7 +126,7 @@ fn a_broker_that_is_down_has_no_version_and_leaves_the_peer_format_unknown() {
     let mut cluster = Cluster::start(3);
     LAST_RELEASE.await_shown(&cluster, &[], 6);
     cluster.kill(2);
-    let up = json!([env!("CARGO_PKG_VERSION"), {"metadata": 13, "peer": PEER_FORMAT}]);
+    let up = json!([env!("CARGO_PKG_VERSION"), {"metadata": 14, "peer": PEER_FORMAT}]);
     let down = json!([null, {"metadata": null, "peer": null}]);
     let expected = (
         json!({"metadata": 6, "peer": null}),
@@ -142,7 +142,7 @@ fn a_broker_that_is_down_has_no_version_and_leaves_the_peer_format_unknown() {
         .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
         .collect();
     let up = format!(
-        "{} metadata 13, peer {PEER_FORMAT}",
+        "{} metadata 14, peer {PEER_FORMAT}",
         env!("CARGO_PKG_VERSION")
     );
     for (start, end) in [

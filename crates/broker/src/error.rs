@@ -24,3 +24,7 @@ pub use read::{FetchError, ListOffsetsError};
 pub use records::DeleteRecordsError;
 pub use start::{RegistrationError, StartError};
 pub use transfer::TransferLeadershipError;
+
+fn of_service(topic: &model::TopicName) -> String {
+    format!("topic `{topic}` is internal; use `strand schema` and `strand transform` instead")
+}

@@ -94,7 +94,10 @@ pub use security::{
     AccessChangeError, AccessChanged, AccessDenied, Caller, ClientOrigin, HeaderLogins, LoginError,
     PasswordLogin, SaslExchange, SaslStep, SecuritySettings, with_busy_time,
 };
-pub use services::{LeaveHook, ServiceTask, StartingBroker, StateGroupFounding, StateGroupSlot};
+pub use services::{
+    AppendTerms, BatchValidator, LeaveHook, LogAddress, LogBound, LogCallError, LogExcerpt,
+    ServiceTask, StartingBroker, StateGroupFounding, StateGroupSlot,
+};
 pub use settings::{BrokerIdentity, BrokerSettings, Formation};
 pub use start::{StateGroupId, registered_replica, registration};
 pub use stats::{

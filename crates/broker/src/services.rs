@@ -3,9 +3,11 @@
 //! A service is a crate that depends on this one. It owns an `Arc<Broker>`, and registers with the [`StartingBroker`]
 //! what the broker runs or watches for it. The broker holds no strong reference to a service, except in its tasks.
 
+mod logs;
 mod peer_calls;
 mod resources;
 mod state_group;
+mod validation;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -15,9 +17,12 @@ use replication::{AttachedMachine, PeerService, StateMachine};
 use tokio::time::Instant;
 
 use crate::Broker;
+pub use logs::{AppendTerms, LogAddress, LogBound, LogCallError, LogExcerpt};
+pub(crate) use logs::{LOG_CALLS, LogPeerService};
 pub(crate) use peer_calls::PeerCallRouter;
 pub(crate) use state_group::AnyStateGroup;
 pub use state_group::{StateGroupFounding, StateGroupSlot};
+pub use validation::BatchValidator;
 
 /// A task of a service. It must end once [`Broker::wait_for_shutdown`] returns.
 pub type ServiceTask = BoxFuture<'static, ()>;
@@ -41,6 +46,7 @@ pub struct StartingBroker {
 pub(crate) struct RegisteredServices {
     pub(crate) state_groups: Vec<Arc<dyn AnyStateGroup>>,
     pub(crate) leave_hooks: Vec<LeaveHook>,
+    pub(crate) validator: Option<std::sync::Weak<dyn BatchValidator>>,
 }
 
 impl StartingBroker {

@@ -30,7 +30,9 @@ use crate::meters::BrokerMeters;
 use crate::partitions::{PartitionTable, Reconciler, free_memory, heal};
 use crate::producer_ids::ProducerIds;
 use crate::security::BrokerSecurity;
-use crate::services::{PeerCallRouter, RegisteredServices, ServiceTask, StartingBroker};
+use crate::services::{
+    LOG_CALLS, LogPeerService, PeerCallRouter, RegisteredServices, ServiceTask, StartingBroker,
+};
 use crate::state::ClusterMachine;
 use crate::topics::PendingPlacements;
 use crate::{Broker, BrokerSettings, Formation, StartError};
@@ -93,6 +95,11 @@ impl StartingBroker {
             peer_calls: PeerCallRouter::default(),
         };
         coordinators::register(&mut starting);
+        let logs = LogPeerService {
+            broker: Arc::downgrade(&starting.broker),
+            runtime: tokio::runtime::Handle::current(),
+        };
+        starting.add_peer_calls(LOG_CALLS, Arc::new(logs));
         Ok(starting)
     }
 

@@ -18,7 +18,7 @@ pub(crate) use parsers::{
 
 use crate::commands::{
     bench, broker, cluster, completions, consume, dev, exchange, group, log, produce, queue,
-    security, topic, transaction,
+    schema, security, topic, transaction, transform,
 };
 use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
@@ -33,6 +33,8 @@ Examples:
   strand topic describe greetings --json
   strand queue --help                               work queues: send, receive, acknowledge
   strand exchange --help                            routing, and importing RabbitMQ's definitions
+  strand transform --help                           filter, mask, route and convert records with jq
+  strand schema --help                              the schema registry
   strand security --help                            keys, users and rules
 
 Exit codes:
@@ -65,6 +67,8 @@ pub(crate) enum CliCommand {
     Consume(consume::ConsumeArgs),
     Group(group::GroupCommand),
     Transaction(transaction::TransactionCommand),
+    Schema(schema::SchemaCommand),
+    Transform(transform::TransformCommand),
     Queue(queue::QueueCliCommand),
     Exchange(exchange::ExchangeCommand),
     Cluster(cluster::ClusterCommand),
@@ -96,6 +100,8 @@ pub(crate) fn parse() -> Result<Cli, ExitCode> {
 /// meant for one command, and so are never reported.
 fn parse_from(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
     let mut command = Cli::command();
+    let mut words = Vec::from_iter(words);
+    transform::rename_output(&mut words);
     let matches = command.try_get_matches_from_mut(words)?;
     let cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
     let is_typed = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);

@@ -11,9 +11,11 @@ pub(crate) mod group;
 pub(crate) mod log;
 pub(crate) mod produce;
 pub(crate) mod queue;
+pub(crate) mod schema;
 pub(crate) mod security;
 pub(crate) mod topic;
 pub(crate) mod transaction;
+pub(crate) mod transform;
 
 use strandline_client::Operation;
 use tokio::runtime::Builder;
@@ -73,6 +75,8 @@ fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError
             }
             CliCommand::Group(command) => group::run(command, &session).await,
             CliCommand::Transaction(command) => transaction::run(command, &session).await,
+            CliCommand::Schema(command) => schema::run(command, &session).await,
+            CliCommand::Transform(command) => transform::run(command, &session).await,
             CliCommand::Queue(command) => queue::run(command, &session).await,
             CliCommand::Exchange(command) => exchange::run(command, &session).await,
             CliCommand::Cluster(command) => cluster::run(command, &session).await,

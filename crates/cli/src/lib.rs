@@ -22,6 +22,15 @@ use std::process::ExitCode;
 
 /// Runs the command that the process's arguments name.
 pub fn run() -> ExitCode {
+    if std::env::args_os()
+        .nth(1)
+        .is_some_and(|word| word == server::WORKER_COMMAND)
+    {
+        let limits = std::env::args_os()
+            .skip(2)
+            .map(|it| it.to_string_lossy().into_owned());
+        return server::serve_as_worker(&Vec::from_iter(limits));
+    }
     match arguments::parse() {
         Ok(cli) => {
             let format = cli.global.format();

@@ -85,7 +85,7 @@ fn compacted_config(broker: &Broker, replica: &Located) -> Option<TopicConfig> {
     broker.state(|state| {
         let topic = state
             .topic(replica.topic_id())
-            .filter(|it| !state.is_internal(it.id()))?;
+            .filter(|it| !state.is_queue_logs(it.id()))?;
         topic
             .config()
             .cleanup

@@ -44,6 +44,7 @@ impl CoordinatorRequest for DeleteGroup {
 /// Deletes expired offsets and those of deleted topics. An offset does not expire while members subscribe to its topic;
 /// otherwise it expires `retention` after its commit, or after the group became empty if that is later. An empty
 /// group is deleted with its last offset. Share groups and groups with pending offsets do not expire, as in Kafka.
+/// Nor do the offsets of transforms.
 pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Duration) {
     round.expire_ended_offsets();
     for (name, kept) in &round.state.groups {
@@ -54,7 +55,11 @@ pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Durati
         if round.state.unstable(name).next().is_some() {
             continue;
         }
-        let old = old_offsets(round, kept, retention);
+        let old = old_offsets(
+            round,
+            kept,
+            name.of_transform().is_none().then_some(retention),
+        );
         let group = &kept.group;
         let unused_from = group.empty_since.plus(retention.min(BLANK_GROUP_RETENTION));
         // A member that was issued its id is about to join.
@@ -72,7 +77,7 @@ pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Durati
 fn old_offsets(
     round: &CoordinatorRound<'_>,
     kept: &StoredGroup,
-    retention: Duration,
+    retention: Option<Duration>,
 ) -> BTreeSet<PartitionId> {
     let group = &kept.group;
     let is_wanted = |of: &PartitionId| {
@@ -87,7 +92,8 @@ fn old_offsets(
         };
         let is_used = !group.is_empty() && is_wanted(of);
         // A coordinator's metadata is at least as new as that of every commit.
-        round.cluster.topic(of.topic).is_none() || (!is_used && used.plus(retention) <= round.time)
+        round.cluster.topic(of.topic).is_none()
+            || (!is_used && retention.is_some_and(|time| used.plus(time) <= round.time))
     };
     kept.offsets
         .iter()

@@ -50,7 +50,7 @@ impl GroupsMachine {
     ) -> Option<GroupName> {
         let rest = (self.groups().groups).range::<GroupName, _>((from, Bound::Unbounded));
         let mut entries = 0;
-        for (name, kept) in rest {
+        for (name, kept) in rest.filter(|(name, _)| name.of_transform().is_none()) {
             let read = positions(name, kept, cluster);
             entries += 1 + read.partitions.as_ref().map_or(0, Vec::len);
             groups.push(read);

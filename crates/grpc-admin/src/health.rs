@@ -6,7 +6,7 @@ use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
 /// The health service names. The empty one means the whole server.
-pub const SERVICES: [&str; 11] = [
+pub const SERVICES: [&str; 13] = [
     "",
     v1::producer_server::SERVICE_NAME,
     v1::consumer_server::SERVICE_NAME,
@@ -18,6 +18,8 @@ pub const SERVICES: [&str; 11] = [
     v1::queue_server::SERVICE_NAME,
     v1::exchange_server::SERVICE_NAME,
     v1::monitor_server::SERVICE_NAME,
+    v1::schema_server::SERVICE_NAME,
+    v1::transform_server::SERVICE_NAME,
 ];
 
 /// Health name for liveness probes: SERVING while the process responds.

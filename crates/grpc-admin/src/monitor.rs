@@ -41,6 +41,7 @@ use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 use tonic::transport::Channel;
 use tonic::{Code, Status};
+use transforms::TransformService;
 
 pub use groups::GroupLag;
 
@@ -80,6 +81,7 @@ pub(crate) struct MonitorService {
     background: OnceLock<Handle>,
     broker: Arc<Broker>,
     queues: Arc<QueueService>,
+    transforms: Arc<TransformService>,
     clock: Arc<dyn Clock>,
     interval: Duration,
     /// Has this broker's own rights, and shares no connection with clients' forwarded calls.
@@ -92,11 +94,12 @@ pub(crate) struct MonitorService {
 
 impl MonitorService {
     pub(crate) fn new(
-        queues: &Arc<QueueService>,
+        transforms: &Arc<TransformService>,
         clock: Arc<dyn Clock>,
         stop: &StreamStopper,
         settings: &GrpcApiSettings,
     ) -> Arc<Self> {
+        let queues = &transforms.queues;
         let broker = Arc::clone(queues.broker());
         let forward = Forwarder::new(Arc::clone(&broker), settings);
         let groups =
@@ -106,6 +109,7 @@ impl MonitorService {
             background: OnceLock::new(),
             broker,
             queues: Arc::clone(queues),
+            transforms: Arc::clone(transforms),
             clock,
             interval: settings.monitor_interval,
             forward,

@@ -5,15 +5,18 @@ use std::sync::Arc;
 use boxed::boxed;
 use grpc_api::{GrpcApiSettings, GuardedRoutes, StreamStopper, limited};
 use model::Clock;
-use queue_service::QueueService;
+use registry::SchemaService;
 use rpc::v1::cluster_server::ClusterServer;
 use rpc::v1::exchange_server::ExchangeServer;
 use rpc::v1::monitor_server::MonitorServer;
+use rpc::v1::schema_server::SchemaServer;
 use rpc::v1::security_server::SecurityServer;
 use rpc::v1::topic_server::TopicServer;
+use rpc::v1::transform_server::TransformServer;
 use tonic::service::Routes;
 use tonic_health::server::HealthReporter;
 use tonic_reflection::server::{Builder, Error as ReflectionError};
+use transforms::{TransformRpcService, TransformService};
 
 use crate::cluster::ClusterService;
 use crate::exchange::ExchangeService;
@@ -37,15 +40,16 @@ pub struct GrpcApi {
     pub monitor: GrpcMonitor,
 }
 
-/// Builds the API for a broker. Fails only if the built-in descriptors are invalid.
+/// Builds the API for the broker of these transforms. Fails only if the built-in descriptors are invalid.
 #[boxed]
 pub async fn routes(
-    queues: Arc<QueueService>,
+    transforms: Arc<TransformService>,
     clock: Arc<dyn Clock>,
     settings: GrpcApiSettings,
 ) -> Result<GrpcApi, ReflectionError> {
     let stop = StreamStopper::default();
-    let monitor = MonitorService::new(&queues, Arc::clone(&clock), &stop, &settings);
+    let queues = transforms.queues.clone();
+    let monitor = MonitorService::new(&transforms, Arc::clone(&clock), &stop, &settings);
     let services = || {
         let routes = GuardedRoutes::new(&queues, Arc::clone(&clock), &stop, &settings);
         let broker = || Arc::clone(queues.broker());
@@ -60,8 +64,12 @@ pub async fn routes(
             tls,
         ));
         let exchange = Arc::new(ExchangeService::new(Arc::clone(&queues), forward()));
+        let schema = Arc::new(SchemaService::new(transforms.registry.clone()));
+        let transform = Arc::new(TransformRpcService::new(transforms.clone()));
         routes
             .with(limited!(TopicServer, topic, settings))
+            .with(limited!(SchemaServer, schema, settings))
+            .with(limited!(TransformServer, transform, settings))
             .with(limited!(ClusterServer, cluster, settings))
             .with(limited!(SecurityServer, security, settings))
             .with(limited!(ExchangeServer, exchange, settings))

@@ -30,7 +30,7 @@ use crate::bulk::ResponseFuture;
 use crate::deadline::Deadline;
 use crate::stop::StopSignal;
 pub use caller::GrpcCaller;
-pub use login::GrpcOrigin;
+pub use login::{GrpcOrigin, login_failure};
 use rules::{GrpcMethodRule, GrpcRight};
 
 /// The caller of a request that passed the layer.
@@ -39,7 +39,7 @@ pub fn caller<T>(request: &tonic::Request<T>) -> Result<Caller, Status> {
 }
 
 /// Maps a refusal to `NOT_PROVEN`, `NOT_READY` or `NOT_ALLOWED`.
-pub(crate) fn denied(denied: &AccessDenied) -> v1::Error {
+pub fn denied(denied: &AccessDenied) -> v1::Error {
     let reason = match denied.is_unauthenticated() {
         true => Reason::NotProven,
         false if denied.is_temporary() => Reason::NotReady,

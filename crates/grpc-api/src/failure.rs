@@ -115,6 +115,8 @@ pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
         // Whatever became of the question to the coordinator, the batch was not written.
         ProduceBatchError::Transaction(error) if error.is_transient() => said(Reason::NotReady),
         ProduceBatchError::Transaction(error) => caused(transaction(error)),
+        ProduceBatchError::Unfit { .. } => extended(ExtendedReason::InvalidRecord),
+        ProduceBatchError::NotValidated { .. } => said(Reason::NotReady),
         ProduceBatchError::InternalTopic => said(Reason::InvalidTopicName),
         ProduceBatchError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)

@@ -4,7 +4,7 @@ mod lag;
 pub(crate) mod requests;
 mod reset;
 mod responses;
-mod rights;
+pub(crate) mod rights;
 mod routing;
 mod share;
 mod stable;

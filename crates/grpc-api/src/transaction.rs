@@ -109,6 +109,12 @@ pub(crate) async fn allowed_id(
     caller
         .check(operation, Resource::transactional_id(id))
         .await?;
+    if operation != Operation::Describe && id.starts_with(model::group::TRANSFORM_PREFIX) {
+        return Err(v1::Error::new(
+            Reason::ReservedName,
+            model::group::RESERVED_FOR_TRANSFORMS,
+        ));
+    }
     Ok(valid)
 }
 

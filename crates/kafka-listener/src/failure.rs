@@ -66,6 +66,8 @@ pub(crate) const fn produce(failed: &At<ProduceBatchError>) -> ErrorCode {
         ProduceBatchError::Transaction(reason) => transaction(reason, false),
         // Kafka clients cannot set an expected offset.
         ProduceBatchError::Refused(ProduceRefusal::LogMovedOn { .. }) => ErrorCode::InvalidRequest,
+        ProduceBatchError::Unfit { .. } => ErrorCode::InvalidRecord,
+        ProduceBatchError::NotValidated { .. } => ErrorCode::NotEnoughReplicas,
         ProduceBatchError::InternalTopic => ErrorCode::InvalidTopicException,
         ProduceBatchError::NoSpace { .. } => ErrorCode::KafkaStorageError,
         ProduceBatchError::OutcomeUnknown => ErrorCode::NotEnoughReplicasAfterAppend,

@@ -11,6 +11,7 @@ use std::fmt::Display;
 use broker::{AccessDenied, TopicDetails};
 use kafka_wire::{Api, ErrorCode};
 use model::access::{Operation, Resource, ResourceType};
+use model::group::{RESERVED_FOR_TRANSFORMS, TRANSFORM_PREFIX};
 use model::{GroupName, TopicId, TopicName, TransactionalId};
 
 use crate::call::KafkaRequestContext;
@@ -231,6 +232,12 @@ pub(crate) fn group(
         }
     })?;
     check(call, operation, Resource::group(name))?;
+    if operation != Operation::Describe && group.of_transform().is_some() {
+        return Err(KafkaRefusal::new(
+            ErrorCode::InvalidGroupId,
+            RESERVED_FOR_TRANSFORMS,
+        ));
+    }
     Ok(group)
 }
 
@@ -240,8 +247,24 @@ pub(crate) fn transactional_id(
     operation: Operation,
     id: &str,
 ) -> Result<TransactionalId, KafkaRefusal> {
-    check(call, operation, Resource::transactional_id(id))?;
+    check_transactional_id(call, operation, id)?;
     TransactionalId::new(id).map_err(|error| KafkaRefusal::new(ErrorCode::InvalidRequest, error))
+}
+
+/// Checks a right on a transactional id. Those of transforms can only be described.
+pub(crate) fn check_transactional_id(
+    call: &KafkaRequestContext,
+    operation: Operation,
+    id: &str,
+) -> Result<(), KafkaRefusal> {
+    check(call, operation, Resource::transactional_id(id))?;
+    match operation != Operation::Describe && id.starts_with(TRANSFORM_PREFIX) {
+        true => Err(KafkaRefusal::new(
+            ErrorCode::TransactionalIdAuthorizationFailed,
+            RESERVED_FOR_TRANSFORMS,
+        )),
+        false => Ok(()),
+    }
 }
 
 /// Whether a list may show this topic. Not audited.

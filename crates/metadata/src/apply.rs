@@ -25,7 +25,7 @@ use crate::state::{ClusterState, FormedCluster};
 
 impl ClusterState {
     /// Applies a command. The result depends only on the state and the command. A [`MetadataRefusal`] leaves the state
-    /// unchanged.
+    /// unchanged, except for its format.
     pub fn apply(&mut self, command: &Command) -> Result<CommandOutcome, MetadataRefusal> {
         let result = match command {
             Command::FormCluster(command) => self.form_cluster(command),
@@ -55,6 +55,10 @@ impl ClusterState {
                 Ok(CommandOutcome::unchanged(CommandReply::FormatRaised))
             }
         };
+        // Also after a refusal: the log holds the command, which older brokers cannot read.
+        if self.formed.is_some() && command.least_version() >= crate::CATALOG_SINCE {
+            self.raised_format = self.raised_format.max(Some(command.least_version()));
+        }
         debug_assert_eq!(self.broken_after_command(), None, "after {command:?}");
         result
     }

@@ -6,7 +6,9 @@ use model::BrokerId;
 use thiserror::Error;
 
 use crate::MetadataRefusal;
-use crate::format::{QUEUES_SINCE, RABBITMQ_SINCE, SESSIONS_SINCE, TRANSACTIONS_SINCE};
+use crate::format::{
+    CATALOG_SINCE, QUEUES_SINCE, RABBITMQ_SINCE, SESSIONS_SINCE, TRANSACTIONS_SINCE,
+};
 
 /// The version of the metadata's format that added the access state.
 const ACCESS_FORMAT: u8 = 8;
@@ -91,6 +93,7 @@ fn what_needs(format: &u8) -> &'static str {
         QUEUES_SINCE => "queues need",
         SESSIONS_SINCE => "the first sign-in with a password needs",
         TRANSACTIONS_SINCE => "compaction and transactions need",
+        CATALOG_SINCE => "schemas, transforms and patterns with the flag `u` need",
         RABBITMQ_SINCE => {
             "imported users, permissions, hash exchanges and the settings of vhosts need"
         }

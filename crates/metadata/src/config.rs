@@ -15,6 +15,6 @@ pub use describe::{ConfigSource, TopicConfigDescription, describe};
 pub use error::ConfigError;
 pub use normalize::in_stored_form;
 pub use table::{ConfigEffect, ConfigKind, ConfigRow, TOPIC_CONFIGS, row};
-pub use topic_config::{CleanupPolicy, TopicConfig};
+pub use topic_config::{CleanupPolicy, SchemaValidation, TopicConfig};
 
 pub(crate) use parse::{clipped, require_row};

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! message   "SM"  kind  version  item          kind: 'C' command, 'A' answer, 'S' snapshot
-//!            2     1       1                   version: 6 to 13
+//!            2     1       1                   version: 6 to 14
 //!
 //! item      'n'  number (8)                    every number, id of a broker, replica, partition …;
 //!                                              signed ones in two's complement
@@ -24,7 +24,8 @@
 //! written in the oldest version that can express it, and a command of a newer one is proposed only once
 //! every broker reads it. Version 7 adds the configs of brokers, version 8 access control, version 9 queues,
 //! version 10 sessions, version 11 paced commands in the logs of queues, version 12 transactions, version 13 the
-//! passwords, tags and permissions of RabbitMQ, and the second format of the topology.
+//! passwords, tags and permissions of RabbitMQ, and the second format of the topology, version 14 the topics of
+//! services and the configs `schema.validation.*`.
 //!
 //! Counts are not trusted: a list is read item by item, each of at least one byte, so what is allocated is
 //! bounded by the input size. The format has no checksum; the storage layer adds one.
@@ -38,6 +39,7 @@ mod variants;
 mod writer;
 
 use bytes::Bytes;
+use model::ServiceTopic;
 use thiserror::Error;
 
 pub use decode_error::DecodeError;
@@ -52,7 +54,7 @@ use stored::Encodable;
 use writer::ItemWriter;
 
 /// The newest version read.
-pub const FORMAT_VERSION: u8 = 13;
+pub const FORMAT_VERSION: u8 = 14;
 
 /// The version of the first release: every broker reads it, and no older one is written.
 pub const FORMAT_VERSION_RELEASED: u8 = 6;
@@ -80,6 +82,8 @@ pub const COMPACTION_SINCE: u8 = TRANSACTIONS_SINCE;
 
 /// The version that added the passwords, tags and permissions of RabbitMQ, hash exchanges and the settings of vhosts.
 pub const RABBITMQ_SINCE: u8 = 13;
+/// The version that added schemas, their validation, transforms and the intakes of lists.
+pub const CATALOG_SINCE: u8 = 14;
 
 /// The oldest version read. It has no broker states or partition moves.
 pub const FORMAT_VERSION_OLDEST: u8 = 1;
@@ -95,8 +99,21 @@ pub struct EncodeError(#[from] DecodeError);
 
 impl Command {
     /// The oldest format version that can encode this command and its answer.
-    pub const fn least_version(&self) -> u8 {
+    pub fn least_version(&self) -> u8 {
+        let is_validation =
+            |name: &String| matches!(&**name, "schema.validation.key" | "schema.validation.value");
         match self {
+            Self::CreateTopic(topic)
+                if ServiceTopic::of(topic.id).is_some()
+                    || topic.configs.keys().any(is_validation) =>
+            {
+                CATALOG_SINCE
+            }
+            Self::UpdateTopicConfigs(update)
+                if update.set.keys().chain(&update.remove).any(is_validation) =>
+            {
+                CATALOG_SINCE
+            }
             Self::UpdateBrokerConfigs(_) => BROKER_CONFIGS_SINCE,
             Self::ChangeAccess(AccessChange::CreateSession { .. }) => SESSIONS_SINCE,
             Self::ChangeAccess(AccessChange::PutAmqpUser(_) | AccessChange::AddScram { .. }) => {

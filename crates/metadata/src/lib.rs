@@ -37,6 +37,7 @@ pub use change_error::ChangeError;
 pub use command::{Command, TopicIdPartition};
 pub use config::{ConfigError, ConfigKind, ConfigSource, TopicConfig, TopicConfigDescription};
 pub use doubt::{Doubt, DoubtStatus};
+pub use format::CATALOG_SINCE;
 pub use format::DecodeError;
 pub use limits::ClusterLimits;
 pub use members::MetadataMembers;

@@ -73,9 +73,14 @@ impl ClusterState {
         queues.map_or(&[], |queues| &queues.topology_founders)
     }
 
-    /// Whether the brokers alone write, trim and keep this topic.
-    pub fn is_internal(&self, id: TopicId) -> bool {
+    /// Whether this topic holds the queues' logs.
+    pub fn is_queue_logs(&self, id: TopicId) -> bool {
         self.queues.as_ref().is_some_and(|queues| queues.logs == id)
+    }
+
+    /// Whether clients can neither read, write nor delete a topic.
+    pub fn is_internal(&self, id: TopicId) -> bool {
+        self.is_queue_logs(id) || model::ServiceTopic::of(id).is_some()
     }
 
     /// All topics, sorted by name.

@@ -209,7 +209,10 @@ pub enum MetadataRefusal {
     )]
     QueueLogsNameTaken { name: TopicName },
     #[error(
-        "topic `{name}` holds the messages of queues and cannot be deleted; delete or purge the queues instead"
+        "topic `{name}` {}", match model::ServiceTopic::is_name(.name.as_str()) {
+            true => "is internal and cannot be changed; use `strand schema` and `strand transform` instead",
+            false => "holds the messages of queues and cannot be deleted; delete or purge the queues instead",
+        }
     )]
     InternalTopic { name: TopicName },
     #[error(

@@ -9,6 +9,12 @@ use thiserror::Error;
 /// The longest name of a group or member, in bytes.
 pub const GROUP_NAME_BYTES_MAX: usize = 512;
 
+/// How a transform's name in rules, its group and its transactional ids begin.
+pub const TRANSFORM_PREFIX: &str = "/transforms/";
+/// Why a client cannot use such a group or transactional id.
+pub const RESERVED_FOR_TRANSFORMS: &str =
+    "this name is reserved for a transform; see `strand transform --help`, or choose another";
+
 /// Why a group name or member id is invalid.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -69,6 +75,15 @@ macro_rules! text_id {
 text_id! {
     /// A consumer group's name, which users choose.
     GroupName, "group's name"
+}
+
+impl GroupName {
+    /// The transform and its generation, if this group holds a transform's offsets: `/transforms/NAME@GENERATION`.
+    /// Such a group is not listed and does not expire, and clients may only describe it.
+    pub fn of_transform(&self) -> Option<(&str, u64)> {
+        let (name, generation) = self.0.strip_prefix(TRANSFORM_PREFIX)?.split_once('@')?;
+        Some((name, generation.parse().ok()?))
+    }
 }
 
 text_id! {

@@ -18,6 +18,7 @@ pub mod name;
 pub mod partitioner;
 pub mod ports;
 pub mod position;
+mod service_topic;
 pub mod space;
 pub mod spelling;
 pub mod timestamp;
@@ -32,6 +33,7 @@ pub use group_id::GroupId;
 pub use id::{BrokerId, ClusterId, DiskId, PartitionIndex, ProducerId, ReplicaId, TopicId};
 pub use name::{NameError, TopicName};
 pub use position::{FilePosition, LogId, LogIndex, Offset, Term};
+pub use service_topic::ServiceTopic;
 pub use space::{DiskHeadroom, SpaceDebt, SpacePriority};
 pub use timestamp::{Timestamp, TimestampType};
 pub use transaction::{

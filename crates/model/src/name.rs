@@ -18,7 +18,7 @@ pub const DEFAULT_VHOST: &str = "/";
 /// A topic's name: 1 to 249 bytes of `[a-zA-Z0-9._-]`, neither `.` nor `..`. It never becomes a path.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String")]
-pub struct TopicName(Arc<str>);
+pub struct TopicName(pub(crate) Arc<str>);
 
 /// Why a text is not a topic name.
 #[allow(missing_docs)]

@@ -20,3 +20,6 @@ pub const AMQP: u16 = 5672;
 
 /// RabbitMQ's management HTTP API.
 pub const MANAGEMENT: u16 = 15672;
+
+/// The schema registry's REST API.
+pub const REGISTRY: u16 = 8081;

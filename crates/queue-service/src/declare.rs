@@ -219,9 +219,10 @@ impl QueueService {
         let (id, count) = found.map_err(|missing| {
             QueueError::of_kind(TopologyErrorKind::UnknownTopic, missing.to_string())
         })?;
-        if self.queue_logs().is_some_and(|logs| logs.id == id) {
-            let text =
-                format!("topic `{topic}` holds the messages of all queues; name another topic");
+        if self.broker.state(|state| state.is_internal(id)) {
+            let what = model::ServiceTopic::of(id)
+                .map_or("holds the messages of all queues", |_| "is internal");
+            let text = format!("topic `{topic}` {what}; name another topic");
             return Err(QueueError::of_kind(
                 TopologyErrorKind::InvalidArgument,
                 text,

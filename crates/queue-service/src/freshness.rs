@@ -74,7 +74,7 @@ impl QueueService {
 
     /// Waits until all acknowledged changes of the topology are applied here, or fails.
     #[boxed]
-    pub(crate) async fn confirm_topology(&self) -> Result<(), QueueError> {
+    pub async fn confirm_topology(&self) -> Result<(), QueueError> {
         let mut attempts = Box::pin(async {
             self.broker.registered().await;
             while !self.try_catch_up().await {

@@ -18,6 +18,7 @@ mod drops;
 mod enable;
 mod freshness;
 mod import;
+mod intake;
 mod logs;
 mod machine;
 mod orphans;

@@ -283,10 +283,11 @@ impl QueueService {
         }
         let declarer = arguments.get(DECLARER).and_then(|value| {
             let (principal, host) = value.as_str()?.rsplit_once(BEFORE_HOST)?;
-            Some(
-                self.broker
-                    .stored_caller(principal.parse().ok()?, host.parse().ok()),
-            )
+            Some(self.broker.stored_caller(
+                principal.parse().ok()?,
+                host.parse().ok(),
+                "dead-letter",
+            ))
         });
         let Some(declarer) = declarer else {
             return Ok(());

@@ -61,6 +61,7 @@ impl QueueService {
         );
         starting.add_task(Box::pin(run_logs(service.clone())));
         starting.add_task(Box::pin(run_topology(service.clone())));
+        starting.add_task(Box::pin(crate::intake::run_intakes(service.clone())));
         starting.add_peer_calls(0..=15, Arc::new(QueuePeerService(weak.clone())));
         starting.add_leave_hook(Box::new(move |deadline| {
             Box::pin(leave(weak.clone(), deadline))

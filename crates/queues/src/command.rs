@@ -122,10 +122,20 @@ pub enum QueueOperation {
     /// These offsets hold no record: a window whose first unread offset is among them moves to their end. Replies `Done`.
     /// Only brokers with transactions know it.
     PassGap(Range<Offset>),
+    /// Like `Enqueue`, for consecutive records of the list's intake, if `mark` is the list's mark. That then moves to the
+    /// first of them that the list has not taken. Replies `Count` of the mark. Only brokers with transforms know it.
+    EnqueueOnce {
+        /// The mark that the sender knows; at first 0.
+        mark: Offset,
+        /// The first record's offset in the intake.
+        first: Offset,
+        /// The records; may be none.
+        run: EnqueueRun,
+    },
 }
 
 /// Consecutive records of a batch with the same attributes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EnqueueRun {
     /// The first record's index in the batch.
     pub first: u32,

@@ -8,7 +8,7 @@
 //!
 //! Postcard writes fields and variants by position, so the order of declarations in this crate is part of the format.
 //! `engine/snapshot.rs` lists the fields of a snapshot. The version is 1, except in a paced command, and in a snapshot
-//! that was taken before such a command's work was done: there it is 2.
+//! that was taken before such a command's work was done: there it is 2. A snapshot in which a list has a mark has 3.
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -19,13 +19,14 @@ use crate::{ActionOutcome, QueueCommand};
 
 pub(crate) const VERSION: u8 = 1;
 pub(crate) const VERSION_PACED: u8 = 2;
+pub(crate) const VERSION_MARKED: u8 = 3;
 
 /// Why bytes are not a command or a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum QueueFormatError {
     /// A newer broker wrote them.
     #[error(
-        "queue data has format {found}, but this broker reads only up to {VERSION_PACED}: upgrade it"
+        "queue data has format {found}, but this broker reads only up to {VERSION_MARKED}: upgrade it"
     )]
     UnknownVersion {
         /// The first byte.
@@ -96,7 +97,7 @@ pub(crate) fn encode(version: u8, value: &impl Serialize) -> Bytes {
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, QueueFormatError> {
     let truncated = QueueFormatError::Malformed(postcard::Error::DeserializeUnexpectedEnd);
     let (&found, body) = bytes.split_first().ok_or(truncated)?;
-    if !(VERSION..=VERSION_PACED).contains(&found) {
+    if !(VERSION..=VERSION_MARKED).contains(&found) {
         return Err(QueueFormatError::UnknownVersion { found });
     }
     match postcard::take_from_bytes(body).map_err(QueueFormatError::Malformed)? {

@@ -17,10 +17,12 @@ pub enum QueueBug {
     ApplyRoundTwice,
     /// No number of failed deliveries kills a message.
     IgnoreDeliveryLimit,
+    /// A list takes the records of its intake whatever its mark.
+    IgnoreIntakeMark,
 }
 
 impl QueueBug {
-    /// Every bug.
+    /// Every bug that needs no transform.
     pub const ALL: [Self; 6] = [
         Self::HandToSecondHolder,
         Self::ReturnAccepted,

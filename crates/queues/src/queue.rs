@@ -31,6 +31,9 @@ pub(crate) struct EngineQueue {
     pub(crate) used_at: Timestamp,
     /// Whether it awaits its deletion.
     pub(crate) is_unused: bool,
+    /// The next offset to take from a list's intake. Snapshots hold it apart.
+    #[serde(skip)]
+    pub(crate) intake_mark: Offset,
     /// The messages that a list has accepted since this replica loaded it. It decides nothing.
     #[serde(skip)]
     pub(crate) enqueued: u64,

@@ -91,6 +91,7 @@ impl QueueStep<'_> {
                 Ok(OperationReply::Done)
             }
             Op::Enqueue(run) => self.enqueue(run, batch),
+            Op::EnqueueOnce { mark, first, run } => self.enqueue_once(*mark, *first, run, batch),
             Op::Attach(number, terms) => self.attach((session, *number), *terms),
             Op::SetLimit(number, limit) => self.set_limit((session, *number), *limit),
             Op::Detach(number) => self.detach((session, *number)),

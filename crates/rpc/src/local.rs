@@ -10,9 +10,11 @@ use crate::v1::group_client::GroupClient;
 use crate::v1::monitor_client::MonitorClient;
 use crate::v1::producer_client::ProducerClient;
 use crate::v1::queue_client::QueueClient;
+use crate::v1::schema_client::SchemaClient;
 use crate::v1::security_client::SecurityClient;
 use crate::v1::topic_client::TopicClient;
 use crate::v1::transaction_client::TransactionClient;
+use crate::v1::transform_client::TransformClient;
 use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::codegen::http::header::AUTHORIZATION;
@@ -55,9 +57,11 @@ clients! {
     monitor: MonitorClient,
     producer: ProducerClient,
     queue: QueueClient,
+    schema: SchemaClient,
     security: SecurityClient,
     topic: TopicClient,
     transaction: TransactionClient,
+    transform: TransformClient,
 }
 
 impl Service<Request<Body>> for LocalApi {

@@ -312,6 +312,26 @@ reasons! {
     InvalidTransactionState = "INVALID_TRANSACTION_STATE": FailedPrecondition, Refused, Never;
     /// A coordinator or a partition has reached its limit of open transactions, or of their partitions and groups.
     TooManyTransactions = "TOO_MANY_TRANSACTIONS": ResourceExhausted, OverLimit, Never;
+    /// There is no such subject, version or schema id.
+    UnknownSchema = "UNKNOWN_SCHEMA": NotFound, NotFound, Never;
+    /// The schema does not parse, or exceeds a limit.
+    InvalidSchema = "INVALID_SCHEMA": InvalidArgument, Refused, Never;
+    /// The schema breaks its subject's compatibility level.
+    IncompatibleSchema = "INCOMPATIBLE_SCHEMA": FailedPrecondition, Refused, Never;
+    /// The subject's mode, a reference or an earlier import forbids the change.
+    SchemaChangeRefused = "SCHEMA_CHANGE_REFUSED": FailedPrecondition, Refused, Never;
+    /// A record fails its topic's `schema.validation`.
+    InvalidRecord = "INVALID_RECORD": InvalidArgument, Refused, Never;
+    /// The cluster has reached its limit of schemas or transforms.
+    CatalogFull = "CATALOG_FULL": ResourceExhausted, OverLimit, Never;
+    /// There is no such transform.
+    UnknownTransform = "UNKNOWN_TRANSFORM": NotFound, NotFound, Never;
+    /// The transform exists, or has another version than the one to replace.
+    TransformExists = "TRANSFORM_EXISTS": AlreadyExists, Refused, Never;
+    /// The jq program does not compile.
+    InvalidProgram = "INVALID_PROGRAM": InvalidArgument, Refused, Never;
+    /// The transform's outputs would come back to its source.
+    TransformCycle = "TRANSFORM_CYCLE": FailedPrecondition, Refused, Never;
 }
 
 impl std::fmt::Display for Reason {

@@ -3,6 +3,7 @@
 //! A batch is read with [`model::batch::Records`], which bounds what decompression may yield; each record then
 //! becomes a message that shares the decompressed block.
 
+use bytes::Bytes;
 use model::Timestamp;
 use model::batch::{Batch, BatchBuilder, BuildError, Codec, ProducerStamp, Record, RecordHeader};
 
@@ -50,4 +51,16 @@ impl From<Record> for v1::Record {
             offset: Some(wire_offset(record.offset)),
         }
     }
+}
+
+/// Whether a record with this key, this value and these names of headers is worth a call of `DecodeRecords`.
+pub fn may_be_framed<'a>(
+    key: &Option<Bytes>,
+    value: &Option<Bytes>,
+    mut headers: impl Iterator<Item = &'a Bytes>,
+) -> bool {
+    let has_id =
+        |bytes: &Bytes| matches!(bytes.first_chunk::<5>(), Some([0, id @ ..]) if *id != [0; 4]);
+    key.iter().chain(value).any(has_id)
+        || headers.any(|name| name == "__key_schema_id" || name == "__value_schema_id")
 }

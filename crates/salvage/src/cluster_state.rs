@@ -174,6 +174,18 @@ pub(crate) fn adopt(
     }
     let mut lost = Vec::new();
     for (id, remains) in topics {
+        if let Some(topic) = model::ServiceTopic::of(*id)
+            && state.topic_named(&topic.name()).is_none()
+        {
+            let wanted = TopicSpec {
+                name: topic.name(),
+                partitions: 1,
+                replication_factor: Some(1),
+                placement: None,
+                configs: topic.configs().collect(),
+            };
+            state.apply(&state.plan_topic(&hints, *id, &wanted)?.command)?;
+        }
         if state.topic(*id).is_none() {
             let Some((name, loss)) = remains.adopted_as(*id, state) else {
                 continue;

@@ -275,7 +275,7 @@ impl RepairPlan {
     ) {
         for partition in partitions {
             if let Some(topic) = state.topic(partition.topic) {
-                let (name, is_queue_log) = (topic.name().as_str(), state.is_internal(topic.id()));
+                let (name, is_queue_log) = (topic.name().as_str(), state.is_queue_logs(topic.id()));
                 self.report
                     .lost
                     .extend(partition.losses(name, is_queue_log, topology));
@@ -381,7 +381,7 @@ fn queue_evidence(state: &ClusterState, partitions: &[SalvagedPartition]) -> Que
             let highest = evidence.revisions.entry(*number).or_default();
             *highest = (*revision).max(*highest);
         }
-        if state.is_internal(partition.topic) {
+        if state.is_queue_logs(partition.topic) {
             evidence.lists.extend(
                 partition
                     .queues

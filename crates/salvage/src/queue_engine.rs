@@ -146,9 +146,23 @@ impl SalvageEngine {
         }
         let mut operations = Vec::new();
         for (number, operation) in std::mem::take(&mut round.operations) {
+            let mut restored = None;
             match &operation {
                 QueueOperation::Enqueue(run) => {
                     *self.expected.entry(number).or_default() += u64::from(run.count);
+                }
+                // The first of a round names a mark that the list has had, perhaps by a lost round.
+                QueueOperation::EnqueueOnce { mark, .. }
+                    if !operations.iter().any(|(of, it)| {
+                        *of == number && matches!(it, QueueOperation::EnqueueOnce { .. })
+                    }) =>
+                {
+                    let known = self.engine.intake_mark(number);
+                    restored = (known < *mark).then(|| QueueOperation::EnqueueOnce {
+                        mark: known,
+                        first: *mark,
+                        run: Default::default(),
+                    });
                 }
                 // A lost consumer or message may have refused it. If none did, the topology has deleted the queue.
                 QueueOperation::Delete {
@@ -160,8 +174,10 @@ impl SalvageEngine {
                 }
                 _ => {}
             }
-            if matches!(operation, QueueOperation::Enqueue(_))
-                && self.engine.counts(number).is_none()
+            if matches!(
+                operation,
+                QueueOperation::Enqueue(_) | QueueOperation::EnqueueOnce { .. }
+            ) && self.engine.counts(number).is_none()
             {
                 // The leader replaces these settings with the topology's, or deletes the queue.
                 let (revision, source, settings) = (0, MessageSource::List, Box::default());
@@ -174,6 +190,7 @@ impl SalvageEngine {
                     },
                 ));
             }
+            operations.extend(restored.map(|it| (number, it)));
             operations.push((number, operation));
         }
         round.operations = operations;

@@ -11,6 +11,7 @@ use peers::PeerNetwork;
 use queue_service::QueueService;
 use serde::Serialize;
 use tonic_health::server::HealthReporter;
+use transforms::TransformService;
 
 /// Poll intervals while the broker is unready and ready.
 const POLL_UNREADY: Duration = Duration::from_millis(50);
@@ -33,7 +34,7 @@ pub(crate) const RECOVERING: &str = "the broker is starting: recovering its data
 #[derive(Default)]
 pub(crate) struct Health {
     /// With the broker, once that has started.
-    queues: OnceLock<Arc<QueueService>>,
+    services: OnceLock<Arc<TransformService>>,
     network: OnceLock<Arc<PeerNetwork>>,
     lags: OnceLock<GrpcMonitor>,
     /// Not-ready reason until the broker has started.
@@ -68,9 +69,9 @@ impl Health {
     }
 
     /// Delegates readiness to the started broker.
-    pub(crate) fn started(&self, queues: Arc<QueueService>) {
+    pub(crate) fn started(&self, services: Arc<TransformService>) {
         // Only startup sets this, once.
-        let _ = self.queues.set(queues);
+        let _ = self.services.set(services);
     }
 
     /// Makes the peer network available to metrics.
@@ -100,12 +101,17 @@ impl Health {
 
     /// The broker, once it has started.
     pub(crate) fn broker(&self) -> Option<Arc<Broker>> {
-        self.queues.get().map(|queues| queues.broker().clone())
+        self.queues().map(|queues| queues.broker().clone())
     }
 
     /// The queues, once the broker has started.
     pub(crate) fn queues(&self) -> Option<Arc<QueueService>> {
-        self.queues.get().cloned()
+        self.services.get().map(|it| it.queues.clone())
+    }
+
+    /// The transforms, which hold the other services.
+    pub(crate) fn services(&self) -> Option<Arc<TransformService>> {
+        self.services.get().cloned()
     }
 
     /// Reports the broker as not ready from now on.

@@ -5,6 +5,9 @@
 
 mod accept;
 mod access;
+mod api;
+
+pub(crate) use api::serve_api;
 
 use std::io;
 use std::path::Path;
@@ -96,9 +99,9 @@ async fn broker_metrics(
     check_describe(&shown, &client, &headers, "/metrics").await?;
     let lags = shown.health.group_lags().await;
     let page = text(move || {
-        let (queues, network) = (shown.health.queues(), shown.health.network());
+        let (services, network) = (shown.health.services(), shown.health.network());
         shown.metrics.render(&metrics::MetricsSources {
-            queues: queues.as_deref(),
+            services: services.as_deref(),
             peers: network.map_or_else(Vec::new, |network| network.stats()),
             lags,
             is_ready: shown.health.report().ready,

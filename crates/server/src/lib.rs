@@ -16,6 +16,7 @@ mod data_directory;
 mod grpc;
 mod health;
 mod http;
+mod http_get;
 mod kafka;
 mod listen;
 mod logging;
@@ -25,6 +26,7 @@ mod membership;
 mod metrics;
 mod open_files;
 mod process;
+mod registry;
 mod run;
 mod run_error;
 mod security;
@@ -38,6 +40,7 @@ mod wiring;
 pub use admin_socket::AdminSocketError;
 pub use args::BrokerArgs;
 pub use data_directory::{DirectoryError, RepairDirectoryError, repair_directory};
+pub use http_get::HttpGet;
 pub use listen::BindError;
 pub use membership::MembershipError;
 pub use open_files::raise_open_files_limit;
@@ -51,3 +54,4 @@ pub use settings::{
     default_admin_socket,
 };
 pub use version::version_and_formats;
+pub use workers::{WORKER_COMMAND, serve as serve_as_worker};

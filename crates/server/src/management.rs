@@ -2,21 +2,16 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, UNIX_EPOCH};
 
-use axum::extract::{ConnectInfo, Request};
 use axum::http::Extensions;
-use axum::{Extension, Router};
 use grpc_api::GrpcOrigin;
 use management_api::{ManagementApi, ManagementSettings};
 use tls::BrokerTls;
 
-use crate::connections::Connections;
 use crate::health::Health;
 use crate::listen::BoundListener;
 use crate::settings::Settings;
-use crate::tracked_stream::ConnectedClient;
 use crate::{console, http};
 
 pub(crate) fn api_settings(
@@ -49,26 +44,16 @@ pub(crate) fn api_settings(
 
 /// Serves until dropped.
 pub(crate) async fn serve(port: BoundListener, tls: BrokerTls, api: Arc<ManagementApi>) {
-    let respond = move |ConnectInfo(client): ConnectInfo<ConnectedClient>,
-                        Extension(connections): Extension<Connections>,
-                        request: Request| async move {
-        // A full port closes other connections first. If the future is dropped, so is the connection.
-        let responses = connections
-            .of(client.address)
-            .map(|it| it.responses.clone())
-            .unwrap_or_default();
-        responses.store(1, Relaxed);
-        let mut origin = Extensions::new();
-        origin.insert(GrpcOrigin::Network(client.logins.clone()));
-        let response = api
-            .respond(origin, client.logins.origin().is_encrypted, request)
-            .await;
-        responses.store(0, Relaxed);
-        response
-    };
-    if let Err(error) =
-        http::serve_router(port.listener, tls, Router::new().fallback(respond)).await
-    {
+    let served = http::serve_api(
+        port,
+        tls,
+        Arc::new(move |logins, request| {
+            let (mut origin, is_encrypted) = (Extensions::new(), logins.origin().is_encrypted);
+            origin.insert(GrpcOrigin::Network(logins));
+            api.clone().respond(origin, is_encrypted, request)
+        }),
+    );
+    if let Err(error) = served.await {
         tracing::warn!(%error, "the broker runs without a management port");
     }
 }

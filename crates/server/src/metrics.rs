@@ -10,6 +10,7 @@ mod process;
 mod queues;
 mod text;
 mod transactions;
+mod transforms;
 
 use std::path::Path;
 use std::sync::OnceLock;
@@ -33,7 +34,7 @@ pub(crate) struct Metrics {
 /// The state that is rendered along with the counters.
 pub(crate) struct MetricsSources<'a> {
     /// With the broker, once that has started.
-    pub(crate) queues: Option<&'a QueueService>,
+    pub(crate) services: Option<&'a ::transforms::TransformService>,
     pub(crate) peers: Vec<PeerStats>,
     pub(crate) lags: Vec<GroupLag>,
     pub(crate) is_ready: bool,
@@ -52,7 +53,8 @@ impl Metrics {
     /// Renders all but the per-partition series. Blocks briefly on the file system.
     pub(crate) fn render(&self, shown: &MetricsSources<'_>) -> String {
         let mut text = String::new();
-        if let Some(service) = shown.queues {
+        if let Some(services) = shown.services {
+            let service = &services.queues;
             let broker = service.broker();
             // First, because it updates counters that are rendered below.
             broker::render(&mut text, &broker.stats());
@@ -62,6 +64,7 @@ impl Metrics {
                 service.dropped_with_queues(),
             );
             transactions::render(&mut text, broker);
+            transforms::render(&mut text, services);
             let help = "1 while the cluster refuses what no rule allows.";
             let closed = u64::from(broker.is_closed());
             MetricWriter::begin(&mut text, "strandline_cluster_closed", "gauge", help)
@@ -107,6 +110,12 @@ fn install() -> Result<Metrics, String> {
     for outcome in ["ok", "failed"] {
         metrics::counter!("strandline_tls_handshakes_total", "outcome" => outcome).increment(0);
     }
+    for cause in ["time", "memory", "crash", "other"] {
+        metrics::counter!("strandline_worker_deaths_total", "cause" => cause).increment(0);
+    }
+    metrics::counter!("strandline_registry_requests_total", "status" => "200").increment(0);
+    metrics::counter!("strandline_schema_refused_batches_total").increment(0);
+    metrics::gauge!("strandline_workers").set(0.0);
     metrics::gauge!("strandline_transactions_hanging").set(0.0);
     metrics::gauge!("strandline_jwt_keys_invalid").set(0.0);
     metrics::gauge!("strandline_jwt_keys_stale").set(0.0);

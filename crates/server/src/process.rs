@@ -44,6 +44,7 @@ pub struct ReadyBroker {
     /// `None` if the default port was taken.
     pub amqp: Option<SocketAddr>,
     pub management: Option<SocketAddr>,
+    pub registry: Option<SocketAddr>,
     pub http: SocketAddr,
     pub data: PathBuf,
 }
@@ -60,6 +61,7 @@ impl ReadyBroker {
                 .management
                 .as_ref()
                 .map(|bound| bound.address),
+            registry: sockets.clients.registry.as_ref().map(|bound| bound.address),
             http: sockets.http.address,
             data: settings.data.clone(),
         }

@@ -55,15 +55,19 @@ fn print_ready(ready: &ReadyBroker) {
     let management = ready
         .management
         .map(|address| format!(", management {address}"));
+    let registry = ready
+        .registry
+        .map(|address| format!(", registry {address}"));
     let printed = writeln!(
         stdout,
-        "strand broker {} ready: grpc {}, kafka {}, http {}{}{}, data {}",
+        "strand broker {} ready: grpc {}, kafka {}, http {}{}{}{}, data {}",
         ready.id,
         ready.grpc,
         ready.kafka,
         ready.http,
         amqp.unwrap_or_default(),
         management.unwrap_or_default(),
+        registry.unwrap_or_default(),
         ready.data.display()
     );
     if let Err(error) = printed.and_then(|()| stdout.flush()) {

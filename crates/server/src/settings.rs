@@ -67,6 +67,8 @@ pub struct Settings {
     pub is_amqp_off: bool,
     /// `None` for the default address, and `Some(None)` for no port.
     pub management: Option<Option<ListenAddress>>,
+    /// Likewise.
+    pub registry: Option<Option<ListenAddress>>,
     pub advertise_grpc: Option<ListenAddress>,
     pub advertise_peer: Option<ListenAddress>,
     pub advertise_kafka: Option<ListenAddress>,
@@ -111,6 +113,9 @@ pub struct Settings {
     pub streams_per_connection_max: u32,
     pub cores: u64,
     pub sync_threads: u64,
+    pub workers: u64,
+    pub worker_memory: u64,
+    pub worker_record_time: Duration,
     pub open_segments_max: u64,
     pub shutdown_timeout: Duration,
     pub monitor_interval: Duration,
@@ -150,6 +155,7 @@ impl Settings {
             kafka: sources.value(&table::KAFKA)?,
             amqp: sources.optional(&table::AMQP)?.flatten(),
             management: sources.optional(&table::MANAGEMENT)?,
+            registry: sources.optional(&table::REGISTRY)?,
             is_amqp_off: sources.optional(&table::AMQP)? == Some(None),
             advertise_grpc: own.address(sources, &table::ADVERTISE_GRPC)?,
             advertise_peer: own.address(sources, &table::ADVERTISE_PEER)?,
@@ -192,6 +198,9 @@ impl Settings {
             streams_per_connection_max: narrow(sources.value(&table::STREAMS_PER_CONNECTION_MAX)?),
             cores: sources.value(&table::CORES)?,
             sync_threads: sources.value(&table::SYNC_THREADS)?,
+            workers: sources.value(&table::WORKERS)?,
+            worker_memory: sources.value(&table::WORKER_MEMORY)?,
+            worker_record_time: sources.value(&table::WORKER_RECORD_TIME)?,
             open_segments_max: sources.value(&table::OPEN_SEGMENTS_MAX)?,
             monitor_interval: sources.value(&table::MONITOR_INTERVAL)?,
             shutdown_timeout: sources.value(&table::SHUTDOWN_TIMEOUT)?,
@@ -220,12 +229,17 @@ impl Settings {
                 .values()
                 .map(|address| (table::KAFKA_LISTENERS.name, address)),
         );
-        listeners.extend(
-            self.management
-                .iter()
-                .flatten()
-                .map(|address| (table::MANAGEMENT.name, address)),
-        );
+        for (setting, address) in [
+            (&table::MANAGEMENT, &self.management),
+            (&table::REGISTRY, &self.registry),
+        ] {
+            listeners.extend(
+                address
+                    .iter()
+                    .flatten()
+                    .map(|address| (setting.name, address)),
+            );
+        }
         listeners.extend(self.amqp.iter().map(|address| (table::AMQP.name, address)));
         for (at, (first, address)) in listeners.iter().enumerate() {
             let mut others = listeners.iter().skip(at + 1);

@@ -72,6 +72,15 @@ pub(crate) fn broker_settings(
     }
 }
 
+pub(crate) fn worker_settings(settings: &Settings) -> workers::WorkerSettings {
+    workers::WorkerSettings {
+        program: Some(workers::WorkerSettings::own_program()),
+        count: settings.workers as usize,
+        memory_bytes: settings.worker_memory,
+        record_time: settings.worker_record_time,
+    }
+}
+
 pub(crate) fn api_settings(settings: &Settings, tls: &BrokerTls) -> grpc_api::GrpcApiSettings {
     grpc_api::GrpcApiSettings {
         message_bytes_max: usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX),

@@ -2,6 +2,7 @@
 
 mod access;
 mod amqp_users;
+mod catalog;
 mod cluster;
 mod compaction;
 mod description;

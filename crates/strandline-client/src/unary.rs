@@ -12,9 +12,11 @@ use rpc::v1::group_client::GroupClient;
 use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::queue_client::QueueClient;
+use rpc::v1::schema_client::SchemaClient;
 use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
 use rpc::v1::transaction_client::TransactionClient;
+use rpc::v1::transform_client::TransformClient;
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status};
 
@@ -69,9 +71,11 @@ apis! {
     MonitorApi = MonitorClient
     Producers = ProducerClient
     Queues = QueueClient
+    SchemaApi = SchemaClient
     SecurityApi = SecurityClient
     Topics = TopicClient
     TransactionApi = TransactionClient
+    TransformApi = TransformClient
 }
 
 impl Client {

@@ -110,6 +110,16 @@ pub(crate) async fn enlist(
         Enlistment::Explicit => TransactionAction::Verify(producer, participants),
         Enlistment::Implicit => TransactionAction::Add(producer, participants),
     };
+    Ok(act_at_coordinator(broker, id, action).await?.number)
+}
+
+/// Calls [`coordinate`] on the id's coordinator, once. It checks no rights.
+#[boxed]
+pub async fn act_at_coordinator(
+    broker: &Broker,
+    id: &TransactionalId,
+    action: TransactionAction,
+) -> Result<TransactionGrant, TransactionError> {
     let coordinator = broker.coordinator_of(id.coordinator_key());
     let answer = call(
         broker,
@@ -118,11 +128,10 @@ pub(crate) async fn enlist(
     )
     .await;
     match answer.map_err(|failure| unavailable(id, failure.reason))? {
-        Ok(TransactionGrant { number, .. }) => Ok(number),
         Err(TransactionError::NotCoordinator(_)) => {
             Err(unavailable(id, "its coordinator is changing"))
         }
-        Err(error) => Err(error),
+        answer => answer,
     }
 }
 

@@ -14,6 +14,7 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use crate::markers::{TransactionDecision, write_here};
+use crate::offsets::{TransactionOffsets, add_here};
 use crate::{Participant, TransactionAction, coordinate};
 
 const FORMAT: u8 = 16;
@@ -30,10 +31,12 @@ pub(crate) enum TransactionCall {
     Mark(TransactionDecision, Vec<Participant>),
     /// Its reply is the result of [`Broker::stable_offsets`], with the error as text.
     Offsets(GroupName, Option<Vec<NamedPartition>>),
+    /// Its reply is the result of [`add_here`].
+    AddOffsets(TransactionOffsets),
 }
 
 /// Why a call to a broker has no result.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct CallFailure {
     /// For people.
     pub reason: String,
@@ -114,6 +117,9 @@ impl PeerService for TransactionPeerService {
                     }
                     TransactionCall::Mark(decision, to) => {
                         ServiceMessage::encode(FORMAT, &write_here(&broker, decision, to).await)
+                    }
+                    TransactionCall::AddOffsets(offsets) => {
+                        ServiceMessage::encode(FORMAT, &add_here(&broker, offsets).await)
                     }
                     TransactionCall::Offsets(group, partitions) => {
                         let found = broker

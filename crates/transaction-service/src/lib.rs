@@ -5,7 +5,7 @@
 //!     └──────batches, offsets──────────────────────────▶ which first ask the coordinator for the transaction's number
 //! ```
 //! The service stores nothing. `groups` decides for the coordinators and groups, and `replication` for the partitions.
-//! It also reads a group's stable offsets from another broker.
+//! It also takes the requests of producers inside a broker to their coordinators.
 
 mod actions;
 mod calls;
@@ -19,14 +19,19 @@ use std::sync::Arc;
 
 use broker::StartingBroker;
 
-pub use actions::{Enlistment, PendingCommitError, commit_offsets, coordinate, enable, is_enabled};
+pub use actions::{
+    Enlistment, PendingCommitError, act_at_coordinator, commit_offsets, coordinate, enable,
+    is_enabled,
+};
 pub use calls::CallFailure;
 pub use groups::{
     EndOrigin, Participant, PartitionId, TransactionAction, TransactionError, TransactionGrant,
     TransactionPhase, TransactionRecord, transaction_timeout,
 };
 pub use hanging::{HangingTransaction, hanging_among, hanging_transactions};
-pub use offsets::{StableOffsets, offsets_from_coordinator};
+pub use offsets::{
+    StableOffsets, TransactionOffsets, add_offsets_at_coordinator, offsets_from_coordinator,
+};
 pub use partitions::{abort_in_partition, describe_producers, partition_id};
 pub use tickets::{BatchTicket, TicketRequest, TicketSession};
 

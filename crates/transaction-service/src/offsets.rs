@@ -1,11 +1,15 @@
-//! Reads a group's offsets from its coordinator on another broker.
+//! Reads and commits a group's offsets at its coordinator on another broker.
 
 use std::collections::BTreeSet;
 
 use boxed::boxed;
 use broker::{Broker, CommittedOffset, FetchOffsets, NamedPartition};
+use groups::{CommitOffsets, GroupError, NewOffset};
+use model::{GroupName, Offset, ProducerIdAndEpoch, TransactionalId};
+use serde::{Deserialize, Serialize};
 
 use crate::calls::{CallFailure, TransactionCall, call};
+use crate::{Enlistment, PendingCommitError, commit_offsets};
 
 /// The call and its reply repeat the topic's name for each partition, so a small request could become a huge one.
 const PARTITIONS_MAX: usize = 50_000;
@@ -30,4 +34,77 @@ pub async fn offsets_from_coordinator(
     let request = TransactionCall::Offsets(request.group, request.partitions);
     let answer: Result<_, String> = call(broker, coordinator, request).await?;
     answer.map_err(CallFailure::transient)
+}
+
+/// Offsets for a transaction that has added their group.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct TransactionOffsets {
+    pub id: TransactionalId,
+    pub producer: ProducerIdAndEpoch,
+    pub group: GroupName,
+    /// Each with its metadata.
+    pub offsets: Vec<(NamedPartition, Offset, String)>,
+}
+
+/// Calls [`commit_offsets`] on the group's coordinator, once. It checks no rights.
+#[boxed]
+pub async fn add_offsets_at_coordinator(
+    broker: &Broker,
+    offsets: TransactionOffsets,
+) -> Result<(), CallFailure> {
+    call(
+        broker,
+        broker.coordinator_of(&offsets.group),
+        TransactionCall::AddOffsets(offsets),
+    )
+    .await?
+}
+
+/// Fails if any offset is refused.
+pub(crate) async fn add_here(
+    broker: &Broker,
+    request: TransactionOffsets,
+) -> Result<(), CallFailure> {
+    let offsets = request.offsets.into_iter().map(|(of, offset, metadata)| {
+        (
+            of,
+            NewOffset {
+                offset: Some(offset),
+                leader_epoch: None,
+                metadata,
+            },
+        )
+    });
+    let commit = CommitOffsets {
+        group: request.group,
+        by: None,
+        offsets: offsets.collect(),
+    };
+    let (reason, is_transient) = match commit_offsets(
+        broker,
+        &request.id,
+        request.producer,
+        Enlistment::Explicit,
+        commit,
+    )
+    .await
+    {
+        Ok(results) => match results.into_iter().find_map(Result::err) {
+            Some(error) => (error.to_string(), false),
+            None => return Ok(()),
+        },
+        Err(PendingCommitError::Transaction(error)) => (error.to_string(), error.is_transient()),
+        Err(PendingCommitError::Group(error)) => (
+            error.to_string(),
+            matches!(
+                error,
+                GroupError::NotCoordinator { .. } | GroupError::Unavailable { .. }
+            ),
+        ),
+    };
+    Err(CallFailure {
+        reason,
+        is_transient,
+    })
 }

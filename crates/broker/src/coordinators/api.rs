@@ -117,6 +117,14 @@ impl Broker {
     /// [`ChangeError`], where a quorum does not confirm that it does.
     #[boxed]
     pub async fn list_groups(&self) -> Result<Vec<GroupOverview>, ChangeError> {
+        let mut groups = self.list_all_groups().await?;
+        groups.retain(|it| it.group.of_transform().is_none());
+        Ok(groups)
+    }
+
+    /// Like [`Broker::list_groups`], with those of transforms.
+    #[boxed]
+    pub async fn list_all_groups(&self) -> Result<Vec<GroupOverview>, ChangeError> {
         let mut groups = Vec::new();
         for coordinator in self.coordinators.iter() {
             let Some(group) = coordinator.group().filter(|group| group.serves()) else {

@@ -24,7 +24,15 @@ pub enum ProduceBatchError {
     Refused(ProduceRefusal),
     /// Its transaction's coordinator has refused, or not answered.
     Transaction(TransactionError),
-    /// The topic holds the messages of queues.
+    /// A record fails the topic's `schema.validation`. The reason may quote it.
+    Unfit {
+        reason: String,
+    },
+    /// The records cannot be checked against their schemas now.
+    NotValidated {
+        reason: String,
+    },
+    /// The topic belongs to a service.
     InternalTopic,
     /// The leader's disk is full, or too many followers' are. Sizes are in bytes, without the space that is kept back.
     NoSpace {
@@ -33,6 +41,23 @@ pub enum ProduceBatchError {
     },
     /// Leadership was lost, or the partition stopped, between the append and its commit.
     OutcomeUnknown,
+}
+
+impl ProduceBatchError {
+    /// Whether the same batch may pass later.
+    pub(crate) fn is_retryable(&self) -> bool {
+        match self {
+            Self::Partition(_)
+            | Self::NotCreated { .. }
+            | Self::NotValidated { .. }
+            | Self::NoSpace { .. }
+            | Self::OutcomeUnknown => true,
+            Self::Transaction(error) => error.is_transient(),
+            Self::Invalid { .. } | Self::Unfit { .. } | Self::InternalTopic | Self::Refused(_) => {
+                false
+            }
+        }
+    }
 }
 
 impl Explain for ProduceBatchError {
@@ -55,6 +80,15 @@ impl Explain for ProduceBatchError {
             ),
             Self::Transaction(reason) => {
                 format!("a batch for partition {partition} of topic `{topic}` is refused: {reason}")
+            }
+            Self::Unfit { reason } => {
+                format!("topic `{topic}` validates schemas and refuses a batch: {reason}")
+            }
+            Self::NotValidated { reason } => format!(
+                "a batch for topic `{topic}` cannot be validated now, and was not written: {reason}"
+            ),
+            Self::InternalTopic if model::ServiceTopic::is_name(topic.as_str()) => {
+                super::of_service(topic)
             }
             Self::InternalTopic => format!(
                 "topic `{topic}` holds the messages of queues and cannot be produced to; publish to a queue instead"

@@ -38,6 +38,9 @@ impl Explain for FetchError {
     fn explain(&self, topic: &TopicName, partition: PartitionIndex) -> String {
         match self {
             Self::Partition(error) => error.explain(topic, partition),
+            Self::InternalTopic if model::ServiceTopic::is_name(topic.as_str()) => {
+                super::of_service(topic)
+            }
             Self::InternalTopic => format!(
                 "topic `{topic}` holds the messages of queues, and cannot be read; receive from the queues instead"
             ),

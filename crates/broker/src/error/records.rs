@@ -33,6 +33,9 @@ impl Explain for DeleteRecordsError {
             } => format!(
                 "records of partition {partition} of topic `{topic}` cannot be deleted below offset {wanted}: its high watermark is {high_watermark}; use at most that"
             ),
+            Self::InternalTopic if model::ServiceTopic::is_name(topic.as_str()) => {
+                super::of_service(topic)
+            }
             Self::InternalTopic => format!(
                 "topic `{topic}` holds the messages of queues, and its records cannot be deleted; purge the queues instead"
             ),

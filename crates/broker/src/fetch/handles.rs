@@ -19,6 +19,8 @@ pub(super) type FoundPartition = Result<Arc<LocalPartition>, FetchError>;
 
 /// A client's topics in one version of the table. Weak references let closed topics be freed.
 pub(super) struct TopicHandles {
+    /// Whether internal topics may be read.
+    pub(super) is_of_service: bool,
     tables: watch::Receiver<u64>,
     topics: HashMap<TopicName, Weak<OpenTopic>>,
 }
@@ -26,6 +28,7 @@ pub(super) struct TopicHandles {
 impl TopicHandles {
     pub(super) fn new(broker: &Broker) -> Self {
         Self {
+            is_of_service: false,
             tables: broker.partitions.version(),
             topics: HashMap::new(),
         }
@@ -63,7 +66,7 @@ impl TopicHandles {
                 None => broker.locate(&wanted.topic, wanted.partition).await?,
             };
             located.check_id(wanted.id)?;
-            if broker.is_queue_logs(&located.topic.topic) {
+            if !self.is_of_service && broker.is_internal(&located.topic.topic) {
                 return Err(FetchError::InternalTopic);
             }
             Ok(located)

@@ -66,6 +66,12 @@ impl PartitionReader {
         self
     }
 
+    /// Lets it read internal topics.
+    pub(crate) fn for_service(mut self) -> Self {
+        self.handles.is_of_service = true;
+        self
+    }
+
     /// Sets which records of transactions the following reads return.
     pub fn set_isolation(&mut self, isolation: Isolation) {
         self.view.isolation = isolation;

@@ -69,6 +69,7 @@ impl Broker {
     fn may_auto_create(&self, topic: &TopicName, creator: Option<TopicCreator<'_>>) -> bool {
         self.settings.auto_create_topics
             && topic.as_str() != QUEUE_LOGS_TOPIC
+            && !model::ServiceTopic::is_name(topic.as_str())
             && creator.is_none_or(|by| by.caller.check_create_topic(topic.as_str()).is_ok())
     }
 

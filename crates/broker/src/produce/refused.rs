@@ -82,7 +82,7 @@ impl RecentRefusals {
         error: &ProduceBatchError,
         now: Instant,
     ) {
-        if !is_retryable(error) {
+        if !error.is_retryable() {
             return;
         }
         if self.0.len() >= REFUSALS_MAX {
@@ -132,19 +132,6 @@ fn for_later_batches(error: &ProduceBatchError) -> ProduceBatchError {
             ProduceBatchError::Partition(PartitionError::NotLeader { leader: None })
         }
         other => other.clone(),
-    }
-}
-
-fn is_retryable(error: &ProduceBatchError) -> bool {
-    match error {
-        ProduceBatchError::Partition(_)
-        | ProduceBatchError::NotCreated { .. }
-        | ProduceBatchError::NoSpace { .. }
-        | ProduceBatchError::OutcomeUnknown => true,
-        ProduceBatchError::Transaction(error) => error.is_transient(),
-        ProduceBatchError::Invalid { .. }
-        | ProduceBatchError::InternalTopic
-        | ProduceBatchError::Refused(_) => false,
     }
 }
 

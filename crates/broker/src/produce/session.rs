@@ -32,6 +32,8 @@ pub struct ProduceSession<L = u64> {
     last_topic: LastTopic,
     home: CoreAffinity,
     submitted: u64,
+    /// Whether it may write to internal topics.
+    pub(crate) is_of_service: bool,
     priority: SpacePriority,
     slots: Arc<ResultSlots<L>>,
     /// `slots`, as the sink for replication outcomes.
@@ -63,6 +65,7 @@ impl Broker {
             last_topic: LastTopic::new(self),
             home: CoreAffinity::default(),
             submitted: 0,
+            is_of_service: false,
             priority: SpacePriority::Producing,
             sink: slots.clone(),
             slots: slots.clone(),
@@ -124,6 +127,9 @@ impl<L: Send + 'static> ProduceSession<L> {
         let creator = (self.caller.as_ref()).map(|caller| TopicCreator { caller, client_id });
         let located = self.last_topic.locate(&self.broker, &to, creator).await;
         let proposed = match located {
+            Ok(located) if !self.is_of_service && self.broker.is_internal(&located.topic.topic) => {
+                Err(ProduceBatchError::InternalTopic)
+            }
             Ok(located) => {
                 self.home.count(located.partition.group.runtime());
                 let (broker, sink) = (&self.broker, &self.sink);
@@ -191,11 +197,11 @@ impl<L> SubmissionGuard<'_, L> {
         priority: SpacePriority,
         sink: &Arc<dyn AnswerSink>,
     ) -> Result<(), ProduceBatchError> {
-        if broker.is_queue_logs(&topic.topic) {
-            return Err(ProduceBatchError::InternalTopic);
-        }
         let config = topic.topic.config();
         let append_time = check(&mut batch, config, to.transaction.is_some(), broker).await?;
+        if config.validates_schemas() {
+            broker.validate_schemas(&topic.topic, &batch).await?;
+        }
         let conditions = AppendConditions {
             offset: to.offset,
             transaction: to

@@ -189,6 +189,17 @@ impl Caller {
             .may(AccessQuestion::of(operation, resource), self.checks_expiry)
     }
 
+    /// Whether a rule denies it, so that no other right may stand in for it.
+    pub fn is_denied(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        !self.may(operation, resource)
+            && self.session.security.applied.read(|view| {
+                let decision =
+                    view.state
+                        .decide(self.session.user(), self.host(), operation, resource);
+                matches!(decision, metadata::access::AccessDecision::Denied(_))
+            })
+    }
+
     /// Like [`Caller::may`], for at least one resource of a type, existing or not.
     pub fn may_on_any(&self, operation: Operation, kind: ResourceType) -> bool {
         self.mark_asked();
@@ -363,11 +374,18 @@ impl Caller {
 }
 
 impl Broker {
-    /// The declarer of a queue, for whom the broker forwards dead letters. It has no login that could end.
-    pub fn stored_caller(&self, principal: Principal, host: Option<IpAddr>) -> Caller {
+    /// A queue's declarer or a transform's owner, for whom the broker acts. It has no login that could end.
+    pub fn stored_caller(
+        &self,
+        principal: Principal,
+        host: Option<IpAddr>,
+        api: &'static str,
+    ) -> Caller {
+        let mut session = ClientSession::new(&self.security, principal, host);
+        session.is_charged = true;
         Caller {
-            api: "dead-letter",
-            ..Caller::new(ClientSession::new(&self.security, principal, host))
+            api,
+            ..Caller::new(session)
         }
     }
 }

@@ -27,6 +27,8 @@ pub(super) struct ClientSession {
     pub(super) host: Option<IpAddr>,
     /// `None` unless the client is connected to one of this broker's ports.
     origin: Option<ClientOrigin>,
+    /// False for a client whose own broker charges it.
+    pub(super) is_charged: bool,
     pub(super) login: Option<UserLogin>,
     /// Replaces an anonymous session once the user that its certificate names exists here.
     successor: OnceLock<Arc<Self>>,
@@ -60,6 +62,7 @@ impl ClientSession {
             principal,
             host: host.map(|host| host.to_canonical()),
             origin: None,
+            is_charged: false,
             login: None,
             successor: OnceLock::new(),
             cache: Mutex::default(),
@@ -74,6 +77,7 @@ impl ClientSession {
     ) -> Self {
         Self {
             origin: Some(origin.clone()),
+            is_charged: true,
             ..Self::new(security, principal, Some(origin.host))
         }
     }
@@ -214,7 +218,7 @@ impl ClientSession {
     }
 
     pub(super) fn has_quotas(&self) -> bool {
-        self.stamp().has_quotas() && self.is_restricted() && self.origin.is_some()
+        self.stamp().has_quotas() && self.is_restricted() && self.is_charged
     }
 
     pub(super) fn charge(&self, client_id: &str, key: QuotaKey, amount: u64) -> Duration {

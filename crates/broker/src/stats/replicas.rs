@@ -89,7 +89,7 @@ impl Broker {
             TopicReplicas {
                 id: open.topic.id(),
                 name: name.clone(),
-                is_internal: self.is_queue_logs(&open.topic),
+                is_internal: self.is_internal(&open.topic),
                 replicas: replicas.collect(),
             }
         };

@@ -47,6 +47,10 @@ impl Broker {
         placement: Option<&[Vec<BrokerId>]>,
     ) -> Result<(TopicPlan, PlacementGuard<'_>), ChangeError> {
         self.place(|state, known| {
+            if model::ServiceTopic::of(state.require_topic(name)?.id()).is_some() {
+                return Err(metadata::MetadataRefusal::InternalTopic { name: name.clone() });
+            }
+
             Ok(TopicPlan {
                 command: state.plan_partitions(known, name, total, placement)?,
                 warning: None,

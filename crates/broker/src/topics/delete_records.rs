@@ -31,7 +31,7 @@ impl Broker {
         before: Option<Offset>,
     ) -> Result<Offset, DeleteRecordsError> {
         let located = self.locate(topic, partition).await?;
-        if self.is_queue_logs(&located.topic.topic) {
+        if self.is_internal(&located.topic.topic) {
             return Err(DeleteRecordsError::InternalTopic);
         }
         let status = located.partition.serving()?;

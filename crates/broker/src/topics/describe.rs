@@ -12,10 +12,11 @@ use crate::partitions::{LocalPartition, LocalReplicaState, OpenTopic};
 use crate::{At, Broker, ChangeError, PartitionError, TopicConfigDescription};
 
 impl Broker {
-    /// Whether only the queue engine may write and trim this topic. Takes no lock for topics of other names.
-    pub(crate) fn is_queue_logs(&self, topic: &Topic) -> bool {
-        topic.name().as_str() == QUEUE_LOGS_TOPIC
-            && self.state(|state| state.is_internal(topic.id()))
+    /// Whether only services may read, write and trim this topic. Takes no lock for users' topics.
+    pub(crate) fn is_internal(&self, topic: &Topic) -> bool {
+        model::ServiceTopic::of(topic.id()).is_some()
+            || (topic.name().as_str() == QUEUE_LOGS_TOPIC
+                && self.state(|state| state.is_queue_logs(topic.id())))
     }
 
     /// The default replication factor and configs.
@@ -92,7 +93,7 @@ impl Broker {
         TopicDetails {
             name: topic.name().clone(),
             id: Some(topic.id()),
-            is_internal: self.is_queue_logs(topic),
+            is_internal: self.is_internal(topic),
             replication_factor: topic.replication_factor().get(),
             partitions: placed
                 .map(|(index, partition)| {

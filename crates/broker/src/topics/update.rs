@@ -26,7 +26,10 @@ impl Broker {
     ) -> Result<TopicDetails, ChangeError> {
         let topic = self.state(|state| state.require_topic(name).cloned())?;
         let id = topic.id();
-        if self.is_queue_logs(&topic) {
+        if model::ServiceTopic::of(id).is_some() {
+            return Err(MetadataRefusal::InternalTopic { name: name.clone() }.into());
+        }
+        if self.is_internal(&topic) {
             check_no_retention(&set).map_err(MetadataRefusal::from)?;
         }
         let command = Command::UpdateTopicConfigs(UpdateTopicConfigs {

@@ -1,5 +1,6 @@
 //! `strand consume`: reads records.
 
+mod decode;
 pub(crate) mod format;
 mod group;
 mod pipe;
@@ -22,7 +23,8 @@ use plan::{ConsumePlan, ConsumeSelection, ConsumeStart};
 use run::RecordPrinter;
 
 const AFTER_HELP: &str = "\
-Without a start option, only new records are read. Bytes are printed unchanged.
+Without a start option, only new records are read. A key or value that is framed with a schema of the registry is
+printed as JSON, all other bytes unchanged.
 With --group, members share the partitions and resume at the group's committed offsets; --from-beginning applies only
 if there are none. Printed records are committed; in a pipe, only after its reader has read them.
 
@@ -73,6 +75,10 @@ pub(crate) struct ConsumeArgs {
     /// Wait for open transactions, and skip aborted ones
     #[arg(long)]
     read_committed: bool,
+
+    /// Print framed keys and values unchanged too
+    #[arg(long)]
+    raw: bool,
     /// Record format [default: value, or json with --json]
     #[arg(long, value_enum, ignore_case = true)]
     format: Option<RecordFormat>,
@@ -134,5 +140,7 @@ pub(crate) async fn run(args: ConsumeArgs, session: &CliSession) -> Result<(), C
         retry_for: args.timeout,
     };
     let plan = ConsumePlan::make(session, wanted).await?;
-    RecordPrinter::new(args, format, plan).run(session).await
+    RecordPrinter::new(args, format, plan, session)
+        .run(session)
+        .await
 }

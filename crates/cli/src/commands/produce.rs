@@ -5,6 +5,7 @@ pub(crate) mod input;
 pub(crate) mod lines;
 mod placement;
 mod record;
+mod schema;
 mod tally;
 pub(crate) mod text;
 mod writer;
@@ -47,6 +48,7 @@ Examples:
   strand produce orders --key-separator : --header source=shop < orders.txt
   strand produce orders --file export.csv --strip-bom --crlf       a file from Windows
   echo k1:NULL | strand produce state --key-separator : --null-marker NULL      a tombstone
+  strand produce orders --schema < orders.jsonl       JSON, encoded by the subject orders-value
   tail -F app.log | strand produce app --json        one line for each acknowledged batch
   strand produce state -p 0 --expect-offset 41 < change      only if the end offset is still 41
 
@@ -75,6 +77,9 @@ pub(crate) struct ProduceArgs {
     null_marker: Option<String>,
     #[command(flatten)]
     text: TextArgs,
+
+    #[command(flatten)]
+    schema: schema::SchemaArgs,
     /// A header for every record; may be repeated
     #[arg(long = "header", short = 'H', value_name = "K=V", value_parser = assignment)]
     headers: Vec<KeyValueArg>,
@@ -142,6 +147,8 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
     let input = InputReader::open(args.file.as_deref(), args.text)?;
     let ask = async || fetch_topic_and_limits(session, &args.topic).await;
     let (topic, mut limits) = retry_transient(args.timeout, CallError::is_transient, ask).await?;
+    let encoder =
+        schema::LineEncoder::of(args.schema, &args.topic, session.admin(), args.timeout).await?;
     let codec = Codec::from(args.compression);
     let splitter = LineSplitter::new(line_bytes_max(codec, limits));
     let batch_bytes_max = args.batch_bytes.min(limits.topic).min(limits.message);
@@ -174,6 +181,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
         codec,
         limits,
         linger: args.linger,
+        encoder,
         batches: OpenBatches::new(
             codec,
             usize::try_from(batch_bytes_max).unwrap_or(usize::MAX),

@@ -112,7 +112,7 @@ impl TransactionRequest {
             Participant::Partition(of) => {
                 let topic = round.cluster.topic(of.topic);
                 topic.is_some_and(|it| it.partition(of.partition).is_some())
-                    && !round.cluster.is_internal(of.topic)
+                    && !round.cluster.is_queue_logs(of.topic)
             }
         };
         if !new.iter().all(exists) {

@@ -11,12 +11,13 @@ mod partitions;
 mod queues;
 mod starts;
 mod transactions;
+mod transforms;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
-use futures_util::future::{join_all, join3};
+use futures_util::future::{join_all, join4};
 use grpc_api::access::GrpcCaller;
 use model::BrokerId;
 use model::access::{Operation, Resource};
@@ -56,8 +57,14 @@ impl MonitorService {
     ) -> Result<v1::ListFindingsResponse, v1::Error> {
         caller.check_admitted()?;
         let observation = self.findings.last.get(self.shared().observation());
-        let (brokers, groups, observation) =
-            join3(self.all_brokers(), self.all_groups(), observation).await;
+        let transforms = self.transforms.conditions(&caller.identity);
+        let (brokers, groups, observation, (transforms, sees_all_transforms)) = join4(
+            self.all_brokers(),
+            self.all_groups(),
+            observation,
+            transforms,
+        )
+        .await;
         let (observed, starts) = Arc::unwrap_or_clone(observation);
         let mut coverage = joint_coverage(&brokers.coverage, &groups.coverage);
         coverage.as_of_ms = coverage.as_of_ms.min(observed.now_ms);
@@ -71,6 +78,7 @@ impl MonitorService {
             disks: Vec::new(),
             queues: Vec::new(),
             transactions: self.old_transactions(caller),
+            transforms,
             hanging: brokers
                 .samples
                 .values()
@@ -124,6 +132,7 @@ impl MonitorService {
                 && (groups.groups.iter()).all(|one| may_describe_group(caller, name_of(one)))
                 && self.may_describe_all_queues(caller)
                 && self.may_describe_all_transactions(caller)
+                && sees_all_transforms
         };
         let is_whole_cluster =
             evidence.sees_cluster && (!self.broker.is_closed() || sees_every_name());
@@ -228,6 +237,8 @@ fn assess(evidence: &HealthEvidence<'_>) -> (Vec<v1::HealthFinding>, i64) {
         transactions::hanging(evidence),
         transactions::open_for_long(evidence),
         cleaner::behind(evidence),
+        transforms::stopped(evidence),
+        transforms::with_errors(evidence),
         groups::stuck(evidence),
         groups::falling_back(evidence),
         groups::abandoned(evidence),

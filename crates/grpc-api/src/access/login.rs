@@ -119,7 +119,8 @@ fn client_of(
         .map_err(|error| login_failure(&error))
 }
 
-fn login_failure(error: &LoginError) -> v1::Error {
+/// Maps a failed login to `NOT_PROVEN`, or to an error that may pass.
+pub fn login_failure(error: &LoginError) -> v1::Error {
     let reason = match error {
         LoginError::Busy => Reason::Overloaded,
         LoginError::NotJoined => Reason::NotReady,

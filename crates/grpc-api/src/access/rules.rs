@@ -54,6 +54,8 @@ const RULES: &[(&str, &[GrpcMethodRule])] = &[
     ("strandline.v1.Monitor", MONITOR),
     ("strandline.v1.Queue", QUEUE),
     ("strandline.v1.Exchange", EXCHANGE),
+    ("strandline.v1.Schema", SCHEMA),
+    ("strandline.v1.Transform", TRANSFORM),
     ("grpc.health.v1.Health", HEALTH),
     ("grpc.reflection.v1.ServerReflection", REFLECTION),
     ("grpc.reflection.v1alpha.ServerReflection", REFLECTION),
@@ -209,6 +211,22 @@ const EXCHANGE: &[GrpcMethodRule] = &[
     rule("SetPolicy", PerResource),
     rule("DeletePolicy", PerResource),
     rule("CloseConnection", Cluster(Alter)),
+];
+
+const SCHEMA: &[GrpcMethodRule] = &[
+    rule("ListSubjects", PerResource),
+    rule("GetSchema", PerResource),
+    rule("AddSchema", PerResource),
+    rule("DeleteSchema", PerResource),
+    rule("SetCompatibility", PerResource),
+    rule("DecodeRecords", PerResource),
+    rule("EncodeValues", PerResource),
+];
+
+const TRANSFORM: &[GrpcMethodRule] = &[
+    limited("PutTransform", TopicChanges),
+    rule("ListTransforms", PerResource),
+    rule("ControlTransform", PerResource),
 ];
 
 const HEALTH: &[GrpcMethodRule] = &[rule("Check", Nothing), rule("Watch", Nothing)];

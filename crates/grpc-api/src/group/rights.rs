@@ -8,13 +8,19 @@ use rpc::{Reason, v1};
 use crate::access::GrpcCaller;
 
 /// Validates a group's name and checks the caller's right on it.
-pub(super) async fn allowed_group(
+pub(crate) async fn allowed_group(
     caller: &GrpcCaller,
     operation: Operation,
     group: &str,
 ) -> Result<GroupName, v1::Error> {
     let name = GroupName::new(group)?;
     caller.check(operation, Resource::group(group)).await?;
+    if operation != Operation::Describe && name.of_transform().is_some() {
+        return Err(
+            v1::Error::new(Reason::ReservedName, model::group::RESERVED_FOR_TRANSFORMS)
+                .with("group", group),
+        );
+    }
     Ok(name)
 }
 

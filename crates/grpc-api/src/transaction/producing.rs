@@ -101,9 +101,7 @@ impl TransactionRpcService {
         let (id, producer) = owner(caller, request.producer.as_ref()).await?;
         let missing = || InvalidField::missing("commit", "a group and its offsets");
         let commit = requests::commit(request.commit.as_ref().ok_or_else(missing)?)?;
-        caller
-            .check(Operation::Read, Resource::group(commit.group.as_str()))
-            .await?;
+        crate::group::rights::allowed_group(caller, Operation::Read, commit.group.as_str()).await?;
         for ((topic, _), _) in &commit.offsets {
             caller
                 .check(Operation::Read, Resource::topic(topic.as_str()))

@@ -123,7 +123,7 @@ async fn rounds_of_sampling_give_rates_a_history_and_the_disk() {
     let clock = SimulatedClock::new(Timestamp::from_millis(1_800_000_019_999));
     let mut settings = GrpcApiSettings::new("0.0.0-test");
     settings.data_directory = Some(directory.path().to_owned());
-    let api = grpc_admin::routes(stage.queues.clone(), Arc::new(clock), settings);
+    let api = grpc_admin::routes(stage.transforms.clone(), Arc::new(clock), settings);
     let api = api.await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = Endpoint::from_shared(format!("http://{}", listener.local_addr().unwrap()));

@@ -38,7 +38,7 @@ impl LagStage {
             .await;
         let clock = Arc::new(SimulatedClock::new(SystemClock.now()));
         let settings = GrpcApiSettings::new("0.0.0-test");
-        let api = grpc_admin::routes(stage.queues.clone(), clock.clone(), settings);
+        let api = grpc_admin::routes(stage.transforms.clone(), clock.clone(), settings);
         let api = api.await.unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());

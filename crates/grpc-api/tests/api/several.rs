@@ -146,7 +146,7 @@ async fn member(id: u32, network: Arc<Network>, gossip: Arc<FakeGossip>) -> Memb
     let started = StartedBroker::start(disk.mount(), clock.clone(), settings, around);
     let started = started.await.unwrap();
     let api = grpc_admin::routes(
-        started.queues.clone(),
+        started.transforms.clone(),
         clock,
         GrpcApiSettings::new("0.0.0-test"),
     );

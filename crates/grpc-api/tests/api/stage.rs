@@ -26,6 +26,7 @@ use tonic::transport::{Channel, Endpoint, Server};
 pub(crate) struct Stage {
     pub(crate) broker: Arc<Broker>,
     pub(crate) queues: Arc<QueueService>,
+    pub(crate) transforms: Arc<transforms::TransformService>,
     pub(crate) channel: Channel,
     /// The same services without a connection. A request brings its origin in its extensions.
     pub(crate) routes: Routes,
@@ -49,9 +50,10 @@ impl Stage {
         set_broker(&mut broker_settings);
         let started = StartedBroker::alone(disk, broker_settings).await;
         let (broker, queues) = (started.broker.clone(), started.queues.clone());
+        let transforms = started.transforms.clone();
         let mut settings = GrpcApiSettings::new("0.0.0-test");
         set_api(&mut settings);
-        let api = grpc_admin::routes(queues.clone(), Arc::new(SystemClock), settings)
+        let api = grpc_admin::routes(transforms.clone(), Arc::new(SystemClock), settings)
             .await
             .unwrap();
         grpc_admin::set_serving(&api.health, true).await;
@@ -65,6 +67,7 @@ impl Stage {
         Self {
             broker,
             queues,
+            transforms,
             channel,
             routes: api.routes,
             stop: api.stop,

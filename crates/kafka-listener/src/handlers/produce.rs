@@ -15,7 +15,7 @@ use kafka_wire::messages::produce::{
     TopicProduceResponse,
 };
 use kafka_wire::{Api, ErrorCode, Wire, WireReader, WireWriter};
-use model::access::{Operation, QuotaKey, Resource};
+use model::access::{Operation, QuotaKey};
 use model::batch::{Batch, Codec, InvalidBatch};
 use model::{Acks, Timestamp, TopicId, TopicName};
 use tokio::time::{Instant, timeout_at};
@@ -140,7 +140,7 @@ fn check_topics(
 ) -> Vec<Result<TopicName, KafkaRefusal>> {
     rights::allow_empty(call, &request.topic_data);
     let mut transaction = request.transactional_id.as_deref().map_or(Ok(()), |id| {
-        rights::check(call, Operation::Write, Resource::transactional_id(id))
+        rights::check_transactional_id(call, Operation::Write, id)
     });
     let names = request.topic_data.iter().map(|topic| {
         let named = (topic.name.as_str(), topic.topic_id);

@@ -12,7 +12,13 @@ impl ClusterState {
     /// name ([`ClusterState::plan_deletion`]).
     pub(super) fn delete_topic(&mut self, id: TopicId) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
-        self.check_deletable(id)?;
+        // An intake ends with its list.
+        if !matches!(
+            model::ServiceTopic::of(id),
+            Some(model::ServiceTopic::Intake(_))
+        ) {
+            self.check_deletable(id)?;
+        }
         let Some(topic) = self.remove_topic(id) else {
             return Ok(CommandOutcome::unchanged(CommandReply::TopicDeleted {
                 topic: id,

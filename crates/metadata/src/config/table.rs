@@ -1,7 +1,7 @@
 //! The topic configs, one row each, sorted by name.
 //!
 //! Source: Kafka's `LogConfig` and its published topic configs (4.0 to 4.2, and the two
-//! `remote.copy.lag.*` that follow them), plus `durability`, which is ours. Where a default or a bound
+//! `remote.copy.lag.*` that follow them), plus `durability` and `schema.validation.*`, which are ours. Where a default or a bound
 //! differs from Kafka's, the row's documentation says so.
 //!
 //! Every replica checks commands against this table, so within one command format version a bound may

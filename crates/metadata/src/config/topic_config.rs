@@ -46,6 +46,21 @@ pub struct TopicConfig {
     pub min_insync_replicas: Option<u64>,
     /// `index.interval.bytes`: bytes between index entries.
     pub index_interval_bytes: u64,
+    /// `schema.validation.key`.
+    pub key_validation: SchemaValidation,
+    /// `schema.validation.value`.
+    pub value_validation: SchemaValidation,
+}
+
+/// How keys or values are checked against the topic's subject.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SchemaValidation {
+    /// Not at all.
+    None,
+    /// The subject must have the schema that they name.
+    Id,
+    /// They must also fit it.
+    Full,
 }
 
 /// `cleanup.policy`.
@@ -79,6 +94,8 @@ impl Default for TopicConfig {
             timestamp_after_max: Some(Duration::from_secs(60 * 60)),
             min_insync_replicas: None,
             index_interval_bytes: 4096,
+            key_validation: SchemaValidation::None,
+            value_validation: SchemaValidation::None,
         }
     }
 }
@@ -109,6 +126,13 @@ impl TopicConfig {
             });
         }
         Ok(config)
+    }
+
+    /// Whether keys or values are checked against schemas.
+    #[inline]
+    pub fn validates_schemas(&self) -> bool {
+        self.key_validation != SchemaValidation::None
+            || self.value_validation != SchemaValidation::None
     }
 
     /// Refuses a `min.insync.replicas` above the quorum of `replicas`.
@@ -157,7 +181,14 @@ impl TopicConfig {
     /// Applies a ratio, choice or list config, ignoring those without effect.
     fn set_words(&mut self, name: &str, words: &[String]) {
         let has = |wanted: &str| words.iter().any(|word| word == wanted);
+        let validation = || match (has("id"), has("full")) {
+            (true, _) => SchemaValidation::Id,
+            (_, true) => SchemaValidation::Full,
+            _ => SchemaValidation::None,
+        };
         match name {
+            "schema.validation.key" => self.key_validation = validation(),
+            "schema.validation.value" => self.value_validation = validation(),
             "cleanup.policy" => {
                 self.cleanup = CleanupPolicy {
                     delete: has("delete"),

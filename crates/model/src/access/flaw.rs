@@ -6,8 +6,14 @@ use super::{
 };
 use crate::TopicName;
 
-/// How the topic names of queues and exchanges begin.
-const RESERVED_PREFIXES: [&str; 3] = ["/queues/", "/exchanges/", "/vhosts/"];
+/// How the topic names of queues, exchanges, subjects and transforms begin.
+const RESERVED_PREFIXES: [&str; 5] = [
+    "/queues/",
+    "/exchanges/",
+    "/vhosts/",
+    "/subjects/",
+    "/transforms/",
+];
 
 /// The attribute types that begin a certificate's subject (RFC 4514 §3), and two more that Java prints.
 const SUBJECT_ATTRIBUTES: [&str; 11] = [

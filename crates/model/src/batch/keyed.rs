@@ -21,11 +21,26 @@ pub struct KeyedBatch<'a> {
 pub struct KeyedRecord<'a> {
     pub offset: Offset,
     pub key: Option<&'a [u8]>,
+    pub value: Option<&'a [u8]>,
     /// Whether it has a key and a null value.
     pub is_tombstone: bool,
     timestamp_delta: i64,
     headers: &'a [u8],
     encoded: &'a [u8],
+}
+
+impl<'a> KeyedRecord<'a> {
+    /// The value of the last header with this name.
+    pub fn header(&self, name: &[u8]) -> Option<&'a [u8]> {
+        let (mut rest, mut found) = (self.headers, None);
+        for _ in 0..take_number(&mut rest)? {
+            let (key, value) = (take_nullable(&mut rest)?, take_nullable(&mut rest)?);
+            if key == Some(name) {
+                found = value;
+            }
+        }
+        found
+    }
 }
 
 impl<'a> KeyedBatch<'a> {
@@ -110,6 +125,7 @@ fn take_record<'a>(block: &mut &'a [u8], base: Offset) -> Option<KeyedRecord<'a>
     Some(KeyedRecord {
         offset,
         key,
+        value,
         is_tombstone: key.is_some() && value.is_none(),
         timestamp_delta,
         headers: body,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker::{Explain, ProduceBatchError};
 use model::SpacePriority;
 use model::batch::{Batch, ProducerStamp};
 use parking_lot::Mutex;
@@ -74,6 +75,17 @@ impl QueueService {
         priority: SpacePriority,
     ) -> RoundTicket {
         let bytes = record_bytes(publication);
+        let validating = self.broker.state(|state| {
+            state
+                .topic(log.id)
+                .filter(|it| it.config().validates_schemas())
+                .cloned()
+        });
+        if let Some(topic) = validating
+            && let Err(error) = self.validate_alone(&topic, log, publication).await
+        {
+            return RoundTicket::finished(Err(error));
+        }
         let mut memory = None;
         loop {
             let appender = match check_size(bytes).and_then(|()| appender_of(self, log)) {
@@ -90,6 +102,30 @@ impl QueueService {
                 memory = Some(RecordMemory::reserve(&appender.memory, shared, bytes).await);
             }
         }
+    }
+
+    /// The leader would refuse the messages of other publishers with it.
+    async fn validate_alone(
+        &self,
+        topic: &metadata::Topic,
+        log: &QueueLogId,
+        publication: &Publication,
+    ) -> Result<(), QueueError> {
+        let mut alone = RecordDraft::default();
+        alone.push(publication, self.broker.clock().now());
+        let Some(batch) = alone.build() else {
+            return Ok(());
+        };
+        self.broker
+            .validate_schemas(topic, &batch)
+            .await
+            .map_err(|error| {
+                let reason = error.explain(&log.topic, log.partition);
+                match error {
+                    ProduceBatchError::Unfit { .. } => QueueError::Refused { reason },
+                    _ => QueueError::Unavailable { reason },
+                }
+            })
     }
 
     /// Adds records as one batch. Waits for memory.

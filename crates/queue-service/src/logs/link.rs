@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::{Arc, Weak};
 
-use model::{Clock, SpacePriority};
+use model::{Clock, Offset, SpacePriority};
 use parking_lot::Mutex;
 use queues::{
     HandedRun, LeaseTerm, MessageTaker, OperationRefusal, OperationReply, QueueNumber,
@@ -104,6 +104,27 @@ impl QueueLink {
             round.records.add_memory(memory);
             round.enqueue(queues, publication, now)
         })
+    }
+
+    /// Adds records of a list's intake, by their offsets there, if the list has this mark. Waits for memory.
+    pub(crate) async fn enqueue_once(
+        &self,
+        queue: &Arc<QueueDefinition>,
+        mark: Offset,
+        records: &[(Offset, Publication)],
+    ) -> Result<RoundTicket, QueueError> {
+        let bytes = records
+            .iter()
+            .map(|(_, it)| record_bytes(it) + OPERATION_BYTES)
+            .sum();
+        check_size(bytes)?;
+        let memory = RecordMemory::reserve(&self.memory, &self.broker_memory, bytes).await;
+        let now = self.clock.now();
+        Ok(self.update(|ledger| {
+            let round = ledger.round_for_records(bytes, SpacePriority::Producing);
+            round.records.add_memory(memory);
+            round.enqueue_once(queue, mark, records, now)
+        }))
     }
 
     /// How many of its sessions have ended.

@@ -124,14 +124,7 @@ impl LinkRound {
         publication: &Publication,
         now: Timestamp,
     ) -> RoundTicket {
-        let run = EnqueueRun {
-            first: self.records.push(publication, now),
-            count: 1,
-            bytes: (publication.value.as_ref()).map_or(0, |body| body.len() as u64),
-            priority: publication.priority,
-            delay: publication.delay,
-            ttl: publication.ttl,
-        };
+        let run = self.add_record(publication, now);
         for queue in queues {
             self.is_transient &= may_lose(queue, publication.is_transient);
             let used = self.queues.entry(queue.number).or_default();
@@ -150,6 +143,51 @@ impl LinkRound {
             (self.operations).push(RoundOperation::new(queue.number, operation, true));
         }
         self.ticket(TicketPosition::Record(run.first))
+    }
+
+    /// Adds records of a list's intake. The ticket's reply is the mark after them.
+    pub(super) fn enqueue_once(
+        &mut self,
+        queue: &Arc<QueueDefinition>,
+        mut mark: Offset,
+        records: &[(Offset, Publication)],
+        now: Timestamp,
+    ) -> RoundTicket {
+        let mut runs: Vec<(Offset, EnqueueRun)> = Vec::new();
+        for (offset, publication) in records {
+            let next = self.add_record(publication, now);
+            match runs.last_mut() {
+                Some((first, run))
+                    if first.plus(run.count.into()) == *offset
+                        && continues(run, &next, queue.settings.bytes_max.is_some()) =>
+                {
+                    run.count += 1;
+                    run.bytes += next.bytes;
+                }
+                _ => runs.push((*offset, next)),
+            }
+        }
+        let mut ticket = RoundTicket::finished(Ok(()));
+        for (first, run) in runs {
+            ticket = self.push(
+                (queue.number, Some(queue)),
+                QueueOperation::EnqueueOnce { mark, first, run },
+                true,
+            );
+            mark = first.plus(run.count.into());
+        }
+        ticket
+    }
+
+    fn add_record(&mut self, publication: &Publication, now: Timestamp) -> EnqueueRun {
+        EnqueueRun {
+            first: self.records.push(publication, now),
+            count: 1,
+            bytes: (publication.value.as_ref()).map_or(0, |body| body.len() as u64),
+            priority: publication.priority,
+            delay: publication.delay,
+            ttl: publication.ttl,
+        }
     }
 
     /// Adds an operation. With a definition, the queue is configured first if need be.

@@ -258,10 +258,11 @@ async fn append(served: ServedLog, batch: Batch, priority: SpacePriority) -> Lea
         ProduceBatchError::Invalid { .. }
         | ProduceBatchError::Refused(_)
         | ProduceBatchError::Transaction(_)
+        | ProduceBatchError::Unfit { .. }
         | ProduceBatchError::InternalTopic => LeaderFault::Refused(reason),
-        ProduceBatchError::Partition(_) | ProduceBatchError::NotCreated { .. } => {
-            LeaderFault::Unavailable(reason)
-        }
+        ProduceBatchError::Partition(_)
+        | ProduceBatchError::NotCreated { .. }
+        | ProduceBatchError::NotValidated { .. } => LeaderFault::Unavailable(reason),
         ProduceBatchError::NoSpace { .. } => LeaderFault::NoSpace(reason),
         ProduceBatchError::OutcomeUnknown => LeaderFault::Unknown(reason),
     })

@@ -77,10 +77,10 @@ impl QueueEngine {
 
     /// A redrive or the end of a session can leave a list far above its limit, until a message is added or returned.
     fn runs_to_trim(&self, number: QueueNumber, operation: &QueueOperation) -> u64 {
-        use QueueOperation::{Enqueue, Settle};
+        use QueueOperation::{Enqueue, EnqueueOnce, Settle};
         let trims = matches!(
             operation,
-            Enqueue(_) | Settle(_, Settlement::Fail(_) | Settlement::Requeue)
+            Enqueue(_) | EnqueueOnce { .. } | Settle(_, Settlement::Fail(_) | Settlement::Requeue)
         );
         if !trims || self.unfinished.contains(&(number, UnfinishedWork::Trim)) {
             return 0;

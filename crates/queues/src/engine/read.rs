@@ -16,6 +16,13 @@ use crate::{
 };
 
 impl QueueEngine {
+    /// The next offset that a list takes from its intake.
+    pub fn intake_mark(&self, queue: QueueNumber) -> Offset {
+        self.queues
+            .get(&queue)
+            .map_or(Offset::ZERO, |it| it.intake_mark)
+    }
+
     /// The latest time of any command.
     pub fn now(&self) -> Timestamp {
         self.position.now

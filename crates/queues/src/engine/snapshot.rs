@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! snapshot = now, log start, high watermark, batch end, (crc, records)?, [session], [number, queue],
-//!            [queue of dropped messages] by age, runs<record>, and in version 2 [number, unfinished work]
+//!            [queue of dropped messages] by age, runs<record>, from version 2 [number, unfinished work],
+//!            in version 3 [number, mark]
 //! session  = id, is open, last round, events seen, [event]
 //! queue    = revision, settings, window?, [runs<message>] by priority, runs<message, due>, runs<held>, runs<dead>,
 //!            [consumer], clock, last served?, delivered, redelivered, accepted, died, used at, is unused
@@ -55,20 +56,30 @@ impl QueueEngine {
             dropped: self.dropped.iter().cloned().chain(counts).collect(),
             records: self.records.live().clone(),
         };
+        let unfinished: Vec<_> = self.unfinished.iter().collect();
+        let marks = self
+            .queues
+            .iter()
+            .map(|(number, queue)| (*number, queue.intake_mark));
+        let marks: Vec<_> = marks.filter(|(_, mark)| mark.get() > 0).collect();
+        if !marks.is_empty() {
+            return format::encode(format::VERSION_MARKED, &((snapshot, unfinished), marks));
+        }
         if self.unfinished.is_empty() && self.dropped.iter().all(|it| it.held.count() == 0) {
             return format::encode(format::VERSION, &snapshot);
         }
-        let unfinished: Vec<_> = self.unfinished.iter().collect();
+
         format::encode(format::VERSION_PACED, &(snapshot, unfinished))
     }
 
     /// Reads what [`Self::encode`] wrote, and checks its invariants.
     pub fn decode(bytes: &[u8]) -> Result<Self, QueueFormatError> {
-        let (snapshot, unfinished): (EngineSnapshot, Vec<(QueueNumber, UnfinishedWork)>) =
-            match format::is_paced(bytes) {
-                true => format::decode(bytes)?,
-                false => (format::decode(bytes)?, Vec::new()),
-            };
+        let (paced, marks): (_, Vec<(QueueNumber, model::Offset)>) = match bytes.first() {
+            Some(&format::VERSION_MARKED) => format::decode(bytes)?,
+            Some(&format::VERSION_PACED) => (format::decode(bytes)?, Vec::new()),
+            _ => ((format::decode(bytes)?, Vec::new()), Vec::new()),
+        };
+        let (snapshot, unfinished): (EngineSnapshot, Vec<(QueueNumber, UnfinishedWork)>) = paced;
         let (counts, dropped): (Vec<_>, Vec<_>) =
             snapshot.dropped.into_iter().partition(|it| it.is_unused);
         let invariant = "a message has one record";
@@ -90,6 +101,14 @@ impl QueueEngine {
             engine.visited.extend(visits);
             engine.indexes.add(number, queue);
             engine.queues.insert(number, shared);
+        }
+        for (number, mark) in marks {
+            let invariant = "a mark belongs to a queue";
+            let queue = engine
+                .queues
+                .get_mut(&number)
+                .ok_or(QueueFormatError::Inconsistent { invariant })?;
+            Arc::make_mut(queue).intake_mark = mark;
         }
         for stored in counts {
             let number = QueueNumber(stored.revision);

@@ -2,8 +2,11 @@
 
 use std::ops::Range;
 
+use model::Offset;
+
 use super::{OperationResult, QueueStep, UnfinishedWork};
 use crate::message::{DelayedState, QueuedMessage};
+use crate::planted::{self, QueueBug};
 use crate::queue::EngineQueue;
 use crate::ready::ReadyRun;
 use crate::runs::{ALL_IDS, StateRun, saturate};
@@ -51,6 +54,33 @@ impl QueueStep<'_> {
         }
         self.queue.enqueued += accepted_end - first;
         Ok(OperationReply::Count(accepted_end - first))
+    }
+
+    pub(super) fn enqueue_once(
+        &mut self,
+        mark: Offset,
+        first: Offset,
+        run: &EnqueueRun,
+        batch: &Range<u64>,
+    ) -> OperationResult {
+        if mark == self.queue.intake_mark || planted::has(QueueBug::IgnoreIntakeMark) {
+            let taken = match (run.count > 0)
+                .then(|| self.enqueue(run, batch))
+                .transpose()?
+            {
+                // Otherwise the others have become dead letters.
+                Some(OperationReply::Count(count))
+                    if self.queue.settings.overflow != QueueOverflow::RejectAndDeadLetter =>
+                {
+                    count
+                }
+                _ => run.count.into(),
+            };
+            if taken > 0 || run.count == 0 {
+                self.queue.intake_mark = first.plus(taken);
+            }
+        }
+        Ok(OperationReply::Count(self.queue.intake_mark.get()))
     }
 
     /// Makes messages ready that have become due.

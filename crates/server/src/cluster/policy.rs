@@ -5,8 +5,8 @@ use std::sync::{Arc, Weak};
 
 use broker::Broker;
 use metadata::format::{
-    FORMAT_VERSION_RELEASED, PACED_QUEUES_SINCE, QUEUES_SINCE, RABBITMQ_SINCE, SESSIONS_SINCE,
-    TRANSACTIONS_SINCE,
+    CATALOG_SINCE, FORMAT_VERSION_RELEASED, PACED_QUEUES_SINCE, QUEUES_SINCE, RABBITMQ_SINCE,
+    SESSIONS_SINCE, TRANSACTIONS_SINCE,
 };
 use peers::{Hello, PeerPolicy};
 
@@ -39,6 +39,7 @@ impl PeerPolicy for MetadataPeerPolicy {
                 PACED_QUEUES_SINCE => "a queue had to change a great many messages at once",
                 SESSIONS_SINCE => "a user first signed in with a password",
                 TRANSACTIONS_SINCE => "its first compaction or transactional producer started",
+                CATALOG_SINCE => "it got its first schema, transform or validating topic",
                 RABBITMQ_SINCE => {
                     "it got its first imported user, permission, hash exchange or setting of a vhost"
                 }

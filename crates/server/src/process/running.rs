@@ -10,9 +10,11 @@ use futures_util::future::OptionFuture;
 use kafka_listener::KafkaProtocolListener;
 use management_api::ManagementApi;
 use queue_service::QueueService;
+use registry::SchemaRegistry;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
 use tonic_health::server::HealthReporter;
+use transforms::TransformService;
 
 use super::sockets::ClientListeners;
 use super::{BrokerProcess, ReadyBroker};
@@ -43,8 +45,8 @@ pub(super) struct Running {
     /// Apart from the console's, so that no page waits for a round of samples.
     monitor_thread: BackgroundThread,
     sampling: JoinHandle<()>,
-    /// On the console's thread.
-    management: Option<JoinHandle<()>>,
+    /// The management API and the registry, on the console's thread.
+    http_apis: Vec<JoinHandle<()>>,
     /// Includes the admin socket's server, which thus serves until [`Running::stop`] returns.
     _background: JoinSet<()>,
 }
@@ -58,12 +60,13 @@ impl Running {
     ) -> Result<Self, RunError> {
         let (settings, health, tls) = (&process.settings, &process.health, &process.tls);
         let replica = membership.replica;
-        let queues = start_broker(process, storage, membership, &listeners).await?;
+        let services = start_broker(process, storage, membership, &listeners).await?;
+        let queues = &services.queues;
         let broker = queues.broker().clone();
         let mut background = follow_security(process, &broker);
-        health.started(queues.clone());
+        health.started(services.clone());
         let clock = process.clock.clone();
-        let api = grpc_admin::routes(queues.clone(), clock, api_settings(settings, tls));
+        let api = grpc_admin::routes(services.clone(), clock, api_settings(settings, tls));
         let api = api.await.map_err(RunError::Descriptors)?;
         // Recovery is complete here; readiness also waits for replicas to catch up.
         health.set_group_lags(api.monitor.clone());
@@ -110,12 +113,18 @@ impl Running {
                 .runtime()
                 .spawn(management::serve(port, tls.clone(), api))
         });
+        let registry = listeners.registry.map(|port| {
+            let api = crate::registry::api(settings, services.registry.clone());
+            console_thread
+                .runtime()
+                .spawn(crate::registry::serve(port, tls.clone(), api))
+        });
         if let Some(console) = &process.console {
             console.start(api.console_routes, console_thread.runtime().clone());
         }
         Ok(Self {
             sampling: monitor_thread.runtime().spawn(api.monitor.run()),
-            management,
+            http_apis: management.into_iter().chain(registry).collect(),
             console_thread,
             monitor_thread,
             broker,
@@ -174,7 +183,7 @@ impl Running {
             console.stop();
         }
         self.sampling.abort();
-        self.management.iter().for_each(JoinHandle::abort);
+        self.http_apis.iter().for_each(JoinHandle::abort);
         grpc_admin::set_serving(&self.reporter, false).await;
         // AMQP connections end first: they need the queues to store their publishes and return their deliveries.
         self.amqp.iter().for_each(ClientPortServer::stop);
@@ -216,7 +225,7 @@ async fn start_broker(
     storage: &Storage,
     membership: LocalMembership,
     listeners: &ClientListeners,
-) -> Result<Arc<QueueService>, RunError> {
+) -> Result<Arc<TransformService>, RunError> {
     let security = SecuritySettings {
         has_cluster_key: process.tls.has_cluster_key(),
         assume_closed: process.assume_closed,
@@ -240,6 +249,11 @@ async fn start_broker(
     let queues = QueueService::register(&mut starting);
     transaction_service::register(&mut starting);
     compaction::register(&mut starting);
+    let registry = SchemaRegistry::register(
+        &mut starting,
+        crate::wiring::worker_settings(&process.settings),
+    );
+    let services = TransformService::register(&mut starting, queues, registry);
     let broker = starting.start().await?;
     match storage.network() {
         Some(network) => cluster::install_peer_policy(network, &broker),
@@ -248,7 +262,7 @@ async fn start_broker(
             membership::record_standalone_cluster(&process.directory, formed, membership.replica)?;
         }
     }
-    Ok(queues)
+    Ok(services)
 }
 
 fn address_probe(

@@ -25,6 +25,8 @@ pub(super) struct ClientListeners {
     pub(super) amqp: Option<BoundListener>,
     /// Likewise.
     pub(super) management: Option<BoundListener>,
+    /// Likewise.
+    pub(super) registry: Option<BoundListener>,
 }
 
 impl Sockets {
@@ -47,6 +49,7 @@ impl Sockets {
             kafka,
             further,
             management: bind_management(settings, amqp.as_ref())?,
+            registry: bind_registry(settings)?,
             amqp,
         };
         Ok(Self {
@@ -75,6 +78,7 @@ impl ClientListeners {
             .chain(self.further.values())
             .chain(&self.amqp)
             .chain(&self.management)
+            .chain(&self.registry)
     }
 }
 
@@ -112,6 +116,20 @@ fn bind_management(
         }
         _ => Ok(None),
     }
+}
+
+/// Only a configured address must be free: another registry may have the default.
+fn bind_registry(settings: &Settings) -> Result<Option<BoundListener>, RunError> {
+    if let Some(address) = &settings.registry {
+        return Ok(address
+            .as_ref()
+            .map(|it| bind(table::REGISTRY.name, it))
+            .transpose()?);
+    }
+    let bound = bind(table::REGISTRY.name, &on_loopback(model::ports::REGISTRY));
+    Ok(bound
+        .inspect_err(|error| tracing::warn!(%error, "the broker runs without a registry port"))
+        .ok())
 }
 
 fn on_loopback(port: u16) -> ListenAddress {

@@ -1,23 +1,16 @@
 //! A URL of the identity provider, and one GET of it.
 
-use std::error::Error;
 use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use axum::body::{Body, to_bytes};
-use axum::http::header::{ACCEPT, HOST, LOCATION, USER_AGENT};
-use axum::http::{Request, StatusCode, Uri};
-use bytes::Bytes;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
-use tls::{HttpsDialer, Socket};
-use tokio::net::TcpStream;
+use axum::body::Bytes;
+use axum::http::Uri;
+
+use crate::HttpGet;
+pub(super) use crate::http_get::HttpFailure as ProviderFailure;
 
 const BODY_BYTES_MAX: usize = 1 << 20;
-
-/// Its text is only logged.
-pub(super) type ProviderFailure = Box<dyn Error + Send + Sync>;
 
 /// An `https` URL, or an `http` one on loopback, without a user.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,51 +35,15 @@ impl ProviderUrl {
 
     /// The body of a response with status 200, of at most 1 MiB. Follows no redirect. The caller bounds the time.
     pub(super) async fn get(&self, ca: Option<PathBuf>) -> Result<Bytes, ProviderFailure> {
-        let got = self.request(ca).await;
-        got.map_err(|error| format!("{self}: {error}").into())
-    }
-
-    async fn request(&self, ca: Option<PathBuf>) -> Result<Bytes, ProviderFailure> {
-        let request = Request::get(self.0.path_and_query().map_or("/", |path| path.as_str()))
-            .header(HOST, self.0.authority().map_or("", |one| one.as_str()))
-            .header(ACCEPT, "application/json")
-            .header(USER_AGENT, "strandline")
-            .body(Body::empty())?;
-        let socket = self.connect(ca).await?;
-        let (mut sender, connection) = http1::handshake(TokioIo::new(socket)).await?;
-        let exchange = async move {
-            let response = sender.send_request(request).await?;
-            let status = response.status();
-            if status != StatusCode::OK {
-                let location = response.headers().get(LOCATION);
-                let advice = location.map(|to| {
-                    format!("; redirects are not followed, and this one leads to {to:?}")
-                });
-                return Err(format!("the status is {status}{}", advice.unwrap_or_default()).into());
-            }
-            let body = to_bytes(Body::new(response.into_body()), BODY_BYTES_MAX).await;
-            body.map_err(|_| {
-                format!("the response is incomplete, or has more than {BODY_BYTES_MAX} bytes")
-                    .into()
-            })
+        let client = HttpGet {
+            ca,
+            ca_setting: "jwt_ca",
+            authorization: None,
+            bytes_max: BODY_BYTES_MAX,
         };
-        // The connection ends once the exchange has dropped its sender, and passes its errors to the exchange.
-        tokio::join!(exchange, connection).0
-    }
-
-    /// Reads the CAs each time, so that a new file needs no restart.
-    async fn connect(&self, ca: Option<PathBuf>) -> Result<Socket, ProviderFailure> {
-        let default_port = if self.is_https() { 443 } else { 80 };
-        let address = (self.host(), self.0.port_u16().unwrap_or(default_port));
-        if !self.is_https() {
-            return Ok(Socket::plain(TcpStream::connect(address).await?));
-        }
-        let dialer =
-            tokio::task::spawn_blocking(move || HttpsDialer::load(ca.as_deref())).await??;
-        let secured = dialer
-            .handshake(self.host(), TcpStream::connect(address).await?)
-            .await;
-        secured.map_err(|error| format!("the TLS handshake failed: {error}; check `jwt_ca`").into())
+        let got = client.get(&self.to_string()).await;
+        let got = got.and_then(|body| Ok(body.ok_or("the status is 404 Not Found")?));
+        got.map_err(|error| format!("{self}: {error}").into())
     }
 
     fn host(&self) -> &str {

@@ -47,6 +47,7 @@ pub(crate) fn certificate_names(settings: &Settings, host_name: String) -> Vec<S
         .chain(settings.kafka_listeners.values())
         .chain(&settings.amqp)
         .chain(settings.management.iter().flatten())
+        .chain(settings.registry.iter().flatten())
         .chain(&settings.advertise_grpc)
         .chain(&settings.advertise_kafka)
         .chain(&settings.advertise_peer)

@@ -20,6 +20,13 @@ pub(super) fn cores() -> String {
     cores.map_or(1, std::num::NonZero::get).to_string()
 }
 
+/// Workers count towards a container's memory.
+pub(super) fn workers() -> String {
+    let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
+    let by_memory = machine::memory_bytes().unwrap_or(u64::MAX) / MEMORY_FOR_FULL_BUDGETS;
+    (cores / 2).min(by_memory).clamp(1, 256).to_string()
+}
+
 /// A budget of whole mebibytes, scaled down on a small machine.
 pub(super) fn budget(bytes: u64) -> String {
     fitted(bytes >> 20, machine::memory_bytes()).to_string()

@@ -35,6 +35,7 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &KAFKA,
     &AMQP,
     &MANAGEMENT,
+    &REGISTRY,
     &ADVERTISE_GRPC,
     &ADVERTISE_PEER,
     &ADVERTISE_KAFKA,
@@ -92,6 +93,9 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &STREAMS_PER_CONNECTION_MAX,
     &CORES,
     &SYNC_THREADS,
+    &WORKERS,
+    &WORKER_MEMORY,
+    &WORKER_RECORD_TIME,
     &OPEN_SEGMENTS_MAX,
     &SHUTDOWN_TIMEOUT,
     &LOG_LEVEL,
@@ -176,6 +180,16 @@ pub(crate) static MANAGEMENT: Setting<AddressOrOff> = Setting {
     variable_too: None,
     help: "Where tools for RabbitMQ's management HTTP API connect, with or without TLS. Port 0 lets the system choose; \
            `off` opens no port.",
+};
+
+pub(crate) static REGISTRY: Setting<AddressOrOff> = Setting {
+    name: "registry",
+    placeholder: "HOST:PORT",
+    kind: AddressOrOff(Address { least_port: 0 }),
+    default: Default::Unset("127.0.0.1:8081 if that is free, or else none"),
+    variable_too: None,
+    help: "Where clients of the schema registry connect, with or without TLS. Port 0 lets the system choose; `off` opens \
+           no port.",
 };
 
 pub(crate) static ADVERTISE_GRPC: Setting<Template> = Setting {

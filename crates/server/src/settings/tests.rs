@@ -185,6 +185,7 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("kafka", &[&address]),
         ("amqp", &[&address]),
         ("management", &[&address]),
+        ("registry", &[&address]),
         ("advertise_grpc", &[&address, &["x:0", "{host}:1"]]),
         ("advertise_peer", &[&address, &["x:0", "{hostname:1"]]),
         ("advertise_kafka", &[&address, &["x:0", "{hostname:1"]]),
@@ -251,6 +252,9 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("streams_per_connection_max", &[&number, &["0", "100001"]]),
         ("cores", &[&number, &["0", "1025"]]),
         ("sync_threads", &[&number, &["0", "257"]]),
+        ("workers", &[&number, &["0", "257"]]),
+        ("worker_memory", &[&bytes, &["63MiB", "65GiB"]]),
+        ("worker_record_time", &[&duration, &["9ms", "6s"]]),
         ("open_segments_max", &[&number, &["15", "1000001"]]),
         ("shutdown_timeout", &[&duration, &["9ms", "601s"]]),
         (

@@ -56,6 +56,8 @@ pub struct ClusterFinding {
     pub vhost: Option<String>,
     /// The transactional id concerned.
     pub transactional_id: Option<String>,
+    /// The transform concerned.
+    pub transform: Option<String>,
 }
 
 /// A broker's disk and traffic. `None` is unknown unless a field says otherwise.
@@ -135,6 +137,7 @@ fn read_finding(info: v1::HealthFinding) -> Result<ClusterFinding, Problem> {
         queue: info.queue,
         vhost: info.vhost,
         transactional_id: info.transactional_id,
+        transform: info.transform,
         broker: info.broker.map(wire::broker).transpose()?,
     })
 }

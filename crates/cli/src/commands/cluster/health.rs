@@ -93,6 +93,7 @@ fn health_json(found: &ClusterFindings) -> Value {
             "queue": finding.queue,
             "vhost": finding.vhost,
             "transactional_id": finding.transactional_id,
+            "transform": finding.transform,
             "broker": finding.broker.map(BrokerId::get),
         })
     });

@@ -14,6 +14,7 @@ use strandline_client::{
 };
 use tokio::time::{sleep, timeout};
 
+use super::decode::{self, FrameDecoder};
 use super::format::put_record;
 use super::sink::Sink;
 use super::{ConsumeArgs, RecordFormat};
@@ -36,6 +37,7 @@ struct GroupPrinter {
     /// The end offsets for `--until-end`.
     ends: Option<BTreeMap<TopicPartition, Offset>>,
     wanted: u64,
+    decoder: FrameDecoder,
     /// Resolves on Ctrl-C or SIGTERM.
     stop: Shared<BoxFuture<'static, ()>>,
 }
@@ -66,6 +68,7 @@ pub(super) async fn run(
     let trouble = report_retries(consumer.trouble(), args.timeout);
     let sink = Sink::open(args.ends());
     let copy = GroupPrinter {
+        decoder: FrameDecoder::new(&args, session),
         wanted: args.max.unwrap_or(u64::MAX),
         ends: ends.filter(|_| args.until_end),
         args,
@@ -134,20 +137,24 @@ impl GroupPrinter {
                 next = timeout(END_CHECK_INTERVAL, consumer.next()) => next,
             };
             let Ok(mut next) = next else { continue };
-            let (mut piece, mut last) = (Vec::new(), 0);
+            let (mut partitions, mut records, mut bytes) = (Vec::new(), Vec::new(), 0);
             let failed = loop {
                 match next {
                     Ok(Some(record)) if self.is_past_the_end(&record) => {
                         ended.entry(record.partition).or_insert(record.offset);
                     }
                     Ok(Some(record)) => {
-                        last = piece.len();
-                        self.put(record, &mut piece, &mut printed);
+                        let (partition, record) = take_apart(record);
+                        bytes += decode::size_of(&record);
+                        partitions.push(partition);
+                        records.push(record);
+                        self.wanted -= 1;
                     }
                     Ok(None) => break None,
                     Err(error) => break Some(error),
                 }
-                if self.wanted == 0 || piece.len() >= PIECE_BYTES {
+                if self.wanted == 0 || bytes >= PIECE_BYTES || records.len() == decode::RECORDS_MAX
+                {
                     break None;
                 }
                 // Add the records that are already buffered.
@@ -156,6 +163,23 @@ impl GroupPrinter {
                     None => break None,
                 }
             };
+            tokio::select! {
+                biased;
+                decoded = self.decoder.decode(&mut records) => decoded?,
+                () = self.stop.clone() => return Ok(()),
+            }
+            let (mut piece, mut last) = (Vec::new(), 0);
+            for (of, record) in partitions.into_iter().zip(records) {
+                last = piece.len();
+                put_record(
+                    &mut piece,
+                    self.format,
+                    &self.args.key_separator,
+                    of.partition,
+                    &record,
+                );
+                printed.insert(of, record.offset);
+            }
             if !piece.is_empty() {
                 let Some(is_read) = self.write(sink, piece, last).await else {
                     return Ok(());
@@ -176,33 +200,6 @@ impl GroupPrinter {
             failed.map_or(Ok(()), |error: ConsumeError| Err(CliError::from(error)))?;
         }
         Ok(())
-    }
-
-    fn put(
-        &mut self,
-        record: ConsumedRecord,
-        piece: &mut Vec<u8>,
-        printed: &mut BTreeMap<TopicPartition, Offset>,
-    ) {
-        let ConsumedRecord {
-            partition,
-            offset,
-            timestamp,
-            key,
-            value,
-            headers,
-        } = record;
-        let record = Record {
-            offset,
-            timestamp,
-            key,
-            value,
-            headers,
-        };
-        let separator = &self.args.key_separator;
-        put_record(piece, self.format, separator, partition.partition, &record);
-        printed.insert(partition, offset);
-        self.wanted -= 1;
     }
 
     /// Writes records, as [`Sink::offer`]. After a signal, a slow reader gets a grace period.
@@ -236,4 +233,15 @@ impl GroupPrinter {
         let end = ends.and_then(|ends| ends.get(partition));
         end.copied().unwrap_or_default()
     }
+}
+
+fn take_apart(consumed: ConsumedRecord) -> (TopicPartition, Record) {
+    let record = Record {
+        offset: consumed.offset,
+        timestamp: consumed.timestamp,
+        key: consumed.key,
+        value: consumed.value,
+        headers: consumed.headers,
+    };
+    (consumed.partition, record)
 }

@@ -7,6 +7,7 @@ use indicatif::ProgressBar;
 use model::Offset;
 use strandline_client::{BatchConsumer, BatchConsumerSettings, Chunk};
 
+use super::decode::{self, FrameDecoder};
 use super::format::put_record;
 use super::plan::ConsumePlan;
 use super::sink::Sink;
@@ -29,6 +30,7 @@ pub(super) struct RecordPrinter {
     /// Remaining number of records.
     wanted: u64,
     progress: ProgressBar,
+    decoder: FrameDecoder,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +40,12 @@ enum AfterChunk {
 }
 
 impl RecordPrinter {
-    pub(super) fn new(args: ConsumeArgs, format: RecordFormat, plan: ConsumePlan) -> Self {
+    pub(super) fn new(
+        args: ConsumeArgs,
+        format: RecordFormat,
+        plan: ConsumePlan,
+        session: &CliSession,
+    ) -> Self {
         let wanted = args.max.unwrap_or(u64::MAX);
         let total = plan.records().or(args.max).map(|total| total.min(wanted));
         // Records printed to the terminal would garble the bar.
@@ -49,6 +56,7 @@ impl RecordPrinter {
             ProgressBar::hidden()
         };
         Self {
+            decoder: FrameDecoder::new(&args, session),
             args,
             format,
             plan,
@@ -110,8 +118,7 @@ impl RecordPrinter {
 
     async fn copy_chunk(&mut self, chunk: &Chunk, sink: &Sink) -> Result<AfterChunk, CliError> {
         let end = self.end_of(chunk).unwrap_or(Offset::new(u64::MAX));
-        let mut piece = Vec::new();
-        let mut damage = None;
+        let (mut records, mut bytes, mut damage) = (Vec::new(), 0, None);
         for record in chunk.records() {
             let record = match record {
                 Ok(record) if record.offset >= end => break,
@@ -121,6 +128,36 @@ impl RecordPrinter {
                     break;
                 }
             };
+            bytes += decode::size_of(&record);
+            records.push(record);
+            self.wanted -= 1;
+            if bytes >= PIECE_BYTES || records.len() == decode::RECORDS_MAX {
+                bytes = 0;
+                if !self.print(chunk, &mut records, sink).await? {
+                    return Ok(AfterChunk::End);
+                }
+            }
+            if self.wanted == 0 {
+                break;
+            }
+        }
+        if !records.is_empty() && !self.print(chunk, &mut records, sink).await? {
+            return Ok(AfterChunk::End);
+        }
+        damage.map_or(Ok(AfterChunk::Chunk), |error| Err(error.into()))
+    }
+
+    /// Takes the records. False if stdout is closed.
+    async fn print(
+        &mut self,
+        chunk: &Chunk,
+        records: &mut Vec<model::batch::Record>,
+        sink: &Sink,
+    ) -> Result<bool, CliError> {
+        self.decoder.decode(records).await?;
+        self.progress.inc(records.len() as u64);
+        let mut piece = Vec::new();
+        for record in records.drain(..) {
             put_record(
                 &mut piece,
                 self.format,
@@ -128,22 +165,8 @@ impl RecordPrinter {
                 chunk.partition.partition,
                 &record,
             );
-            self.wanted -= 1;
-            self.progress.inc(1);
-            if piece.len() >= PIECE_BYTES && !sink.write(std::mem::take(&mut piece)).await {
-                return Ok(AfterChunk::End);
-            }
-            if self.wanted == 0 {
-                break;
-            }
         }
-        if !piece.is_empty() && !sink.write(piece).await {
-            return Ok(AfterChunk::End);
-        }
-        match damage {
-            Some(error) => Err(error.into()),
-            None => Ok(AfterChunk::Chunk),
-        }
+        Ok(sink.write(piece).await)
     }
 
     fn end_of(&self, chunk: &Chunk) -> Option<Offset> {

@@ -5,13 +5,13 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
-use model::ports::{AMQP, GRPC, HTTP, KAFKA, PEER};
+use model::ports::{AMQP, GRPC, HTTP, KAFKA, PEER, REGISTRY};
 
 use super::failed;
 use crate::failure::CliError;
 
-/// The default ports of `strand broker`: gRPC, peers, HTTP, Kafka, AMQP.
-const DEFAULT_PORTS: [u16; 5] = [GRPC, PEER, HTTP, KAFKA, AMQP];
+/// The default ports of `strand broker`: gRPC, peers, HTTP, Kafka, AMQP, the registry.
+const DEFAULT_PORTS: [u16; 6] = [GRPC, PEER, HTTP, KAFKA, AMQP, REGISTRY];
 
 /// Port offset between consecutive brokers.
 const STEP: u16 = 10;
@@ -73,6 +73,7 @@ pub(super) struct DevBrokerAddresses {
     pub(super) http: SocketAddr,
     pub(super) kafka: SocketAddr,
     pub(super) amqp: SocketAddr,
+    pub(super) registry: SocketAddr,
 }
 
 /// Chooses distinct addresses for `brokers` brokers: the default ports plus 10 per broker, or any free port if one is
@@ -87,7 +88,7 @@ pub(super) fn addresses(brokers: u32) -> Result<Vec<DevBrokerAddresses>, CliErro
         };
         let mut chosen = Vec::new();
         for broker in 0..brokers {
-            let [grpc, peer, http, kafka, amqp] = DEFAULT_PORTS
+            let [grpc, peer, http, kafka, amqp, registry] = DEFAULT_PORTS
                 .map(|wanted| choose(broker, wanted).unwrap_or_else(|| Err(out_of_ports())));
             chosen.push(DevBrokerAddresses {
                 grpc: grpc?,
@@ -95,6 +96,7 @@ pub(super) fn addresses(brokers: u32) -> Result<Vec<DevBrokerAddresses>, CliErro
                 http: http?,
                 kafka: kafka?,
                 amqp: amqp?,
+                registry: registry?,
             });
         }
         Ok(chosen)

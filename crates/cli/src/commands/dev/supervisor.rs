@@ -168,8 +168,8 @@ impl Supervisor {
         for (broker, id) in self.all_addresses.iter().zip(0u32..) {
             let pid = self.running.get(&id).map_or(0, DevBroker::pid);
             write_line(&format!(
-                "broker {id}: grpc {}, kafka {}, http {}, amqp {}, process {pid}",
-                broker.grpc, broker.kafka, broker.http, broker.amqp
+                "broker {id}: grpc {}, kafka {}, http {}, amqp {}, registry {}, process {pid}",
+                broker.grpc, broker.kafka, broker.http, broker.amqp, broker.registry
             ))?;
         }
         write_line(&format!("all ready; {}", self.fate))?;
@@ -261,6 +261,7 @@ fn arguments(
         format!("--http={}", broker.http),
         format!("--kafka={}", broker.kafka),
         format!("--amqp={}", broker.amqp),
+        format!("--registry={}", broker.registry),
     ];
     if all_addresses.len() > 1 {
         arguments.push(format!("--peer={}", broker.peer));

@@ -14,6 +14,7 @@ use crate::output::notice;
 const CHUNK_BYTES: usize = 256 << 10;
 /// Chunks read ahead.
 const CHUNKS_AHEAD: usize = 2;
+const SMALL_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
 pub(crate) struct InputReader {
@@ -77,6 +78,41 @@ impl InputReader {
     pub(crate) async fn next(&mut self) -> Option<io::Result<Bytes>> {
         self.chunks.recv().await
     }
+}
+
+/// A small file, or stdin for `-`. It is not empty.
+pub(crate) async fn read_all_of(path: &Path) -> Result<Vec<u8>, CliError> {
+    let (mut input, mut bytes) = (
+        InputReader::open_raw(Some(path).filter(|it| *it != "-"))?,
+        Vec::new(),
+    );
+    while let Some(chunk) = input.next().await {
+        bytes.extend(chunk.map_err(|error| unusable(path, &error.to_string()))?);
+        if bytes.len() > SMALL_BYTES_MAX {
+            return Err(unusable(
+                path,
+                &format!("it has more than {} MiB", SMALL_BYTES_MAX >> 20),
+            ));
+        }
+    }
+    Some(bytes)
+        .filter(|it| !it.is_empty())
+        .ok_or_else(|| unusable(path, "it is empty"))
+}
+
+/// Like [`read_all_of`], for text. It drops a byte order mark.
+pub(crate) async fn read_text(path: &Path) -> Result<String, CliError> {
+    let text = String::from_utf8(read_all_of(path).await?)
+        .map_err(|_| unusable(path, "it is not UTF-8"))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+fn unusable(path: &Path, reason: &str) -> CliError {
+    CliError::new(
+        ExitKind::Refused,
+        "INPUT",
+        format!("cannot use {}: {reason}", path.display()),
+    )
 }
 
 fn read_all(

@@ -74,7 +74,7 @@ impl RecordShape {
         self.separator.is_some() && record.key.is_none()
     }
 
-    fn is_null(&self, value: &[u8]) -> bool {
+    pub(super) fn is_null(&self, value: &[u8]) -> bool {
         self.null_marker.as_deref().map(str::as_bytes) == Some(value)
     }
 

@@ -39,6 +39,7 @@ pub(super) struct LineProducer<'a> {
     pub(super) producer: &'a BatchProducer,
     pub(super) placement: LinePartitioner,
     pub(super) shape: RecordShape,
+    pub(super) encoder: Option<super::schema::LineEncoder>,
     pub(super) codec: Codec,
     pub(super) limits: BatchLimits,
     pub(super) linger: Duration,
@@ -107,9 +108,7 @@ impl LineProducer<'_> {
                     }
                     None => {
                         if let Some(line) = splitter.finish() {
-                            self.take_line(line).await?;
-                        }
-                        break;
+                            self.take_lines(vec![self.shape.take_apart(line)]).await?; } break;
                     }
                 },
                 () = sleep_until(flush_at), if !self.batches.is_empty() => self.flush().await?,
@@ -150,21 +149,41 @@ impl LineProducer<'_> {
         mut chunk: Bytes,
         splitter: &mut LineSplitter,
     ) -> Result<(), CliError> {
-        while !self.tally.has_failed() {
+        let mut records = Vec::new();
+        let too_long = loop {
             match splitter.next(&mut chunk) {
-                Ok(Some(line)) => self.take_line(line).await?,
-                Ok(None) => return Ok(()),
-                Err(too_long) => {
-                    self.flush().await?;
-                    self.give_up(line_failure(self.line, &too_long));
-                }
+                Ok(Some(line)) => records.push(self.shape.take_apart(line)),
+                end => break end.err(),
             }
+        };
+        self.take_lines(records).await?;
+        if let Some(too_long) = too_long.filter(|_| !self.tally.has_failed()) {
+            self.flush().await?;
+            self.give_up(line_failure(self.line, &too_long));
         }
         Ok(())
     }
 
-    async fn take_line(&mut self, line: Bytes) -> Result<(), CliError> {
-        let record = self.shape.take_apart(line);
+    /// So are lines before one that does not fit the schema.
+    async fn take_lines(&mut self, mut records: Vec<LineRecord>) -> Result<(), CliError> {
+        let encoded = match &self.encoder {
+            Some(encoder) => encoder.encode(&mut records, &self.shape).await,
+            None => Ok(()),
+        };
+        for record in records {
+            self.take_line(record).await?;
+            if self.tally.has_failed() {
+                return Ok(());
+            }
+        }
+        if let Err(failure) = encoded {
+            self.flush().await?;
+            self.give_up(failure);
+        }
+        Ok(())
+    }
+
+    async fn take_line(&mut self, record: LineRecord) -> Result<(), CliError> {
         if self.shape.lacks_key(&record) && !std::mem::replace(&mut self.is_warned_of_key, true) {
             let line = self.line;
             notice(&format!(

@@ -84,6 +84,8 @@ pub(super) struct HealthEvidence<'a> {
     pub(super) groups: Vec<v1::GroupSummary>,
     /// The transactions that have been open for too long, as far as the caller may see them.
     pub(super) transactions: Vec<v1::DescribeTransactionResponse>,
+    /// The transforms that the caller may see.
+    pub(super) transforms: Vec<v1::TransformInfo>,
     pub(super) hanging: Vec<&'a v1::HangingTransactionSample>,
     /// The replicas whose cleaner is behind, with their brokers.
     pub(super) uncleaned: Vec<(i32, &'a v1::StoppedReplica)>,

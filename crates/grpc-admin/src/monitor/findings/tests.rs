@@ -56,6 +56,7 @@ fn after<'a>(seconds: i64, mut observed: HealthObservation) -> HealthEvidence<'a
         queues: Vec::new(),
         groups: Vec::new(),
         transactions: Vec::new(),
+        transforms: Vec::new(),
         hanging: Vec::new(),
         uncleaned: Vec::new(),
         sees_cluster: true,

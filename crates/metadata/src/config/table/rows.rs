@@ -300,6 +300,20 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         documentation: "How long records are kept, in milliseconds; segments whose records are all older are deleted. -1 keeps them forever.",
     },
     ConfigRow {
+        name: "schema.validation.key",
+        kind: ConfigKind::Choice(&["none", "id", "full"]),
+        default: Some("none"),
+        effect: ConfigEffect::Honoured,
+        documentation: "As schema.validation.value, for keys and the subject TOPIC-key. Not in Kafka.",
+    },
+    ConfigRow {
+        name: "schema.validation.value",
+        kind: ConfigKind::Choice(&["none", "id", "full"]),
+        default: Some("none"),
+        effect: ConfigEffect::Honoured,
+        documentation: "Which values the topic takes: `none` checks nothing; `id`, each is framed with a schema of the subject TOPIC-value; `full`, it also fits that schema. Null passes. Not in Kafka.",
+    },
+    ConfigRow {
         name: "segment.bytes",
         kind: ConfigKind::Integer {
             min: 64 << 10,

@@ -1,9 +1,12 @@
 //! The settings that bound memory, connections, threads and files.
 
+use std::time::Duration;
+
 use broker::BrokerSettings;
 use model::limits::{BATCH_BYTES_LIMIT, GRPC_MESSAGE_BYTES_DEFAULT};
 use replication::ReplicationSettings;
 use segment_log::LogDirectorySettings;
+use workers::WorkerSettings;
 
 use crate::settings::kind::{Bytes, Count, Interval};
 use crate::settings::setting::{Default, Setting};
@@ -197,6 +200,48 @@ pub(crate) static SYNC_THREADS: Setting<Count> = Setting {
     default: Default::Number(LogDirectorySettings::SYNC_THREADS_DEFAULT as u64),
     variable_too: None,
     help: "How many threads write and sync files: this many partitions can sync at the same time.",
+};
+
+pub(crate) static WORKERS: Setting<Count> = Setting {
+    name: "workers",
+    placeholder: "N",
+    kind: Count {
+        least: 1,
+        most: 256,
+    },
+    default: Default::Computed {
+        shown: "one for every two CPUs and every 2 GiB of memory",
+        text: by_machine::workers,
+    },
+    variable_too: None,
+    help: "How many processes may run transforms and read schemas. One more validates records. They start on demand.",
+};
+
+pub(crate) static WORKER_MEMORY: Setting<Bytes> = Setting {
+    name: "worker_memory",
+    placeholder: "SIZE",
+    kind: Bytes {
+        least: BATCH_BYTES_LIMIT,
+        most: 64 << 30,
+    },
+    default: Default::Computed {
+        shown: "256 MiB, less below 2 GiB of memory",
+        text: || by_machine::budget(WorkerSettings::MEMORY_BYTES_DEFAULT),
+    },
+    variable_too: None,
+    help: "The memory of each worker process. A record or schema that needs more fails.",
+};
+
+pub(crate) static WORKER_RECORD_TIME: Setting<Interval> = Setting {
+    name: "worker_record_time",
+    placeholder: "DURATION",
+    kind: Interval {
+        least: Duration::from_millis(10),
+        most: Duration::from_secs(5),
+    },
+    default: Default::Time(WorkerSettings::RECORD_TIME_DEFAULT),
+    variable_too: None,
+    help: "The CPU time that a worker may spend on one record, and again for each whole MiB of it.",
 };
 
 pub(crate) static OPEN_SEGMENTS_MAX: Setting<Count> = Setting {

@@ -29,7 +29,7 @@ pub(crate) static CONSOLE_HOSTS: Setting<HostNames> = Setting {
     kind: HostNames,
     default: Default::Unset("none"),
     variable_too: None,
-    help: "More host names for the console and the management API, such as a load balancer's. They already accept IP \
+    help: "More host names for the console, the registry and the management API, such as a load balancer's. They already accept IP \
            addresses, localhost, the host's name, the advertised hosts and tls_names.",
 };
 

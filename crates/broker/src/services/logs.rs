@@ -1,0 +1,426 @@
+//! Lets a service read and write any partition at its leader, over the peer transport. It checks no rights.
+//!
+//! A head is `u8 48`, then the call or its reply in postcard, by position. Batches travel as bodies.
+
+use std::ops::RangeInclusive;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use boxed::boxed;
+use bytes::Bytes;
+use metadata::placement::PlacementHints;
+use metadata::{CATALOG_SINCE, ClusterState, TopicSpec};
+use model::batch::Batch;
+use model::{
+    Acks, Isolation, Offset, PartitionIndex, ReplicaId, ServiceTopic, SpacePriority, Timestamp,
+    TopicId, TopicName, TransactionNumber,
+};
+use replication::process::spawn_on;
+use replication::{PeerService, ServiceMessage, ServiceReply};
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::{
+    BROKERS_WAIT_MAX, Broker, ChangeError, Destination, FetchError, FetchParams, OffsetAt,
+    OffsetQuery, PartitionFetch, ProduceBatchError, ProduceRefusal,
+};
+
+const FORMAT: u8 = 48;
+pub(crate) const LOG_CALLS: RangeInclusive<u8> = FORMAT..=63;
+const WAIT_MAX: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How often a call checks that its broker still leads.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A partition of one incarnation of a topic.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogAddress {
+    pub topic: TopicName,
+    pub id: TopicId,
+    pub partition: PartitionIndex,
+}
+
+/// Committed batches, without markers.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct LogExcerpt {
+    /// Runs of whole batches. The first may begin before the offset that was asked for.
+    #[serde(skip)]
+    pub batches: Vec<Bytes>,
+    /// Where the next read begins.
+    pub next: Offset,
+    /// The last stable offset.
+    pub end: Offset,
+}
+
+/// An offset to find among committed records.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum LogBound {
+    /// The log start.
+    Start,
+    /// The last stable offset.
+    End,
+    /// The first record with this timestamp or a later one, or else the end.
+    Time(Timestamp),
+    /// The first record with this offset or a later one, or else the end.
+    RecordFrom(Offset),
+}
+
+/// The terms of an append.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum AppendTerms {
+    /// Only at this offset. What stops or deletes something must pass on a full disk.
+    #[allow(missing_docs)]
+    At { offset: Offset, is_freeing: bool },
+    /// In this transaction, whose coordinator has added the partition.
+    In(TransactionNumber),
+}
+
+/// Why a call to a partition's leader has failed.
+#[derive(Clone, Debug, Error, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LogCallError {
+    /// It may pass later. An append may have taken effect.
+    #[error("{0}")]
+    Unavailable(String),
+    /// It has had no effect, and would fail again. The text quotes no record.
+    #[error("{0}")]
+    Refused(String),
+    /// The log starts at this later offset.
+    #[error("the records below offset {0} are deleted")]
+    BelowStart(Offset),
+    /// The log ends at this earlier offset.
+    #[error("the log ends at offset {0}")]
+    AboveEnd(Offset),
+    /// Another append was first.
+    #[error("the log has moved on")]
+    MovedOn,
+}
+
+#[derive(Serialize, Deserialize)]
+enum LogCall {
+    Read { from: Offset, bytes_max: u64 },
+    Wait { from: Offset },
+    Find(LogBound),
+    Append(AppendTerms),
+}
+
+type LogCallResult = Result<LogExcerpt, LogCallError>;
+
+impl From<ServiceTopic> for LogAddress {
+    fn from(topic: ServiceTopic) -> Self {
+        Self {
+            topic: topic.name(),
+            id: topic.id(),
+            partition: PartitionIndex::new(0),
+        }
+    }
+}
+
+impl Broker {
+    /// Creates a service's topic unless it exists, and raises the metadata's format.
+    #[boxed]
+    pub async fn ensure_service_topic(&self, topic: ServiceTopic) -> Result<(), ChangeError> {
+        let exists = || self.state(|state| state.topic(topic.id()).is_some());
+        if exists() {
+            return Ok(());
+        }
+        self.check_all_read(CATALOG_SINCE)?;
+        let wanted = TopicSpec {
+            name: topic.name(),
+            partitions: 1,
+            replication_factor: None,
+            placement: None,
+            configs: topic.configs().collect(),
+        };
+        let plan = |state: &ClusterState, known: &PlacementHints, _| {
+            state.plan_topic(known, topic.id(), &wanted)
+        };
+        if let Err(error) = self
+            .propose_planned(Instant::now() + BROKERS_WAIT_MAX, &plan)
+            .await
+            && !exists()
+        {
+            return Err(error);
+        }
+        self.wait_until_led(&wanted.name).await;
+        Ok(())
+    }
+
+    /// Whether this broker serves a partition as its leader.
+    pub fn leads_log(&self, log: &LogAddress) -> bool {
+        let found = self.find_partition(&log.topic, log.partition);
+        found.is_ok_and(|it| it.topic_id() == log.id && it.partition.group.serves())
+    }
+
+    /// Reads without waiting. It sees all that was stable before the call. The first batch comes whole.
+    #[boxed]
+    pub async fn read_log(
+        &self,
+        log: &LogAddress,
+        from: Offset,
+        bytes_max: u64,
+    ) -> Result<LogExcerpt, LogCallError> {
+        self.call_leader(log, LogCall::Read { from, bytes_max }, Vec::new())
+            .await
+    }
+
+    /// Waits for a few seconds at most, and returns whether a read from this offset would move on.
+    #[boxed]
+    pub async fn wait_for_log(&self, log: &LogAddress, from: Offset) -> Result<bool, LogCallError> {
+        Ok(self
+            .call_leader(log, LogCall::Wait { from }, Vec::new())
+            .await?
+            .next
+            > from)
+    }
+
+    /// Finds an offset.
+    #[boxed]
+    pub async fn find_in_log(
+        &self,
+        log: &LogAddress,
+        bound: LogBound,
+    ) -> Result<Offset, LogCallError> {
+        Ok(self
+            .call_leader(log, LogCall::Find(bound), Vec::new())
+            .await?
+            .next)
+    }
+
+    /// Produces batches in order, and waits until all are committed.
+    #[boxed]
+    pub async fn append_to_log(
+        &self,
+        log: &LogAddress,
+        batches: &[Batch],
+        terms: AppendTerms,
+    ) -> Result<(), LogCallError> {
+        let parts = batches.iter().flat_map(|it| {
+            [
+                Bytes::copy_from_slice(it.header().as_bytes()),
+                it.records().clone(),
+            ]
+        });
+        self.call_leader(log, LogCall::Append(terms), parts.collect())
+            .await
+            .map(drop)
+    }
+
+    #[boxed]
+    async fn call_leader(
+        &self,
+        log: &LogAddress,
+        call: LogCall,
+        bodies: Vec<Bytes>,
+    ) -> LogCallResult {
+        let LogAddress {
+            topic, partition, ..
+        } = log;
+        let failed = |reason: &str| {
+            LogCallError::Unavailable(format!(
+                "partition {partition} of topic `{topic}`: {reason}"
+            ))
+        };
+        let leader = self.leader_of(topic, *partition);
+        let to = self
+            .state(|state| Some(state.broker(leader?)?.replica))
+            .ok_or_else(|| failed("no leader is known"))?;
+        let request = ServiceMessage {
+            bodies,
+            ..ServiceMessage::encode(FORMAT, &(log, call))
+        };
+        let replied = async {
+            self.replication
+                .call_service(to, request, CALL_TIMEOUT)
+                .await?
+                .await
+        };
+        let replaced = async {
+            while self.leader_of(topic, *partition) == leader {
+                sleep(LEADER_CHECK_INTERVAL).await;
+            }
+        };
+        let reply = tokio::select! {
+            biased;
+            reply = replied => reply.map_err(|error| failed(&error.to_string()))?,
+            () = replaced, if to != self.replica() => return Err(failed("its leader has changed")),
+        };
+        let excerpt = reply
+            .decode::<LogCallResult>(FORMAT)
+            .ok_or_else(|| failed("malformed response from its leader"))??;
+        Ok(LogExcerpt {
+            batches: reply.bodies,
+            ..excerpt
+        })
+    }
+}
+
+pub(crate) struct LogPeerService {
+    pub(crate) broker: Weak<Broker>,
+    pub(crate) runtime: Handle,
+}
+
+impl PeerService for LogPeerService {
+    fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
+        let Some((log, call)) = request.decode::<(LogAddress, LogCall)>(FORMAT) else {
+            return reply.refuse("this broker cannot read the call; upgrade it");
+        };
+        let Some(broker) = self.broker.upgrade() else {
+            return;
+        };
+        spawn_on(&self.runtime, async move {
+            let answering = async {
+                match call {
+                    LogCall::Read { from, bytes_max } => {
+                        read(&broker, log, from, Some(bytes_max)).await
+                    }
+                    LogCall::Wait { from } => read(&broker, log, from, None).await,
+                    LogCall::Find(bound) => find(&broker, &log, bound).await,
+                    LogCall::Append(terms) => append(&broker, &log, &request.bodies, terms).await,
+                }
+            };
+            if let Ok(answer) = timeout(CALL_TIMEOUT, answering).await {
+                let head = ServiceMessage::encode(FORMAT, &answer).head;
+                reply.send(ServiceMessage {
+                    head,
+                    bodies: answer.unwrap_or_default().batches,
+                });
+            }
+        });
+    }
+}
+
+/// Without `bytes_max` it waits, and returns no batch.
+async fn read(
+    broker: &Arc<Broker>,
+    log: LogAddress,
+    offset: Offset,
+    bytes_max: Option<u64>,
+) -> LogCallResult {
+    let mut reader = broker
+        .partition_reader()
+        .browsing(bytes_max.is_none())
+        .for_service();
+    reader.set_isolation(Isolation::ReadCommitted);
+    let request = FetchParams {
+        partitions: vec![PartitionFetch {
+            topic: log.topic,
+            id: Some(log.id),
+            partition: log.partition,
+            offset,
+            bytes_max: None,
+        }],
+        wait_max: bytes_max.map_or(WAIT_MAX, |_| Duration::ZERO),
+        bytes_min: 1,
+        bytes_max: bytes_max.or(Some(1)),
+    };
+    let read = reader
+        .fetch(&request)
+        .await
+        .partitions
+        .pop()
+        .ok_or_else(unanswered)?;
+    let read = read.map_err(|failed| match failed.error {
+        FetchError::BelowLogStart { log_start, .. } => LogCallError::BelowStart(log_start),
+        FetchError::AboveLogEnd { log_end, .. } => LogCallError::AboveEnd(log_end),
+        _ => LogCallError::Unavailable(failed.to_string()),
+    })?;
+    Ok(LogExcerpt {
+        batches: bytes_max.map(|_| read.batches).unwrap_or_default(),
+        next: read.next_offset,
+        end: read.last_stable,
+    })
+}
+
+async fn find(broker: &Broker, log: &LogAddress, bound: LogBound) -> LogCallResult {
+    let offset_at = async |at| {
+        let query = OffsetQuery {
+            topic: log.topic.clone(),
+            partition: log.partition,
+            at,
+            isolation: Isolation::ReadCommitted,
+        };
+        let found = broker
+            .list_offsets(vec![query])
+            .await
+            .pop()
+            .ok_or_else(unanswered)?;
+        found.map_err(|error| LogCallError::Unavailable(error.to_string()))
+    };
+    // First, so that a record that arrives during the search is not passed.
+    let end = offset_at(OffsetAt::Latest)
+        .await?
+        .ok_or_else(unanswered)?
+        .offset;
+    let found = match bound {
+        LogBound::Start => offset_at(OffsetAt::Earliest).await?,
+        LogBound::End => None,
+        LogBound::RecordFrom(offset) => offset_at(OffsetAt::RecordFrom(offset)).await?,
+        LogBound::Time(time) => offset_at(OffsetAt::Timestamp(time)).await?,
+    };
+    Ok(LogExcerpt {
+        batches: Vec::new(),
+        next: found.map_or(end, |it| it.offset),
+        end,
+    })
+}
+
+async fn append(
+    broker: &Arc<Broker>,
+    log: &LogAddress,
+    parts: &[Bytes],
+    terms: AppendTerms,
+) -> LogCallResult {
+    let (offset, priority, ticket) = match terms {
+        AppendTerms::At {
+            offset,
+            is_freeing: true,
+        } => (Some(offset), SpacePriority::Committing, None),
+        AppendTerms::At { offset, .. } => (Some(offset), SpacePriority::Producing, None),
+        AppendTerms::In(number) => (None, SpacePriority::Producing, Some(Ok(Some(number)))),
+    };
+    let to = Destination {
+        topic: &log.topic,
+        id: Some(log.id),
+        partition: log.partition,
+        offset,
+        transaction: ticket.as_ref(),
+    };
+    let (mut session, mut results) = broker.produce_session::<()>();
+    session.set_priority(priority);
+    session.is_of_service = true;
+    let submitting = async move {
+        for [header, records] in parts.as_chunks().0 {
+            let batch = Batch::join(header, records.clone())
+                .map_err(|error| LogCallError::Refused(error.to_string()))?;
+            session.submit_to(to, batch, Acks::Quorum, ()).await;
+        }
+        drop(session);
+        Ok(())
+    };
+    let mut taken = Vec::new();
+    let (submitted, ()) = tokio::join!(submitting, async {
+        while results.next_ready(&mut taken).await {}
+    });
+    for result in taken {
+        let Err(failed) = result.outcome.ok_or_else(unanswered)? else {
+            continue;
+        };
+        return Err(match &failed.error {
+            ProduceBatchError::Refused(ProduceRefusal::LogMovedOn { .. }) => LogCallError::MovedOn,
+            ProduceBatchError::Unfit { .. } => LogCallError::Refused(format!(
+                "a record does not fit the schemas of topic `{}`",
+                log.topic
+            )),
+            error if error.is_retryable() => LogCallError::Unavailable(failed.to_string()),
+            _ => LogCallError::Refused(failed.to_string()),
+        });
+    }
+    submitted.map(|()| LogExcerpt::default())
+}
+
+fn unanswered() -> LogCallError {
+    LogCallError::Unavailable("the partition has not answered".to_owned())
+}

@@ -1,0 +1,195 @@
+//! `strand schema add`, `check`, `compatibility` and `delete`.
+
+use std::path::PathBuf;
+
+use clap::{Args, value_parser};
+use rpc::v1;
+use serde_json::json;
+use strandline_client::{CallError, ExtendedReason};
+
+use crate::commands::produce::input::read_text;
+use crate::confirm::require_confirmation;
+use crate::failure::{CliError, ExitKind};
+use crate::output::{escaped, quantity};
+use crate::session::CliSession;
+
+#[derive(Debug, Args)]
+pub(super) struct SchemaFileArgs {
+    /// The subject, such as orders-value
+    subject: String,
+
+    /// The schema's file, or - for stdin
+    file: PathBuf,
+
+    /// Its format [default: by the file's ending .avsc, .proto or .json]
+    #[arg(long = "type", value_name = "TYPE", value_parser = ["avro", "protobuf", "json"], ignore_case = true)]
+    kind: Option<String>,
+
+    /// A schema that it names; without a version, the latest. May be repeated
+    #[arg(long = "reference", value_name = "NAME=SUBJECT[:VERSION]", value_parser = reference)]
+    references: Vec<v1::SchemaReference>,
+}
+
+/// Set which new versions a subject takes
+#[derive(Debug, Args)]
+pub(super) struct CompatibilityArgs {
+    /// backward: it must read what the latest version writes; forward: the reverse; transitive: for all versions
+    #[arg(value_parser = ["none", "backward", "backward-transitive", "forward", "forward-transitive", "full", "full-transitive"], ignore_case = true)]
+    level: String,
+
+    /// The subject [default: all that have no level of their own]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    subject: Option<String>,
+}
+
+/// Delete a subject or a version; records with its id stay readable
+#[derive(Debug, Args)]
+pub(super) struct DeleteSchemaArgs {
+    /// The subject
+    subject: String,
+
+    /// The version [default: all]
+    #[arg(value_name = "VERSION", value_parser = value_parser!(u32).range(1..))]
+    number: Option<u32>,
+
+    /// Remove its id too, unless another subject has that schema
+    #[arg(long)]
+    permanent: bool,
+
+    /// Do not ask for confirmation
+    #[arg(long, short)]
+    yes: bool,
+}
+
+fn reference(text: &str) -> Result<v1::SchemaReference, &'static str> {
+    let (name, rest) = text
+        .split_once('=')
+        .ok_or("write NAME=SUBJECT or NAME=SUBJECT:VERSION")?;
+    let (subject, version) = rest
+        .rsplit_once(':')
+        .and_then(|(subject, version)| Some((subject, version.parse().ok()?)))
+        .unwrap_or((rest, 0));
+    Ok(v1::SchemaReference {
+        name: name.to_owned(),
+        subject: subject.to_owned(),
+        version,
+    })
+}
+
+pub(super) async fn add(
+    args: SchemaFileArgs,
+    dry_run: bool,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let kind = match (
+        args.kind.as_deref(),
+        args.file.extension().and_then(|it| it.to_str()),
+    ) {
+        (Some(kind), _) | (_, Some(kind @ "json")) => kind,
+        (_, Some("avsc" | "avro")) => "avro",
+        (_, Some("proto")) => "protobuf",
+        _ => {
+            return Err(CliError::new(
+                ExitKind::Usage,
+                "USAGE",
+                "the file's name does not tell its format; add --type avro, protobuf or json",
+            ));
+        }
+    };
+    let schema = v1::SchemaVersion {
+        subject: args.subject.clone(),
+        r#type: kind.to_uppercase(),
+        schema: read_text(&args.file).await?,
+        references: args.references,
+        ..Default::default()
+    };
+    let added = session
+        .admin()
+        .add_schema(v1::AddSchemaRequest {
+            schema: Some(schema),
+            dry_run,
+        })
+        .await?;
+    let (subject, version) = (escaped(&args.subject), added.version);
+    let (id, line) = match (added.is_new, dry_run) {
+        (true, true) => (
+            None,
+            format!("compatible: it would be version {version} of {subject}"),
+        ),
+        (true, false) => (
+            Some(added.id),
+            format!("added version {version} of {subject}, with id {}", added.id),
+        ),
+        (false, _) => (
+            Some(added.id),
+            format!(
+                "it is version {version} of {subject} already, with id {}",
+                added.id
+            ),
+        ),
+    };
+    session.write(
+        &json!({"subject": args.subject, "version": version, "id": id, "new": added.is_new}),
+        &line,
+    )
+}
+
+pub(super) async fn set_level(
+    args: CompatibilityArgs,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let level = args.level.to_uppercase().replace('-', "_");
+    session
+        .admin()
+        .set_compatibility(v1::SetCompatibilityRequest {
+            subject: args.subject.clone().unwrap_or_default(),
+            compatibility: level.clone(),
+        })
+        .await?;
+    let line = args.subject.as_deref().map_or_else(
+        || format!("the default level is {level}"),
+        |subject| format!("the level of {} is {level}", escaped(subject)),
+    );
+    session.write(
+        &json!({"subject": args.subject, "compatibility": level}),
+        &line,
+    )
+}
+
+pub(super) async fn delete(args: DeleteSchemaArgs, session: &CliSession) -> Result<(), CliError> {
+    let (admin, subject) = (session.admin(), escaped(&args.subject));
+    let which = args.number.map_or("all versions".to_owned(), |number| {
+        format!("version {number}")
+    });
+    let effect = if args.permanent {
+        ", so that its records may become unreadable"
+    } else {
+        ""
+    };
+    require_confirmation(
+        args.yes,
+        &format!("Delete {which} of {subject}{effect}?"),
+        "nothing was deleted",
+    )?;
+    let delete = |permanent| {
+        admin.delete_schema(v1::DeleteSchemaRequest {
+            subject: args.subject.clone(),
+            version: args.number.unwrap_or(0),
+            permanent,
+        })
+    };
+    let deleted = match delete(false).await {
+        Ok(_) if args.permanent => delete(true).await,
+        Err(CallError::Refused(refusal))
+            if args.permanent && refusal.reason == ExtendedReason::UnknownSchema.as_str() =>
+        {
+            delete(true).await
+        }
+        other => other,
+    }?;
+    let line = format!(
+        "deleted {} of {subject}",
+        quantity(deleted.versions.len() as u64, "version")
+    );
+    session.write(&json!({"subject": args.subject, "versions": deleted.versions, "permanent": args.permanent}), &line)
+}

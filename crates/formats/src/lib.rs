@@ -1,0 +1,17 @@
+//! Avro, Protobuf and JSON Schema: reading schemas, converting values, checking compatibility, and Confluent's framing.
+//!
+//! Values are jaq's, so that a program takes them as they are. The crate does no I/O. A schema or a value can make it
+//! take any time and memory, so a broker calls only [`framing`] itself, and leaves the rest to a worker.
+
+mod avro;
+pub mod framing;
+pub mod json;
+mod json_schema;
+mod misfit;
+mod protobuf;
+mod scalar;
+mod schema;
+
+pub use jaq_json::Val;
+pub use misfit::Misfit;
+pub use schema::{CompiledSchema, SchemaForms, SchemaKind, SchemaSource};

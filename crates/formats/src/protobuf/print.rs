@@ -1,0 +1,385 @@
+//! Writes a file descriptor as text, for clients that expect text where another has registered a descriptor.
+//!
+//! Messages keep their order, also beside the entries of maps, since records name them by index.
+
+use std::collections::VecDeque;
+
+use prost_reflect::prost_types::FieldDescriptorProto;
+use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
+use prost_reflect::{
+    DynamicMessage, EnumDescriptor, ExtensionDescriptor, FieldDescriptor, FileDescriptor, Kind,
+    MessageDescriptor, ServiceDescriptor, Syntax, Value,
+};
+
+use super::compatibility::oneof_of;
+
+struct ProtobufPrinter {
+    text: String,
+    depth: usize,
+    is_proto3: bool,
+}
+
+pub(super) fn file(file: &FileDescriptor) -> String {
+    let (proto, is_proto3) = (
+        file.file_descriptor_proto(),
+        file.syntax() == Syntax::Proto3,
+    );
+    let mut out = ProtobufPrinter {
+        text: String::new(),
+        depth: 0,
+        is_proto3,
+    };
+    out.line(&format!(
+        "syntax = \"proto{}\";",
+        if is_proto3 { 3 } else { 2 }
+    ));
+    if !file.package_name().is_empty() {
+        out.line(&format!("package {};", file.package_name()));
+    }
+    out.paragraph();
+    for (index, name) in (0..).zip(&proto.dependency) {
+        let kind = if proto.public_dependency.contains(&index) {
+            "public "
+        } else {
+            ""
+        };
+        out.line(&format!("import {kind}{};", quoted(name.as_bytes())));
+    }
+    out.paragraph();
+    out.options(&file.options());
+    out.paragraph();
+    out.definitions(
+        file.messages().collect(),
+        file.enums().collect(),
+        file.extensions().collect(),
+    );
+    file.services().for_each(|service| out.service(&service));
+    out.text
+}
+
+impl ProtobufPrinter {
+    fn line(&mut self, line: &str) {
+        self.text.extend([&"  ".repeat(self.depth), line, "\n"]);
+    }
+
+    fn paragraph(&mut self) {
+        if !self.text.ends_with("\n\n") {
+            self.text.push('\n');
+        }
+    }
+
+    fn open(&mut self, head: &str) {
+        self.line(&format!("{head} {{"));
+        self.depth += 1;
+    }
+
+    fn close(&mut self) {
+        self.depth -= 1;
+        self.line("}");
+    }
+
+    fn options(&mut self, given: &DynamicMessage) {
+        for option in options(given) {
+            self.line(&format!("option {option};"));
+        }
+    }
+
+    fn definitions(
+        &mut self,
+        mut messages: VecDeque<MessageDescriptor>,
+        enums: Vec<EnumDescriptor>,
+        extensions: Vec<ExtensionDescriptor>,
+    ) {
+        for extension in extensions {
+            if extension.is_group() {
+                self.messages_before(&extension.kind(), &mut messages);
+            }
+            self.open(&format!(
+                "extend .{}",
+                extension.containing_message().full_name()
+            ));
+            self.field(
+                extension.field_descriptor_proto(),
+                &extension.kind(),
+                options(&extension.options()),
+            );
+            self.close();
+        }
+        for message in messages {
+            self.message(&format!("message {}", message.name()), &message);
+        }
+        enums.iter().for_each(|known| self.enumeration(known));
+    }
+
+    /// A map or a group defines a message where it stands.
+    fn messages_before(&mut self, kind: &Kind, messages: &mut VecDeque<MessageDescriptor>) {
+        if let Some(count) = messages.iter().position(|it| Some(it) == kind.as_message()) {
+            for message in messages
+                .drain(..=count)
+                .take(count)
+                .filter(|it| !it.is_map_entry())
+            {
+                self.message(&format!("message {}", message.name()), &message);
+            }
+        }
+    }
+
+    fn message(&mut self, head: &str, message: &MessageDescriptor) {
+        self.open(head);
+        self.options(&message.options());
+        let mut nested = message.child_messages().collect();
+        let declared = message
+            .descriptor_proto()
+            .field
+            .iter()
+            .filter_map(|it| message.get_field(it.number().unsigned_abs()));
+        let mut printed = Vec::new();
+        for field in declared {
+            let oneof = oneof_of(&field);
+            let together: Vec<_> = match &oneof {
+                Some(oneof) if printed.contains(oneof) => continue,
+                Some(oneof) => oneof.fields().collect(),
+                None => vec![field],
+            };
+            for field in together.iter().filter(|it| it.is_map() || it.is_group()) {
+                self.messages_before(&field.kind(), &mut nested);
+            }
+            if let Some(oneof) = &oneof {
+                self.open(&format!("oneof {}", oneof.name()));
+                self.options(&oneof.options());
+            }
+            for field in &together {
+                self.field(
+                    field.field_descriptor_proto(),
+                    &field.kind(),
+                    field_options(field),
+                );
+            }
+            if let Some(oneof) = oneof {
+                self.close();
+                printed.push(oneof);
+            }
+        }
+        for range in message.reserved_ranges() {
+            self.range("reserved", range.start.into(), i64::from(range.end) - 1);
+        }
+        for name in message.reserved_names() {
+            self.line(&format!("reserved {};", quoted(name.as_bytes())));
+        }
+        for range in message.extension_ranges() {
+            self.range("extensions", range.start.into(), i64::from(range.end) - 1);
+        }
+        nested.retain(|it| !it.is_map_entry());
+        self.definitions(
+            nested,
+            message.child_enums().collect(),
+            message.child_extensions().collect(),
+        );
+        self.close();
+    }
+
+    fn field(&mut self, field: &FieldDescriptorProto, kind: &Kind, mut options: Vec<String>) {
+        if let Some(default) = &field.default_value {
+            let default = match kind {
+                Kind::String => quoted(default.as_bytes()),
+                // A descriptor holds them escaped.
+                Kind::Bytes => format!("\"{default}\""),
+                _ => default.clone(),
+            };
+            options.insert(0, format!("default = {default}"));
+        }
+        let label = match field.label() {
+            Label::Repeated => "repeated ",
+            Label::Required => "required ",
+            Label::Optional
+                if field.proto3_optional() || !(self.is_proto3 || field.oneof_index.is_some()) =>
+            {
+                "optional "
+            }
+            Label::Optional => "",
+        };
+        let (name, tail) = (
+            field.name(),
+            format!("= {}{}", field.number(), bracketed(&options)),
+        );
+        match kind {
+            Kind::Message(group) if field.r#type() == Type::Group => {
+                self.message(&format!("{label}group {} {tail}", group.name()), group)
+            }
+            Kind::Message(entry) if entry.is_map_entry() => {
+                let [key, value] = [entry.map_entry_key_field(), entry.map_entry_value_field()]
+                    .map(|it| type_name(&it.kind()));
+                self.line(&format!("map<{key}, {value}> {name} {tail};"));
+            }
+            other => self.line(&format!("{label}{} {name} {tail};", type_name(other))),
+        }
+    }
+
+    fn range(&mut self, keyword: &str, first: i64, last: i64) {
+        self.line(&if first == last {
+            format!("{keyword} {first};")
+        } else {
+            format!("{keyword} {first} to {last};")
+        });
+    }
+
+    fn enumeration(&mut self, known: &EnumDescriptor) {
+        self.open(&format!("enum {}", known.name()));
+        self.options(&known.options());
+        for value in known
+            .enum_descriptor_proto()
+            .value
+            .iter()
+            .filter_map(|it| known.get_value_by_name(it.name()))
+        {
+            self.line(&format!(
+                "{} = {}{};",
+                value.name(),
+                value.number(),
+                bracketed(&options(&value.options()))
+            ));
+        }
+        for range in known.reserved_ranges() {
+            self.range("reserved", (*range.start()).into(), (*range.end()).into());
+        }
+        for name in known.reserved_names() {
+            self.line(&format!("reserved {};", quoted(name.as_bytes())));
+        }
+        self.close();
+    }
+
+    fn service(&mut self, service: &ServiceDescriptor) {
+        self.open(&format!("service {}", service.name()));
+        self.options(&service.options());
+        for method in service.methods() {
+            let sides = [
+                (method.is_client_streaming(), method.input()),
+                (method.is_server_streaming(), method.output()),
+            ];
+            let [input, output] = sides.map(|(is_stream, it)| {
+                format!(
+                    "{}.{}",
+                    if is_stream { "stream " } else { "" },
+                    it.full_name()
+                )
+            });
+            self.open(&format!(
+                "rpc {}({input}) returns ({output})",
+                method.name()
+            ));
+            self.options(&method.options());
+            self.close();
+        }
+        self.close();
+    }
+}
+
+fn type_name(kind: &Kind) -> String {
+    match kind {
+        Kind::Message(message) => format!(".{}", message.full_name()),
+        Kind::Enum(known) => format!(".{}", known.full_name()),
+        scalar => format!("{scalar:?}"),
+    }
+}
+
+fn field_options(field: &FieldDescriptor) -> Vec<String> {
+    let mut parts = field.name().split('_');
+    let mut usual = parts.next().unwrap_or_default().to_owned();
+    for mut letters in parts.map(str::chars) {
+        usual.extend(
+            letters
+                .next()
+                .map(|first| first.to_ascii_uppercase())
+                .into_iter()
+                .chain(letters),
+        );
+    }
+    let own = (field.json_name() != usual)
+        .then(|| format!("json_name = {}", quoted(field.json_name().as_bytes())));
+    own.into_iter().chain(options(&field.options())).collect()
+}
+
+fn bracketed(options: &[String]) -> String {
+    if options.is_empty() {
+        String::new()
+    } else {
+        format!(" [{}]", options.join(", "))
+    }
+}
+
+fn options(message: &DynamicMessage) -> Vec<String> {
+    assignments(message, " = ", ["(", ")"])
+}
+
+fn assignments(message: &DynamicMessage, sign: &str, [open, close]: [&str; 2]) -> Vec<String> {
+    let fields = message
+        .fields()
+        .map(|(field, value)| (field.name().to_owned(), constants(value, &field.kind())));
+    let extensions = message.extensions().map(|(field, value)| {
+        (
+            [open, field.full_name(), close].concat(),
+            constants(value, &field.kind()),
+        )
+    });
+    fields
+        .chain(extensions)
+        .flat_map(|(name, values)| {
+            values
+                .into_iter()
+                .map(move |value| [&name, sign, &value].concat())
+        })
+        .collect()
+}
+
+/// One for each element. The library's text format would write maps in a random order.
+fn constants(value: &Value, kind: &Kind) -> Vec<String> {
+    vec![match (value, kind) {
+        (Value::List(items), _) => {
+            return items
+                .iter()
+                .flat_map(|item| constants(item, kind))
+                .collect();
+        }
+        (Value::Map(entries), Kind::Message(entry)) => {
+            let one =
+                |value: &Value| constants(value, &entry.map_entry_value_field().kind()).concat();
+            let mut entries: Vec<_> = entries
+                .iter()
+                .map(|(key, value)| {
+                    format!(
+                        "{{ key: {}, value: {} }}",
+                        one(&key.clone().into()),
+                        one(value)
+                    )
+                })
+                .collect();
+            entries.sort_unstable();
+            return entries;
+        }
+        (Value::Message(message), _) => format!(
+            "{{ {} }}",
+            assignments(message, ": ", ["[", "]"]).join(", ")
+        ),
+        (Value::EnumNumber(number), Kind::Enum(known)) => known
+            .get_value(*number)
+            .map_or(number.to_string(), |it| it.name().to_owned()),
+        (Value::String(text), _) => quoted(text.as_bytes()),
+        (Value::Bytes(bytes), _) => quoted(bytes),
+        (number, _) => number.to_string().to_lowercase(),
+    }]
+}
+
+fn quoted(bytes: &[u8]) -> String {
+    let mut text = String::from('"');
+    for chunk in bytes.utf8_chunks() {
+        for letter in chunk.valid().chars() {
+            match letter {
+                '"' | '\\' => text.extend(['\\', letter]),
+                '\0'..' ' => text += &format!("\\{:03o}", u32::from(letter)),
+                _ => text.push(letter),
+            }
+        }
+        text.extend(chunk.invalid().iter().map(|byte| format!("\\{byte:03o}")));
+    }
+    text + "\""
+}

@@ -1,0 +1,224 @@
+//! Lets transactions write to a list, which is outside them.
+//!
+//! They write to the list's *intake*, an internal topic with one partition. Its leader moves the committed records to the
+//! list and then deletes them. The list keeps the next offset as its *mark*, and takes records only from a sender that
+//! names it. So each arrives once, also while a replaced leader still sends.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker::{LogAddress, LogCallError, LogExcerpt};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use metadata::{CATALOG_SINCE, Command};
+use model::batch::{Batch, Record, Records};
+use model::limits::DECOMPRESSED_BYTES_MAX;
+use model::{Offset, ServiceTopic};
+use queues::{EnqueueRun, OperationReply, QueueNumber, QueueOperation};
+use tokio::time::{Instant, sleep};
+use topology::{AmqpMessage, Publication, QueueDefinition, QueueStorage};
+
+use crate::logs::RoundTicket;
+use crate::{QueueError, QueueService};
+
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The wait after a failure, and for a full list.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const READ_BYTES: u64 = 1 << 20;
+const ROUND_RECORDS_MAX: usize = 4_096;
+/// Moved records are deleted after this many, or when no more come.
+const TRIM_RECORDS: u64 = 2_000;
+
+/// Serves every intake until shutdown.
+pub(crate) async fn run_intakes(service: Arc<QueueService>) {
+    let mut applied = service.broker.watch_metadata();
+    let (mut known, mut running) = (BTreeSet::new(), FuturesUnordered::new());
+    loop {
+        applied.mark_unchanged();
+        service.broker.state(|state| {
+            for topic in state
+                .topics()
+                .take_while(|_| state.least_version() >= CATALOG_SINCE)
+            {
+                if let Some(ServiceTopic::Intake(number)) = ServiceTopic::of(topic.id())
+                    && known.insert(number)
+                {
+                    running.push(
+                        serve(&service, QueueNumber(number))
+                            .map(move |()| number)
+                            .boxed(),
+                    );
+                }
+            }
+        });
+        tokio::select! {
+            biased;
+            () = service.broker.wait_for_shutdown() => return,
+            Some(number) = running.next() => drop(known.remove(&number)),
+            Ok(()) = applied.changed() => {}
+        }
+    }
+}
+
+/// Ends when the intake is deleted, which its leader does after the list.
+async fn serve(service: &Arc<QueueService>, number: QueueNumber) {
+    let (broker, log) = (
+        &service.broker,
+        LogAddress::from(ServiceTopic::Intake(number.0)),
+    );
+    let mut warned: Option<Instant> = None;
+    while broker.state(|state| state.topic(log.id).is_some()) {
+        let served = if !broker.leads_log(&log) {
+            Ok(())
+        } else if service.topology(|known| known.was_deleted(number)) {
+            broker
+                .change(Command::DeleteTopic(log.id))
+                .await
+                .map(drop)
+                .map_err(QueueError::unavailable)
+        } else {
+            relay(service, number, &log).await
+        };
+        if let Err(error) = &served
+            && warned.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL)
+        {
+            tracing::warn!(topic = %log.topic, %error, "outputs of transforms have not reached their queue, retrying");
+            warned = Some(Instant::now());
+        }
+        sleep(served.map_or(RETRY_PAUSE, |()| LEADER_CHECK_INTERVAL)).await;
+    }
+}
+
+/// Moves records while this broker leads the intake and knows the list.
+async fn relay(
+    service: &Arc<QueueService>,
+    number: QueueNumber,
+    log: &LogAddress,
+) -> Result<(), QueueError> {
+    let broker = &service.broker;
+    let (mut mark, mut from, mut count_max) = (None, Offset::ZERO, 1);
+    while let Some(queue) = service.topology(|known| known.queue_by_number(number).cloned())
+        && let QueueStorage::List { log: partition } = queue.storage
+        && broker.leads_log(log)
+    {
+        let link = service.queue_link(&service.log_of(&queue, partition)?);
+        let move_mark = |mark, first| {
+            mark_after(link.submit(
+                &queue,
+                QueueOperation::EnqueueOnce {
+                    mark,
+                    first,
+                    run: EnqueueRun::default(),
+                },
+            ))
+        };
+        let Some(current) = mark else {
+            from = move_mark(Offset::ZERO, Offset::ZERO).await?;
+            mark = Some(from);
+            continue;
+        };
+        let excerpt = match broker.read_log(log, from, READ_BYTES).await {
+            Ok(excerpt) => excerpt,
+            // Markers and aborted records are deleted without moving the mark.
+            Err(LogCallError::BelowStart(start)) => {
+                from = start;
+                continue;
+            }
+            Err(LogCallError::AboveEnd(end)) => {
+                tracing::warn!(topic = %log.topic, %end, "an intake has lost records, continuing at its end");
+                move_mark(current, end.min(current)).await?;
+                return Ok(());
+            }
+            Err(error) => return Err(QueueError::unavailable(error)),
+        };
+        let records = publications(&queue, &excerpt, from, count_max)?;
+        let mut is_idle = false;
+        if let Some((last, publication)) = records.last() {
+            service.check_queue_memory(std::slice::from_ref(publication))?;
+            let reached = mark_after(link.enqueue_once(&queue, current, &records).await?).await?;
+            if reached == current {
+                return Err(QueueError::QueueFull {
+                    queue: queue.path().clone(),
+                });
+            }
+            // Refused records have been written too, so a list near its limit gets few at a time.
+            count_max = if reached > *last {
+                ROUND_RECORDS_MAX.min(4 * count_max)
+            } else {
+                1
+            };
+            (mark, from) = (Some(reached), reached);
+        } else if excerpt.next > from {
+            from = excerpt.next;
+        } else {
+            is_idle = !broker
+                .wait_for_log(log, from)
+                .await
+                .map_err(QueueError::unavailable)?;
+        }
+        trim(service, log, from, if is_idle { 1 } else { TRIM_RECORDS }).await;
+    }
+    Ok(())
+}
+
+async fn mark_after(ticket: RoundTicket) -> Result<Offset, QueueError> {
+    ticket.wait().await;
+    match ticket.reply()? {
+        OperationReply::Count(mark) => Ok(Offset::new(mark)),
+        reply => Err(QueueError::unavailable(format!(
+            "the queue's log replied {reply:?}"
+        ))),
+    }
+}
+
+fn publications(
+    queue: &Arc<QueueDefinition>,
+    excerpt: &LogExcerpt,
+    from: Offset,
+    count_max: usize,
+) -> Result<Vec<(Offset, Publication)>, QueueError> {
+    let mut found = Vec::new();
+    for batch in excerpt.batches.iter().cloned().flat_map(Batch::split_all) {
+        for record in
+            Records::of(&batch, DECOMPRESSED_BYTES_MAX).map_err(QueueError::unavailable)?
+        {
+            let record = record.map_err(QueueError::unavailable)?;
+            if found.len() == count_max {
+                return Ok(found);
+            }
+            if record.offset >= from {
+                found.push((record.offset, publication(queue, record)));
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// An AMQP message keeps its priority and its time to live.
+fn publication(queue: &Arc<QueueDefinition>, record: Record) -> Publication {
+    let message =
+        AmqpMessage::is_in(&record).then(|| AmqpMessage::from_record(&record, &queue.path().name));
+    let terms = message.and_then(|message| Publication::imported(queue, &message).ok());
+    Publication {
+        queues: vec![queue.clone()],
+        key: record.key,
+        value: record.value,
+        headers: record.headers,
+        priority: terms
+            .as_ref()
+            .map_or_else(|| queue.default_priority(), |it| it.priority),
+        ttl: terms.and_then(|it| it.ttl),
+        ..Publication::default()
+    }
+}
+
+async fn trim(service: &QueueService, log: &LogAddress, to: Offset, records_min: u64) {
+    if let Ok(found) = service.broker.find_partition(&log.topic, log.partition)
+        && to.since(found.partition.group.ends().log_start) >= records_min
+        && let Err(error) = service.broker.move_log_start(&found.partition, to).await
+    {
+        tracing::debug!(topic = %log.topic, ?error, "an intake is not trimmed, retrying later");
+    }
+}

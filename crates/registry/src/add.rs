@@ -1,0 +1,480 @@
+//! Adds a schema to a subject, or finds it there.
+//!
+//! The same format, normalized text, references, metadata and rules have one id in all subjects.
+
+use std::sync::Arc;
+
+use boxed::boxed;
+use broker::Caller;
+use formats::SchemaKind;
+use model::access::Operation;
+use ring::digest::{SHA256, digest};
+use rpc::{ExtendedReason, v1};
+use serde_json::{Value, json};
+use uuid::Uuid;
+use workers::WorkerError;
+
+use crate::error::RegistryFault::{Incompatible, InvalidSubject, NotPermitted, OtherId, TooLarge};
+use crate::error::{RegistryResult, invalid_schema};
+use crate::lookup::{FoundVersion, REFERENCES_MAX, too_many_references};
+use crate::records::{StoredSchema, SubjectVersion};
+use crate::settings::SubjectMode;
+use crate::{CatalogChange, CatalogState, SchemaRegistry, of_worker, rights};
+
+const SCHEMA_BYTES_MAX: usize = 1 << 20;
+/// The size of metadata, and of a rule set. They are parsed in this process.
+pub(crate) const CONTRACT_BYTES_MAX: usize = 64 << 10;
+const SUBJECT_BYTES_MAX: usize = 512;
+/// Clients hold ids and versions in signed integers.
+pub(crate) const NUMBER_MAX: u32 = i32::MAX as u32;
+
+/// A schema as a client sends it.
+#[derive(Default)]
+pub(crate) struct SchemaDraft {
+    /// Without its digests, unless it is imported with a GUID or comes from another subject.
+    pub(crate) schema: StoredSchema,
+    pub(crate) normalizes: bool,
+    /// Imports it.
+    pub(crate) id: Option<u32>,
+    pub(crate) number: Option<u32>,
+    pub(crate) is_deleted: bool,
+    /// Whether an import needs no mode.
+    pub(crate) is_forced: bool,
+    pub(crate) is_dry_run: bool,
+    /// The subject that a transform takes it from.
+    pub(crate) origin: Option<String>,
+}
+
+impl SchemaRegistry {
+    /// Adds a known schema to a transform's destination, with its owner's rights. Versions that `origin` has side by side
+    /// are not compared again, since records may bring them in any order.
+    #[boxed]
+    pub async fn adopt(
+        &self,
+        caller: &Caller,
+        subject: &str,
+        id: u32,
+        origin: &str,
+        is_dry_run: bool,
+    ) -> Result<(), v1::Error> {
+        let schema = Arc::unwrap_or_clone(self.catalog.state().schema(id)?);
+        let draft = SchemaDraft {
+            schema,
+            id: Some(id),
+            origin: Some(origin.to_owned()),
+            is_dry_run,
+            ..SchemaDraft::default()
+        };
+        rights::check(caller, Operation::Write, subject)?;
+        self.commit(caller, subject, &draft).await.map(drop)
+    }
+
+    /// Also returns whether the version is new.
+    pub(crate) async fn add(
+        &self,
+        caller: &Caller,
+        subject: &str,
+        mut draft: SchemaDraft,
+    ) -> RegistryResult<(FoundVersion, bool)> {
+        match draft.id {
+            // Ids belong to all subjects.
+            Some(_) => rights::check_cluster(caller)?,
+            None => rights::check(
+                caller,
+                if draft.is_dry_run {
+                    Operation::Read
+                } else {
+                    Operation::Write
+                },
+                subject,
+            )?,
+        }
+        check_subject(subject)?;
+        self.complete(caller, subject, &mut draft).await?;
+        self.commit(caller, subject, &draft).await
+    }
+
+    /// Checks a draft, and fills in its references' versions, its texts and its content's digest.
+    pub(crate) async fn complete(
+        &self,
+        caller: &Caller,
+        subject: &str,
+        draft: &mut SchemaDraft,
+    ) -> RegistryResult<()> {
+        let schema = &mut draft.schema;
+        check_size(schema)?;
+        self.catalog.catch_up().await?;
+        let (source, normalizes) = {
+            let state = self.catalog.state();
+            for named in &mut schema.references {
+                rights::check_version(caller, &state, &named.subject, Some(named.version))?;
+                named.version = state.referenced(named, true)?.number;
+            }
+            // Most requests repeat a known text, and need no worker.
+            let is_same = |known: &FoundVersion| {
+                (
+                    known.schema.kind,
+                    &known.schema.text,
+                    &known.schema.references,
+                ) == (schema.kind, &schema.text, &schema.references)
+            };
+            if let Some(FoundVersion { schema: known, .. }) =
+                state.versions(subject, true).rfind(is_same)
+            {
+                (schema.content, schema.serialized, schema.unreadable) = (
+                    known.content,
+                    known.serialized.clone(),
+                    known.unreadable.clone(),
+                );
+                return Ok(());
+            }
+            (
+                state.source_of(schema)?,
+                draft.normalizes || state.settings_in_force(subject).normalizes == Some(true),
+            )
+        };
+        let normalized = match self
+            .workers
+            .inspect(&caller.principal().to_string(), source)
+            .await
+        {
+            Ok(forms) => {
+                (schema.text, schema.serialized) = (
+                    if normalizes {
+                        &*forms.normalized
+                    } else {
+                        &*forms.text
+                    }
+                    .into(),
+                    forms.serialized,
+                );
+                check_size(schema)?;
+                forms.normalized
+            }
+            // Clients must still be able to read old records.
+            Err(WorkerError::Invalid(reason)) if draft.id.is_some() => {
+                schema.unreadable = Some(reason.to_string());
+                schema.text.to_string()
+            }
+            Err(WorkerError::Invalid(reason)) => return Err(invalid_schema(reason)),
+            Err(error) => return Err(of_worker(error, ExtendedReason::InvalidSchema)),
+        };
+        let mut references = schema.references.clone();
+        references.sort_unstable();
+        schema.content = digest_of(&json!([schema.kind, normalized, references]));
+        Ok(())
+    }
+
+    /// Compares outside the catalog's turn, so that a slow schema delays no other change.
+    async fn commit(
+        &self,
+        caller: &Caller,
+        subject: &str,
+        draft: &SchemaDraft,
+    ) -> RegistryResult<(FoundVersion, bool)> {
+        let mut compared = Vec::new();
+        loop {
+            let (mut added, mut pending, mut level) = Default::default();
+            let description = format!("added a schema to the subject {subject:?}");
+            self.catalog
+                .change(caller, &description, &mut |state| {
+                    let (version, changes) = draft.plan(state, subject)?;
+                    (pending, level) = (
+                        if changes.is_empty() {
+                            Vec::new()
+                        } else {
+                            draft.binding_versions(state, subject)
+                        },
+                        state.level_of(subject),
+                    );
+                    Vec::retain(&mut pending, |old| {
+                        !compared.contains(&(old.schema.content, level))
+                    });
+                    added = pending.is_empty().then_some((version, !changes.is_empty()));
+                    Ok(if pending.is_empty() && !draft.is_dry_run {
+                        changes
+                    } else {
+                        Vec::new()
+                    })
+                })
+                .await?;
+            if let Some(added) = added {
+                return Ok(added);
+            }
+            let messages = self
+                .incompatibilities(caller, &draft.schema, &pending, level)
+                .await?;
+            if let Some(details) = messages
+                .get(..messages.len().min(4))
+                .filter(|it| !it.is_empty())
+            {
+                let more = if details.len() < messages.len() {
+                    "; and more"
+                } else {
+                    ""
+                };
+                return Err(Incompatible.said(format!("Schema being registered is incompatible with an earlier schema for subject \"{subject}\" ({}): {}{more}", level.name(), details.join("; "))));
+            }
+            compared.extend(pending.iter().map(|old| (old.schema.content, level)));
+        }
+    }
+}
+
+impl SchemaDraft {
+    /// The latest version that has it. Without metadata or rules, it matches any.
+    pub(crate) fn find(
+        &self,
+        state: &CatalogState,
+        subject: &str,
+        with_deleted: bool,
+    ) -> Option<FoundVersion> {
+        let own = &self.schema;
+        state.versions(subject, with_deleted).rfind(|known| {
+            let extras = [
+                (&own.metadata, &known.schema.metadata),
+                (&own.rule_set, &known.schema.rule_set),
+            ];
+            known.schema.content == own.content
+                && extras
+                    .iter()
+                    .all(|(own, known)| own.is_none() || own == known)
+                && self.number.is_none_or(|number| number == known.number)
+                && self.id.is_none_or(|id| id == known.id)
+        })
+    }
+
+    fn is_import(&self) -> bool {
+        self.id.is_some() && self.origin.is_none()
+    }
+
+    fn binding_versions(&self, state: &CatalogState, subject: &str) -> Vec<FoundVersion> {
+        let is_of_origin = |id| {
+            self.origin
+                .as_ref()
+                .is_some_and(|origin| state.uses_of(id).any(|(of, ..)| of == origin))
+        };
+        let mut versions = state.binding_versions(subject);
+        versions.retain(|old| {
+            !(self.is_import() || (is_of_origin(old.id) && self.id.is_some_and(is_of_origin)))
+        });
+        versions
+    }
+
+    /// The version, and the changes that add it unless the subject has it.
+    fn plan(
+        &self,
+        state: &CatalogState,
+        subject: &str,
+    ) -> RegistryResult<(FoundVersion, Vec<CatalogChange>)> {
+        if let Some(known) = self
+            .find(state, subject, self.is_deleted)
+            .filter(|it| it.is_deleted == self.is_deleted)
+        {
+            return Ok((known, Vec::new()));
+        }
+        state.check_writable(subject)?;
+        match (
+            state.settings_in_force(subject).mode == Some(SubjectMode::Import),
+            self.is_import(),
+        ) {
+            (true, false) => {
+                return Err(
+                    NotPermitted.said(format!("Subject {subject} is not in read-write mode"))
+                );
+            }
+            (false, true) if !self.is_forced => {
+                return Err(NotPermitted.said(format!("Subject {subject} is not in import mode")));
+            }
+            _ => {}
+        }
+        for named in &self.schema.references {
+            state.referenced(named, self.id.is_some())?;
+        }
+        let (id, schema) = self.identify(state, subject)?;
+        let versions = state.subjects.get(subject);
+        let next = versions
+            .and_then(|it| it.last_key_value())
+            .map_or(1, |(last, _)| last + 1);
+        let (number, is_deleted) = (self.number.unwrap_or(next), self.is_deleted);
+        if id.max(number) > NUMBER_MAX {
+            return Err(NotPermitted.said(format!("ids and versions end at {NUMBER_MAX}")));
+        } else if let Some(other) = versions
+            .and_then(|it| it.get(&number))
+            .filter(|it| it.id != id && self.is_import())
+        {
+            return Err(OtherId.said(format!(
+                "version {number} of '{subject}' has the id {} here, not {id}",
+                other.id
+            )));
+        } else if number != next && !self.is_import() {
+            return Err(invalid_schema(format!(
+                "the next version is {next}, not {number}"
+            )));
+        }
+        let mut changes = Vec::new();
+        if !state.schemas.contains_key(&id) {
+            changes.extend([
+                CatalogChange::Schema(id, Some(schema.clone())),
+                CatalogChange::NextId(state.next_id.max(id + 1)),
+            ]);
+        }
+        changes.push(CatalogChange::Version(
+            subject.to_owned(),
+            number,
+            Some(SubjectVersion { id, is_deleted }),
+        ));
+        state.check_room(subject, &changes)?;
+        Ok((
+            FoundVersion {
+                number,
+                id,
+                is_deleted,
+                schema,
+            },
+            changes,
+        ))
+    }
+
+    /// The id and the schema, which may be stored already.
+    fn identify(
+        &self,
+        state: &CatalogState,
+        subject: &str,
+    ) -> RegistryResult<(u32, Arc<StoredSchema>)> {
+        let mut new = self.schema.clone();
+        if let Some(latest) = state
+            .versions(subject, false)
+            .next_back()
+            .filter(|_| self.id.is_none())
+        {
+            // Otherwise a serializer that registers a version would switch its subject's rules off.
+            new.metadata = new.metadata.or_else(|| latest.schema.metadata.clone());
+            new.rule_set = new.rule_set.or_else(|| latest.schema.rule_set.clone());
+        }
+        if new.guid.is_nil() || self.id.is_none() {
+            new.guid = digest_of(&json!([new.content, new.metadata, new.rule_set]));
+        }
+        let is_same = |known: &StoredSchema| {
+            (known.content, &known.metadata, &known.rule_set)
+                == (new.content, &new.metadata, &new.rule_set)
+        };
+        let id = self
+            .id
+            .or_else(|| {
+                Some(
+                    state
+                        .with_digest(new.content)
+                        .find(|(_, it)| is_same(it))?
+                        .0,
+                )
+            })
+            .unwrap_or(state.next_id.max(1));
+        match state.schema(id) {
+            Ok(known) if is_same(&known) => Ok((id, known)),
+            Ok(_) => Err(NotPermitted.said(format!(
+                "Overwrite new schema with id {id} is not permitted: another schema has it here"
+            ))),
+            Err(_)
+                if state
+                    .with_digest(new.guid)
+                    .any(|(_, it)| it.content != new.content) =>
+            {
+                Err(NotPermitted.said(format!("another schema has the GUID {} here", new.guid)))
+            }
+            Err(_) => Ok((id, Arc::new(new))),
+        }
+    }
+}
+
+/// Empty means Avro.
+pub(crate) fn kind_named(name: &str) -> RegistryResult<SchemaKind> {
+    let kind = SchemaKind::ALL
+        .into_iter()
+        .find(|kind| kind.as_str().eq_ignore_ascii_case(name))
+        .or(name.is_empty().then_some(SchemaKind::Avro));
+    kind.ok_or_else(|| {
+        invalid_schema(format!(
+            "`{name:.20}` is no type of schema; use AVRO, PROTOBUF or JSON"
+        ))
+    })
+}
+
+/// Metadata or rules in their stored form: with sorted keys, and without the nulls that only some clients send.
+pub(crate) fn contract_text(text: &str) -> RegistryResult<Option<String>> {
+    fn prune(value: &mut Value) {
+        value.as_array_mut().into_iter().flatten().for_each(prune);
+        value.as_object_mut().into_iter().for_each(|fields| {
+            fields.retain(|_, it| {
+                prune(it);
+                !it.is_null()
+            })
+        });
+    }
+    let mut value = match text.len() {
+        0 => Value::Null,
+        1..=CONTRACT_BYTES_MAX => serde_json::from_str(text).map_err(invalid_schema)?,
+        _ => {
+            return Err(invalid_schema(format!(
+                "its metadata or rule set exceeds {CONTRACT_BYTES_MAX} bytes"
+            )));
+        }
+    };
+    prune(&mut value);
+    match value {
+        Value::Null => Ok(None),
+        Value::Object(_) => Ok(Some(value.to_string())),
+        _ => Err(invalid_schema(
+            "its metadata and its rule set must be JSON objects",
+        )),
+    }
+}
+
+pub(crate) fn check_subject(subject: &str) -> RegistryResult<()> {
+    let remedy = if subject.starts_with(":.") {
+        "there is only the default context".to_owned()
+    } else if subject.is_empty()
+        || subject.len() > SUBJECT_BYTES_MAX
+        || subject.contains(char::is_control)
+    {
+        format!("use 1 to {SUBJECT_BYTES_MAX} bytes without control characters")
+    } else {
+        return Ok(());
+    };
+    Err(InvalidSubject.said(format!(
+        "The specified subject '{subject:.100}' is not valid: {remedy}"
+    )))
+}
+
+fn check_size(schema: &StoredSchema) -> RegistryResult<()> {
+    let names = schema
+        .references
+        .iter()
+        .map(|it| it.name.len() + it.subject.len());
+    let bytes = schema.text.len()
+        + schema
+            .metadata
+            .iter()
+            .chain(&schema.rule_set)
+            .map(String::len)
+            .chain(names)
+            .sum::<usize>();
+    if schema.text.trim().is_empty() {
+        Err(crate::error::RegistryFault::InvalidSchema.said("Empty schema"))
+    } else if schema.references.len() > REFERENCES_MAX {
+        Err(too_many_references())
+    } else if bytes > SCHEMA_BYTES_MAX || schema.bytes() > 8 * SCHEMA_BYTES_MAX {
+        Err(TooLarge.said(format!("the schema has {} bytes, the limit is {SCHEMA_BYTES_MAX}; move parts of it into references", schema.bytes())))
+    } else {
+        Ok(())
+    }
+}
+
+fn digest_of(value: &Value) -> Uuid {
+    Uuid::from_bytes(
+        digest(&SHA256, value.to_string().as_bytes())
+            .as_ref()
+            .first_chunk()
+            .copied()
+            .unwrap_or_default(),
+    )
+}

@@ -1,0 +1,331 @@
+//! Follows the catalog topic, and appends to it.
+//!
+//! A writer catches up, plans its change, and appends one batch at the offset that it has reached. If another was
+//! first, it plans again. That is linearizable without a leader of its own.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use boxed::boxed;
+use broker::{AppendTerms, Broker, Caller, LogAddress, LogCallError, LogExcerpt};
+use model::batch::{Batch, BatchBuilder, Codec, Records};
+use model::limits::DECOMPRESSED_BYTES_MAX;
+use model::{Offset, ServiceTopic, Timestamp};
+use parking_lot::{RwLock, RwLockReadGuard};
+use rpc::{Reason, v1};
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use crate::error::RegistryResult;
+use crate::{CatalogChange, CatalogState};
+
+const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(8);
+const CHANGE_TIME_MAX: Duration = Duration::from_secs(20);
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+const READ_BYTES: u64 = 1 << 20;
+/// Tombstones stay for a day. A broker that has read nothing for this long reads everything again.
+const ABSENCE_MAX: Duration = Duration::from_secs(3600);
+
+/// Plans changes that apply together. It may be called several times.
+pub type CatalogPlanner<'a> =
+    dyn FnMut(&CatalogState) -> Result<Vec<CatalogChange>, v1::Error> + Send + 'a;
+
+/// One broker's copy of the catalog.
+pub struct Catalog {
+    broker: Arc<Broker>,
+    log: LogAddress,
+    state: RwLock<CatalogState>,
+    changed: watch::Sender<()>,
+    /// Counts the reads that have begun.
+    reads: AtomicU64,
+    reader: Mutex<CatalogReader>,
+    /// Spares this broker's writers from racing each other.
+    writer: Mutex<()>,
+}
+
+#[derive(Default)]
+struct CatalogReader {
+    /// The last read that has reached the end.
+    completed: u64,
+    read_at: Option<Timestamp>,
+    /// A new copy that is not complete yet.
+    loading: Option<CatalogState>,
+}
+
+impl Catalog {
+    pub(crate) fn new(broker: Arc<Broker>) -> Self {
+        Self {
+            broker,
+            log: ServiceTopic::Catalog.into(),
+            state: RwLock::default(),
+            changed: watch::Sender::new(()),
+            reads: AtomicU64::new(0),
+            reader: Mutex::default(),
+            writer: Mutex::default(),
+        }
+    }
+
+    /// The copy as it is now. Hold it briefly, and only once at a time.
+    pub fn state(&self) -> RwLockReadGuard<'_, CatalogState> {
+        self.state.read()
+    }
+
+    /// Changes whenever the copy does.
+    pub fn watch(&self) -> watch::Receiver<()> {
+        self.changed.subscribe()
+    }
+
+    /// Whether the cluster has ever had a schema or a transform, as far as this broker knows.
+    pub fn exists(&self) -> bool {
+        self.broker
+            .state(|state| state.topic(self.log.id).is_some())
+    }
+
+    /// Waits until the copy has every change that was acknowledged before the call. Concurrent calls share a read.
+    #[boxed]
+    pub async fn catch_up(&self) -> Result<(), v1::Error> {
+        let begun = self.reads.load(Ordering::SeqCst);
+        let mut reason = "its leader does not answer".to_owned();
+        let reading = async {
+            let mut reader = self.reader.lock().await;
+            while reader.completed <= begun {
+                if let Err(error) = self.read(&mut reader).await {
+                    reason = error;
+                    sleep(RETRY_PAUSE).await;
+                }
+            }
+        };
+        let read = timeout(CATCH_UP_TIME_MAX, reading).await;
+        read.map_err(|_| {
+            v1::Error::new(
+                Reason::NotReady,
+                format!("the catalog of schemas and transforms cannot be read: {reason}"),
+            )
+        })
+    }
+
+    /// Commits what `plan` makes of the current state, and audits it. The first change creates the topic.
+    #[boxed]
+    pub async fn change(
+        &self,
+        caller: &Caller,
+        description: &str,
+        plan: &mut CatalogPlanner<'_>,
+    ) -> Result<(), v1::Error> {
+        let deadline = Instant::now() + CHANGE_TIME_MAX;
+        let busy = || {
+            v1::Error::new(
+                Reason::Overloaded,
+                "too many changes of schemas or transforms are in progress; try again",
+            )
+        };
+        let _turn = timeout_at(deadline, self.writer.lock())
+            .await
+            .map_err(|_| busy())?;
+        while Instant::now() < deadline {
+            self.catch_up().await?;
+            let (changes, offset) = {
+                let state = self.state();
+                (plan(&state)?, state.end)
+            };
+            if changes.is_empty() {
+                return Ok(());
+            }
+            let created = self
+                .broker
+                .ensure_service_topic(ServiceTopic::Catalog)
+                .await;
+            created.map_err(|error| grpc_api::failure::change(&error))?;
+            let mut doubt = UnknownOutcome(caller, Some(description));
+            let is_written = self.append(&changes, offset, deadline).await?;
+            doubt.1.take();
+            if is_written {
+                caller.audit(description);
+                // The change stands in any case, and the copy gets it later.
+                let _ = self.catch_up().await;
+                return Ok(());
+            }
+        }
+        Err(busy())
+    }
+
+    /// False if another writer has taken the offset.
+    async fn append(
+        &self,
+        changes: &[CatalogChange],
+        offset: Offset,
+        deadline: Instant,
+    ) -> RegistryResult<bool> {
+        let mut builder = BatchBuilder::new(Codec::None);
+        for (key, value) in changes.iter().map(CatalogChange::encode) {
+            builder.push(
+                Timestamp::default(),
+                Some(key.as_bytes()),
+                value.as_deref(),
+                &[],
+            );
+        }
+        let batch = builder
+            .build()
+            .map_err(|error| v1::Error::new(Reason::Internal, error.to_string()))?;
+        let terms = AppendTerms::At {
+            offset,
+            is_freeing: !changes
+                .iter()
+                .any(|it| matches!(it, CatalogChange::Schema(_, Some(_)))),
+        };
+        let mut may_be_written = false;
+        loop {
+            let error = match self
+                .broker
+                .append_to_log(&self.log, std::slice::from_ref(&batch), terms)
+                .await
+            {
+                Ok(()) => return Ok(true),
+                Err(LogCallError::MovedOn) if !may_be_written => return Ok(false),
+                Err(LogCallError::MovedOn) => match self
+                    .broker
+                    .read_log(&self.log, offset, 1)
+                    .await
+                    .map(|read| batches(read).next())
+                {
+                    Ok(Some(stored)) => return Ok(stored.records() == batch.records()),
+                    other => other.err().unwrap_or(LogCallError::MovedOn),
+                },
+                Err(error) => error,
+            };
+            if Instant::now() >= deadline || matches!(error, LogCallError::Refused(_)) {
+                return Err(v1::Error::new(
+                    Reason::OutcomeUnknown,
+                    format!("the change may not be stored: {error}"),
+                ));
+            }
+            may_be_written = true;
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Keeps the copy current, so that known ids are served without a quorum.
+    pub(crate) async fn follow(&self) {
+        let mut applied = self.broker.watch_metadata();
+        while !self.exists() {
+            if applied.changed().await.is_err() {
+                return;
+            }
+        }
+        let mut was_readable = true;
+        loop {
+            let read = self.catch_up().await;
+            if let (Err(error), true) = (&read, was_readable) {
+                tracing::warn!(%error, "the catalog is not current, retrying");
+            }
+            was_readable = read.is_ok();
+            let end = self.state().end;
+            if self.broker.wait_for_log(&self.log, end).await.is_err() {
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+
+    /// Reads and applies some records. Cancel-safe.
+    async fn read(&self, reader: &mut CatalogReader) -> Result<(), String> {
+        let (number, now) = (
+            self.reads.fetch_add(1, Ordering::SeqCst) + 1,
+            self.broker.clock().now(),
+        );
+        if !self.exists() && !self.broker.catch_up_metadata(Duration::from_secs(2)).await {
+            return Err("no quorum of the brokers answers".to_owned());
+        }
+        if !self.exists() {
+            reader.completed = number;
+            return Ok(());
+        }
+        if reader.read_at.is_none_or(|at| at.plus(ABSENCE_MAX) < now) {
+            reader.loading = Some(CatalogState::default());
+        }
+        let from = reader
+            .loading
+            .as_ref()
+            .map_or_else(|| self.state().end, |it| it.end);
+        let excerpt = match self.broker.read_log(&self.log, from, READ_BYTES).await {
+            Ok(excerpt) => excerpt,
+            // Both follow a loss that an operator has accepted.
+            Err(LogCallError::BelowStart(next)) => LogExcerpt {
+                batches: Vec::new(),
+                next,
+                end: next.next(),
+            },
+            Err(error) => {
+                reader
+                    .read_at
+                    .take_if(|_| matches!(error, LogCallError::AboveEnd(_)));
+                return Err(error.to_string());
+            }
+        };
+        let (next, is_complete, changes) = (
+            excerpt.next,
+            excerpt.next >= excerpt.end,
+            changes(excerpt, from)?,
+        );
+        let apply = |state: &mut CatalogState| {
+            changes
+                .into_iter()
+                .for_each(|(change, offset)| state.apply(change, offset));
+            state.end = next;
+        };
+        match &mut reader.loading {
+            Some(loading) => apply(loading),
+            None if next > from => self
+                .changed
+                .send_modify(|()| apply(&mut self.state.write())),
+            None => {}
+        }
+        reader.read_at = Some(now);
+        if is_complete {
+            reader.completed = number;
+            if let Some(mut loaded) = reader.loading.take() {
+                self.changed
+                    .send_modify(|()| std::mem::swap(&mut loaded, &mut self.state.write()));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Audits a change whose append has failed or was cancelled.
+struct UnknownOutcome<'a>(&'a Caller, Option<&'a str>);
+
+impl Drop for UnknownOutcome<'_> {
+    fn drop(&mut self) {
+        if let Some(description) = self.1 {
+            self.0
+                .audit(format_args!("{description} (outcome unknown)"));
+        }
+    }
+}
+
+fn batches(excerpt: LogExcerpt) -> impl Iterator<Item = Batch> {
+    excerpt.batches.into_iter().flat_map(Batch::split_all)
+}
+
+fn changes(excerpt: LogExcerpt, from: Offset) -> Result<Vec<(CatalogChange, Offset)>, String> {
+    let mut changes = Vec::new();
+    for batch in batches(excerpt) {
+        for record in
+            Records::of(&batch, DECOMPRESSED_BYTES_MAX).map_err(|error| error.to_string())?
+        {
+            let record = record.map_err(|error| error.to_string())?;
+            let change =
+                CatalogChange::decode(&record.key.unwrap_or_default(), record.value.as_deref());
+            let change = change.ok_or_else(|| {
+                format!(
+                    "this broker cannot read its record {}; upgrade it",
+                    record.offset
+                )
+            })?;
+            changes.extend((record.offset >= from).then_some((change, record.offset)));
+        }
+    }
+    Ok(changes)
+}

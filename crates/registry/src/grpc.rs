@@ -1,0 +1,343 @@
+//! The gRPC service `Schema`.
+
+use std::sync::Arc;
+
+use broker::Broker;
+use formats::framing::{FramedBytes, RecordPart, SchemaTag};
+use grpc_api::access::GrpcCaller;
+use grpc_api::served;
+use model::access::Operation;
+use model::{Offset, Timestamp};
+use rpc::v1::schema_server::Schema;
+use rpc::{ExtendedReason, InvalidField, v1};
+use workers::PlainRecord;
+
+use crate::add::{SchemaDraft, contract_text, kind_named};
+use crate::delete::DeletedVersions;
+use crate::error::{RegistryResult, invalid_schema};
+use crate::records::{StoredSchema, VersionReference};
+use crate::settings::CompatibilityLevel;
+use crate::{CatalogState, ReadableSchemas, SchemaRegistry, of_worker, rights};
+
+const PAGE_SUBJECTS: usize = 1_000;
+const RECORDS_MAX: usize = 10_000;
+
+/// Serves a registry over gRPC.
+pub struct SchemaService {
+    broker: Arc<Broker>,
+    registry: Arc<SchemaRegistry>,
+}
+
+served! {
+    impl Schema for SchemaService by call_joined {}
+    "ListSubjects" list_subjects(ListSubjectsRequest) -> ListSubjectsResponse => list;
+    "GetSchema" get_schema(GetSchemaRequest) -> GetSchemaResponse => get;
+    "AddSchema" add_schema(AddSchemaRequest) -> AddSchemaResponse => add;
+    "DeleteSchema" delete_schema(DeleteSchemaRequest) -> DeleteSchemaResponse => delete;
+    "SetCompatibility" set_compatibility(SetCompatibilityRequest) -> SetCompatibilityResponse => set_level;
+    "DecodeRecords" decode_records(DecodeRecordsRequest) -> DecodeRecordsResponse => decode;
+    "EncodeValues" encode_values(EncodeValuesRequest) -> EncodeValuesResponse => encode;
+}
+
+impl SchemaService {
+    /// The service of this registry.
+    pub fn new(registry: Arc<SchemaRegistry>) -> Self {
+        Self {
+            broker: registry.broker.clone(),
+            registry,
+        }
+    }
+
+    async fn list(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::ListSubjectsRequest,
+    ) -> RegistryResult<v1::ListSubjectsResponse> {
+        caller.check_admitted()?;
+        self.registry.catalog.catch_up().await?;
+        let state = self.registry.catalog.state();
+        let readable = state
+            .subjects_from(&request.prefix, &request.page_token)
+            .filter(|name| rights::may(&caller.identity, Operation::Read, name));
+        let mut all = readable.filter_map(|name| subject_info(&state, name));
+        let response = v1::ListSubjectsResponse {
+            subjects: all.by_ref().take(PAGE_SUBJECTS).collect(),
+            next_page_token: all.next().unwrap_or_default().subject,
+        };
+        caller.check_still_admitted().map(|()| response)
+    }
+
+    async fn get(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::GetSchemaRequest,
+    ) -> RegistryResult<v1::GetSchemaResponse> {
+        let (caller, subject) = (&caller.identity, request.subject);
+        if subject.is_empty() {
+            let (id, schema) = self
+                .registry
+                .find_schema(caller, SchemaTag::Id(request.id))
+                .await?;
+            return Ok(v1::GetSchemaResponse {
+                schema: Some(described(id, &schema)),
+                subject: None,
+            });
+        }
+        let found = self
+            .registry
+            .find_version(caller, &subject, positive(request.version), false)
+            .await?;
+        Ok(v1::GetSchemaResponse {
+            subject: subject_info(&self.registry.catalog.state(), &subject)
+                .filter(|_| rights::may(caller, Operation::Read, &subject)),
+            schema: Some(v1::SchemaVersion {
+                subject,
+                version: found.number,
+                ..described(found.id, &found.schema)
+            }),
+        })
+    }
+
+    async fn add(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::AddSchemaRequest,
+    ) -> RegistryResult<v1::AddSchemaResponse> {
+        let given = request
+            .schema
+            .ok_or_else(|| InvalidField::missing("schema", "a subject and a text"))?;
+        let schema = StoredSchema {
+            guid: if given.guid.is_empty() {
+                uuid::Uuid::nil()
+            } else {
+                given.guid.parse().map_err(invalid_schema)?
+            },
+            kind: kind_named(&given.r#type)?,
+            text: given.schema.into(),
+            references: given
+                .references
+                .into_iter()
+                .map(|it| VersionReference {
+                    name: it.name,
+                    subject: it.subject,
+                    version: it.version,
+                })
+                .collect(),
+            metadata: contract_text(&given.metadata_json)?,
+            rule_set: contract_text(&given.rule_set_json)?,
+            ..StoredSchema::default()
+        };
+        let draft = SchemaDraft {
+            schema,
+            id: positive(given.id),
+            number: positive(given.version),
+            is_deleted: given.is_deleted && given.id > 0,
+            is_forced: true,
+            is_dry_run: request.dry_run,
+            ..SchemaDraft::default()
+        };
+        let (found, is_new) = self
+            .registry
+            .add(&caller.identity, &given.subject, draft)
+            .await?;
+        Ok(v1::AddSchemaResponse {
+            id: found.id,
+            version: found.number,
+            is_new,
+            unreadable: found.schema.unreadable.clone().unwrap_or_default(),
+        })
+    }
+
+    async fn delete(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::DeleteSchemaRequest,
+    ) -> RegistryResult<v1::DeleteSchemaResponse> {
+        let which = positive(request.version).map_or(DeletedVersions::All, |number| {
+            DeletedVersions::One(Some(number))
+        });
+        let versions = self
+            .registry
+            .delete(&caller.identity, &request.subject, which, request.permanent)
+            .await?;
+        Ok(v1::DeleteSchemaResponse { versions })
+    }
+
+    async fn set_level(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::SetCompatibilityRequest,
+    ) -> RegistryResult<v1::SetCompatibilityResponse> {
+        self.registry
+            .configure(&caller.identity, &request.subject, &|settings, _| {
+                CompatibilityLevel::parse(&request.compatibility)
+                    .map(|level| settings.level = Some(level))
+            })
+            .await?;
+        Ok(v1::SetCompatibilityResponse {})
+    }
+
+    async fn decode(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::DecodeRecordsRequest,
+    ) -> RegistryResult<v1::DecodeRecordsResponse> {
+        caller.check_admitted()?;
+        check_count("records", request.records.len(), RECORDS_MAX)?;
+        check_count("filter", request.filter.len(), workers::PROGRAM_BYTES_MAX)?;
+        let partitions = request.partitions.into_iter().chain(std::iter::repeat(0));
+        let records: Vec<_> = request
+            .records
+            .into_iter()
+            .zip(partitions)
+            .map(|(record, partition)| plain(record, partition))
+            .collect();
+        let has_tag = |is_known: bool| {
+            let state = self.registry.catalog.state();
+            let parts = records.iter().flat_map(|record| {
+                [RecordPart::Key, RecordPart::Value].map(|part| record.framed(part))
+            });
+            parts
+                .flatten()
+                .any(|FramedBytes { tag, .. }| state.ids_of(tag).is_empty() != is_known)
+        };
+        // Binary records in a cluster without a registry must stay readable without a quorum.
+        if !self.registry.catalog.exists() {
+            self.broker.refresh_metadata().await;
+        }
+        if self.registry.catalog.exists() && has_tag(false) {
+            self.registry.catalog.catch_up().await?;
+        }
+        let filter = Some(request.filter).filter(|it| !it.is_empty());
+        if filter.is_none() && !has_tag(true) {
+            return Ok(v1::DecodeRecordsResponse {
+                records: vec![v1::DecodedRecord::default(); records.len()],
+            });
+        }
+        let views = self
+            .registry
+            .workers
+            .decode(
+                &caller.identity.principal().to_string(),
+                records,
+                filter,
+                self.schemas_of(caller),
+            )
+            .await;
+        let records = views
+            .map_err(|error| of_worker(error, ExtendedReason::InvalidProgram))?
+            .into_iter()
+            .map(|view| {
+                let (id, value) = view.value.unzip();
+                v1::DecodedRecord {
+                    key: view.key,
+                    value,
+                    schema_id: id.unwrap_or(0),
+                    matches: view.matches,
+                    error: view.error.map(|it| it.to_string()).unwrap_or_default(),
+                }
+            });
+        Ok(v1::DecodeRecordsResponse {
+            records: records.collect(),
+        })
+    }
+
+    async fn encode(
+        &self,
+        caller: &GrpcCaller,
+        request: v1::EncodeValuesRequest,
+    ) -> RegistryResult<v1::EncodeValuesResponse> {
+        check_count("values", request.values.len(), RECORDS_MAX)?;
+        self.registry
+            .find_schema(&caller.identity, SchemaTag::Id(request.id))
+            .await?;
+        let tenant = caller.identity.principal().to_string();
+        let encoded = self
+            .registry
+            .workers
+            .encode(
+                &tenant,
+                request.id,
+                request.message,
+                request.values,
+                self.schemas_of(caller),
+            )
+            .await;
+        let (values, misfit) =
+            encoded.map_err(|error| of_worker(error, ExtendedReason::InvalidSchema))?;
+        Ok(v1::EncodeValuesResponse {
+            values,
+            error: misfit.map(|it| it.to_string()).unwrap_or_default(),
+        })
+    }
+
+    fn schemas_of(&self, caller: &GrpcCaller) -> Arc<ReadableSchemas> {
+        Arc::new(ReadableSchemas {
+            catalog: self.registry.catalog.clone(),
+            caller: Some(caller.identity.clone()),
+        })
+    }
+}
+
+fn positive(number: u32) -> Option<u32> {
+    Some(number).filter(|it| *it > 0)
+}
+
+fn check_count(field: &'static str, count: usize, limit: usize) -> RegistryResult<()> {
+    match count <= limit {
+        true => Ok(()),
+        false => Err(InvalidField::new(
+            field,
+            format_args!("{count} long"),
+            format!("at most {limit}"),
+        )
+        .into()),
+    }
+}
+
+fn subject_info(state: &CatalogState, subject: &str) -> Option<v1::SubjectInfo> {
+    let latest = state.versions(subject, false).next_back()?;
+    Some(v1::SubjectInfo {
+        subject: subject.to_owned(),
+        versions: state.versions(subject, false).map(|it| it.number).collect(),
+        id: latest.id,
+        r#type: latest.schema.kind.as_str().to_owned(),
+        compatibility: state.level_of(subject).name(),
+    })
+}
+
+fn described(id: u32, schema: &StoredSchema) -> v1::SchemaVersion {
+    let references = schema.references.iter().cloned();
+    v1::SchemaVersion {
+        id,
+        guid: schema.guid.to_string(),
+        r#type: schema.kind.as_str().to_owned(),
+        schema: schema.text.to_string(),
+        references: references
+            .map(|it| v1::SchemaReference {
+                name: it.name,
+                subject: it.subject,
+                version: it.version,
+            })
+            .collect(),
+        metadata_json: schema.metadata.clone().unwrap_or_default(),
+        rule_set_json: schema.rule_set.clone().unwrap_or_default(),
+        unreadable: schema.unreadable.clone().unwrap_or_default(),
+        ..v1::SchemaVersion::default()
+    }
+}
+
+fn plain(record: v1::Record, partition: i32) -> PlainRecord {
+    PlainRecord {
+        partition: partition.unsigned_abs(),
+        offset: Offset::new(record.offset().unsigned_abs()),
+        timestamp: Timestamp::from_millis(record.timestamp_ms()),
+        key: record.key,
+        value: record.value,
+        headers: record
+            .headers
+            .into_iter()
+            .map(|it| (it.key, it.value))
+            .collect(),
+    }
+}

@@ -1,0 +1,226 @@
+//! Confluent's REST API: admits a request, finds out who sends it, and bounds its memory and time.
+//!
+//! Source: Confluent's "Schema Registry API Reference", and the requests of its clients.
+
+mod call;
+mod routes;
+mod schemas;
+mod settings;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, to_bytes};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN, WWW_AUTHENTICATE};
+use axum::http::request::Parts;
+use axum::http::{Request, StatusCode};
+use axum::response::{IntoResponse, Response};
+use boxed::boxed;
+use broker::HeaderLogins;
+use grpc_api::access::{denied, login_failure};
+use model::host::is_own_host;
+use percent_encoding::percent_decode_str;
+use rpc::{Reason, Retry, v1};
+use serde_json::json;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+use tonic::Code;
+
+use self::call::RestCall;
+use crate::SchemaRegistry;
+use crate::error::{CODE, RegistryFault, RegistryResult};
+
+/// A schema of 1 MiB, quoted.
+const BODY_BYTES_MAX: usize = 4 << 20;
+/// All bodies in progress.
+const BODIES_BYTES_MAX: usize = 64 << 20;
+const BODY_TIME_MAX: Duration = Duration::from_secs(10);
+const REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
+const HEADERS: [(&str, &str); 4] = [
+    ("content-type", "application/vnd.schemaregistry.v1+json"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("x-content-type-options", "nosniff"),
+    ("cache-control", "no-store"),
+];
+
+/// Whom the port admits.
+pub struct RegistryApiSettings {
+    /// The host names that clients may use, besides `localhost` and IP addresses.
+    pub host_names: Vec<String>,
+    /// Whether plaintext is refused.
+    pub requires_tls: bool,
+}
+
+/// The registry port of one broker.
+pub struct RegistryApi {
+    settings: RegistryApiSettings,
+    registry: Arc<SchemaRegistry>,
+    bodies: Semaphore,
+}
+
+impl RegistryApi {
+    /// Serves this registry.
+    pub fn new(settings: RegistryApiSettings, registry: Arc<SchemaRegistry>) -> Self {
+        Self {
+            settings,
+            registry,
+            bodies: Semaphore::new(BODIES_BYTES_MAX),
+        }
+    }
+
+    /// Answers a request of the connection with these logins.
+    #[boxed]
+    pub async fn respond(&self, logins: &HeaderLogins, request: Request<Body>) -> Response {
+        let (head, body) = request.into_parts();
+        let late = |_| {
+            Err(failure(
+                50002,
+                format!("the request has taken {REQUEST_TIME_MAX:?}; try again"),
+            ))
+        };
+        let (status, text) = match timeout(REQUEST_TIME_MAX, self.answer(logins, &head, body))
+            .await
+            .unwrap_or_else(late)
+        {
+            Ok(text) => (StatusCode::OK, text),
+            Err(error) => {
+                let code = code_of(&error);
+                let status = StatusCode::from_u16(if code < 1000 { code } else { code / 100 })
+                    .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+                (
+                    status,
+                    json!({"error_code": code, "message": error.message}).to_string(),
+                )
+            }
+        };
+        metrics::counter!("strandline_registry_requests_total", "status" => status.as_str().to_owned()).increment(1);
+        let challenge = (status == StatusCode::UNAUTHORIZED)
+            .then_some([(WWW_AUTHENTICATE, "Basic realm=\"strandline\"")]);
+        let accepted = head
+            .headers
+            .get("accept")
+            .and_then(|it| it.to_str().ok())
+            .unwrap_or_default();
+        let plain = (accepted.contains("application/json")
+            && !accepted.contains("vnd.schemaregistry"))
+        .then_some([(CONTENT_TYPE, "application/json")]);
+        (status, HEADERS, plain, challenge, text).into_response()
+    }
+
+    async fn answer(
+        &self,
+        logins: &HeaderLogins,
+        head: &Parts,
+        body: Body,
+    ) -> RegistryResult<String> {
+        self.check_sender(head, logins.origin().is_encrypted)
+            .map_err(|reason| failure(403, reason))?;
+        let broker = &self.registry.broker;
+        let caller = logins
+            .caller(
+                broker,
+                head.headers.get(AUTHORIZATION).map(|it| it.as_bytes()),
+                "SchemaRegistry",
+            )
+            .await
+            .map_err(|error| login_failure(&error))?;
+        caller
+            .check_admitted()
+            .map_err(|refusal| denied(&refusal))?;
+        let bytes = http_body::Body::size_hint(&body)
+            .upper()
+            .unwrap_or(u64::MAX)
+            .min(BODY_BYTES_MAX as u64);
+        let _memory = if bytes > 0 {
+            self.bodies.acquire_many(bytes as u32).await.ok()
+        } else {
+            None
+        };
+        let body = timeout(BODY_TIME_MAX, to_bytes(body, BODY_BYTES_MAX))
+            .await
+            .map_err(|_| {
+                failure(
+                    408,
+                    format!("the body has not arrived within {BODY_TIME_MAX:?}"),
+                )
+            })?;
+        let body = body.map_err(|_| {
+            RegistryFault::TooLarge.said(format!(
+                "the body is incomplete or has more than {} MiB",
+                BODY_BYTES_MAX >> 20
+            ))
+        })?;
+        // Split before it is decoded, since a subject may have a `/`.
+        let path = head
+            .uri
+            .path()
+            .trim_matches('/')
+            .split('/')
+            .map(|part| percent_decode_str(part).decode_utf8());
+        let path: Vec<_> = path
+            .collect::<Result<_, _>>()
+            .map_err(|_| failure(400, "the path is not UTF-8"))?;
+        let path: Vec<_> = path
+            .iter()
+            .map(|part| call::in_default_context(part))
+            .collect();
+        let call = RestCall {
+            registry: &self.registry,
+            caller,
+            query: head.uri.query().unwrap_or_default(),
+            body,
+        };
+        let answer = routes::answer(&call, head.method.as_str(), &path).await?;
+        // A list is incomplete if the session has ended meanwhile.
+        call.caller
+            .check_session()
+            .map(|()| answer)
+            .map_err(|error| login_failure(&error))
+    }
+
+    /// No page is served here, so whatever a page sends comes from another site.
+    fn check_sender(&self, head: &Parts, is_encrypted: bool) -> Result<(), &'static str> {
+        let host = head
+            .headers
+            .get(HOST)
+            .and_then(|host| host.to_str().ok())
+            .or(head.uri.authority().map(|it| it.as_str()));
+        if self.settings.requires_tls && !is_encrypted {
+            Err("this broker requires TLS; use https:// with the same port")
+        } else if head.headers.contains_key(ORIGIN)
+            || head
+                .headers
+                .get("sec-fetch-site")
+                .is_some_and(|site| site != "none")
+        {
+            Err(
+                "web pages cannot use this API; send the request without the headers Origin and Sec-Fetch-Site",
+            )
+        } else if !host.is_some_and(|host| is_own_host(host, &self.settings.host_names)) {
+            Err(
+                "the broker does not know this host name; use its IP address, or start it with --console-hosts NAME",
+            )
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// An error that only this API has.
+fn failure(code: u16, message: impl Into<String>) -> v1::Error {
+    v1::Error::new(Reason::InvalidField, message).with(CODE, code)
+}
+
+fn code_of(error: &v1::Error) -> u16 {
+    error
+        .metadata
+        .get(CODE)
+        .and_then(|code| code.parse().ok())
+        .unwrap_or(match error.grpc_code() {
+            Code::Unauthenticated => 40101,
+            Code::PermissionDenied => 40301,
+            _ if error.retry() == Retry::Never => RegistryFault::NotPermitted as u16,
+            // Clients retry it.
+            _ => 50301,
+        })
+}

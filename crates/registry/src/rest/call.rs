@@ -1,0 +1,165 @@
+//! One request: its parameters and its body.
+
+use std::borrow::Cow;
+
+use broker::Caller;
+use bytes::Bytes;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value};
+use uuid::Uuid;
+
+use super::failure;
+use crate::SchemaRegistry;
+use crate::add::{CONTRACT_BYTES_MAX, NUMBER_MAX, SchemaDraft, contract_text, kind_named};
+use crate::error::{RegistryFault, RegistryResult};
+use crate::records::{StoredSchema, VersionReference};
+
+const LIST_BYTES_MAX: usize = 16 << 20;
+
+pub(super) struct RestCall<'a> {
+    pub(super) registry: &'a SchemaRegistry,
+    pub(super) caller: Caller,
+    pub(super) query: &'a str,
+    pub(super) body: Bytes,
+}
+
+/// Clients send null for what they lack, and 0 or -1 for a number.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct SchemaBody<'a> {
+    schema: Option<String>,
+    schema_type: Option<String>,
+    references: Option<Vec<ReferenceBody>>,
+    #[serde(borrow)]
+    metadata: Option<&'a RawValue>,
+    #[serde(borrow)]
+    rule_set: Option<&'a RawValue>,
+    id: Option<i32>,
+    version: Option<i32>,
+    guid: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct ReferenceBody {
+    name: String,
+    subject: String,
+    version: Option<i32>,
+}
+
+impl RestCall<'_> {
+    pub(super) fn parameters(&self, name: &str) -> impl Iterator<Item = Cow<'_, str>> {
+        form_urlencoded::parse(self.query.as_bytes())
+            .filter(move |(key, _)| key == name)
+            .map(|(_, value)| value)
+    }
+
+    pub(super) fn parameter(&self, name: &str) -> String {
+        in_default_context(&self.parameters(name).next().unwrap_or_default()).to_owned()
+    }
+
+    pub(super) fn flag(&self, name: &str) -> bool {
+        self.parameter(name).eq_ignore_ascii_case("true")
+    }
+
+    /// Whether a list shows something that is deleted, or is not.
+    pub(super) fn shows(&self) -> impl Fn(bool) -> bool {
+        let (also, only) = (self.flag("deleted"), self.flag("deletedOnly"));
+        move |is_deleted| if is_deleted { also || only } else { !only }
+    }
+
+    /// A JSON array of the items that `offset` and `limit` select.
+    pub(super) fn list(&self, items: &mut dyn Iterator<Item = Value>) -> RegistryResult<String> {
+        let limit = self
+            .parameter("limit")
+            .parse()
+            .ok()
+            .filter(|it| *it > 0)
+            .unwrap_or(usize::MAX);
+        let mut text = String::from('[');
+        for item in items
+            .skip(self.parameter("offset").parse().unwrap_or(0))
+            .take(limit)
+        {
+            text.extend((text.len() > 1).then_some(','));
+            text += &item.to_string();
+            if text.len() > LIST_BYTES_MAX {
+                return Err(failure(
+                    422,
+                    format!(
+                        "the list exceeds {} MiB; ask for parts with `offset` and `limit`",
+                        LIST_BYTES_MAX >> 20
+                    ),
+                ));
+            }
+        }
+        Ok(text + "]")
+    }
+
+    /// A small body's fields that are not null.
+    pub(super) fn fields(&self) -> RegistryResult<Map<String, Value>> {
+        let mut fields: Map<_, _> =
+            serde_json::from_slice(self.body.get(..CONTRACT_BYTES_MAX).unwrap_or(&self.body))
+                .map_err(malformed)?;
+        fields.retain(|_, value| !value.is_null());
+        Ok(fields)
+    }
+
+    pub(super) fn draft(&self) -> RegistryResult<SchemaDraft> {
+        let body: SchemaBody<'_> = serde_json::from_slice(&self.body).map_err(malformed)?;
+        let positive = |number: Option<i32>| u32::try_from(number?).ok().filter(|it| *it > 0);
+        let references = body
+            .references
+            .into_iter()
+            .flatten()
+            .map(|it| VersionReference {
+                name: it.name,
+                subject: in_default_context(&it.subject).to_owned(),
+                version: positive(it.version).unwrap_or(0),
+            });
+        let schema = StoredSchema {
+            guid: body
+                .guid
+                .filter(|it| !it.is_empty())
+                .map_or(Ok(Uuid::nil()), |it| {
+                    it.parse().map_err(crate::error::invalid_schema)
+                })?,
+            kind: kind_named(&body.schema_type.unwrap_or_default())?,
+            text: body.schema.unwrap_or_default().into(),
+            references: references.collect(),
+            metadata: contract_text(body.metadata.map_or("", RawValue::get))?,
+            rule_set: contract_text(body.rule_set.map_or("", RawValue::get))?,
+            ..StoredSchema::default()
+        };
+        Ok(SchemaDraft {
+            schema,
+            normalizes: self.flag("normalize"),
+            id: positive(body.id),
+            number: positive(body.version),
+            ..SchemaDraft::default()
+        })
+    }
+}
+
+/// Without the qualifier of the default context, or of all.
+pub(super) fn in_default_context(name: &str) -> &str {
+    name.strip_prefix(":.:")
+        .or(name.strip_prefix(":*:"))
+        .unwrap_or(name)
+}
+
+/// `None` is the latest.
+pub(super) fn version(text: &str) -> RegistryResult<Option<u32>> {
+    match text.parse() {
+        Ok(number @ 1..=NUMBER_MAX) => Ok(Some(number)),
+        _ if text == "-1" || text.eq_ignore_ascii_case("latest") => Ok(None),
+        _ => Err(RegistryFault::InvalidVersion.said(format!("The specified version '{text}' is not a valid version id. Allowed values are between [1, 2^31-1] and the string \"latest\""))),
+    }
+}
+
+fn malformed(error: serde_json::Error) -> rpc::v1::Error {
+    failure(
+        if error.is_data() { 422 } else { 400 },
+        format!("malformed body: {:.200}", error.to_string()),
+    )
+}

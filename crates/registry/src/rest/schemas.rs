@@ -1,0 +1,262 @@
+//! Reading subjects, versions and schemas, and checking a new one.
+
+use formats::SchemaKind;
+use formats::framing::SchemaTag;
+use model::access::Operation;
+use serde_json::{Value, json};
+
+use super::call::RestCall;
+use super::routes::not_found;
+use crate::add::SchemaDraft;
+use crate::error::{RegistryResult, no_schema};
+use crate::lookup::FoundVersion;
+use crate::records::StoredSchema;
+use crate::rights;
+
+impl RestCall<'_> {
+    pub(super) async fn list_subjects(&self) -> RegistryResult<String> {
+        self.registry.catalog.catch_up().await?;
+        let (state, prefix, shows) = (
+            self.registry.catalog.state(),
+            self.parameter("subjectPrefix"),
+            self.shows(),
+        );
+        let names = state.subjects_from(&prefix, "").filter(|name| {
+            shows(state.versions(name, false).next_back().is_none()) && self.may_read(name)
+        });
+        self.list(&mut names.map(Value::from))
+    }
+
+    pub(super) async fn list_schemas(&self) -> RegistryResult<String> {
+        self.registry.catalog.catch_up().await?;
+        let (prefix, with_deleted, is_latest_only) = (
+            self.parameter("subjectPrefix"),
+            self.flag("deleted"),
+            self.flag("latestOnly"),
+        );
+        let mut found = Vec::new();
+        {
+            let state = self.registry.catalog.state();
+            for name in state
+                .subjects_from(&prefix, "")
+                .filter(|name| self.may_read(name))
+            {
+                let (name, mut versions) = (
+                    std::sync::Arc::<str>::from(name),
+                    state.versions(name, with_deleted),
+                );
+                let latest = versions.next_back();
+                found.extend(
+                    versions
+                        .take_while(|_| !is_latest_only)
+                        .chain(latest)
+                        .map(|it| (name.clone(), it)),
+                );
+            }
+        }
+        self.list(&mut found.iter().map(|(name, it)| self.version_json(name, it)))
+    }
+
+    pub(super) async fn list_versions(&self, subject: &str) -> RegistryResult<String> {
+        let shows = self.shows();
+        self.registry
+            .find_version(&self.caller, subject, None, shows(true))
+            .await?;
+        let state = self.registry.catalog.state();
+        self.list(
+            &mut state
+                .versions(subject, true)
+                .filter(|it| shows(it.is_deleted))
+                .map(|it| it.number.into()),
+        )
+    }
+
+    pub(super) async fn get_version(
+        &self,
+        subject: &str,
+        number: Option<u32>,
+        rest: &[&str],
+    ) -> RegistryResult<String> {
+        let found = self
+            .registry
+            .find_version(&self.caller, subject, number, self.flag("deleted"))
+            .await?;
+        match rest {
+            [] => Ok(self.version_json(subject, &found).to_string()),
+            ["schema"] => Ok(self.text_of(&found.schema).to_owned()),
+            ["referencedby"] => {
+                self.registry.catalog.catch_up().await?;
+                let ids = self
+                    .registry
+                    .catalog
+                    .state()
+                    .referrers_of(subject, found.number, false);
+                self.list(&mut ids.into_iter().map(Value::from))
+            }
+            _ => Err(not_found()),
+        }
+    }
+
+    /// The parameter `subject` only selects a context.
+    pub(super) async fn get_schema(&self, tag: SchemaTag, rest: &[&str]) -> RegistryResult<String> {
+        if matches!(rest, ["subjects" | "versions"]) || self.flag("fetchMaxId") {
+            self.registry.catalog.catch_up().await?;
+        }
+        let (id, schema) = self.registry.find_schema(&self.caller, tag).await?;
+        let (state, shows) = (self.registry.catalog.state(), self.shows());
+        let uses = state
+            .uses_of(id)
+            .filter(|(subject, _, is_deleted)| shows(*is_deleted) && self.may_read(subject));
+        match rest {
+            [] => {
+                let mut answer = self.schema_json(&schema);
+                if self.flag("fetchMaxId") {
+                    answer["maxId"] = state.next_id.saturating_sub(1).into();
+                }
+                Ok(answer.to_string())
+            }
+            ["schema"] => Ok(self.text_of(&schema).to_owned()),
+            ["subjects"] => self.list(
+                &mut std::collections::BTreeSet::from_iter(uses.map(|(subject, ..)| subject))
+                    .into_iter()
+                    .map(Value::from),
+            ),
+            ["versions"] => self.list(
+                &mut uses
+                    .map(|(subject, number, _)| json!({"subject": subject, "version": number})),
+            ),
+            ["ids"] => self.list(
+                &mut state
+                    .ids_of(tag)
+                    .into_iter()
+                    .map(|id| json!({"context": ".", "id": id})),
+            ),
+            _ => Err(not_found()),
+        }
+    }
+
+    pub(super) async fn look_up(&self, subject: &str) -> RegistryResult<Value> {
+        let (mut draft, with_deleted) = (
+            SchemaDraft {
+                id: None,
+                number: None,
+                ..self.draft()?
+            },
+            self.flag("deleted"),
+        );
+        self.registry
+            .find_version(&self.caller, subject, None, with_deleted)
+            .await?;
+        self.registry
+            .complete(&self.caller, subject, &mut draft)
+            .await?;
+        let found = draft.find(&self.registry.catalog.state(), subject, with_deleted);
+        Ok(self.version_json(subject, &found.ok_or_else(no_schema)?))
+    }
+
+    pub(super) async fn latest_with_metadata(&self, subject: &str) -> RegistryResult<Value> {
+        self.registry
+            .find_version(&self.caller, subject, None, self.flag("deleted"))
+            .await?;
+        let versions: Vec<_> = self
+            .registry
+            .catalog
+            .state()
+            .versions(subject, self.flag("deleted"))
+            .collect();
+        let found = versions.iter().rfind(|it| {
+            let metadata = parsed(&it.schema.metadata);
+            self.parameters("key")
+                .zip(self.parameters("value"))
+                .all(|(key, value)| metadata["properties"][&*key] == *value)
+        });
+        Ok(self.version_json(subject, found.ok_or_else(no_schema)?))
+    }
+
+    /// Against one version, or else against those that the subject's level names.
+    pub(super) async fn check(
+        &self,
+        subject: &str,
+        against: Option<Option<u32>>,
+    ) -> RegistryResult<Value> {
+        rights::check(&self.caller, Operation::Read, subject)?;
+        let mut draft = SchemaDraft {
+            id: None,
+            ..self.draft()?
+        };
+        self.registry
+            .complete(&self.caller, subject, &mut draft)
+            .await?;
+        let (versions, level) = {
+            let state = self.registry.catalog.state();
+            let versions = match against {
+                None => state.binding_versions(subject),
+                Some(None) => Vec::from_iter(state.versions(subject, false).next_back()),
+                Some(Some(number)) => vec![
+                    state
+                        .version(subject, Some(number), false)
+                        .map_err(|_| crate::error::no_version(number))?,
+                ],
+            };
+            (versions, state.level_of(subject))
+        };
+        let messages = self
+            .registry
+            .incompatibilities(&self.caller, &draft.schema, &versions, level)
+            .await?;
+        let mut answer = json!({"is_compatible": messages.is_empty()});
+        if self.flag("verbose") {
+            answer["messages"] = messages.into();
+        }
+        Ok(answer)
+    }
+
+    pub(super) fn version_json(&self, subject: &str, found: &FoundVersion) -> Value {
+        let mut answer = self.schema_json(&found.schema);
+        (answer["subject"], answer["version"], answer["id"]) =
+            (subject.into(), found.number.into(), found.id.into());
+        if found.is_deleted {
+            answer["deleted"] = true.into();
+        }
+        answer
+    }
+
+    fn schema_json(&self, schema: &StoredSchema) -> Value {
+        let fields = [
+            ("schema", self.text_of(schema).into()),
+            ("guid", json!(schema.guid)),
+            (
+                "schemaType",
+                json!(Some(schema.kind).filter(|it| *it != SchemaKind::Avro)),
+            ),
+            (
+                "references",
+                json!(Some(&schema.references).filter(|it| !it.is_empty())),
+            ),
+            ("metadata", parsed(&schema.metadata)),
+            ("ruleSet", parsed(&schema.rule_set)),
+        ];
+        fields
+            .into_iter()
+            .filter(|(_, value)| !value.is_null())
+            .collect()
+    }
+
+    fn text_of<'a>(&self, schema: &'a StoredSchema) -> &'a str {
+        schema
+            .serialized
+            .as_deref()
+            .filter(|_| self.parameter("format") == "serialized")
+            .unwrap_or(&schema.text)
+    }
+
+    fn may_read(&self, subject: &str) -> bool {
+        rights::may(&self.caller, Operation::Read, subject)
+    }
+}
+
+fn parsed(text: &Option<String>) -> Value {
+    text.as_deref()
+        .and_then(|text| serde_json::from_str(text).ok())
+        .unwrap_or_default()
+}

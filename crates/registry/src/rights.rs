@@ -1,0 +1,148 @@
+//! Rights on subjects. Rules name a subject as the topic `/subjects/NAME`.
+//!
+//! A right on the topic `T` also counts for `T-key` and `T-value`, unless a rule denies it on the subject. Writers may
+//! read, since serializers look their schema up. A schema's readers may read what it names.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use broker::Caller;
+use grpc_api::access::denied;
+use model::TopicName;
+use model::access::{Operation, Resource};
+use rpc::{Reason, v1};
+use workers::{KnownSchema, SchemaDirectory, SchemaSource, SchemaTag};
+
+use crate::error::RegistryResult;
+use crate::{Catalog, CatalogState};
+
+/// The schemas that a worker may use for a client.
+pub struct ReadableSchemas {
+    /// The broker's.
+    pub catalog: Arc<Catalog>,
+    /// `None` for the broker itself.
+    pub caller: Option<Caller>,
+}
+
+impl SchemaDirectory for ReadableSchemas {
+    fn find(&self, tag: SchemaTag) -> Result<Option<KnownSchema>, String> {
+        let state = self.catalog.state();
+        let id = self.caller.as_ref().map_or_else(
+            || Ok(state.ids_of(tag).first().copied()),
+            |caller| readable_id(caller, &state, tag),
+        )?;
+        let Some((id, (schema, offset))) = id.and_then(|id| state.schemas.get_key_value(&id))
+        else {
+            return Ok(None);
+        };
+        match &schema.unreadable {
+            Some(reason) => Err(format!(
+                "the broker cannot read the imported schema {id}: {reason}"
+            )),
+            None => Ok(Some(KnownSchema {
+                id: *id,
+                revision: offset.get(),
+            })),
+        }
+    }
+
+    fn source(&self, known: KnownSchema) -> Result<SchemaSource, String> {
+        let state = self.catalog.state();
+        state
+            .schema(known.id)
+            .and_then(|schema| state.source_of(&schema))
+            .map_err(|error| error.message)
+    }
+}
+
+pub(crate) fn may(caller: &Caller, operation: Operation, subject: &str) -> bool {
+    let own = format!("/subjects/{subject}");
+    let allows = |name| {
+        caller.may(operation, Resource::topic(name))
+            || (operation == Operation::Read && caller.may(Operation::Write, Resource::topic(name)))
+    };
+    (allows(&own) || topic_of(subject).is_some_and(allows))
+        && !caller.is_denied(operation, Resource::topic(&own))
+}
+
+/// An open cluster reports no missing rule for a topic's subject, since it reports that for the topic.
+pub(crate) fn check(caller: &Caller, operation: Operation, subject: &str) -> RegistryResult<()> {
+    let own = format!("/subjects/{subject}");
+    let checked = match may(caller, operation, subject) {
+        true if topic_of(subject).is_some() || !caller.may(operation, Resource::topic(&own)) => {
+            caller.check_admitted()
+        }
+        _ => caller.check(operation, Resource::topic(&own)),
+    };
+    checked.map_err(|refusal| denied(&refusal))
+}
+
+/// For what concerns all subjects.
+pub(crate) fn check_cluster(caller: &Caller) -> RegistryResult<()> {
+    caller
+        .check(Operation::Alter, Resource::CLUSTER)
+        .map_err(|refusal| denied(&refusal))
+}
+
+pub(crate) fn check_version(
+    caller: &Caller,
+    state: &CatalogState,
+    subject: &str,
+    number: Option<u32>,
+) -> RegistryResult<()> {
+    match number.is_some_and(|number| {
+        may_read_any(caller, state, state.referrers_of(subject, number, true))
+    }) {
+        true => Ok(()),
+        false => check(caller, Operation::Read, subject),
+    }
+}
+
+/// The error names no subject.
+pub(crate) fn readable_id(
+    caller: &Caller,
+    state: &CatalogState,
+    tag: SchemaTag,
+) -> Result<Option<u32>, String> {
+    let ids = state.ids_of(tag);
+    match ids
+        .iter()
+        .copied()
+        .find(|id| may_read_any(caller, state, vec![*id]))
+    {
+        None if !ids.is_empty() => Err(format!(
+            "{} may read no subject of the schema {tag}; allow Read on its topic, or on `/subjects/NAME`",
+            caller.principal()
+        )),
+        found => Ok(found),
+    }
+}
+
+pub(crate) fn refusal(caller: &Caller, reason: String) -> v1::Error {
+    v1::Error::new(Reason::NotAllowed, reason).with("principal", caller.principal())
+}
+
+pub(crate) fn may_read_any(caller: &Caller, state: &CatalogState, mut ids: Vec<u32>) -> bool {
+    let mut seen = BTreeSet::new();
+    while let Some(id) = ids.pop() {
+        for (subject, number, _) in state.uses_of(id) {
+            if may(caller, Operation::Read, subject) {
+                return true;
+            }
+            ids.extend(
+                state
+                    .referrers_of(subject, number, true)
+                    .into_iter()
+                    .filter(|id| seen.insert(*id)),
+            );
+        }
+    }
+    false
+}
+
+fn topic_of(subject: &str) -> Option<&str> {
+    subject
+        .strip_suffix("-value")
+        .or(subject.strip_suffix("-key"))
+        .filter(|name| TopicName::new(name).is_ok())
+}

@@ -1,0 +1,56 @@
+//! The registry's state, and its registration with a broker.
+
+use std::sync::Arc;
+
+use broker::{Broker, StartingBroker};
+use workers::{WorkerPool, WorkerSettings};
+
+use crate::Catalog;
+
+/// The schema registry as one broker serves it.
+pub struct SchemaRegistry {
+    pub(crate) broker: Arc<Broker>,
+    /// Schemas, and the definitions of transforms.
+    pub catalog: Arc<Catalog>,
+    /// For programs, new schemas, and records that people look at.
+    pub workers: WorkerPool,
+    /// Apart from those, so that no program or new schema delays a producer.
+    pub(crate) validators: WorkerPool,
+}
+
+impl SchemaRegistry {
+    /// Adds the registry to a broker. Until its first use it has no topic and no worker.
+    pub fn register(starting: &mut StartingBroker, workers: WorkerSettings) -> Arc<Self> {
+        metrics::describe_counter!(
+            "strandline_registry_requests_total",
+            "Requests on the registry port, by HTTP status."
+        );
+        metrics::describe_counter!(
+            "strandline_schema_refused_batches_total",
+            "Batches and messages that schema validation has refused."
+        );
+        let broker = starting.broker().clone();
+        let registry = Arc::new(Self {
+            catalog: Arc::new(Catalog::new(broker.clone())),
+            broker,
+            validators: WorkerPool::new(
+                WorkerSettings {
+                    count: 1,
+                    ..workers.clone()
+                },
+                0,
+            ),
+            workers: WorkerPool::new(workers, 10),
+        });
+        starting.set_validator(Arc::<Self>::downgrade(&registry));
+        let running = registry.clone();
+        starting.add_task(Box::pin(async move {
+            tokio::select! {
+                biased;
+                () = running.broker.wait_for_shutdown() => {}
+                () = running.catalog.follow() => {}
+            }
+        }));
+        registry
+    }
+}

@@ -1,0 +1,215 @@
+//! The catalog in memory, with its indexes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use model::Offset;
+use rpc::{ExtendedReason, v1};
+use uuid::Uuid;
+
+use crate::error::RegistryResult;
+use crate::records::{CatalogChange, StoredSchema, SubjectVersion};
+use crate::settings::SubjectSettings;
+
+const VERSIONS_MAX: usize = 100_000;
+/// The deletion of a subject is one batch.
+const VERSIONS_PER_SUBJECT_MAX: usize = 10_000;
+const BYTES_MAX: usize = 128 << 20;
+/// About what an entry takes in the maps, besides its texts.
+const ENTRY_BYTES: usize = 300;
+
+/// The catalog as of one offset.
+#[derive(Default)]
+pub struct CatalogState {
+    /// The offset of the next change.
+    pub end: Offset,
+    /// The definitions of transforms, by name.
+    pub transforms: BTreeMap<String, Bytes>,
+    /// Each with the offset of its record.
+    pub(crate) schemas: BTreeMap<u32, (Arc<StoredSchema>, Offset)>,
+    pub(crate) subjects: BTreeMap<String, BTreeMap<u32, SubjectVersion>>,
+    pub(crate) settings: BTreeMap<String, SubjectSettings>,
+    pub(crate) next_id: u32,
+    /// The ids by their content and by their GUID.
+    digests: BTreeSet<(Uuid, u32)>,
+    /// Id, subject and number of every version.
+    uses: BTreeSet<(u32, String, u32)>,
+    /// Subject and number of a version, and the id of a schema that names it.
+    referrers: BTreeSet<(String, u32, u32)>,
+    bytes: usize,
+}
+
+impl CatalogState {
+    /// The number of versions in all subjects, and the memory that counts towards the limit.
+    pub fn size(&self) -> (usize, usize) {
+        (self.uses.len(), self.bytes)
+    }
+
+    pub(crate) fn apply(&mut self, change: CatalogChange, offset: Offset) {
+        self.bytes += change.bytes();
+        let old = match change {
+            CatalogChange::Schema(id, new) => {
+                let old = replace(&mut self.schemas, id, new.clone().map(|it| (it, offset)))
+                    .map(|(old, _)| old);
+                for (schema, is_new) in old
+                    .iter()
+                    .map(|it| (it, false))
+                    .chain(new.iter().map(|it| (it, true)))
+                {
+                    mark(&mut self.digests, (schema.content, id), is_new);
+                    mark(&mut self.digests, (schema.guid, id), is_new);
+                    for named in &schema.references {
+                        mark(
+                            &mut self.referrers,
+                            (named.subject.clone(), named.version, id),
+                            is_new,
+                        );
+                    }
+                }
+                self.next_id = self.next_id.max(id.saturating_add(1));
+                CatalogChange::Schema(id, old)
+            }
+            CatalogChange::Version(subject, number, new) => {
+                let versions = self.subjects.entry(subject.clone()).or_default();
+                let old = replace(versions, number, new);
+                if versions.is_empty() {
+                    self.subjects.remove(&subject);
+                }
+                old.inspect(|old| mark(&mut self.uses, (old.id, subject.clone(), number), false));
+                self.uses
+                    .extend(new.map(|new| (new.id, subject.clone(), number)));
+                CatalogChange::Version(subject, number, old)
+            }
+            CatalogChange::Settings(subject, new) => {
+                CatalogChange::Settings(subject.clone(), replace(&mut self.settings, subject, new))
+            }
+            CatalogChange::NextId(id) => return self.next_id = self.next_id.max(id),
+            CatalogChange::Transform(name, new) => {
+                return drop(replace(&mut self.transforms, name, new));
+            }
+        };
+        self.bytes -= old.bytes();
+    }
+
+    /// Checks that these additions to a subject are within the limits.
+    pub(crate) fn check_room(
+        &self,
+        subject: &str,
+        additions: &[CatalogChange],
+    ) -> RegistryResult<()> {
+        let limit = if self.uses.len() >= VERSIONS_MAX {
+            format!("{VERSIONS_MAX} versions")
+        } else if self
+            .subjects
+            .get(subject)
+            .is_some_and(|it| it.len() >= VERSIONS_PER_SUBJECT_MAX)
+        {
+            format!("{VERSIONS_PER_SUBJECT_MAX} versions in one subject")
+        } else if self.bytes + additions.iter().map(CatalogChange::bytes).sum::<usize>() > BYTES_MAX
+        {
+            format!("{} MiB", BYTES_MAX >> 20)
+        } else {
+            return Ok(());
+        };
+        Err(v1::Error::extended(
+            ExtendedReason::CatalogFull,
+            format!("the registry holds at most {limit}; delete some versions permanently"),
+        ))
+    }
+
+    /// The schemas with this content or GUID, by id.
+    pub(crate) fn with_digest(
+        &self,
+        digest: Uuid,
+    ) -> impl Iterator<Item = (u32, &Arc<StoredSchema>)> {
+        self.digests
+            .range((digest, 0)..=(digest, u32::MAX))
+            .filter_map(|(_, id)| Some((*id, &self.schemas.get(id)?.0)))
+    }
+
+    /// The versions that have this schema: subject, number, and whether it is deleted.
+    pub(crate) fn uses_of(&self, id: u32) -> impl Iterator<Item = (&str, u32, bool)> {
+        self.uses_from(id, "")
+    }
+
+    /// Whether a version of the subject that is not deleted has this schema.
+    pub fn has_schema(&self, subject: &str, id: u32) -> bool {
+        self.uses_from(id, subject)
+            .take_while(|(of, ..)| *of == subject)
+            .any(|(.., is_deleted)| !is_deleted)
+    }
+
+    fn uses_from<'a>(
+        &'a self,
+        id: u32,
+        subject: &str,
+    ) -> impl Iterator<Item = (&'a str, u32, bool)> + use<'a> {
+        let uses = self
+            .uses
+            .range((id, subject.to_owned(), 0)..)
+            .take_while(move |(of, ..)| *of == id);
+        uses.filter_map(|(_, subject, number)| {
+            Some((
+                subject.as_str(),
+                *number,
+                self.subjects.get(subject)?.get(number)?.is_deleted,
+            ))
+        })
+    }
+
+    /// The ids of the schemas that name a version.
+    pub(crate) fn referrers_of(&self, subject: &str, number: u32, with_deleted: bool) -> Vec<u32> {
+        let all = self
+            .referrers
+            .range((subject.to_owned(), number, 0)..=(subject.to_owned(), number, u32::MAX));
+        all.map(|(.., id)| *id)
+            .filter(|id| with_deleted || self.uses_of(*id).any(|(.., is_deleted)| !is_deleted))
+            .collect()
+    }
+}
+
+impl CatalogChange {
+    fn bytes(&self) -> usize {
+        match self {
+            Self::Schema(_, Some(schema)) => schema.bytes(),
+            Self::Version(subject, _, Some(_)) | Self::Settings(subject, Some(_)) => {
+                ENTRY_BYTES + 2 * subject.len()
+            }
+            _ => 0,
+        }
+    }
+}
+
+impl StoredSchema {
+    pub(crate) fn bytes(&self) -> usize {
+        let texts = [
+            &self.serialized,
+            &self.metadata,
+            &self.rule_set,
+            &self.unreadable,
+        ]
+        .into_iter()
+        .flatten()
+        .map(String::len);
+        let references = self
+            .references
+            .iter()
+            .map(|it| ENTRY_BYTES / 2 + it.name.len() + 2 * it.subject.len());
+        ENTRY_BYTES + self.text.len() + texts.chain(references).sum::<usize>()
+    }
+}
+
+fn replace<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> Option<V> {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    }
+}
+
+fn mark<T: Ord>(set: &mut BTreeSet<T>, entry: T, is_member: bool) {
+    match is_member {
+        true => set.insert(entry),
+        false => set.remove(&entry),
+    };
+}

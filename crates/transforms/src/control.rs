@@ -1,0 +1,186 @@
+//! Pauses, resumes, resets, retries and deletes. Each is one change of the catalog, which the lanes follow.
+
+use broker::{Caller, LogBound};
+use futures_util::future::try_join_all;
+use model::access::Operation;
+use model::{Timestamp, TopicName};
+use registry::CatalogChange;
+use rpc::v1::TransformAction::{Delete, Pause, Reset, Resume, Retry, Unspecified};
+use rpc::{InvalidField, Reason, v1};
+
+use crate::definition::{InputTopic, StoredTransform, check_topic, resource_name};
+use crate::route::RouteTarget;
+use crate::{TransformResult, TransformService, unavailable};
+
+/// How many partitions are asked at a time.
+pub(crate) const CALLS_AT_ONCE: usize = 64;
+
+impl TransformService {
+    pub(crate) async fn control(
+        &self,
+        caller: &Caller,
+        request: v1::ControlTransformRequest,
+    ) -> TransformResult<()> {
+        let (catalog, name, action) = (&self.registry.catalog, &request.name, request.action());
+        check_topic(
+            caller,
+            if action == Delete {
+                Operation::Delete
+            } else {
+                Operation::Alter
+            },
+            &resource_name(name),
+        )?;
+        catalog.catch_up().await?;
+        let old = StoredTransform::find(&catalog.state(), name)?;
+        let mut new = old.clone();
+        let verb = match action {
+            Unspecified => {
+                return Err(InvalidField::missing(
+                    "action",
+                    "pause, resume, reset, retry or delete",
+                )
+                .into());
+            }
+            Pause => "paused",
+            Resume => "resumed",
+            Reset => self
+                .prepare_reset(&mut new, bound_of(request.start)?)
+                .await
+                .map(|()| "reset")?,
+            Retry => self
+                .prepare_retry(&mut new)
+                .await
+                .map(|()| "retried the errors of")?,
+            Delete => "deleted",
+        };
+        catalog
+            .change(
+                caller,
+                &format!("{verb} the transform `{name}`"),
+                &mut |state| {
+                    let (current, new) = (StoredTransform::find(state, name)?, new.clone());
+                    Ok(match action {
+                        Delete => return Ok(vec![CatalogChange::Transform(name.clone(), None)]),
+                        Pause => StoredTransform {
+                            is_paused: true,
+                            ..current
+                        },
+                        Resume => StoredTransform {
+                            is_paused: false,
+                            failure: None,
+                            ..current
+                        },
+                        _ if (current.generation, current.version)
+                            != (old.generation, old.version) =>
+                        {
+                            return Err(v1::Error::new(
+                                Reason::Conflict,
+                                "the transform was changed meanwhile; try again",
+                            ));
+                        }
+                        Reset => StoredTransform {
+                            generation: state.end.get(),
+                            is_paused: current.is_paused,
+                            failure: None,
+                            ..new
+                        },
+                        _ => StoredTransform {
+                            errors: new.errors,
+                            retry_end: new.retry_end,
+                            ..current
+                        },
+                    }
+                    .stored())
+                },
+            )
+            .await
+    }
+
+    /// It ends a retry. What was retried stays so.
+    async fn prepare_reset(
+        &self,
+        transform: &mut StoredTransform,
+        to: LogBound,
+    ) -> TransformResult<()> {
+        let errors = transform
+            .positions(&self.broker, &[None])
+            .await
+            .map_err(|failure| unavailable(failure.reason))?;
+        (transform.errors.starts, transform.retry_end) =
+            (errors.iter().map(|it| it.next.get()).collect(), 0);
+        transform.source = self.input_topic(&transform.source.name)?;
+        self.find_starts(&mut transform.source, to).await
+    }
+
+    async fn prepare_retry(&self, transform: &mut StoredTransform) -> TransformResult<()> {
+        check_topic(
+            &transform.owner.caller(&self.broker)?,
+            Operation::Read,
+            &transform.errors.name,
+        )?;
+        self.follow_error_topic(transform)?;
+        let mut ends = transform.errors.clone();
+        self.find_starts(&mut ends, LogBound::End).await?;
+        transform.retry_end = ends.starts.first().copied().unwrap_or(0);
+        Ok(())
+    }
+
+    /// An error topic that is newer than the transform counts from its beginning.
+    pub(crate) fn follow_error_topic(
+        &self,
+        transform: &mut StoredTransform,
+    ) -> TransformResult<()> {
+        let current = self.input_topic(&transform.errors.name)?;
+        if current.id != transform.errors.id {
+            (transform.errors, transform.retry_end) = (current, 0);
+        }
+        Ok(())
+    }
+
+    /// The topic that has this name now, without starts.
+    pub(crate) fn input_topic(&self, name: &str) -> TransformResult<InputTopic> {
+        match self.public_topic(TopicName::new(name)?)? {
+            RouteTarget::Topic(topic) => Ok(InputTopic {
+                name: name.to_owned(),
+                id: topic.id().as_bytes().into(),
+                starts: Vec::new(),
+            }),
+            _ => Err(v1::Error::new(
+                Reason::UnknownTopic,
+                format!("there is no topic `{name}`; see `strand topic list`"),
+            )
+            .with("topic", name)),
+        }
+    }
+
+    pub(crate) async fn find_starts(
+        &self,
+        topic: &mut InputTopic,
+        bound: LogBound,
+    ) -> TransformResult<()> {
+        let logs: Vec<_> = (0..topic.partitions(&self.broker))
+            .filter_map(|partition| topic.log(partition))
+            .collect();
+        topic.starts.clear();
+        for some in logs.chunks(CALLS_AT_ONCE) {
+            let found = try_join_all(some.iter().map(|log| self.broker.find_in_log(log, bound)))
+                .await
+                .map_err(unavailable)?;
+            topic.starts.extend(found.into_iter().map(|it| it.get()));
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn bound_of(start: Option<v1::TransformStart>) -> TransformResult<LogBound> {
+    let start = start.unwrap_or_default();
+    match (start.earliest, start.timestamp_ms) {
+        (false, None) => Ok(LogBound::End),
+        (true, None) => Ok(LogBound::Start),
+        (false, Some(millis)) => Ok(LogBound::Time(Timestamp::from_millis(millis))),
+        (true, Some(_)) => {
+            Err(InvalidField::new("start", "both", "`earliest` or `timestamp_ms`").into())
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! How far a transform has come: its group's offsets. Their metadata counts its records, so the counts are exact too.
+//!
+//! ```text
+//! metadata = inputs outputs filtered errors retried skipped      decimal, with spaces
+//! ```
+
+use broker::{Broker, FetchOffsets, LogAddress};
+use model::Offset;
+use rpc::v1;
+use transaction_service::{CallFailure, offsets_from_coordinator};
+
+use crate::definition::StoredTransform;
+
+/// A partition of the source, or `None` for the error topic.
+pub(crate) type InputKey = Option<u32>;
+
+#[derive(Clone)]
+pub(crate) struct InputPosition {
+    pub(crate) key: InputKey,
+    pub(crate) log: LogAddress,
+    pub(crate) next: Offset,
+    pub(crate) totals: v1::TransformTotals,
+    /// Whether a transaction may still change it.
+    pub(crate) is_pending: bool,
+}
+
+impl StoredTransform {
+    /// The committed positions, or else the starts.
+    pub(crate) async fn positions(
+        &self,
+        broker: &Broker,
+        keys: &[InputKey],
+    ) -> Result<Vec<InputPosition>, CallFailure> {
+        let start = |key: &InputKey| {
+            let (topic, partition) =
+                key.map_or((&self.errors, 0), |partition| (&self.source, partition));
+            let next = Offset::new(topic.starts.get(partition as usize).copied().unwrap_or(0));
+            Some(InputPosition {
+                key: *key,
+                log: topic.log(partition)?,
+                next,
+                totals: v1::TransformTotals::default(),
+                is_pending: false,
+            })
+        };
+        let mut positions: Vec<_> = keys.iter().filter_map(start).collect();
+        let group = self.group().map_err(|error| CallFailure {
+            reason: error.message,
+            is_transient: false,
+        })?;
+        let partitions = Some(
+            positions
+                .iter()
+                .map(|it| (it.log.topic.clone(), it.log.partition))
+                .collect(),
+        );
+        let (committed, pending) =
+            offsets_from_coordinator(broker, FetchOffsets { group, partitions }).await?;
+        let mut committed = std::collections::BTreeMap::from_iter(committed);
+        for position in &mut positions {
+            let named = (position.log.topic.clone(), position.log.partition);
+            position.is_pending = pending.contains(&named);
+            if let Some(Some(committed)) = committed.remove(&named) {
+                position.next = committed.offset;
+                for (count, text) in counts(&mut position.totals)
+                    .into_iter()
+                    .zip(committed.metadata.split(' '))
+                {
+                    *count = text.parse().unwrap_or(0);
+                }
+            }
+        }
+        Ok(positions)
+    }
+}
+
+pub(crate) fn metadata(mut totals: v1::TransformTotals) -> String {
+    counts(&mut totals).map(|count| count.to_string()).join(" ")
+}
+
+pub(crate) fn add(totals: &mut v1::TransformTotals, mut more: v1::TransformTotals) {
+    counts(totals)
+        .into_iter()
+        .zip(counts(&mut more))
+        .for_each(|(count, more)| *count += *more);
+}
+
+fn counts(totals: &mut v1::TransformTotals) -> [&mut u64; 6] {
+    let v1::TransformTotals {
+        inputs,
+        outputs,
+        filtered,
+        errors,
+        retried,
+        skipped,
+    } = totals;
+    [inputs, outputs, filtered, errors, retried, skipped]
+}

@@ -1,0 +1,348 @@
+//! Creates a transform or replaces its definition.
+
+use std::collections::BTreeSet;
+
+use broker::{Caller, ChangeError, CreateTopic, LogBound, MetadataRefusal};
+use bytes::Bytes;
+use grpc_api::access::{GrpcCaller, denied};
+use grpc_api::failure;
+use metadata::Topic;
+use model::access::Operation;
+use model::{ServiceTopic, TopicName};
+use queue_service::{QueueDeclaration, QueueRights};
+use registry::CatalogState;
+use rpc::{ExtendedReason, InvalidField, Reason, v1};
+
+use crate::control::bound_of;
+use crate::definition::{InputTopic, StoredTransform, TransformOwner, check_topic, resource_name};
+use crate::route::{BATCH_BYTES_MAX, RouteTarget, TransformRoute, queue_path};
+use crate::spec::{check_among, check_request, output_subject};
+use crate::{TransformResult, TransformService};
+
+const LANES_DEFAULT_MAX: u32 = 8;
+
+impl TransformService {
+    pub(crate) async fn put(
+        &self,
+        client: &GrpcCaller,
+        mut request: v1::PutTransformRequest,
+    ) -> TransformResult<v1::PutTransformResponse> {
+        let (caller, catalog, is_new) = (
+            &client.identity,
+            &self.registry.catalog,
+            request.replaces_version == 0,
+        );
+        let spec = request.spec.take().unwrap_or_default();
+        check_request(&spec, &request)?;
+        check_topic(
+            caller,
+            if is_new {
+                Operation::Create
+            } else {
+                Operation::Alter
+            },
+            &resource_name(&spec.name),
+        )?;
+        catalog.catch_up().await?;
+        let mut transform = self.draft(caller, spec, &request).await?;
+        let route = self.route(&transform, caller)?;
+        transform.written = route
+            .targets
+            .iter()
+            .filter_map(RouteTarget::topic_name)
+            .map(ToString::to_string)
+            .collect();
+        if BTreeSet::from_iter(&transform.written).len() < transform.written.len() {
+            return Err(InvalidField::new(
+                "topics",
+                "the same topic twice",
+                "different ones, also behind queues, and not the error topic",
+            )
+            .into());
+        }
+        check_among(StoredTransform::all(&catalog.state())?, &transform)?;
+        let mut response = missing(&transform, &route, caller)?;
+        self.run_job(&transform, &route, caller, Vec::new(), true)
+            .await?;
+        if request.dry_run {
+            response.preview = self.preview(&transform, &route, caller).await?;
+            return Ok(response);
+        }
+        // First, since an old broker fails it.
+        self.broker
+            .ensure_service_topic(ServiceTopic::Catalog)
+            .await
+            .map_err(|error| failure::change(&error))?;
+        for target in &route.targets {
+            self.create_missing(client, &transform, target, &route.source)
+                .await?;
+        }
+        if is_new {
+            self.find_starts(&mut transform.source, bound_of(request.start)?)
+                .await?;
+            transform.errors = self
+                .input_topic(&transform.errors.name)
+                .unwrap_or(transform.errors);
+            self.find_starts(&mut transform.errors, LogBound::End)
+                .await?;
+        }
+        let description = format!(
+            "put version {} of the transform `{}`",
+            transform.version, transform.spec.name
+        );
+        catalog
+            .change(caller, &description, &mut |state| {
+                check_among(StoredTransform::all(state)?, &transform)?;
+                Ok(
+                    match replaced(state, &transform.spec.name, request.replaces_version)? {
+                        None => StoredTransform {
+                            generation: state.end.get(),
+                            ..transform.clone()
+                        },
+                        Some(old) if old.generation != transform.generation => {
+                            return Err(v1::Error::new(
+                                Reason::Conflict,
+                                "the transform was reset meanwhile; try again",
+                            ));
+                        }
+                        Some(old) => StoredTransform {
+                            is_paused: old.is_paused,
+                            errors: old.errors,
+                            retry_end: old.retry_end,
+                            failure: None,
+                            ..transform.clone()
+                        },
+                    }
+                    .stored(),
+                )
+            })
+            .await?;
+        Ok(response)
+    }
+
+    /// The definition, but for its starts and the topics that it writes to.
+    async fn draft(
+        &self,
+        caller: &Caller,
+        spec: v1::TransformSpec,
+        request: &v1::PutTransformRequest,
+    ) -> TransformResult<StoredTransform> {
+        if !spec.queues.is_empty() || spec.source_is_stream {
+            self.queues
+                .confirm_topology()
+                .await
+                .map_err(failure::queue)?;
+        }
+        let old = replaced(
+            &self.registry.catalog.state(),
+            &spec.name,
+            request.replaces_version,
+        )?;
+        let old = match old {
+            Some(old)
+                if (&old.spec.source, old.spec.source_is_stream)
+                    == (&spec.source, spec.source_is_stream) =>
+            {
+                old
+            }
+            Some(_) => {
+                return Err(InvalidField::new(
+                    "source",
+                    "another one",
+                    "the same; create a new transform for another source",
+                )
+                .into());
+            }
+            None => {
+                let source = self.source_of(caller, &spec).await?;
+                StoredTransform {
+                    lanes: if request.lanes > 0 {
+                        request.lanes
+                    } else {
+                        source.partitions(&self.broker).clamp(1, LANES_DEFAULT_MAX)
+                    },
+                    source,
+                    errors: InputTopic {
+                        name: format!("{}.errors", spec.name),
+                        ..InputTopic::default()
+                    },
+                    hash_key: Bytes::copy_from_slice(&rand::random::<[u8; 32]>()),
+                    ..StoredTransform::default()
+                }
+            }
+        };
+        Ok(StoredTransform {
+            output_schema_id: match output_subject(&spec) {
+                Some(subject) => self.registry.latest_id(caller, subject).await?,
+                None => 0,
+            },
+            spec,
+            version: old.version + 1,
+            owner: TransformOwner::of(&self.broker, caller),
+            hash_key: if request.hash_key.is_empty() {
+                old.hash_key
+            } else {
+                request.hash_key.clone()
+            },
+            ..old
+        })
+    }
+
+    async fn source_of(
+        &self,
+        caller: &Caller,
+        spec: &v1::TransformSpec,
+    ) -> TransformResult<InputTopic> {
+        let mut name = spec.source.clone();
+        if spec.source_is_stream {
+            let path = queue_path(spec, &name);
+            caller
+                .check_queue(Operation::Read, &path)
+                .map_err(|refusal| denied(&refusal))?;
+            let queue = self
+                .queues
+                .find_queue(&path)
+                .await
+                .map_err(failure::queue)?;
+            let is_list = || {
+                v1::Error::new(
+                    Reason::UnsupportedByQueue,
+                    format!(
+                        "{path} is no stream; bind a stream to its exchange, and transform that"
+                    ),
+                )
+            };
+            name = queue.topic().ok_or_else(is_list)?.0.to_string();
+        }
+        self.topic_target(caller, Operation::Read, &name)?;
+        self.input_topic(&name)
+    }
+
+    async fn create_missing(
+        &self,
+        client: &GrpcCaller,
+        transform: &StoredTransform,
+        target: &RouteTarget,
+        source: &Topic,
+    ) -> TransformResult<()> {
+        match target {
+            RouteTarget::Topic(_) => Ok(()),
+            RouteTarget::MissingIntake(intake) => self
+                .broker
+                .ensure_service_topic(*intake)
+                .await
+                .map_err(|error| failure::change(&error)),
+            RouteTarget::MissingQueue(path) => {
+                let change = client.begin_change(format!("created {path}"));
+                let declaration = QueueDeclaration {
+                    path: path.clone(),
+                    is_durable: true,
+                    is_auto_delete: false,
+                    owner: None,
+                    share_group: None,
+                    arguments: Default::default(),
+                };
+                change.finish_with(
+                    self.queues
+                        .declare_queue(declaration)
+                        .await
+                        .map(drop)
+                        .map_err(failure::queue),
+                )
+            }
+            RouteTarget::MissingTopic(name) => {
+                let wanted = like(source, name, name.as_str() == transform.errors.name);
+                client.charge_topic_change(wanted.partitions.unwrap_or(1))?;
+                let change = client.begin_change(format!("created topic `{name}`"));
+                change.finish_with(match self.broker.create_topic(wanted).await {
+                    Ok(_) | Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => {
+                        Ok(())
+                    }
+                    Err(error) => Err(failure::change(&error)),
+                })
+            }
+        }
+    }
+}
+
+/// The definition with this version; `None` for 0.
+fn replaced(
+    state: &CatalogState,
+    name: &str,
+    version: u32,
+) -> TransformResult<Option<StoredTransform>> {
+    let message = match (version, StoredTransform::find(state, name)) {
+        (0, _) if !state.transforms.contains_key(name) => return Ok(None),
+        (0, _) => {
+            format!("the transform `{name}` exists; change it with `strand transform update`")
+        }
+        (_, Ok(old)) if old.version != version => format!(
+            "the transform `{name}` has version {} by now, not {version}; look at it again",
+            old.version
+        ),
+        (_, found) => return found.map(Some),
+    };
+    Err(v1::Error::extended(
+        ExtendedReason::TransformExists,
+        message,
+    ))
+}
+
+/// Lists what must be created, and checks that the caller may do so.
+fn missing(
+    transform: &StoredTransform,
+    route: &TransformRoute,
+    caller: &Caller,
+) -> TransformResult<v1::PutTransformResponse> {
+    let mut response = v1::PutTransformResponse {
+        version: transform.version,
+        ..Default::default()
+    };
+    for target in &route.targets {
+        match target {
+            RouteTarget::MissingTopic(name) => caller.check_create_topic(name.as_str()).map(|()| response.created_topics.push(name.to_string())),
+            RouteTarget::MissingQueue(path) => caller.check_queue(Operation::Create, path).map(|()| response.created_queues.push(path.name.to_string())),
+            RouteTarget::Topic(errors) if errors.name().as_str() == transform.errors.name && (errors.config().cleanup.compact || errors.config().validates_schemas()) => {
+                let message = format!("`{}` is compacted or validates schemas, and cannot hold errors; change that, or choose another name", errors.name());
+                return Err(v1::Error::new(Reason::InvalidConfig, message));
+            }
+            _ => Ok(()),
+        }
+        .map_err(|refusal| denied(&refusal))?;
+    }
+    Ok(response)
+}
+
+/// A topic like the source, without what would refuse its outputs. Errors are kept as long, from the time that they fail.
+fn like(source: &Topic, name: &TopicName, is_for_errors: bool) -> CreateTopic {
+    let mut configs = source.overrides().clone();
+    configs.retain(|name, _| match is_for_errors {
+        true => name == "retention.ms",
+        false => {
+            !name.starts_with("schema.")
+                && !name.ends_with(".throttled.replicas")
+                && name != "message.timestamp.before.max.ms"
+        }
+    });
+    if is_for_errors {
+        configs.extend([
+            ("max.message.bytes".to_owned(), BATCH_BYTES_MAX.to_string()),
+            (
+                "message.timestamp.type".to_owned(),
+                "LogAppendTime".to_owned(),
+            ),
+        ]);
+    }
+    CreateTopic {
+        name: name.clone(),
+        partitions: Some(if is_for_errors {
+            1
+        } else {
+            source.partition_count()
+        }),
+        replication_factor: Some(source.replication_factor().get()),
+        placement: None,
+        configs,
+        validate_only: false,
+    }
+}

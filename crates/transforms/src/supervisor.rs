@@ -1,0 +1,100 @@
+//! Starts the lanes whose partitions this broker leads, and deletes the groups of former transforms.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use tokio::time::sleep;
+
+use crate::definition::StoredTransform;
+use crate::{TransformResult, TransformService, lane, unavailable};
+
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+
+pub(crate) async fn run(service: Arc<TransformService>) {
+    let sweeping = async {
+        // Nothing runs before the catalog's first use.
+        let _ = service.registry.catalog.watch().changed().await;
+        loop {
+            sleep(SWEEP_INTERVAL).await;
+            if let Err(error) = sweep(&service).await {
+                tracing::debug!(%error, "groups of former transforms not deleted, retrying");
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        () = service.broker.wait_for_shutdown() => {}
+        () = supervise(&service) => {}
+        () = sweeping => {}
+    }
+}
+
+/// A lane ends by itself, between two transactions.
+async fn supervise(service: &TransformService) {
+    let (catalog, mut changes) = (&service.registry.catalog, service.registry.catalog.watch());
+    let (mut transforms, mut running, mut lanes) = (
+        Vec::<StoredTransform>::new(),
+        BTreeSet::new(),
+        FuturesUnordered::new(),
+    );
+    changes.mark_changed();
+    loop {
+        tokio::select! {
+            biased;
+            Ok(()) = changes.changed() => match StoredTransform::all(&catalog.state()) {
+                Ok(all) => transforms = all,
+                Err(error) => tracing::error!(%error, "the definitions of transforms cannot be read"),
+            },
+            () = sleep(LEADER_CHECK_INTERVAL), if !transforms.is_empty() => {}
+            Some(ended) = lanes.next() => drop(running.remove(&ended)),
+        }
+        service.status.retain(&transforms, &|name, index| {
+            running.contains(&(name.to_owned(), index))
+        });
+        for transform in transforms.iter().filter(|it| it.should_run()) {
+            for index in (0..transform.lanes).filter(|index| {
+                transform
+                    .source
+                    .log(*index)
+                    .is_some_and(|log| service.broker.leads_log(&log))
+            }) {
+                let key = (transform.spec.name.clone(), index);
+                if running.insert(key.clone()) {
+                    lanes.push(
+                        lane::run(service, key.0.clone(), transform.generation, index)
+                            .map(|()| key)
+                            .boxed(),
+                    );
+                }
+            }
+        }
+    }
+}
+
+/// The groups are listed first: one that exists has had its definition before the catalog is read.
+async fn sweep(service: &TransformService) -> TransformResult<()> {
+    let mut groups = service
+        .broker
+        .list_all_groups()
+        .await
+        .map_err(unavailable)?;
+    groups.retain(|it| it.group.of_transform().is_some());
+    service.registry.catalog.catch_up().await?;
+    let current = StoredTransform::all(&service.registry.catalog.state())?;
+    for former in groups.into_iter().filter(|it| {
+        !current
+            .iter()
+            .any(|known| it.group.of_transform() == Some((&known.spec.name, known.generation)))
+    }) {
+        service
+            .broker
+            .delete_group_state(former.group)
+            .await
+            .map_err(unavailable)?;
+    }
+    Ok(())
+}

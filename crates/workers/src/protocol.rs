@@ -1,0 +1,210 @@
+//! What a broker and its worker say: frames of a length (u32, little-endian) and postcard. Both are the same program, so
+//! there are no versions.
+
+use std::io::{self, Read, Write};
+use std::time::Duration;
+
+use bytes::Bytes;
+use formats::framing::{FramedBytes, RecordPart, SchemaTag};
+use formats::{Misfit, SchemaForms, SchemaSource};
+use model::{Offset, Timestamp};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::{TransformJob, TransformOutcome};
+
+const FRAME_BYTES_MAX: usize = 128 << 20;
+
+/// Answers a worker's questions from memory, with the rights of the job's client.
+pub trait SchemaDirectory: Send + Sync {
+    /// `None` if there is no such schema. An error says why the client cannot use it.
+    fn find(&self, tag: SchemaTag) -> Result<Option<KnownSchema>, String>;
+
+    /// The text of a schema that was found.
+    fn source(&self, schema: KnownSchema) -> Result<SchemaSource, String>;
+
+    /// Whether a transform's destination has this schema. False stops the job, so that the caller can register it.
+    fn is_registered(
+        &self,
+        _destination: usize,
+        _part: RecordPart,
+        _id: u32,
+    ) -> Result<bool, String> {
+        Ok(true)
+    }
+}
+
+/// A registered schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct KnownSchema {
+    /// Its id.
+    pub id: u32,
+    /// Tells it from a schema that is imported under the same id after its deletion.
+    pub revision: u64,
+}
+
+/// A record outside a batch.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct PlainRecord {
+    pub partition: u32,
+    pub offset: Offset,
+    pub timestamp: Timestamp,
+    pub key: Option<Bytes>,
+    pub value: Option<Bytes>,
+    pub headers: Vec<(Bytes, Option<Bytes>)>,
+}
+
+/// A record for people.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct RecordView {
+    /// JSON, if the key is framed.
+    pub key: Option<String>,
+    /// The schema's id and JSON, if the value is framed.
+    pub value: Option<(u32, String)>,
+    /// Whether the filter has an output other than `false` and `null`.
+    pub matches: bool,
+    /// Why the value cannot be decoded, or the filter has failed.
+    pub error: Option<Misfit>,
+}
+
+/// How a job has ended its worker.
+#[allow(missing_docs)]
+#[derive(Clone, Copy, Debug, Error, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WorkerDeath {
+    #[error("it takes more than {0:?} of CPU time (worker_record_time)")]
+    Time(Duration),
+    #[error("it takes more than {0:?} of CPU time to read; make it smaller")]
+    Preparation(Duration),
+    #[error("it needs more than {} MiB of memory (worker_memory), or recurses too deeply", .0 >> 20)]
+    Memory(u64),
+    #[error("it crashes the worker process")]
+    Crash,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum WorkerJob {
+    Inspect(SchemaSource),
+    Compare {
+        reader: SchemaSource,
+        writer: SchemaSource,
+    },
+    Validate {
+        header: Bytes,
+        records: Bytes,
+        parts: Vec<RecordPart>,
+        first: usize,
+    },
+    Decode {
+        records: Vec<PlainRecord>,
+        filter: Option<String>,
+    },
+    Encode {
+        id: u32,
+        message: String,
+        values: Vec<Bytes>,
+    },
+    Transform(TransformJob),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum JobOutput {
+    Inspected(SchemaForms),
+    Compared(Vec<Misfit>),
+    /// The first record that is not checked yet, if any.
+    Validated(Option<usize>),
+    Decoded(Vec<RecordView>),
+    Encoded(Vec<Bytes>, Option<Misfit>),
+    Transformed(TransformOutcome),
+}
+
+/// What is known from the earlier runs of a job.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct JobHistory {
+    /// Whether the worker reports each record before it begins with it.
+    pub(crate) is_traced: bool,
+    pub(crate) culprit: Option<JobCulprit>,
+}
+
+/// A record that has ended a worker, and must not run again.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct JobCulprit {
+    /// Counts the job's records.
+    pub(crate) step: u64,
+    pub(crate) death: WorkerDeath,
+    /// Whether copying it has ended one too.
+    pub(crate) is_unreadable: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum WorkerMessage {
+    Question(SchemaQuestion),
+    /// `None` is work that belongs to no record.
+    Begins(Option<u64>),
+    Done(Result<JobOutput, Misfit>),
+}
+
+/// The answer is the result of the method of [`SchemaDirectory`].
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) enum SchemaQuestion {
+    Find(SchemaTag),
+    Source(KnownSchema),
+    IsRegistered(usize, RecordPart, u32),
+}
+
+impl PlainRecord {
+    /// Its key or value, if that names a schema.
+    pub fn framed(&self, part: RecordPart) -> Option<FramedBytes<'_>> {
+        let header = self.headers.iter().rfind(|(name, _)| name == part.header());
+        FramedBytes::of(
+            self.part(part)?,
+            header.and_then(|(_, value)| value.as_deref()),
+        )
+    }
+
+    pub(crate) fn part(&self, part: RecordPart) -> Option<&Bytes> {
+        match part {
+            RecordPart::Key => self.key.as_ref(),
+            RecordPart::Value => self.value.as_ref(),
+        }
+    }
+
+    /// At least its size in a batch.
+    pub(crate) fn bytes(&self) -> usize {
+        let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+        36 + length(&self.key)
+            + length(&self.value)
+            + self
+                .headers
+                .iter()
+                .map(|(key, value)| 10 + key.len() + length(value))
+                .sum::<usize>()
+    }
+}
+
+pub(crate) fn send(mut to: impl Write, message: &impl Serialize) -> io::Result<()> {
+    let length = postcard::serialize_with_flavor(message, postcard::ser_flavors::Size::default())
+        .map_err(io::Error::other)?;
+    let mut frame = Vec::with_capacity(4 + length);
+    frame.extend(
+        u32::try_from(length)
+            .map_err(io::Error::other)?
+            .to_le_bytes(),
+    );
+    to.write_all(&postcard::to_io(message, frame).map_err(io::Error::other)?)
+}
+
+pub(crate) fn receive<T: DeserializeOwned>(mut from: impl Read) -> io::Result<T> {
+    let mut length = [0; 4];
+    from.read_exact(&mut length)?;
+    let length = u32::from_le_bytes(length) as usize;
+    if length > FRAME_BYTES_MAX {
+        return Err(io::Error::other(format!(
+            "a message of {length} bytes exceeds the limit of {FRAME_BYTES_MAX}"
+        )));
+    }
+    let mut frame = vec![0; length];
+    from.read_exact(&mut frame)?;
+    postcard::from_bytes(&frame).map_err(io::Error::other)
+}

@@ -1,0 +1,367 @@
+//! Decodes one record, runs the program, and makes records of its outputs.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU32;
+use std::rc::{Rc, Weak};
+
+use bytes::Bytes;
+use formats::framing::RecordPart;
+use formats::{Misfit, Val, json};
+use model::partitioner::partition_for_key;
+
+use super::batches::OutputBatches;
+use crate::FailureStage::{self, Input, Limit, Output, Program};
+use crate::context::{self, FramingSchema, JobContext};
+use crate::jq::{self, JqProgram};
+use crate::{
+    OUTPUT_BYTES_MAX, OUTPUTS_MAX, PlainRecord, TombstoneRule, TransformObstacle, TransformPlan,
+    ValueInput, ValueOutput,
+};
+
+pub(super) struct RecordTransformer<'a> {
+    plan: &'a TransformPlan,
+    program: Rc<JqProgram>,
+    /// `None` writes a value as its input was.
+    output: Option<ValueFormat>,
+    registered: BTreeMap<(usize, RecordPart, u32), Result<bool, String>>,
+}
+
+pub(super) enum RecordFailure {
+    At(FailureStage, Misfit),
+    Unregistered(TransformObstacle),
+}
+
+#[derive(Clone)]
+enum ValueFormat {
+    Json,
+    Text,
+    Framed(FramingSchema),
+}
+
+/// Recognises an input among the outputs. A strong reference would make the program copy an object before it changes it.
+enum InputWitness {
+    Object(Weak<jaq_json::Map>),
+    Array(Weak<Vec<Val>>),
+    Scalar(Val),
+}
+
+type RecordOutputs = Vec<(usize, PlainRecord)>;
+
+impl<'a> RecordTransformer<'a> {
+    pub(super) fn new(
+        plan: &'a TransformPlan,
+        context: &mut JobContext<'_>,
+    ) -> Result<Self, Misfit> {
+        let program = context.program(&plan.program)?;
+        if program.emits && plan.tombstones.is_none() {
+            return Err(Misfit::new(
+                "a program with `emit` must choose --tombstones pass, run or drop: passing them reveals their keys to every destination",
+            ));
+        }
+        jq::set_hash_key(Some(&plan.hash_key));
+        let output = match &plan.output {
+            ValueOutput::Same => None,
+            ValueOutput::Json => Some(ValueFormat::Json),
+            ValueOutput::Text => Some(ValueFormat::Text),
+            ValueOutput::Schema(id, message) => {
+                Some(ValueFormat::Framed(context.framing(*id, message)?))
+            }
+        };
+        Ok(Self {
+            plan,
+            program,
+            output,
+            registered: BTreeMap::new(),
+        })
+    }
+
+    pub(super) fn run(
+        &mut self,
+        record: &PlainRecord,
+        batches: &OutputBatches,
+        context: &mut JobContext<'_>,
+    ) -> Result<RecordOutputs, RecordFailure> {
+        context.time(Some(record.bytes()));
+        let (mut outputs, schema) = match self.plan.tombstones {
+            None | Some(TombstoneRule::Pass) if record.value.is_none() => {
+                let topics = self
+                    .plan
+                    .destinations
+                    .iter()
+                    .enumerate()
+                    .filter(|(_, it)| !it.is_queue);
+                let copies: Vec<_> = topics.map(|(to, _)| (to, record.clone())).collect();
+                check_limits(copies.len(), copies.len() * record.bytes())?;
+                (copies, None)
+            }
+            Some(TombstoneRule::Drop) if record.value.is_none() => return Ok(Vec::new()),
+            _ => self.evaluate(record, context)?,
+        };
+        context.time(None);
+        for (to, output) in &mut outputs {
+            output.partition = self
+                .place(*to, record, output, batches)
+                .map_err(at(Output))?;
+            self.check_schema(*to, output, RecordPart::Key, None, context)?;
+            self.check_schema(*to, output, RecordPart::Value, schema, context)?;
+        }
+        Ok(outputs)
+    }
+
+    /// Also returns the id of the values' schema.
+    fn evaluate(
+        &self,
+        record: &PlainRecord,
+        context: &mut JobContext<'_>,
+    ) -> Result<(RecordOutputs, Option<u32>), RecordFailure> {
+        let (value, own) = self.decode(record, context).map_err(at(Input))?;
+        let (format, witness) = (
+            self.output.as_ref().unwrap_or(&own),
+            InputWitness::of(&value),
+        );
+        let key = self
+            .program
+            .reads_key
+            .then(|| context.decode_key(record))
+            .flatten();
+        let (mut outputs, mut bytes) = (Vec::new(), 0);
+        for result in self.program.run(value, record, key.clone()) {
+            let (value, options) = jq::split_emitted(result.map_err(at(Program))?);
+            let mut output = record.clone();
+            let is_untouched =
+                (self.output.is_none() || record.value.is_none()) && witness.is(&value);
+            if !is_untouched {
+                output.value = Some(format.encode(&value, record.bytes()).map_err(at(Output))?);
+                output
+                    .headers
+                    .retain(|(name, _)| name != RecordPart::Value.header());
+            }
+            let to = options
+                .map_or(Ok(0), |options| {
+                    self.emit(&options, key.as_ref(), &mut output)
+                })
+                .map_err(at(Program))?;
+            bytes += output.bytes();
+            outputs.push((to, output));
+            check_limits(outputs.len(), bytes)?;
+        }
+        Ok((
+            outputs,
+            if let ValueFormat::Framed(schema) = format {
+                Some(schema.id)
+            } else {
+                None
+            },
+        ))
+    }
+
+    fn decode(
+        &self,
+        record: &PlainRecord,
+        context: &mut JobContext<'_>,
+    ) -> Result<(Val, ValueFormat), Misfit> {
+        Ok(match (self.plan.input, &record.value) {
+            (ValueInput::Auto, None) => (Val::Null, ValueFormat::Json),
+            (_, None) => (Val::Null, ValueFormat::Text),
+            (ValueInput::Bytes, Some(bytes)) => (Val::byte_str(bytes.clone()), ValueFormat::Text),
+            (ValueInput::Text, Some(bytes)) => {
+                str::from_utf8(bytes).map_err(|error| Misfit::new(format!("not text: {error}")))?;
+                (Val::utf8_str(bytes.clone()), ValueFormat::Text)
+            }
+            (ValueInput::Auto, Some(bytes)) => match record.framed(RecordPart::Value) {
+                Some(framed) => {
+                    let (value, schema) = context
+                        .decode_framed(framed)?
+                        .ok_or_else(|| context::unknown(framed.tag))?;
+                    (value, ValueFormat::Framed(schema))
+                }
+                None => (json::parse(bytes)?, ValueFormat::Json),
+            },
+        })
+    }
+
+    /// Applies the options of `emit`, and returns the destination.
+    fn emit(
+        &self,
+        options: &jaq_json::Map,
+        framed_key: Option<&Val>,
+        output: &mut PlainRecord,
+    ) -> Result<usize, Misfit> {
+        let nullable = |value: &Val| {
+            (!matches!(value, Val::Null))
+                .then(|| ValueFormat::Text.encode(value, 0))
+                .transpose()
+        };
+        let mut to = 0;
+        for (name, value) in options {
+            match (json::as_str(name)?, value) {
+                ("to", _) => {
+                    let found = self
+                        .plan
+                        .destinations
+                        .iter()
+                        .position(|it| json::as_str(value) == Ok(&it.name));
+                    to = found.ok_or_else(|| {
+                        Misfit::new(format!("emit: {value} is no destination of this transform"))
+                    })?;
+                }
+                ("key", _) if framed_key == Some(value) => {}
+                ("key", _) => {
+                    output.key = nullable(value)?;
+                    output
+                        .headers
+                        .retain(|(name, _)| name != RecordPart::Key.header());
+                }
+                ("headers", Val::Obj(headers)) => {
+                    output
+                        .headers
+                        .retain(|(name, _)| jq::is_hidden_header(name));
+                    for (name, value) in headers.iter() {
+                        let bytes = ValueFormat::Text.encode(name, 0)?;
+                        if jq::is_hidden_header(&bytes) {
+                            return Err(Misfit::new(format!(
+                                "emit: the header {name} is reserved"
+                            )));
+                        }
+                        output.headers.push((bytes, nullable(value)?));
+                    }
+                }
+                _ => {
+                    return Err(Misfit::new(format!(
+                        "emit takes `to`, `key` and an object of `headers`, not {name}: {value}"
+                    )));
+                }
+            }
+        }
+        Ok(to)
+    }
+
+    /// Checks that the destination takes an output, and returns its partition there.
+    fn place(
+        &self,
+        to: usize,
+        input: &PlainRecord,
+        output: &PlainRecord,
+        batches: &OutputBatches,
+    ) -> Result<u32, Misfit> {
+        let limits = &self.plan.destinations[to];
+        let (name, count) = (
+            &limits.name,
+            NonZeroU32::new(limits.partitions).unwrap_or(NonZeroU32::MIN),
+        );
+        if limits.needs_keys && output.key.is_none() {
+            return Err(Misfit::new(format!(
+                "`{name}` is compacted, and takes no record without a key"
+            )));
+        }
+        if !(limits.timestamps.0..=limits.timestamps.1).contains(&output.timestamp) {
+            return Err(Misfit::new(format!(
+                "`{name}` does not take the timestamp {} (message.timestamp.before.max.ms, message.timestamp.after.max.ms)",
+                output.timestamp
+            )));
+        }
+        if !batches.form_for(limits).takes(output) {
+            return Err(Misfit::new(format!(
+                "an output has {} bytes, `{name}` takes {} (max.message.bytes)",
+                output.bytes(),
+                limits.batch_bytes_max
+            )));
+        }
+        // The same number respects the producer's own partitioner.
+        let keeps_number =
+            output.key == input.key && limits.partitions == self.plan.source_partitions;
+        Ok(output
+            .key
+            .as_ref()
+            .filter(|_| !keeps_number)
+            .map_or(input.partition % count, |key| {
+                partition_for_key(key, count).get()
+            }))
+    }
+
+    /// Checks that the destination's subject has the schema of a framed part. `known` spares decoding it.
+    fn check_schema(
+        &mut self,
+        to: usize,
+        output: &PlainRecord,
+        part: RecordPart,
+        known: Option<u32>,
+        context: &mut JobContext<'_>,
+    ) -> Result<(), RecordFailure> {
+        let limits = &self.plan.destinations[to];
+        if limits.is_intake || output.part(part).is_none() {
+            return Ok(());
+        }
+        let Some(id) = known.or_else(|| Some(context.decode(output, part).ok()??.1.id)) else {
+            return match limits.validated.contains(&part) {
+                true => Err(at(Output)(Misfit::new(format!(
+                    "`{}` validates schemas, and the {part} fits none",
+                    limits.name
+                )))),
+                false => Ok(()),
+            };
+        };
+        match self
+            .registered
+            .entry((to, part, id))
+            .or_insert_with(|| context.directory.is_registered(to, part, id))
+        {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(RecordFailure::Unregistered(
+                TransformObstacle::Unregistered(to, part, id),
+            )),
+            Err(reason) => Err(at(Output)(Misfit::new(reason))),
+        }
+    }
+}
+
+impl ValueFormat {
+    fn encode(&self, value: &Val, expected_bytes: usize) -> Result<Bytes, Misfit> {
+        match (self, value) {
+            (Self::Framed(schema), _) => schema.encode(value).map(Bytes::from),
+            (Self::Text, Val::TStr(bytes) | Val::BStr(bytes)) => Ok((**bytes).clone()),
+            _ => {
+                let mut text = Vec::with_capacity(64 + expected_bytes.min(4 << 10));
+                json::write(value, &mut text).map(|()| text.into())
+            }
+        }
+    }
+}
+
+impl InputWitness {
+    fn of(value: &Val) -> Self {
+        match value {
+            Val::Obj(fields) => Self::Object(Rc::downgrade(fields)),
+            Val::Arr(items) => Self::Array(Rc::downgrade(items)),
+            scalar => Self::Scalar(scalar.clone()),
+        }
+    }
+
+    /// A change moves the contents to a new allocation while a weak reference exists.
+    fn is(&self, output: &Val) -> bool {
+        match (self, output) {
+            (Self::Object(input), Val::Obj(fields)) => input.as_ptr() == Rc::as_ptr(fields),
+            (Self::Array(input), Val::Arr(items)) => input.as_ptr() == Rc::as_ptr(items),
+            // Numbers that differ in their last digits compare as equal.
+            (Self::Scalar(input @ Val::Num(_)), _) => {
+                input == output && input.to_string() == output.to_string()
+            }
+            (Self::Scalar(input), _) => input == output,
+            _ => false,
+        }
+    }
+}
+
+fn check_limits(count: usize, bytes: usize) -> Result<(), RecordFailure> {
+    if count > OUTPUTS_MAX || bytes > OUTPUT_BYTES_MAX {
+        return Err(at(Limit)(Misfit::new(format!(
+            "a record may have {OUTPUTS_MAX} outputs of {} MiB together",
+            OUTPUT_BYTES_MAX >> 20
+        ))));
+    }
+    Ok(())
+}
+
+fn at(stage: FailureStage) -> impl Fn(Misfit) -> RecordFailure {
+    move |misfit| RecordFailure::At(stage, misfit)
+}
