@@ -314,3 +314,53 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: broker-1}
             exp_annotations: {summary: A transaction hangs in a partition that broker-1 leads}
+
+  - name: transforms fail, and each alerts once however many brokers report it
+    interval: 1m
+    input_series:
+      - series: strandline_transform_stopped{instance="broker-0", transform="failed"}
+        values: 1x40
+      - series: strandline_transform_stopped{instance="broker-1", transform="failed"}
+        values: 1x40
+      - series: strandline_transform_stopped{instance="broker-0", transform="failing-over"}
+        values: 0x8 1 1 0x30
+      - series: strandline_transform_records_total{instance="broker-0", transform="strict", kind="error"}
+        values: 0x5 3x35
+      - series: strandline_transform_records_total{instance="broker-1", transform="strict", kind="error"}
+        values: 0x5 1x35
+      - series: strandline_transform_records_total{instance="broker-0", transform="late", kind="skipped"}
+        values: 0x5 100x35
+      - series: strandline_transform_records_total{instance="broker-0", transform="well", kind="filtered"}
+        values: 0+100x40
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: StrandlineTransformStopped
+        exp_alerts:
+          - exp_labels: {severity: critical, transform: failed}
+            exp_annotations: {summary: The transform failed has failed or is stalled}
+      - eval_time: 10m
+        alertname: StrandlineTransformSkippedRecords
+        exp_alerts:
+          - exp_labels: {severity: critical, transform: late}
+            exp_annotations: {summary: Records were deleted before the transform late read them}
+      - eval_time: 10m
+        alertname: StrandlineTransformErrors
+        exp_alerts:
+          - exp_labels: {severity: warning, transform: strict}
+            exp_annotations: {summary: Records have failed in the transform strict}
+      - eval_time: 30m
+        alertname: StrandlineTransformErrors
+
+  - name: workers keep dying on one broker, and die once on another
+    interval: 1m
+    input_series:
+      - series: strandline_worker_deaths_total{instance="broker-0", cause="memory"}
+        values: 0+2x30
+      - series: strandline_worker_deaths_total{instance="broker-1", cause="time"}
+        values: 0x17 4x13
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: StrandlineWorkersDying
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: broker-0, cause: memory}
+            exp_annotations: {summary: "Workers of broker-0 keep dying, cause: memory"}

@@ -167,7 +167,7 @@ class Manifests(unittest.TestCase):
         }
         expected = {
             "strandline-peers": {"grpc", "kafka", "peer"},
-            "strandline-clients": {"grpc", "kafka", "amqp", "management"},
+            "strandline-clients": {"grpc", "kafka", "amqp", "management", "registry"},
             "strandline-http": {"http"},
         }
         self.assertEqual(ports, expected)

@@ -73,7 +73,9 @@ class Settings(unittest.TestCase):
                 self.assertEqual(settings["advertise_kafka_listeners"], "outside=192.0.2.1:3009{id}")
             for listener, port in ports.items():
                 self.assertEqual(settings[listener], f"0.0.0.0:{port}")
-            self.assertIn("strandline.somewhere.svc", settings["tls_names"].split(","))
+            # The registry refuses a host name that is missing here.
+            for domain in ("", ".somewhere", ".somewhere.svc", ".somewhere.svc.cluster.local"):
+                self.assertIn(f"strandline{domain}", settings["tls_names"].split(","))
             self.assertEqual(settings["require_tls"], overlay != "base")
 
     def test_compose(self):
@@ -85,7 +87,8 @@ class Settings(unittest.TestCase):
             self.assertIn(f"{settings['advertise_kafka']}:{listened_port}", service["ports"])
             self.assertEqual(settings["amqp"], "0.0.0.0:5672")
             self.assertEqual(settings["management"], "0.0.0.0:15672")
-            self.assertTrue(any(ports.endswith(":5672") for ports in service["ports"]))
+            self.assertEqual(settings["registry"], "0.0.0.0:8081")
+            self.assertLessEqual({"5672", "15672", "8081"}, {ports.rpartition(":")[2] for ports in service["ports"]})
             self.assertEqual(settings["console"], "everyone")
             self.assertEqual(settings["kafka_listeners"], "inside=0.0.0.0:29092")
             self.assertEqual(settings["advertise_kafka_listeners"], "inside={hostname}:29092")
@@ -101,8 +104,9 @@ class Settings(unittest.TestCase):
             self.assertEqual(key, f"key:{pathlib.PurePath(settings['cluster_key']).parent}:ro")
             self.assertEqual(variables["STRAND_SERVER"], f"{settings['data']}/admin.sock")
 
-    def test_the_image_leaves_amqp_at_its_default_which_need_not_be_free(self):
-        self.assertNotIn("amqp", self.in_force("host-0", ["broker"], variables_of_the_image()))
+    def test_the_image_leaves_optional_ports_at_their_defaults_which_need_not_be_free(self):
+        settings = self.in_force("host-0", ["broker"], variables_of_the_image())
+        self.assertFalse({"amqp", "management", "registry"} & settings.keys())
 
     def test_systemd(self):
         lines = (manifests.DEPLOY / "systemd/strand.env").read_text().splitlines()
@@ -115,6 +119,7 @@ class Settings(unittest.TestCase):
         self.assertEqual(settings["advertise_grpc"], "{hostname}.example.com:7700")
         self.assertEqual(settings["amqp"], "0.0.0.0:5672")
         self.assertEqual(settings["management"], "0.0.0.0:15672")
+        self.assertEqual(settings["registry"], "0.0.0.0:8081")
 
 
 class Supervisors(unittest.TestCase):
@@ -124,6 +129,13 @@ class Supervisors(unittest.TestCase):
         self.assertEqual(unit["Unit"]["StartLimitIntervalSec"], "0")
         self.assertEqual(unit["Service"]["Restart"], "on-failure")
         self.assertEqual(unit["Service"]["RestartSec"], "5s")
+
+    def test_systemd_leaves_the_workers_to_the_broker(self):
+        unit = configparser.ConfigParser(interpolation=None)
+        unit.read(manifests.DEPLOY / "systemd/strand.service")
+        self.assertEqual(unit["Service"]["OOMPolicy"], "continue")
+        self.assertEqual(unit["Service"]["KillMode"], "mixed")
+        self.assertIn("AF_UNIX", unit["Service"]["RestrictAddressFamilies"].split())
 
     def test_compose_publishes_its_console_for_everyone_on_loopback_only(self):
         for service in COMPOSED_BROKERS.values():

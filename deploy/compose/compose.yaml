@@ -12,6 +12,7 @@
 # Containers in the network strandline_default connect to broker-0:29092 (or broker-1, broker-2). Each listener advertises
 # its own addresses. AMQP is at 127.0.0.1:5672 (or :5682, :5692), and in the network at broker-0:5672.
 # RabbitMQ's management API is on ports 15672, 15682 and 15692.
+# The schema registry is on ports 8081, 8091 and 8101, and in the network at broker-0:8081.
 name: strandline
 
 x-container: &container
@@ -27,6 +28,7 @@ x-environment: &environment
   STRAND_SERVER: /var/lib/strandline/data/admin.sock
   STRAND_AMQP: "0.0.0.0:5672"
   STRAND_MANAGEMENT: "0.0.0.0:15672"
+  STRAND_REGISTRY: "0.0.0.0:8081"
   # Requests to a published port come from the bridge, not from loopback. While the cluster is open, any client that
   # reaches port 7702 may then do everything, so publish it on 127.0.0.1 only.
   STRAND_CONSOLE: everyone
@@ -70,19 +72,22 @@ services:
     hostname: broker-0
     # Kafka clients connect to the advertised address, so it must be reachable from this machine.
     environment: {<<: *environment, STRAND_KAFKA: "0.0.0.0:9092", STRAND_ADVERTISE_KAFKA: "127.0.0.1:9092"}
-    ports: ["127.0.0.1:7700:7700", "127.0.0.1:7702:7702", "127.0.0.1:9092:9092", "127.0.0.1:5672:5672", "127.0.0.1:15672:15672"]
+    ports: ["127.0.0.1:7700:7700", "127.0.0.1:7702:7702", "127.0.0.1:9092:9092", "127.0.0.1:5672:5672",
+            "127.0.0.1:15672:15672", "127.0.0.1:8081:8081"]
     volumes: ["data-0:/var/lib/strandline", "key:/etc/strandline:ro"]
   broker-1:
     <<: *broker
     hostname: broker-1
     environment: {<<: *environment, STRAND_KAFKA: "0.0.0.0:9102", STRAND_ADVERTISE_KAFKA: "127.0.0.1:9102"}
-    ports: ["127.0.0.1:7710:7700", "127.0.0.1:7712:7702", "127.0.0.1:9102:9102", "127.0.0.1:5682:5672", "127.0.0.1:15682:15672"]
+    ports: ["127.0.0.1:7710:7700", "127.0.0.1:7712:7702", "127.0.0.1:9102:9102", "127.0.0.1:5682:5672",
+            "127.0.0.1:15682:15672", "127.0.0.1:8091:8081"]
     volumes: ["data-1:/var/lib/strandline", "key:/etc/strandline:ro"]
   broker-2:
     <<: *broker
     hostname: broker-2
     environment: {<<: *environment, STRAND_KAFKA: "0.0.0.0:9112", STRAND_ADVERTISE_KAFKA: "127.0.0.1:9112"}
-    ports: ["127.0.0.1:7720:7700", "127.0.0.1:7722:7702", "127.0.0.1:9112:9112", "127.0.0.1:5692:5672", "127.0.0.1:15692:15672"]
+    ports: ["127.0.0.1:7720:7700", "127.0.0.1:7722:7702", "127.0.0.1:9112:9112", "127.0.0.1:5692:5672",
+            "127.0.0.1:15692:15672", "127.0.0.1:8101:8081"]
     volumes: ["data-2:/var/lib/strandline", "key:/etc/strandline:ro"]
 
 volumes:

@@ -21,13 +21,13 @@ COPY --from=build --chown=65532:65532 /out/var/lib/strandline /var/lib/strandlin
 USER 65532:65532
 VOLUME /var/lib/strandline
 # AMQP stays on loopback, so that an upgrade exposes no new port. To serve it, set STRAND_AMQP to 0.0.0.0:5672.
-# So does RabbitMQ's management API: STRAND_MANAGEMENT, 0.0.0.0:15672.
+# So do RabbitMQ's management API (STRAND_MANAGEMENT, 0.0.0.0:15672) and the schema registry (STRAND_REGISTRY, 0.0.0.0:8081).
 ENV STRAND_DATA=/var/lib/strandline/data \
     STRAND_GRPC=0.0.0.0:7700 \
     STRAND_PEER=0.0.0.0:7701 \
     STRAND_HTTP=0.0.0.0:7702 \
     STRAND_KAFKA=0.0.0.0:9092
-EXPOSE 5672 7700 7701 7702 9092 15672
+EXPOSE 5672 7700 7701 7702 8081 9092 15672
 STOPSIGNAL SIGTERM
 # Asks through the admin socket, which needs no login. Recovering a large volume may take long. Kubernetes ignores this.
 HEALTHCHECK --interval=10s --timeout=10s --start-period=1h CMD ["/strand", "security", "status"]

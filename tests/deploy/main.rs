@@ -12,7 +12,7 @@ use std::fs;
 use std::net::Ipv4Addr;
 
 use empty_root::{EmptyRoot, VOLUME};
-use strandline_tests::harness::{Broker, TIMEOUT, eventually, get, run, skip};
+use strandline_tests::harness::{Broker, TIMEOUT, eventually, free_port, get, run, skip};
 
 /// An address for each test's name server, beside those that the machine's own may have.
 const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(127, 77, 0, 1);
@@ -54,6 +54,29 @@ fn the_static_binary_serves_from_an_empty_read_only_root_as_a_user_without_right
         .filter(|name| !["proc", "dev", "etc", "var", "strand"].contains(&name.as_str()))
         .collect();
     assert!(outside_the_volume.is_empty(), "{outside_the_volume:?}");
+}
+
+#[test]
+fn workers_parse_a_schema_and_run_a_transform_in_an_empty_root() {
+    let root = match EmptyRoot::with("broker-0", &NAME_SERVER.to_string()) {
+        Ok(root) => root,
+        Err(reason) => return skip("workers in an empty root", reason),
+    };
+    let registry = format!("127.0.0.1:{}", free_port());
+    let mut plan = root.plan();
+    plan.flags = vec!["--registry".to_owned(), registry.clone()];
+    let broker = Broker::start_as(plan);
+
+    let add = ["schema", "add", "names-value", "-", "--type=avro"];
+    broker.strand_in(&add, br#""string""#).ok();
+    let subjects = get(&registry, "/subjects").expect("the registry answers");
+    assert_eq!(subjects.body, r#"["names-value"]"#);
+
+    broker.strand_in(&["produce", "numbers"], b"21\n").ok();
+    let create = "transform create double --from=numbers --to=doubled --start=earliest --yes .*2";
+    broker.strand(&create.split(' ').collect::<Vec<_>>()).ok();
+    let consume = ["consume", "doubled", "--from-beginning", "--max=1"];
+    assert_eq!(broker.strand(&consume).ok().text(), "42\n");
 }
 
 #[test]

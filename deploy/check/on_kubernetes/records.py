@@ -20,10 +20,10 @@ def write(deployment: Deployment, topic: str, count: int) -> None:
         raise Failure(f"writing to {topic} failed: {ran.stderr}")
 
 
-def read_back(deployment: Deployment, topic: str, count: int) -> None:
+def read_back(deployment: Deployment, topic: str, count: int, *options: str) -> None:
     """Fails unless the topic holds each number below `count` once, ascending in each partition."""
     partitions: dict[int, list[int]] = collections.defaultdict(list)
-    for text in deployment.strand("consume", topic, "--from-beginning", "--until-end", "--json").splitlines():
+    for text in deployment.strand("consume", topic, "--from-beginning", "--until-end", "--json", *options).splitlines():
         record = json.loads(text)
         partitions[record["partition"]].append(int(record["value"]))
     found = collections.Counter(number for numbers in partitions.values() for number in numbers)

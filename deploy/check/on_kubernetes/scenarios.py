@@ -14,7 +14,7 @@ from pathlib import Path
 
 from skips import list_skip
 
-from . import records, security
+from . import records, security, workers
 from .deployment import CURRENT, RELEASED, Deployment, Overlay, Pod
 from .kafka_metadata import Address, advertised_brokers
 from .steps import Failure, NotYet, eventually, expect, say, step
@@ -40,7 +40,7 @@ def main(program: str, directory: Path) -> int:
 
 
 def fresh_cluster(deployment: Deployment) -> None:
-    """The current build forms a closed cluster, survives crashes, and hosts many partitions."""
+    """The current build forms a closed cluster, runs workers, survives crashes, and hosts many partitions."""
     with step("apply"):
         deployment.submit(Overlay(CURRENT, components=("require-tls",)))
         deployment.create_cluster_key()
@@ -49,6 +49,9 @@ def fresh_cluster(deployment: Deployment) -> None:
         security.check_anonymous_clients_are_refused(deployment, "TLS_REQUIRED")
         security.log_in_as_new_admin(deployment)
         security.check_scrape(deployment)
+    with step("register a schema, and run a transform"):
+        workers.check_registry(deployment)
+        workers.check_transform(deployment)
     with step("crash two containers"):
         crash_two_containers(deployment)
     with step(f"a topic of {MANY_PARTITIONS} partitions"):

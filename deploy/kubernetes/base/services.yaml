@@ -51,3 +51,6 @@ spec:
     - name: management
       port: 15672
       targetPort: management
+    - name: registry
+      port: 8081
+      targetPort: registry

@@ -88,6 +88,7 @@ spec:
                 fieldRef:
                   fieldPath: metadata.namespace
             # The services' names, for the broker's certificate, which also holds its advertised names.
+            # The console, the management API and the registry refuse other host names.
             - name: STRAND_TLS_NAMES
               value: >-
                 strandline, strandline.$(POD_NAMESPACE), strandline.$(POD_NAMESPACE).svc,
@@ -97,6 +98,8 @@ spec:
               value: 0.0.0.0:5672
             - name: STRAND_MANAGEMENT
               value: 0.0.0.0:15672
+            - name: STRAND_REGISTRY
+              value: 0.0.0.0:8081
             # The preStop hook and `kubectl exec` use the admin socket, which needs no login.
             - name: STRAND_SERVER
               value: /var/lib/strandline/data/admin.sock
@@ -126,6 +129,8 @@ spec:
               containerPort: 5672
             - name: management
               containerPort: 15672
+            - name: registry
+              containerPort: 8081
           # All probes use the HTTP port: it needs neither TLS nor a login for them, and has its own connection limit.
           # Passes once the broker has recovered its data. Allows up to an hour.
           startupProbe:

@@ -190,6 +190,43 @@ spec:
             description: >-
               No coordinator knows it, so readers of committed records never get past it. `strand cluster health` gives
               the command that aborts it.
+        # Every broker reports a failed transform.
+        - alert: StrandlineTransformStopped
+          expr: max by (namespace, job, transform) (strandline_transform_stopped) > 0
+          for: 5m
+          labels:
+            severity: critical
+          annotations:
+            summary: "The transform {{ $labels.transform }} has failed or is stalled"
+            description: >-
+              Its records wait in the source until retention deletes them. `strand transform describe` gives the cause.
+        - alert: StrandlineTransformSkippedRecords
+          expr: sum by (namespace, job, transform) (increase(strandline_transform_records_total{kind="skipped"}[15m])) > 0
+          labels:
+            severity: critical
+          annotations:
+            summary: "Records were deleted before the transform {{ $labels.transform }} read them"
+            description: >-
+              They have no outputs. Raise the source's retention, and find out why the transform was behind.
+        - alert: StrandlineTransformErrors
+          expr: sum by (namespace, job, transform) (increase(strandline_transform_records_total{kind="error"}[15m])) > 0
+          labels:
+            severity: warning
+          annotations:
+            summary: "Records have failed in the transform {{ $labels.transform }}"
+            description: >-
+              They are in its error topic, with their reasons in headers. Update the program, then run
+              `strand transform retry`.
+        - alert: StrandlineWorkersDying
+          expr: increase(strandline_worker_deaths_total[5m]) > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: "Workers of {{ $labels.instance }} keep dying, cause: {{ $labels.cause }}"
+            description: >-
+              For `time` and `memory`, a program, schema or record exceeds worker_record_time or worker_memory. For `other`,
+              look for out-of-memory kills in the kernel's log. `crash` is a bug.
         # A broker renews its own certificate when ten days are left.
         - alert: StrandlineCertificateExpires
           expr: (strandline_certificate_expiry_timestamp_seconds > 0) - time() < 7 * 24 * 3600

@@ -60,6 +60,7 @@ spec:
         - port: kafka
         - port: amqp
         - port: management
+        - port: registry
 ---
 # Monitoring: any pod in the namespace `monitoring`.
 apiVersion: networking.k8s.io/v1
