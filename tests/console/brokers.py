@@ -95,7 +95,7 @@ def cluster(size: int, *flags: str, is_closed: bool = False, ports: list[dict[st
     """Ready brokers on loopback. `{http}` in a flag stands for the broker's HTTP port."""
     with tempfile.TemporaryDirectory(prefix="strandline-console-") as home, contextlib.ExitStack() as stack:
         brokers = Cluster(home, ports or free_ports(size), stack)
-        shared = {"--amqp": "off", "--log-level": "error,audit=off"}
+        shared = {"--amqp": "off", "--registry": "off", "--log-level": "error,audit=off"}
         if size > 1:
             # A page may fail while a leader is replaced, so a broker that the browser starves of CPU time must stay leader.
             shared["--election-timeout"] = "5s"

@@ -39,6 +39,7 @@ class FilledCluster:
         self.add_stuck_groups()
         self.add_records()
         self.add_queues()
+        self.add_transform()
         with ThreadPoolExecutor() as threads:
             list(threads.map(self.add_names, self.texts))
         self.members[FIXED[1]] = brokers.start_stuck_member(FIXED[1], "texts")
@@ -81,10 +82,19 @@ class FilledCluster:
         run("exchange vhost create shop")
         run("queue create invoices --vhost shop")
 
+    def add_transform(self) -> None:
+        """It has an output, an error, and the texts in its program."""
+        run = self.brokers.run
+        run("schema add framed-value - --type avro", stdin='"long"')
+        run("produce framed --schema", stdin="1\n2")
+        program = "".join(f"# {text} \n" for text in self.texts) + "if . == 1 then error end"
+        run("transform create copy --from framed --to copies --start earliest --yes", program)
+
     def add_names(self, text: str) -> None:
         run = self.brokers.run
         run("group reset-offsets --topic texts --to-earliest --", text)
         open_transaction(self.brokers, text, "texts")
+        run("schema add --type json --", text, "-", stdin=json.dumps({"title": text}))
         run("queue create --", text)
         self.brokers.add_dead_letter(text, text, f"--key={text}", f"--header=name={text}")
         run("queue send", f"--key={text}", f"--header=name={text}", "--", text, text, text)

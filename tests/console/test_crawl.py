@@ -19,7 +19,7 @@ def routed_kinds() -> set[str]:
     """The pages that routes.rs has for a GET, in the form of `kind_of`."""
     gets = ROUTES.read_text().split("fn show")[1].split("fn act")[0]
     paths = [re.findall(r'"?[\w-]+"?', pattern) for pattern in re.findall(r"^ +\[(.*)\] =>", gets, re.MULTILINE)]
-    variables = {"name": "T", "partition": "N", "offset": "N"}
+    variables = {"name": "T", "partition": "N", "offset": "N", "verb": "pause"}
     return {"/" + "/".join(variables.get(part, part.strip('"')) for part in path) for path in paths}
 
 
@@ -49,6 +49,8 @@ def state(brokers: Cluster) -> dict[str, Any]:
         "queue list --vhost shop",
         "queue connections list --all-brokers",
         "transaction list",
+        "transform list",
+        "schema list",
         "exchange list",
         "exchange bindings",
         "security user list",

@@ -15,7 +15,7 @@ ELEMENTS = """[...new Set([...document.querySelectorAll('*')]
 # What the texts would make if they were markup.
 PLANTED = "document.querySelector('img, marquee, body script, [planted], [onerror], [onload]')?.outerHTML"
 LISTS = ["/groups?show=all", "/topics/texts/groups", "/topics/texts", "/queues", "/exchanges", "/users", "/transactions"]
-LISTS += ["/connections"]
+LISTS += ["/connections", "/schemas", "/transform?name=copy"]
 # The pages that show a name, with its parameter.
 NAMED = {
     "/group": "name",
@@ -23,6 +23,7 @@ NAMED = {
     "/group/delete": "name",
     "/transaction": "name",
     "/transaction/abort": "name",
+    "/schema": "subject",
     "/queue": "name",
     "/queue/messages": "name",
     "/queue/send": "name",

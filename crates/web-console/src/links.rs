@@ -67,6 +67,15 @@ pub(crate) fn transaction(id: &str) -> PageAddress {
     page("transaction").with("name", id)
 }
 
+pub(crate) fn transform(name: &str) -> PageAddress {
+    page("transform").with("name", name)
+}
+
+/// A subject's latest version.
+pub(crate) fn subject(name: &str) -> PageAddress {
+    page("schema").with("subject", name)
+}
+
 /// A broker's row in the list of brokers.
 pub(crate) fn broker(id: i32) -> String {
     format!("{}#broker-{id}", page("brokers"))

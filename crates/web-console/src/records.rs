@@ -4,10 +4,12 @@
 //! selection ── which partitions and records an address asks for
 //!   ├─ read ── fetches within a budget ── merge: the order of a page and where the next begins
 //!   └─ follow ── the live stream
+//! decode ── framed records as JSON, and the jq filter
 //! row ── one record ── value: text or hex ── json: a tree
 //! draft ── a record as the fields of a form
 //! ```
 
+pub(crate) mod decode;
 pub(crate) mod draft;
 pub(crate) mod follow;
 pub(crate) mod json;

@@ -3,7 +3,10 @@
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
-use crate::pages::{brokers, find, groups, overview, queues, topic, topics, transactions, users};
+use crate::pages::{
+    brokers, find, groups, overview, queues, schemas, topic, topics, transactions, transforms,
+    users,
+};
 use crate::reply::{PageError, PageResult};
 use crate::visit::Visit;
 
@@ -17,6 +20,7 @@ pub(crate) const FIRST_SEGMENTS: &[&str] = &[
     "create-exchange",
     "create-queue",
     "create-topic",
+    "create-transform",
     "create-user",
     "dead-letters",
     "decommission",
@@ -30,9 +34,13 @@ pub(crate) const FIRST_SEGMENTS: &[&str] = &[
     "queue",
     "queues",
     "rebalance",
+    "schema",
+    "schemas",
     "topics",
     "transaction",
     "transactions",
+    "transform",
+    "transforms",
     "unbind",
     "undrain",
     "user",
@@ -72,6 +80,13 @@ pub(crate) fn show<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, Page
         ["transaction"] => transactions::detail::show(visit).boxed(),
         ["transaction", "abort"] => transactions::abort::show(visit).boxed(),
 
+        ["transforms"] => transforms::list::show(visit).boxed(),
+        ["transform"] => transforms::detail::show(visit).boxed(),
+        ["create-transform"] => transforms::put::show_create(visit).boxed(),
+        ["transform", "update"] => transforms::put::show_update(visit).boxed(),
+        ["transform", verb] => transforms::control::show(visit, verb).boxed(),
+        ["schemas"] => schemas::list(visit).boxed(),
+        ["schema"] => schemas::show(visit).boxed(),
         ["brokers"] => brokers::list::show(visit).boxed(),
         ["drain"] => brokers::drain::show(visit).boxed(),
         ["undrain"] => brokers::undrain::show(visit).boxed(),
@@ -107,7 +122,7 @@ pub(crate) fn show<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, Page
 }
 
 /// Answers a POST: the button of the preview at the same address.
-pub(crate) fn act<'a>(visit: &'a Visit, path: &[&str]) -> BoxFuture<'a, PageResult> {
+pub(crate) fn act<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, PageResult> {
     match *path {
         ["create-topic"] => topics::create::act(visit).boxed(),
         ["change-topic"] => topics::change::act(visit).boxed(),
@@ -116,6 +131,8 @@ pub(crate) fn act<'a>(visit: &'a Visit, path: &[&str]) -> BoxFuture<'a, PageResu
         ["group", "reset"] => groups::reset::act(visit).boxed(),
         ["group", "delete"] => groups::delete::act(visit).boxed(),
         ["transaction", "abort"] => transactions::abort::act(visit).boxed(),
+        ["create-transform"] | ["transform", "update"] => transforms::put::act(visit).boxed(),
+        ["transform", verb] => transforms::control::act(visit, verb).boxed(),
         ["drain"] => brokers::drain::act(visit).boxed(),
         ["undrain"] => brokers::undrain::act(visit).boxed(),
         ["rebalance"] => brokers::rebalance::act(visit).boxed(),

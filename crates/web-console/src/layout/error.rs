@@ -27,6 +27,8 @@ pub(crate) fn error_page(error: &PageError, address: &PageAddress, is_post: bool
         "transaction" | "transactions" => {
             (ConsoleArea::Topics, "/transactions", "All transactions")
         }
+        "transform" => (ConsoleArea::Topics, "/transforms", "All transforms"),
+        "schema" => (ConsoleArea::Topics, "/schemas", "All schemas"),
         "user" => (ConsoleArea::Users, "/users", "All users"),
         _ => (ConsoleArea::Other, "/", ""),
     };

@@ -116,6 +116,9 @@ pub(super) fn is_complete(coverage: Option<&v1::SampleCoverage>) -> bool {
 
 fn link(found: &v1::HealthFinding) -> (String, &'static str) {
     let brokers = || links::page("brokers").to_string();
+    if let Some(name) = &found.transform {
+        return (links::transform(name).to_string(), "See the transform");
+    }
     if let Some(id) = &found.transactional_id {
         return (links::transaction(id).to_string(), "See the transaction");
     }

@@ -61,6 +61,11 @@ pub(crate) fn with_code(text: &str) -> Markup {
     }
 }
 
+/// A user's program or schema, with its lines.
+pub(crate) fn source_text(text: &str) -> Markup {
+    html! { pre.stored { @for line in text.lines() { (readable::visible(&line.replace('\t', "    "))) "\n" } } }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
 
+use super::decode::{ReadableRecord, decode};
 use super::read::{fetched_bytes, list_offsets};
 use super::row::{RowContext, ShownRecord};
 use super::selection::{RecordSelection, cursor};
@@ -259,6 +260,20 @@ impl LiveFollower {
 
     /// Sends the newest matching records that the allowance permits. Returns the bytes read and sent.
     async fn show(&mut self, results: &[v1::FetchResult]) -> Result<usize, PageError> {
+        let stored = results.iter().flat_map(|of| {
+            of.records
+                .iter()
+                .map(|it| ReadableRecord::as_stored(of.partition, it.clone()))
+        });
+        let mut records: Vec<_> = stored.collect();
+        let done = decode(&self.api, &mut records, self.selection.filter.jq.as_deref()).await?;
+        if let Some(failure) = records.iter().find_map(ReadableRecord::jq_failure) {
+            self.set_trouble(format!(
+                "records on which the jq filter fails are left out, as {}",
+                visible(&failure)
+            ))
+            .await?;
+        }
         let (mut hits, mut bytes) = (Vec::new(), 0);
         for result in results {
             let index = (result.partition - self.selection.partitions.start) as usize;
@@ -266,27 +281,30 @@ impl LiveFollower {
                 *offset = Some(result.next_offset);
             }
             bytes += fetched_bytes(&result.records);
+        }
+        for partition in records[..done].chunk_by(|a, b| a.partition == b.partition) {
             // Timestamps may go backwards; a partition's records keep their order.
             let mut time = i64::MIN;
-            for record in &result.records {
-                time = time.max(record.timestamp_ms());
-                if self.selection.filter.matches(record) {
-                    hits.push((time, result.partition, record));
+            for one in partition {
+                time = time.max(one.record.timestamp_ms());
+                if self.selection.filter.matches(one) {
+                    hits.push((time, one));
                 }
             }
         }
-        if hits.is_empty() {
+        let undecoded = records.len() - done;
+        if hits.is_empty() && undecoded == 0 {
             return Ok(bytes);
         }
         hits.sort_by_key(|hit| hit.0);
         let passed = hits.len() - self.allowance.take(hits.len(), Instant::now());
         self.context.now = self.clock.now().as_millis();
         let mut rows = String::new();
-        for (_, partition, record) in hits.split_off(passed) {
-            let record = ShownRecord::listed(partition, record, &self.context.needle);
+        for (_, record) in hits.split_off(passed) {
+            let record = ShownRecord::listed(record, &self.context.needle);
             rows.push_str(&self.context.row(&record, false).0);
         }
-        self.send_rows(&rows, passed as i64).await?;
+        self.send_rows(&rows, (passed + undecoded) as i64).await?;
         Ok(bytes + rows.len())
     }
 

@@ -11,6 +11,7 @@ use rpc::{Reason, v1};
 use tokio::time::{Instant, timeout, timeout_at};
 use tonic::Code;
 
+use super::decode::{ReadableRecord, decode};
 use super::merge::{PageMerge, ScannedRange, ScannedRecord};
 use super::row::{ShownRecord, record_bytes};
 use super::selection::RecordFilter;
@@ -35,6 +36,8 @@ pub(crate) struct PageReadReport {
     pub(crate) failures: BTreeMap<i32, PageError>,
     /// Whether the budget ended before the page was full.
     pub(crate) is_cut_short: bool,
+    /// Where and why the jq filter has first failed.
+    pub(crate) jq_failure: Option<String>,
 }
 
 /// Reads until the page is complete or the budget is spent. It always advances, so that following its link ends.
@@ -63,6 +66,7 @@ pub(crate) async fn fill(
                 partition,
                 record_guess,
                 bytes: 0,
+                jq_failure: None,
             };
             reads.push(scan.run(offsets));
         }
@@ -80,11 +84,21 @@ pub(crate) async fn fill(
         };
         for (scan, result) in results {
             (bytes, record_guess) = (bytes + scan.bytes, scan.record_guess);
+            report.jq_failure = report.jq_failure.or(scan.jq_failure);
             let result = result.unwrap_or_else(|error| {
                 report.failures.insert(scan.partition, error);
                 ScannedRange::Failed
             });
             merge.accept(scan.partition, result);
+        }
+        // A filter that ends a worker would end more of them in every further partition.
+        if filter.jq.is_some()
+            && report
+                .failures
+                .values()
+                .any(|it| it.code == Code::InvalidArgument)
+        {
+            return report;
         }
     }
 }
@@ -99,6 +113,7 @@ struct RangeScan<'a> {
     record_guess: usize,
     /// Everything fetched, also beyond the range.
     bytes: usize,
+    jq_failure: Option<String>,
 }
 
 impl RangeScan<'_> {
@@ -137,12 +152,12 @@ impl RangeScan<'_> {
             self.record_guess = bytes
                 .checked_div(result.records.len())
                 .unwrap_or(self.record_guess);
-            for record in result
-                .records
-                .iter()
-                .filter(|record| record.offset() < offsets.end)
+            if let Some(left) = self
+                .scan_first(result.records, offsets.end, &mut records)
+                .await?
             {
-                records.push(self.scan(record));
+                at = left;
+                break;
             }
             at = result.next_offset.min(offsets.end);
             // All pages share one thread.
@@ -155,19 +170,29 @@ impl RangeScan<'_> {
         })
     }
 
-    fn scan(&self, record: &v1::Record) -> ScannedRecord<ShownRecord> {
-        let row = || {
-            Box::new(ShownRecord::listed(
-                self.partition,
-                record,
-                self.filter.needle(),
-            ))
-        };
-        ScannedRecord {
-            offset: record.offset(),
-            timestamp: record.timestamp_ms(),
-            row: self.filter.matches(record).then(row),
+    /// Returns the first offset below `end` for which there was no time.
+    async fn scan_first(
+        &mut self,
+        fetched: Vec<v1::Record>,
+        end: i64,
+        scanned: &mut Vec<ScannedRecord<ShownRecord>>,
+    ) -> Result<Option<i64>, PageError> {
+        let wanted = fetched.into_iter().filter(|record| record.offset() < end);
+        let mut records: Vec<_> = wanted
+            .map(|it| ReadableRecord::as_stored(self.partition, it))
+            .collect();
+        let done = decode(self.api, &mut records, self.filter.jq.as_deref()).await?;
+        for one in &records[..done] {
+            self.bytes += record_bytes(&one.record).saturating_sub(one.stored_bytes);
+            self.jq_failure = self.jq_failure.take().or_else(|| one.jq_failure());
+            let row = || Box::new(ShownRecord::listed(one, self.filter.needle()));
+            scanned.push(ScannedRecord {
+                offset: one.record.offset(),
+                timestamp: one.record.timestamp_ms(),
+                row: self.filter.matches(one).then(row),
+            });
         }
+        Ok(records.get(done).map(|it| it.record.offset()))
     }
 }
 

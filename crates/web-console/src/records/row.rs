@@ -4,10 +4,11 @@ use maud::{Markup, html};
 use readable::{count, exact_time, format_millis, size};
 use rpc::v1;
 
+use super::decode::ReadableRecord;
 use super::value::{self, LIST_LIMITS, ShownLimits, ValuePart, ValueView};
 use crate::links;
 use crate::parts::action::{command, copy_button};
-use crate::parts::text::time;
+use crate::parts::text::{name, time};
 use crate::visit::Visit;
 
 /// Each view with its word in an address and its label.
@@ -26,22 +27,26 @@ pub(crate) struct ShownRecord {
     key: Option<ValuePart>,
     value: Option<ValuePart>,
     headers: Markup,
+    schema_id: Option<u32>,
+    decode_error: Option<String>,
     limits: &'static ShownLimits,
 }
 
 impl ShownRecord {
     pub(crate) fn new(
-        partition: i32,
-        record: &v1::Record,
+        readable: &ReadableRecord,
         limits: &'static ShownLimits,
         needle: &[u8],
     ) -> Self {
+        let record = &readable.record;
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
         Self {
-            partition,
+            partition: readable.partition,
             offset: record.offset(),
             timestamp: record.timestamp_ms(),
-            bytes: record_bytes(record),
+            bytes: readable.stored_bytes,
+            schema_id: readable.schema_id,
+            decode_error: readable.error.clone(),
             key: key.map(|key| ValuePart::of(key, limits.key_bytes, needle)),
             value: value.map(|value| ValuePart::of(value, limits.value_bytes, needle)),
             headers: value::headers(&record.headers, limits, needle),
@@ -49,8 +54,8 @@ impl ShownRecord {
         }
     }
 
-    pub(crate) fn listed(partition: i32, record: &v1::Record, needle: &[u8]) -> Self {
-        Self::new(partition, record, &LIST_LIMITS, needle)
+    pub(crate) fn listed(record: &ReadableRecord, needle: &[u8]) -> Self {
+        Self::new(record, &LIST_LIMITS, needle)
     }
 
     /// The value, and the view that it is in.
@@ -59,7 +64,9 @@ impl ShownRecord {
         wanted: Option<ValueView>,
         needle: &[u8],
     ) -> (Option<ValueView>, Markup) {
-        value::body(self.value.as_ref(), wanted, self.limits, needle)
+        let (view, body) = value::body(self.value.as_ref(), wanted, self.limits, needle);
+        // JSON that is too large for a tree is still not what is stored.
+        (self.schema_id.map(|_| ValueView::Tree).or(view), body)
     }
 
     /// Key, size and headers as entries of a `dl.about`.
@@ -68,6 +75,8 @@ impl ShownRecord {
             dt { "Key" } dd.mono { (value::inline(self.key.as_ref(), needle, "no key")) }
             dt { "Size" } dd { (size(self.bytes as i64)) }
             dt { "Headers" } dd.mono { (self.headers) }
+            @if let Some(id) = self.schema_id { dt { "Schema" } dd { a href=(links::page("schema").with("id", id)) { "Id " (id) } } }
+            @if let Some(error) = &self.decode_error { dt { "Not decoded" } dd { (name(error)) } }
         }
     }
 }
@@ -211,7 +220,10 @@ mod tests {
             ..RowContext::default()
         };
         context
-            .row(&ShownRecord::listed(0, &record, needle), false)
+            .row(
+                &ShownRecord::listed(&ReadableRecord::as_stored(0, record.clone()), needle),
+                false,
+            )
             .into_string()
     }
 

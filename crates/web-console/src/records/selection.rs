@@ -6,22 +6,37 @@ use std::ops::Range;
 use memchr::memmem::Finder;
 use rpc::v1;
 
+use super::decode::{self, ReadableRecord};
 use crate::address::FormFields;
 use crate::reply::PageError;
+use crate::visit::Visit;
 
 /// The partitions that one page merges. It reads from each, and its links hold an offset for each.
 pub(crate) const MERGED_MAX: i32 = 256;
 
-/// Selects records by their exact key and by text in their key, value or headers.
+/// Selects records by their exact key, by text in their key, value or headers, and by a jq expression.
 #[derive(Default)]
 pub(crate) struct RecordFilter {
     key: Option<String>,
     text: Option<Finder<'static>>,
+    pub(crate) jq: Option<String>,
 }
 
 impl RecordFilter {
     pub(crate) fn is_search(&self) -> bool {
-        self.key.is_some() || self.text.is_some()
+        self.key.is_some() || self.text.is_some() || self.jq.is_some()
+    }
+
+    /// Fails unless the jq expression may run.
+    pub(crate) async fn check(&self, visit: &Visit) -> Result<(), PageError> {
+        match &self.jq {
+            None => Ok(()),
+            // That site could learn about the records from how long the page takes.
+            Some(_) if visit.is_linked_from_elsewhere => Err(PageError::invalid(
+                "this jq filter comes from a link on another site; press `Show` to run it",
+            )),
+            Some(jq) => decode::call(&visit.api, &[], jq).await.map(drop),
+        }
     }
 
     /// The text to mark; may be empty.
@@ -29,12 +44,14 @@ impl RecordFilter {
         self.text.as_ref().map(Finder::needle).unwrap_or_default()
     }
 
-    pub(crate) fn matches(&self, record: &v1::Record) -> bool {
+    pub(crate) fn matches(&self, readable: &ReadableRecord) -> bool {
+        let record = &readable.record;
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
-        if self
-            .key
-            .as_ref()
-            .is_some_and(|wanted| key != Some(wanted.as_bytes()))
+        if !readable.passes_jq
+            || self
+                .key
+                .as_ref()
+                .is_some_and(|wanted| key != Some(wanted.as_bytes()))
         {
             return false;
         }
@@ -48,7 +65,7 @@ impl RecordFilter {
     }
 }
 
-/// The parameters `partition` (a number, a range `256-511`, or `all`), `key` and `text`.
+/// The parameters `partition` (a number, a range `256-511`, or `all`), `key`, `text` and `jq`.
 pub(crate) struct RecordSelection {
     /// At least one and at most [`MERGED_MAX`].
     pub(crate) partitions: Range<i32>,
@@ -76,6 +93,10 @@ impl RecordSelection {
             filter: RecordFilter {
                 key: key.map(str::to_owned),
                 text: query.get("text").map(|text| Finder::new(text).into_owned()),
+                jq: query
+                    .get("jq")
+                    .filter(|it| !it.trim().is_empty())
+                    .map(str::to_owned),
             },
         })
     }

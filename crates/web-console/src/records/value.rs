@@ -18,7 +18,7 @@ pub(crate) struct ShownLimits {
     pub(crate) value_bytes: usize,
     /// Of the key, and of all headers together.
     pub(crate) key_bytes: usize,
-    json_nodes: usize,
+    pub(crate) json_nodes: usize,
     /// Escapes and tags multiply a value's size, so it is cut further until its markup fits.
     markup_bytes: usize,
 }

@@ -47,6 +47,7 @@ async fn start(visit: &Visit, name: &str) -> Result<Body, PageError> {
     };
     let topic = visit.api.topic().get_topic(request).await?.into_inner();
     let selection = RecordSelection::parse(visit.query(), &topic.topic.ok_or_else(no_result)?)?;
+    selection.filter.check(visit).await?;
     let offsets = match visit.query().get("after") {
         Some(cursor) => selection.parse_cursor(cursor)?,
         None => vec![None; selection.partitions.len()],

@@ -17,11 +17,12 @@ use crate::pages::overview::is_complete;
 use crate::parts::frame::PageHeading;
 use crate::parts::list::chosen;
 use crate::parts::text::name_link;
+use crate::records::decode::{ReadableRecord, decode};
 use crate::records::merge::{PageMerge, ReadDirection};
 use crate::records::read::{fill, record_at};
 use crate::records::row::{RowContext, ShownRecord, VALUE_VIEWS};
 use crate::records::selection::{RecordFilter, parse_position};
-use crate::records::value::PAGE_LIMITS;
+use crate::records::value::{PAGE_LIMITS, ValueView};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_topic};
 
@@ -39,8 +40,12 @@ pub(crate) async fn show(visit: &Visit, topic: &str, partition: &str, offset: &s
     let view = visit.query().get("view").map(|_| view);
     let slot = visit.slots.page().await?;
     let (stored, kept) = record_at(&visit.api, topic, (partition, offset)).await?;
-    let record = ShownRecord::new(partition, &stored, &PAGE_LIMITS, b"");
-    drop(stored);
+    let mut whole = [ReadableRecord::as_stored(partition, stored)];
+    if matches!(view, None | Some(ValueView::Tree)) {
+        decode(&visit.api, &mut whole, None).await?;
+    }
+    let record = ShownRecord::new(&whole[0], &PAGE_LIMITS, b"");
+    drop(whole);
     let (previous, next) = tokio::join!(
         neighbour(
             visit,

@@ -89,6 +89,7 @@ impl RecordsPage {
             ));
         }
         let _slot = visit.slots.page().await?;
+        selection.filter.check(visit).await?;
         let mut failures = BTreeMap::new();
         let (direction, mut offsets) =
             start(visit, name, &selection, origin, &mut failures).await?;
@@ -132,6 +133,7 @@ impl RecordsPage {
             .with("partition", range_word(&self.selection.partitions))
             .with_optional("key", visit.query().get("key"))
             .with_optional("text", visit.query().get("text"))
+            .with_optional("jq", visit.query().get("jq"))
             .with("after", &self.began);
         html! { button #live .scripted type="button" aria-pressed="false" data-stream=(stream) { "Read live" } }
     }
@@ -182,6 +184,9 @@ impl RecordsPage {
                 @let names = listed(failures.keys(), failures.len() as i64, 8);
                 @let action = html! { @if error.code == Code::Unavailable { a.button href=(visit.address) { "Try again" } } };
                 (finding(Tone::Warning, html! { (noun) " " (names) " could not be read." }, sentence(&error.message), action))
+            }
+            @if let Some(failure) = &self.report.jq_failure {
+                (finding(Tone::Warning, html! { "Records on which the jq filter fails are left out." }, sentence(failure), html! {}))
             }
             @if partitions.len() > 1 && total > MERGED_MAX {
                 (finding(
@@ -389,6 +394,10 @@ fn filters(visit: &Visit, topic: &ShownTopic) -> Markup {
             }
             label { "Key is" input.short name="key" value=(query.text("key")) autocapitalize="off"; }
             label.grow { "Contains" input name="text" type="search" value=(query.text("text")) autocapitalize="off"; }
+            label.grow {
+                "jq filter"
+                input.mono name="jq" value=(query.text("jq")) placeholder=".total > 100" autocapitalize="off" spellcheck="false";
+            }
             button { "Show" }
         }
     }

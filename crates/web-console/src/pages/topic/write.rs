@@ -14,6 +14,7 @@ use crate::parts::action::{ActionButton, unless_allowed};
 use crate::parts::finding::{Tone, finding, refusal};
 use crate::parts::frame::{PageHeading, section};
 use crate::parts::text::name;
+use crate::records::decode::ReadableRecord;
 use crate::records::draft::RecordFormFields;
 use crate::records::json::JsonNode;
 use crate::records::read::{no_result, record_at};
@@ -220,7 +221,7 @@ impl WritePlan {
     async fn preview(&self, visit: &Visit, topic: &str) -> Markup {
         let rights = [on_topic(Operation::Write, topic)];
         let ([may_write], groups) = tokio::join!(visit.may(rights), groups_of(visit, topic));
-        let shown = ShownRecord::listed(0, &self.record, b"");
+        let shown = ShownRecord::listed(&ReadableRecord::as_stored(0, self.record.clone()), b"");
         let value = self.record.value.as_deref().unwrap_or_default();
         let is_json = JsonNode::parse(value, RECORD_BYTES_MAX).is_some();
         let button = ActionButton {

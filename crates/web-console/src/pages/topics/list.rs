@@ -94,6 +94,8 @@ fn heading(visit: &Visit, broker: Option<i32>, may_create: bool) -> Markup {
             }
         },
         actions: html! {
+            a.button href=(links::page("schemas")) { "Schemas" }
+            a.button href=(links::page("transforms")) { "Transforms" }
             a.button href=(links::page("transactions")) { "Transactions" }
             @if may_create { a.button.primary href=(links::page("create-topic")) { "Create a topic" } }
         },

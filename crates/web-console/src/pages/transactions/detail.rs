@@ -25,7 +25,9 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         title: id,
         summary: state_of(&info),
         actions: html! {
-            @if may_abort && info.state == ONGOING { a.button href=(links::page("transaction/abort").with("name", id)) { "Abort" } }
+            @if may_abort && info.state == ONGOING && !id.starts_with(model::group::TRANSFORM_PREFIX) {
+                a.button href=(links::page("transaction/abort").with("name", id)) { "Abort" }
+            }
         },
     };
     let content = html! {

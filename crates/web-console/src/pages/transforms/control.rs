@@ -1,0 +1,127 @@
+//! `/transform/pause`, `resume`, `reset`, `retry` and `delete`.
+
+use maud::html;
+use rpc::v1::TransformAction::{self, Delete, Pause, Reset, Resume, Retry};
+use rpc::v1::{self, Operation};
+
+use super::{named, on_transform, start, start_option, trail};
+use crate::address::hidden;
+use crate::links;
+use crate::parts::action::{ActionButton, check_typed, unless_allowed};
+use crate::parts::finding::{Tone, remark};
+use crate::parts::preview::{PreviewFrame, command_with, text_field};
+use crate::reply::{ConsoleArea, PageError, PageReply, PageResult};
+use crate::visit::Visit;
+
+/// The action of an address, its label and its effect.
+fn action_of(verb: &str) -> Result<(TransformAction, &'static str, &'static str), PageError> {
+    Ok(match verb {
+        "pause" => (
+            Pause,
+            "Pause",
+            "Records wait in the source until it is resumed, for as long as the source keeps them.",
+        ),
+        "resume" => (Resume, "Resume", "It continues where it has stopped."),
+        "reset" => (
+            Reset,
+            "Reset",
+            "It skips records, or writes their outputs again.",
+        ),
+        "retry" => (
+            Retry,
+            "Retry the errors of",
+            "Its errors run through the present program while it runs.",
+        ),
+        "delete" => (
+            Delete,
+            "Delete",
+            "Its position and its secret for `hash` are lost. Its topics stay.",
+        ),
+        _ => {
+            return Err(PageError::not_found(format!(
+                "a transform has no action `{verb}`"
+            )));
+        }
+    })
+}
+
+pub(crate) async fn show(visit: &Visit, verb: &str) -> PageResult {
+    page(visit, verb, None).await
+}
+
+pub(crate) async fn act(visit: &Visit, verb: &str) -> PageResult {
+    match control(visit, verb).await {
+        Err(error) => page(visit, verb, Some(error)).await,
+        done => done,
+    }
+}
+
+async fn control(visit: &Visit, verb: &str) -> PageResult {
+    let ((action, _, effect), name) = (action_of(verb)?, visit.query().required("name")?);
+    if matches!(action, Reset | Delete) {
+        check_typed(visit, name)?;
+    }
+    let request = v1::ControlTransformRequest {
+        name: name.to_owned(),
+        action: action.into(),
+        start: (action == Reset)
+            .then(|| start(visit.query().required("start")?, visit.now))
+            .transpose()?,
+    };
+    visit.api.transform().control_transform(request).await?;
+    Ok(match action {
+        Delete => PageReply::done(
+            links::page("transforms"),
+            format!("Deleted the transform {name}."),
+        ),
+        _ => PageReply::done(links::transform(name), format!("Done. {effect}")),
+    })
+}
+
+async fn page(visit: &Visit, verb: &str, error: Option<PageError>) -> PageResult {
+    let ((action, label, effect), name) = (action_of(verb)?, named(visit).await?.0.name);
+    let [is_allowed] = visit
+        .may([on_transform(
+            if action == Delete {
+                Operation::Delete
+            } else {
+                Operation::Alter
+            },
+            &name,
+        )])
+        .await;
+    let (title, is_final) = (format!("{label} {name}"), matches!(action, Reset | Delete));
+    let asked = visit.query().get("start").filter(|_| action == Reset);
+    let (start, error) = match asked.map(|text| start(text, visit.now)).transpose() {
+        Ok(start) => (start, error),
+        Err(error) => (None, Some(error)),
+    };
+    let button = ActionButton {
+        label: &asked.map_or(title.clone(), |start| format!("{title} to {start}")),
+        typed_name: is_final.then_some(&name),
+        obstacle: unless_allowed(is_allowed),
+        command: command_with(
+            &["transform", verb],
+            start.map(start_option).as_slice(),
+            &[&name],
+        ),
+        ..ActionButton::default()
+    };
+    let frame = PreviewFrame {
+        area: ConsoleArea::Topics,
+        trail: trail(Some(&name)),
+        title: &title,
+        error,
+    };
+    frame.around(html! {
+        div.findings { (remark(if is_final { Tone::Warning } else { Tone::Neutral }, effect, "")) }
+        @if action == Reset {
+            form.filters action=(visit.address.path()) {
+                (hidden("name", &name))
+                (text_field(visit.query(), "start", "To earliest, latest or a time (UTC)", "-1h"))
+                button { "Preview" }
+            }
+        }
+        @if action != Reset || start.is_some() { (button.render(visit)) }
+    })
+}
