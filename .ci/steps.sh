@@ -28,7 +28,7 @@ is_chosen() { [[ $chosen = *" $1 "* ]]; }
 step_system() {
   local pair missing=()
   for pair in cc:gcc cc:libc6-dev strace:strace ip:iproute2 mkfs.ext4:e2fsprogs unshare:util-linux mount:mount nft:nftables \
-    xz:xz-utils; do
+    xz:xz-utils jq:jq; do
     type -P "${pair%:*}" >/dev/null || missing+=("${pair#*:}")
   done
   # One of these brings or replaces kustomize.
@@ -120,7 +120,7 @@ step_rust() {
   prepare_tests
   lengthen_tests
   alone cargo test --workspace --no-fail-fast -- --skip the_deployed_binary
-  [ "$tier" != full ] || alone cargo test --workspace --test faults planted -- --ignored
+  [ "$tier" != full ] || alone cargo test --workspace --test faults --test transforms planted -- --ignored
   if find target/debug/deps -name '*.rlib' -newer target/tests-built | grep .; then
     echo "these were compiled again after the step build; CARGO_LOG=cargo::core::compiler::fingerprint=info says why"
     return 1
@@ -140,8 +140,9 @@ step_release() {
   lengthen_tests
   local shipped=$root/target/shipped/strand
   export STRAND_TEST_BINARY=$shipped STRAND_STATIC_BINARY=$shipped STRAND_SHIPPED_BINARY=$shipped
+  export STRAND_TRANSFORM_KILLS=100
   cargo test --workspace --test simulation the_deployed_binary
-  alone cargo test --workspace --no-fail-fast --test end_to_end --test cluster --test faults --test scale --test deploy
+  alone cargo test --workspace --no-fail-fast --test end_to_end --test cluster --test faults --test scale --test deploy --test transforms
 }
 
 step_fuzz() {

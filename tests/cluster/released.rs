@@ -1,5 +1,6 @@
 //! The binaries and data of earlier releases, from archives next to the checkout.
 
+mod catalog;
 mod data;
 mod queues;
 

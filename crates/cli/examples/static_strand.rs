@@ -10,5 +10,8 @@ fn main() -> std::process::ExitCode {
     {
         plant(bug);
     }
+    if std::env::var_os("PLANTED_BUG").is_some_and(|name| name == "IgnoreIntakeMark") {
+        queues::planted::plant(queues::planted::QueueBug::IgnoreIntakeMark);
+    }
     strandline::run()
 }

@@ -88,6 +88,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     amqp()?;
     logins()?;
     topologies()?;
+    for (target, seed) in ["avro_values", "protobuf_values", "json_values"]
+        .into_iter()
+        .zip(strandline_fuzz::schema_values::seeds())
+    {
+        write(target, "every-type", &seed)?;
+    }
     access_control()?;
     queue_engine()?;
     kept()?;

@@ -1,7 +1,7 @@
 //! Round-trips Kafka messages. Two bytes select the API and version; the rest is the message.
 
 use bytes::Bytes;
-use kafka_wire::{Api, Form, WireReader, ApiRequest, RequestHeader, Visitor, Wire, WireWriter};
+use kafka_wire::{Api, ApiRequest, Form, RequestHeader, Visitor, Wire, WireReader, WireWriter};
 
 /// One input.
 pub fn run(data: &[u8]) {

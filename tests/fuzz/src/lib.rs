@@ -19,6 +19,7 @@ pub mod replication_entries;
 pub mod rpc_frames;
 pub mod rpc_records;
 pub mod rpc_requests;
+pub mod schema_values;
 pub mod segment_dump;
 pub mod segment_name;
 pub mod small_files;
@@ -28,13 +29,16 @@ pub mod topology_changes;
 pub type Target = fn(&[u8]);
 
 /// Every target by name.
-pub const TARGETS: [(&str, Target); 23] = [
+pub const TARGETS: [(&str, Target); 26] = [
     ("amqp_frames", amqp_frames::run),
     ("amqp_tables", amqp_tables::run),
     ("batch_records", batch_records::run),
     ("batch_split", batch_split::run),
     ("codec_decompress", codec_decompress::run),
     ("control_decode", control_decode::run),
+    ("avro_values", schema_values::avro),
+    ("protobuf_values", schema_values::protobuf),
+    ("json_values", schema_values::json_schema),
     ("jms_selectors", jms_selectors::run),
     ("journal_replay", journal_replay::run),
     ("kafka_messages", kafka_messages::run),

@@ -109,6 +109,12 @@ impl AmqpClient {
     /// Publishes to a queue, and waits for all confirms.
     #[track_caller]
     pub fn publish(&mut self, queue: &str, bodies: &[String]) {
+        assert!(self.is_confirmed(queue, bodies), "a message was refused");
+    }
+
+    /// The same, but returns `false` at a `basic.nack`.
+    #[track_caller]
+    pub fn is_confirmed(&mut self, queue: &str, bodies: &[String]) -> bool {
         let publish = AmqpMethod::BasicPublish {
             exchange: ShortText::default(),
             routing_key: queue.into(),
@@ -137,9 +143,11 @@ impl AmqpClient {
                     multiple,
                 } => unconfirmed
                     .retain(|tag| *tag > delivery_tag || (*tag < delivery_tag && !multiple)),
+                AmqpMethod::BasicNack { .. } => return false,
                 other => panic!("{other:?} instead of the confirms {unconfirmed:?}"),
             }
         }
+        true
     }
 
     /// Starts a consumer that acknowledges its messages.

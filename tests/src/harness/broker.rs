@@ -44,6 +44,7 @@ struct Addresses {
     grpc: String,
     kafka: String,
     amqp: String,
+    registry: String,
     http: String,
 }
 
@@ -173,6 +174,11 @@ impl Broker {
         &self.addresses.amqp
     }
 
+    /// The address of its schema registry, `host:port`.
+    pub fn registry(&self) -> &str {
+        &self.addresses.registry
+    }
+
     /// Its HTTP address, `host:port`.
     pub fn http(&self) -> &str {
         &self.addresses.http
@@ -255,7 +261,7 @@ fn command(plan: &Plan, data: &Path, log: &Path) -> Command {
         .open(log)
         .expect("the log file opens");
     command.arg("broker");
-    for listener in ["--grpc", "--kafka", "--amqp", "--http"] {
+    for listener in ["--grpc", "--kafka", "--amqp", "--http", "--registry"] {
         if !plan.flags.iter().any(|flag| flag == listener) {
             command.args([listener, "127.0.0.1:0"]);
         }
@@ -311,6 +317,7 @@ fn parse_ready_line(line: &str) -> Option<Addresses> {
         grpc: of("grpc ")?,
         kafka: of("kafka ")?,
         amqp: of("amqp ")?,
+        registry: of("registry ").unwrap_or_default(),
         http: of("http ")?,
     })
 }

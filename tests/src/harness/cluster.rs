@@ -473,6 +473,7 @@ impl Cluster {
         // Earlier releases ignore these variables, and would refuse the flags.
         command.envs(self.variables.iter().copied());
         command.env("STRAND_AMQP", self.amqp(id));
+        command.env("STRAND_REGISTRY", "off");
         if !member.host.starts_with("127.") {
             command.env("STRAND_INSECURE", "true");
         }

@@ -178,8 +178,8 @@ fn truncated_extended_and_newer_bytes_are_refused() {
             Some(QueueFormatError::TrailingBytes { count: 1 })
         );
         assert_eq!(
-            decode(&[&[3], &bytes[1..]].concat()),
-            Some(QueueFormatError::UnknownVersion { found: 3 })
+            decode(&[&[4], &bytes[1..]].concat()),
+            Some(QueueFormatError::UnknownVersion { found: 4 })
         );
     };
     for command in commands() {

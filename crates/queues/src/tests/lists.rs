@@ -269,3 +269,30 @@ fn a_move_frees_the_log_start_for_every_queue_of_a_record() {
     assert_eq!(log.engine.locate(Q, &lease(0, 4, 1)), at(run(2, 2), 7));
     assert_eq!(log.engine.locate(other, &lease(0, 4, 1)), at(run(3, 1), 8));
 }
+
+#[test]
+fn a_list_takes_records_only_at_its_mark_and_moves_it_past_those_it_takes() {
+    let mut log =
+        TestLog::list(|it| (it.length_max, it.overflow) = (Some(5), QueueOverflow::Reject));
+    assert_eq!(log.engine.encode()[0], 1);
+    // New, repeated, half of it over the limit, all of it.
+    for (mark, first, count, reached, ready) in [
+        (0, 2, 3, 5, 3),
+        (0, 2, 3, 5, 3),
+        (5, 6, 4, 8, 5),
+        (8, 9, 1, 8, 5),
+    ] {
+        let batch = Some(log.batch(count));
+        let operation = Op::EnqueueOnce {
+            mark: Offset::new(mark),
+            first: Offset::new(first),
+            run: plain(count),
+        };
+        assert_eq!(
+            log.round(A, batch, vec![(Q, operation)]),
+            [Reply::Count(reached)]
+        );
+        assert_eq!(log.counts().ready, ready);
+    }
+    assert_eq!(log.engine.encode()[0], 3);
+}

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use Target::{Cluster, Exchange, Group, Id, Queue, Topic};
+use Target::{Cluster, Exchange, Group, Id, Queue, Subject, Topic, Transform};
 use futures_util::future::LocalBoxFuture;
 use model::access::Operation::{
     self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, Read, Write,
@@ -16,9 +16,11 @@ use rpc::v1::group_client::GroupClient;
 use rpc::v1::monitor_client::MonitorClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::queue_client::QueueClient;
+use rpc::v1::schema_client::SchemaClient;
 use rpc::v1::security_client::SecurityClient;
 use rpc::v1::topic_client::TopicClient;
 use rpc::v1::transaction_client::TransactionClient;
+use rpc::v1::transform_client::TransformClient;
 use tonic::{Response, Status, Streaming};
 
 use super::{Client, FOUND, rule};
@@ -35,6 +37,8 @@ pub(super) enum Target {
     Id,
     Queue,
     Exchange,
+    Subject,
+    Transform,
 }
 
 impl Target {
@@ -44,6 +48,16 @@ impl Target {
             Cluster => rule(operation, ResourceType::Cluster, FOUND),
             Topic => rule(operation, ResourceType::Topic, FOUND),
             Group => rule(operation, ResourceType::Group, FOUND),
+            Subject => rule(
+                operation,
+                ResourceType::Topic,
+                &format!("/subjects/{FOUND}"),
+            ),
+            Transform => rule(
+                operation,
+                ResourceType::Topic,
+                &format!("/transforms/{FOUND}"),
+            ),
             Id => rule(operation, ResourceType::TransactionalId, FOUND),
             Queue => rule(operation, ResourceType::Topic, &format!("/queues/{FOUND}")),
             Exchange => rule(
@@ -107,6 +121,8 @@ pub(super) fn all() -> Vec<Call> {
         security(),
         monitor(),
         transactions(),
+        schemas(),
+        transforms(),
         groups(),
         topics(),
         queues(),
@@ -383,5 +399,35 @@ fn vhosts() -> Vec<Call> {
         delete_vhost [Alter Cluster] DeleteVhostRequest { name: name.into() };
         list_connections [Describe Cluster] ListConnectionsRequest {};
         close_connection [Alter Cluster] CloseConnectionRequest {};
+    }
+}
+
+fn schemas() -> Vec<Call> {
+    unary! { SchemaClient, name:
+        add_schema [Write Subject] AddSchemaRequest {
+            schema: Some(v1::SchemaVersion { subject: name.into(), schema: "\"int\"".into(), ..Default::default() })
+        };
+        list_subjects [Read Subject] ListSubjectsRequest {};
+        get_schema [Read Subject] GetSchemaRequest { subject: name.into() };
+        encode_values [Read Subject] EncodeValuesRequest { id: 1, values: vec!["7".into()] };
+        decode_records [Read Subject] DecodeRecordsRequest {
+            records: vec![v1::Record { value: Some("\0\0\0\0\x01\x0e".into()), ..Default::default() }]
+        };
+        set_compatibility [Alter Subject] SetCompatibilityRequest { subject: name.into(), compatibility: "FULL".into() };
+        delete_schema [Alter Subject] DeleteSchemaRequest { subject: name.into() };
+    }
+}
+
+/// The transform is a cycle, which is found once its rights are checked.
+fn transforms() -> Vec<Call> {
+    unary! { TransformClient, name:
+        put_transform [Create Transform, Read Topic, Write Topic] PutTransformRequest {
+            spec: Some(v1::TransformSpec {
+                name: name.into(), source: name.into(), topics: vec![name.into()], program: ".".into(), on_error: "pause".into(),
+                ..Default::default()
+            })
+        };
+        list_transforms [Describe Transform] ListTransformsRequest { name: name.into() };
+        control_transform [Alter Transform] ControlTransformRequest { name: name.into(), action: v1::TransformAction::Pause.into() };
     }
 }

@@ -28,8 +28,11 @@ fn is_refusal(call: &Call, answer: &str) -> bool {
         | "list_transactions"
         | "list_exchanges"
         | "list_bindings"
+        | "list_subjects"
         | "list_topic_summaries"
         | "list_group_summaries" => !answer.contains(FOUND),
+        "encode_values" => !answer.contains("EncodeValuesResponse"),
+        "decode_records" => !answer.contains("\"7\""),
         // The handler was reached, and objects to the client's certificate.
         "create_session" => !answer.contains("login by password"),
         _ => answer.contains("\"NOT_ALLOWED\"") || answer.contains("\"NOT_PROVEN\""),

@@ -55,6 +55,8 @@ fn every_honoured_config_has_its_meaning() {
         ("min.insync.replicas", "2"),
         ("retention.bytes", "1000"),
         ("retention.ms", " -1 "),
+        ("schema.validation.key", "id"),
+        ("schema.validation.value", "full"),
         ("segment.bytes", "65536"),
         ("segment.ms", "1"),
     ]);
@@ -78,6 +80,8 @@ fn every_honoured_config_has_its_meaning() {
         timestamp_after_max: None,
         min_insync_replicas: Some(2),
         index_interval_bytes: 0,
+        key_validation: SchemaValidation::Id,
+        value_validation: SchemaValidation::Full,
     };
     assert_eq!(config, Ok(wanted));
 }

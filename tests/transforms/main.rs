@@ -1,0 +1,16 @@
+//! Transforms and schemas in whole brokers, with real workers.
+//!
+//! `STRAND_TRANSFORM_KILLS` sets how many brokers and workers [`kills`] ends, and `STRAND_LOG_FILES` names a directory with
+//! more logs for [`pages`].
+
+#![allow(clippy::expect_used, clippy::unwrap_used)]
+
+mod bad_input;
+mod beside_jq;
+mod kills;
+mod operations;
+mod pages;
+mod records;
+mod rights;
+mod schemas;
+mod stage;

@@ -1,0 +1,193 @@
+//! What becomes of keys, headers, partitions, tombstones and schemas, in topics and in queues.
+
+use ring::hmac;
+use serde_json::json;
+use strandline_tests::harness::{AmqpClient, QueueCalls, SecretFiles, eventually, numbered};
+
+use crate::stage::{ORDER, Stage, broker, header, parsed};
+
+#[test]
+fn an_output_has_all_but_the_value_of_its_input() {
+    let broker = broker();
+    broker.ok("topic create in --partitions 3");
+    for partition in 0..3 {
+        broker
+            .feed(
+                &format!("produce in -p {partition} --key-separator = -H h=v"),
+                "k=1",
+            )
+            .ok();
+    }
+    broker
+        .create(
+            "t --from in --to out --lanes 2",
+            "[$key, $headers, $partition, $offset, $timestamp]",
+        )
+        .ok();
+    broker.drained("t");
+    for partition in 0..3 {
+        let mut expected = broker.records(&format!("in -p {partition}"));
+        expected[0]["value"] = json!(["k", {"h": "v"}, partition, 0, expected[0]["timestamp"]])
+            .to_string()
+            .into();
+        assert_eq!(broker.records(&format!("out -p {partition}")), expected);
+    }
+    broker.ok("topic alter in --partitions 4");
+    broker.feed("produce in -p 3", "1").ok();
+    assert_eq!(broker.drained("t")["outputs"], 4);
+}
+
+#[test]
+fn emit_changes_key_and_headers_and_hash_is_an_hmac() {
+    let (broker, files, secret) = (broker(), SecretFiles::default(), "sixteen or more bytes");
+    broker.ok("topic create in --partitions 16");
+    broker
+        .feed(
+            "produce in --key-separator = -H old=1",
+            r#"ann={"card":"4111 1234","big":12345678901234567890123,"price":1.10}"#,
+        )
+        .ok();
+    let options = format!(
+        "t --from in --to out --tombstones drop --hash-key-file {}",
+        files.write("key", secret)
+    );
+    broker
+        .create(
+            &options,
+            r#".card |= mask(4) | .none |= hash | emit({key: ($key | hash), headers: {new: "2"}})"#,
+        )
+        .ok();
+    broker.drained("t");
+    let tag = hmac::sign(
+        &hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()),
+        b"ann",
+    );
+    let key: String = tag
+        .as_ref()
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    let value = r#"{"card":"*****1234","big":12345678901234567890123,"price":1.10,"none":null}"#;
+    broker
+        .feed(
+            "produce out --key-separator = -H new=2",
+            format!("{key}={value}"),
+        )
+        .ok();
+    let found = broker.records("out");
+    for field in ["partition", "key", "value", "headers"] {
+        assert_eq!(found[0][field], found[1][field]);
+    }
+}
+
+#[test]
+fn tombstones_pass_a_filter_unless_they_are_run_or_dropped() {
+    let broker = broker();
+    broker
+        .feed("produce in --key-separator = --null-marker NULL", "k=NULL")
+        .ok();
+    for (rule, expected) in [("pass", &["NULL"][..]), ("run", &["[null]"]), ("drop", &[])] {
+        broker
+            .create(
+                &format!("{rule} --from in --to {rule} --tombstones {rule}"),
+                "[.]",
+            )
+            .ok();
+        broker.drained(rule);
+        assert_eq!(broker.values(rule), expected);
+    }
+}
+
+#[test]
+fn a_framed_value_keeps_its_schema_or_is_converted() {
+    let broker = broker();
+    broker.feed("schema add in-value - --type avro", ORDER).ok();
+    broker
+        .feed(
+            "schema add other - --type protobuf",
+            r#"syntax = "proto3"; message A {} message B { int64 id = 1; }"#,
+        )
+        .ok();
+    broker
+        .feed(
+            "produce in --schema",
+            "{\"id\":9007199254740993}\n{\"id\":0}",
+        )
+        .ok();
+    broker.ok("topic create same --config schema.validation.value=full");
+    let program = r#".id |= if . == 0 then "text" else . + 2 end"#;
+    for (name, output, id) in [
+        ("same", "same", 1),
+        ("proto", "subject:other --message B", 2),
+    ] {
+        broker
+            .create(
+                &format!("{name} --from in --to {name} --output {output}"),
+                program,
+            )
+            .ok();
+        broker.drained(name);
+        assert_eq!(broker.values(name), [r#"{"id":9007199254740995}"#]);
+        assert_eq!(
+            broker
+                .ok(&format!("schema show {name}-value --json"))
+                .json()["id"],
+            id
+        );
+        let error = &broker.records(&format!("{name}.errors"))[0];
+        assert_eq!(
+            ["transform.stage", "transform.path"].map(|it| header(error, it)),
+            ["output", ".id"]
+        );
+    }
+    broker
+        .create("plain --from proto --to plain --output json", ".")
+        .ok();
+    broker.drained("plain");
+    assert_eq!(
+        parsed(&broker.values("plain --raw")),
+        [json!({"id": 9007199254740995_u64})]
+    );
+}
+
+#[test]
+fn a_stream_feeds_a_list_a_window_and_a_stream() {
+    let broker = broker();
+    for stream in ["events", "stream"] {
+        broker.ok(&format!(
+            "queue create {stream} --amqp-defaults --argument x-queue-type=stream"
+        ));
+    }
+    broker.ok("topic create under");
+    broker.ok("queue create window --topic under");
+    let program = r#"("list", "window", "stream") as $to | . + 1 | emit({$to})"#;
+    broker
+        .create(
+            "t --from-stream events --to-queue list,window,stream --tombstones drop",
+            program,
+        )
+        .ok();
+    let mut client = AmqpClient::connect(broker.amqp());
+    for queue in ["list", "window", "stream"] {
+        client.consume(queue, 10);
+    }
+    client.publish("events", &["1".to_owned()]);
+    assert!(client.receive(3).iter().all(|it| it.body == "2"));
+}
+
+#[test]
+fn outputs_wait_for_a_full_list_through_a_crash() {
+    let mut broker = broker();
+    broker.ok("queue create jobs --max-length 10 --overflow reject");
+    broker.feed("produce in", numbered(0..35).join("\n")).ok();
+    broker
+        .create("t --from in --to-queue jobs --input text", ".")
+        .ok();
+    let jobs = QueueCalls::connect(broker.grpc(), "jobs");
+    eventually("a full list", || (jobs.counts().ready == 10).then_some(()));
+    broker.kill();
+    broker.restart();
+    let jobs = QueueCalls::connect(broker.grpc(), "jobs");
+    assert_eq!(jobs.consume(35), numbered(0..35));
+    jobs.await_empty();
+}

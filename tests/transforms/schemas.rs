@@ -1,0 +1,137 @@
+//! `strand schema`, the registry's port, and validation for every protocol.
+
+use kafka_wire::ErrorCode;
+use strandline_tests::harness::{AmqpClient, Login, get, get_as, kafka};
+
+use crate::stage::{ORDER, Stage, assert_refused, broker, workers_of};
+
+#[test]
+fn an_incompatible_version_is_refused_by_its_field_and_no_id_returns() {
+    let mut broker = broker();
+    let wider = ORDER.replace("}]", r#"},{"name":"note","type":"string"}]"#);
+    broker.feed("schema add s - --type avro", ORDER).ok();
+    for verb in ["check", "add"] {
+        assert_refused(
+            broker
+                .feed(&format!("schema {verb} s - --type avro"), &wider)
+                .exits(4),
+            "note",
+        );
+    }
+    broker.ok("schema compatibility forward s");
+    assert_eq!(
+        broker
+            .feed("schema add s - --type avro --json", &wider)
+            .ok()
+            .json()["id"],
+        2
+    );
+    broker.ok("schema delete s --yes");
+    broker.ok("schema show --id 2");
+    broker.ok("schema delete s --permanent --yes");
+    broker.kill();
+    broker.restart();
+    broker.feed("schema show --id 2", "").exits(3);
+    assert_eq!(
+        broker
+            .feed("schema add s - --type avro --json", "\"int\"")
+            .ok()
+            .json()["id"],
+        3
+    );
+}
+
+#[test]
+fn an_import_keeps_ids_references_deletions_and_levels() {
+    let (old, new) = (broker(), broker());
+    old.feed("schema add gone - --type json", "{}").ok();
+    old.ok("schema delete gone --yes");
+    old.feed("schema add z/part - --type avro", ORDER).ok();
+    old.feed(
+        "schema add a-value - --type avro --reference Order=z/part",
+        r#"{"type":"array","items":"Order"}"#,
+    )
+    .ok();
+    old.ok("schema compatibility full a-value");
+    for _ in 0..2 {
+        new.ok(&format!("schema import http://{}", old.registry()));
+    }
+    for path in ["/schemas?deleted=true", "/subjects", "/config/a-value"] {
+        let [old, new] = [&old, &new].map(|it| get(it.registry(), path).unwrap());
+        assert_eq!((200, old.body), (new.status, new.body));
+    }
+    assert_eq!(
+        new.feed("schema add next - --type avro --json", "\"int\"")
+            .ok()
+            .json()["id"],
+        4
+    );
+    let page = Login::default().header("origin", "https://example.com");
+    assert_eq!(
+        get_as(new.registry(), "/subjects", &page).unwrap().status,
+        403
+    );
+}
+
+#[test]
+fn validation_holds_for_every_protocol() {
+    let broker = broker();
+    broker.feed("produce free", "anything").ok();
+    assert_eq!(
+        (broker.values("free").len(), workers_of(broker.pid())),
+        (1, vec![])
+    );
+    broker
+        .feed("schema add other - --type avro", "\"long\"")
+        .ok();
+    let (good, overlong, foreign) = ("\0\0\0\0\x02\x02", "\0\0\0\0\x02\x02x", "\0\0\0\0\x01\x02");
+    for level in ["id", "full"] {
+        broker
+            .feed(&format!("schema add {level}-value - --type avro"), ORDER)
+            .ok();
+        broker.ok(&format!(
+            "topic create {level} --config schema.validation.value={level}"
+        ));
+        broker.ok(&format!("queue create {level} --topic {level}"));
+        let (mut stored, mut client) = (Vec::new(), AmqpClient::connect(broker.amqp()));
+        for (value, is_taken) in [
+            ("plain", false),
+            (foreign, false),
+            (overlong, level == "id"),
+            (good, true),
+        ] {
+            for line in ["produce", "produce --compression zstd", "queue send"] {
+                let ran = broker.feed(&format!("{line} {level} --json"), value);
+                if is_taken {
+                    ran.ok();
+                } else {
+                    assert_refused(ran.exits(4), "validates schemas and refuses");
+                }
+            }
+            let answer = kafka::ask(broker.kafka(), &kafka::produce(level, value.as_bytes()), 9);
+            let code = if is_taken {
+                ErrorCode::None
+            } else {
+                ErrorCode::InvalidRecord
+            };
+            assert_eq!(
+                answer.responses[0].partition_responses[0].error_code,
+                code as i16
+            );
+            assert_eq!(client.is_confirmed(level, &[value.to_owned()]), is_taken);
+            stored.extend([value; 5].into_iter().filter(|_| is_taken));
+        }
+        broker
+            .feed(
+                &format!("produce {level} --key-separator = --null-marker NULL"),
+                "k=NULL",
+            )
+            .ok();
+        stored.push("NULL");
+        assert_eq!(broker.values(&format!("{level} --raw")), stored);
+    }
+    assert_refused(
+        broker.feed("produce full --schema", "{\"id\":1}\n{\"id\":\"x\"}"),
+        "line 2",
+    );
+}
