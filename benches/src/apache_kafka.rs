@@ -75,9 +75,17 @@ impl ApacheKafka {
         Ok(Self {
             version: version.to_owned(),
             java,
-            class_path: jars(version)?.join("*").into(),
+            class_path: jars("kafka_2.13", version)?.join("*").into(),
             settings: "",
         })
+    }
+
+    /// Adds Kafka Streams to the class path.
+    pub(crate) fn with_streams(mut self) -> Result<Self> {
+        self.class_path.push(":");
+        self.class_path
+            .push(jars("kafka-streams", &self.version)?.join("*"));
+        Ok(self)
     }
 
     /// Adds lines to `server.properties`.

@@ -18,7 +18,7 @@ mod warm_pages;
 
 pub(crate) use alternation::{Rounds, Subject, alternate, take_turns};
 pub(crate) use child::{Child, announce, exit_with_parent, measure_processes};
-pub(crate) use cpu_time::compiler_seconds;
+pub(crate) use cpu_time::{children_of, compiler_seconds};
 pub(crate) use figure::{Bound, Figure, print_json, print_table};
 pub(crate) use hops::{HOPS, profile, profile_every_pass, profile_if_asked};
 pub(crate) use latency::Latencies;

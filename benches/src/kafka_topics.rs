@@ -12,6 +12,9 @@ use kafka_wire::messages::create_topics::{
 use kafka_wire::messages::incremental_alter_configs::{
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource, IncrementalAlterableConfig,
 };
+use kafka_wire::messages::list_offsets::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
 use kafka_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 
 use crate::wire::KafkaConnection;
@@ -118,4 +121,28 @@ pub(crate) fn leaders(server: SocketAddr, topic: &str) -> Result<BTreeMap<Socket
     }
     ensure!(!led.is_empty(), "{topic} is not listed");
     Ok(led)
+}
+
+/// The last stable offset of partition 0.
+pub(crate) fn stable_offset(server: SocketAddr, topic: &str) -> Result<u64> {
+    let partitions = vec![ListOffsetsPartition {
+        timestamp: -1,
+        ..Default::default()
+    }];
+    let request = ListOffsetsRequest {
+        replica_id: -1,
+        isolation_level: 1,
+        topics: vec![ListOffsetsTopic {
+            name: topic.to_owned(),
+            partitions,
+        }],
+        ..Default::default()
+    };
+    let mut answer = KafkaConnection::open(server)?.call(&request)?;
+    let found = answer
+        .topics
+        .pop()
+        .and_then(|mut it| it.partitions.pop())
+        .context("no partition")?;
+    u64::try_from(found.offset).with_context(|| format!("error {}", found.error_code))
 }

@@ -19,6 +19,7 @@ mod subscriber;
 mod tailing;
 mod through;
 mod transactional;
+pub(crate) mod transform;
 
 pub(crate) use batches::{ORDER_TEXT, batch_of, encoded_batch, order_batch, produce_frame};
 pub(crate) use closed_loop::{ClosedLoop, Until};

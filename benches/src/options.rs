@@ -165,6 +165,10 @@ pub(crate) enum Target {
     Cleaner,
     /// Memory of compaction, per key and for 100 million keys.
     CleanerMemory,
+    /// Speed of a transform, beside Kafka Streams and the `jaq` command. Needs Java and Maven.
+    Streams,
+    /// A transform's latency and failover, the effect of bad programs, and the cost of validation.
+    Transforms,
     /// CPU of three brokers with 100 partitions that are written once a second.
     QuietPartitions,
     /// Request and reply, single workers, large and pipelined messages, beside RabbitMQ 4. Needs micromamba.
@@ -245,6 +249,7 @@ impl Target {
                     | Self::Transactions
                     | Self::Cleaner
                     | Self::CleanerMemory
+                    | Self::Streams
                     | Self::Rabbitmq
                     | Self::Moving
                     | Self::Profile

@@ -35,6 +35,7 @@ mod storage;
 mod thousands;
 mod tls;
 mod tls_peers;
+mod transforms;
 mod versus;
 
 use std::path::PathBuf;
@@ -101,7 +102,7 @@ pub(crate) fn method(target: Target, setup: &Setup) -> Result<Option<String>> {
         Target::OnePartition | Target::Keyed | Target::KeyedCluster | Target::Tailing => {
             kafka::method(setup).map(Some)
         }
-        Target::Transactions | Target::Cleaner if !setup.without_peer => {
+        Target::Transactions | Target::Cleaner | Target::Streams if !setup.without_peer => {
             let kafka = ApacheKafka::find(&setup.kafka_version)?.describe();
             Ok(Some(format!("{kafka} and Strandline ran in turns.")))
         }
@@ -134,6 +135,8 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::Tailing => kafka::tailing::measure(setup),
         Target::Transactions => kafka::transactions::measure(setup),
         Target::Cleaner => kafka::cleaner::measure(setup),
+        Target::Streams => kafka::streams::measure(setup),
+        Target::Transforms => transforms::measure(setup),
         Target::CleanerMemory => kafka::cleaner::memory(setup),
         Target::QuietPartitions => quiet_partitions::measure(setup),
         Target::Rabbitmq => rabbitmq::measure(setup),

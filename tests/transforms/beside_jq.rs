@@ -13,33 +13,28 @@ fn common_programs_agree_with_jq() {
     if !command_exists("jq") {
         return skip("programs beside jq", "jq is not installed");
     }
-    let (broker, mut wrong) = (broker(), Vec::new());
+    let (broker, programs) = (broker(), include_str!("programs.jq").lines());
+    let all = programs
+        .clone()
+        .map(|it| format!("[{it}]"))
+        .collect::<Vec<_>>()
+        .join(",\n");
     broker.feed("produce in", INPUTS).ok();
-    for program in include_str!("programs.jq").lines() {
-        let tried = broker.feed(
-            "transform create t --from in --to out --dry-run --json --file -",
-            format!("[{program}]"),
-        );
-        let preview = if tried.code == 0 {
-            tried.json()["preview"].take()
-        } else {
-            ().into()
-        };
-        let found: Vec<_> = (0..2)
-            .map(|index| preview[index]["outputs"][0]["value"].as_str())
-            .collect();
-        // As text, so that the order of keys and the form of numbers count.
-        let wanted = jq(&[&format!("[{program}] | tojson")], INPUTS);
-        if !wanted
-            .iter()
-            .map(|it| it.as_str())
-            .eq(found.iter().copied())
-        {
-            wrong.push(format!(
-                "{program}\n  jq: {wanted:?}\n  ours: {found:?} {} {} {}",
-                preview[0]["error"], preview[1]["error"], tried.stderr
-            ));
-        }
+    broker.create("t --from in --to out", &all).ok();
+    assert_eq!(
+        broker.drained("t")["outputs"],
+        2 * programs.clone().count(),
+        "{:?}",
+        broker.records("t.errors")
+    );
+    // As text, so that the order of keys and the form of numbers count.
+    let wanted = jq(&[&format!("{all} | tojson")], INPUTS);
+    for (index, (found, program)) in broker
+        .values("out")
+        .iter()
+        .zip(programs.cycle())
+        .enumerate()
+    {
+        assert_eq!(found, &wanted[index], "{program}");
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }

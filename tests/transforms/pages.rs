@@ -90,7 +90,19 @@ fn logs_are_parsed_masked_and_routed_as_by_jq() {
         .collect();
     broker.ok("topic create logs");
     run_example(&broker, script);
-    broker.feed("produce logs --compression zstd", &lines).ok();
+    // An unoptimised worker on a busy machine would not finish all of them within one wait.
+    for some in lines
+        .split_inclusive('\n')
+        .collect::<Vec<_>>()
+        .chunks(1_000)
+    {
+        broker
+            .feed("produce logs --compression zstd", some.concat())
+            .ok();
+        for name in ["parse", "sort"] {
+            broker.drained(name);
+        }
+    }
 
     let programs: Vec<_> = script.split('\'').skip(1).step_by(2).collect();
     let ours = r#"def mask($n): "*" * (length - $n) + .[-$n:]; def emit($how): [$how.to, .];"#;

@@ -28,7 +28,7 @@ foreach .items[] as $item (0; . + $item.n)
 .tags | unique, sort, reverse, first, last, index("a"), .[1:], join("+")
 .tags - ["b"], (.tags | contains(["a"]))
 .tags += ["new"] | .tags
-.missing[]?, .missing[1:]
+.missing[]?, (.missing // "")[1:]
 [.tags, [.tags, [.id]]] | flatten, flatten(1)
 limit(2; .items[].sku), first(.tags[]), range(0; 6; 2)
 .id | IN(1, 2, 3)

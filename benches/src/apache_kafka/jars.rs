@@ -9,16 +9,16 @@ use anyhow::{Context, Result, anyhow, ensure};
 
 use crate::harness::{Scratch, target_directory};
 
-/// The directory with the jars of a Kafka version and its dependencies.
-pub(super) fn jars(version: &str) -> Result<PathBuf> {
+/// The directory with the jars of one of Kafka's artifacts and its dependencies.
+pub(super) fn jars(artifact: &str, version: &str) -> Result<PathBuf> {
     let home = target_directory()?.join("apache-kafka");
-    let jars = home.join(version);
+    let jars = home.join(format!("{artifact}-{version}"));
     if jars.exists() {
         return Ok(jars);
     }
     eprintln!("  Maven brings Apache Kafka {version} …");
     let scratch = Scratch::new()?;
-    fs::write(scratch.path().join("pom.xml"), project(version))?;
+    fs::write(scratch.path().join("pom.xml"), project(artifact, version))?;
     let arrived = scratch.path().join("jars");
     let done = Command::new("mvn")
         .args(["--batch-mode", "--quiet", "dependency:copy-dependencies"])
@@ -47,8 +47,8 @@ pub(super) fn jars(version: &str) -> Result<PathBuf> {
     Ok(jars)
 }
 
-/// A POM that depends only on Kafka's broker and on SLF4J's simple backend, which prints warnings to stderr.
-fn project(version: &str) -> String {
+/// A POM that depends only on one of Kafka's artifacts and on SLF4J's simple backend, which prints warnings to stderr.
+fn project(artifact: &str, version: &str) -> String {
     format!(
         r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -59,7 +59,7 @@ fn project(version: &str) -> String {
   <dependencies>
     <dependency>
       <groupId>org.apache.kafka</groupId>
-      <artifactId>kafka_2.13</artifactId>
+      <artifactId>{artifact}</artifactId>
       <version>{version}</version>
     </dependency>
     <dependency>

@@ -22,6 +22,25 @@ pub(crate) fn compiler_seconds(process: u32) -> io::Result<f64> {
     })
 }
 
+/// The processes that a process has started, oldest first.
+pub(crate) fn children_of(process: u32) -> io::Result<Vec<u32>> {
+    let child = |entry: fs::DirEntry| {
+        let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
+        let field = |number: usize| {
+            stat.rsplit_once(") ")?
+                .1
+                .split(' ')
+                .nth(number - 3)?
+                .parse::<u64>()
+                .ok()
+        };
+        (field(4)? == u64::from(process)).then_some((field(22)?, first_number(&stat)? as u32))
+    };
+    let mut children: Vec<_> = fs::read_dir("/proc")?.flatten().filter_map(child).collect();
+    children.sort();
+    Ok(children.into_iter().map(|(_, id)| id).collect())
+}
+
 fn threads_seconds(process: u32, counts: fn(&Path) -> bool) -> io::Result<f64> {
     let mut nanoseconds = 0;
     for task in fs::read_dir(format!("/proc/{process}/task"))? {

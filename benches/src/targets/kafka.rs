@@ -9,6 +9,7 @@ mod life;
 pub(super) mod profile;
 mod rows;
 mod server;
+pub(super) mod streams;
 pub(super) mod tailing;
 pub(super) mod transactions;
 mod warm_up;
