@@ -100,9 +100,9 @@ impl<'a> FramedBytes<'a> {
             let number = decode_varint(bytes)
                 .ok()
                 .filter(|it| it % 2 == 0 && *it < 1 << 20);
-            number
-                .map(|it| it as usize / 2)
-                .ok_or_else(|| Misfit::new("malformed message indexes after the schema's id"))
+            number.map(|it| it as usize / 2).ok_or_else(|| {
+                Misfit::new("the message indexes after the schema's id are missing or malformed")
+            })
         };
         let indexes = (0..next()?).map(|_| next()).collect::<Result<_, _>>()?;
         Ok((indexes, self.rest))

@@ -66,6 +66,9 @@ impl AvroNames {
                     Some("map") => "values",
                     _ => "type",
                 };
+                // Java's parser drops these from a type that defines no name.
+                attributes
+                    .retain(|key, _| !matches!(&**key, "name" | "namespace" | "aliases" | "doc"));
                 let is_alone = attributes.len() == 1;
                 let inner = attributes
                     .get_mut(inner)

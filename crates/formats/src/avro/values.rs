@@ -19,6 +19,17 @@ pub(super) enum AvroSpelling {
     Default,
 }
 
+/// What a union's branch does to a value, from best to worst.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum AvroChange {
+    Unchanged,
+    /// A float that prints as the number, such as 0.1, but is less precise than a double or a decimal.
+    Narrowed,
+    StringParsed,
+    FieldAdded,
+    Rounded,
+}
+
 impl AvroSchema {
     pub(super) fn to_val(&self, schema: &Schema, value: Value) -> Val {
         match (value, self.resolved(schema)) {
@@ -203,27 +214,30 @@ impl AvroSchema {
         value.map_err(|_| Misfit::new("the field is missing, and has no valid default"))
     }
 
-    /// Takes the first branch that fits. One that would round a number, or make bytes of a string, comes last.
+    /// Takes the first of the branches that change the value least.
     fn to_union(
         &self,
         branches: &[Schema],
         value: &Val,
         spelling: AvroSpelling,
     ) -> Result<Value, Misfit> {
-        let (mut inexact, mut misfits) = (None, Vec::new());
+        let takes_first = spelling == AvroSpelling::Default
+            || matches!(branches, [Schema::Null, _] | [_, Schema::Null]);
+        let (mut inexact, mut misfits) = (Vec::new(), Vec::new());
         for (index, branch) in (0..).zip(branches) {
             if matches!(branch, Schema::Null) != matches!(value, Val::Null) {
                 continue;
             }
             match self.to_avro(branch, value, spelling) {
-                Ok(fitted) if spelling == AvroSpelling::Default || is_exact(&fitted, value) => {
+                Ok(fitted) if takes_first || change_of(&fitted, value) == AvroChange::Unchanged => {
                     return Ok(Value::Union(index, fitted.into()));
                 }
-                Ok(fitted) => inexact = inexact.or(Some(Value::Union(index, fitted.into()))),
+                Ok(fitted) => inexact.push(Value::Union(index, fitted.into())),
                 Err(misfit) => misfits.push(misfit),
             }
         }
-        inexact.ok_or_else(|| {
+        let best = inexact.into_iter().min_by_key(|it| change_of(it, value));
+        best.ok_or_else(|| {
             let is_alone = misfits.len() == 1;
             let closest = misfits
                 .into_iter()
@@ -237,15 +251,39 @@ impl AvroSchema {
     }
 }
 
-fn is_exact(fitted: &Value, value: &Val) -> bool {
-    let is_same =
-        |number| scalar::as_decimal(&number).is_ok_and(|it| scalar::as_decimal(value) == Ok(it));
-    match fitted {
-        Value::Float(number) => is_same(scalar::from_float(*number)),
-        Value::Double(number) => is_same(scalar::from_double(*number)),
-        Value::Bytes(_) | Value::Fixed(..) => matches!(value, Val::BStr(_)),
-        _ => true,
+fn change_of(fitted: &Value, value: &Val) -> AvroChange {
+    let rounding = |number| {
+        (scalar::as_decimal(&number) != scalar::as_decimal(value)).then_some(AvroChange::Rounded)
+    };
+    let of_field = |given: &jaq_json::Map, name: &str, fitted| {
+        given
+            .get(&string(name))
+            .map_or(AvroChange::FieldAdded, |value| change_of(fitted, value))
+    };
+    match (fitted, value) {
+        (Value::Bytes(_) | Value::Fixed(..) | Value::Float(_) | Value::Double(_), Val::TStr(_)) => {
+            Some(AvroChange::StringParsed)
+        }
+        (Value::Float(number), _) => rounding(scalar::from_double((*number).into()))
+            .map(|_| rounding(scalar::from_float(*number)).unwrap_or(AvroChange::Narrowed)),
+        (Value::Double(number), _) => rounding(scalar::from_double(*number)),
+        (Value::Union(_, fitted), _) => Some(change_of(fitted, value)),
+        (Value::Array(items), Val::Arr(given)) => items
+            .iter()
+            .zip(given.iter())
+            .map(|(item, value)| change_of(item, value))
+            .max(),
+        (Value::Map(entries), Val::Obj(given)) => entries
+            .iter()
+            .map(|(name, it)| of_field(given, name, it))
+            .max(),
+        (Value::Record(fields), Val::Obj(given)) => fields
+            .iter()
+            .map(|(name, it)| of_field(given, name, it))
+            .max(),
+        _ => None,
     }
+    .unwrap_or(AvroChange::Unchanged)
 }
 
 /// Never rounds.

@@ -184,6 +184,9 @@ impl ProtobufPrinter {
                 Kind::String => quoted(default.as_bytes()),
                 // A descriptor holds them escaped.
                 Kind::Bytes => format!("\"{default}\""),
+                // Each compiler spells them in its own way.
+                Kind::Float => default.parse::<f32>().map_or(default.clone(), real),
+                Kind::Double => default.parse::<f64>().map_or(default.clone(), real),
                 _ => default.clone(),
             };
             options.insert(0, format!("default = {default}"));
@@ -365,8 +368,15 @@ fn constants(value: &Value, kind: &Kind) -> Vec<String> {
             .map_or(number.to_string(), |it| it.name().to_owned()),
         (Value::String(text), _) => quoted(text.as_bytes()),
         (Value::Bytes(bytes), _) => quoted(bytes),
-        (number, _) => number.to_string().to_lowercase(),
+        (Value::F32(number), _) => real(number),
+        (Value::F64(number), _) => real(number),
+        (other, _) => other.to_string(),
     }]
+}
+
+/// A large number gets an exponent, since parsers refuse an integer beyond 64 bits.
+fn real(number: impl std::fmt::Debug) -> String {
+    format!("{number:?}").to_lowercase()
 }
 
 fn quoted(bytes: &[u8]) -> String {

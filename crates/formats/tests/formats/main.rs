@@ -1,0 +1,8 @@
+//! Tables of schemas and values. `tests/clients` compares random ones with other implementations.
+
+#![allow(clippy::unwrap_used)]
+
+mod compatibility;
+mod fixture;
+mod schemas;
+mod values;

@@ -1,0 +1,119 @@
+//! From JSON to payloads and back.
+
+use formats::SchemaSource;
+use rand::prelude::*;
+
+use crate::fixture::{assert_refused, avro, compiled, decode, encode, json, protobuf};
+
+const DECIMAL: &str = r#"{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}"#;
+const RECORDS: &str = r#"[
+    {"type":"record","name":"A","fields":[{"name":"x","type":["float","bytes"]},{"name":"y","type":"int","default":0}]},
+    {"type":"record","name":"B","fields":[{"name":"x","type":"bytes"}]},
+    {"type":"map","values":"int"}]"#;
+
+#[rustfmt::skip]
+fn examples() -> Vec<(SchemaSource, &'static str, &'static [u8])> {
+    vec![
+        (avro(r#""long""#), "-9223372036854775808", b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"),
+        (avro(r#""float""#), "0.1", b"\xcd\xcc\xcc\x3d"),
+        (avro(r#""float""#), r#""-Infinity""#, b"\0\0\x80\xff"),
+        (avro(DECIMAL), "-1.29", b"\x04\xff\x7f"),
+        (avro(r#"["null","R"]"#), r#"{"a":null}"#, b"\x02\0"),
+        (avro(r#"{"type":"array","items":"boolean"}"#), "[true]", b"\x02\x01\0"),
+        // The first branch fits too, but would change the value.
+        (avro(r#"["bytes","string"]"#), r#""AAAA""#, b"\x02\x08AAAA"),
+        (avro(r#"["float","double"]"#), "0.1", b"\x02\x9a\x99\x99\x99\x99\x99\xb9\x3f"),
+        (avro(RECORDS), r#"{"x":"/w=="}"#, b"\x02\x02\xff"),
+        (avro(&RECORDS.replace(r#",{"name":"y","type":"int","default":0}"#, "")), r#"{"x":16777217}"#, b"\x04\x02\x02x\x82\x80\x80\x10\0"),
+        (protobuf("required fixed64 a = 1;"), "18446744073709551615", b"\0\x09\xff\xff\xff\xff\xff\xff\xff\xff"),
+        (protobuf("required E a = 1; enum E { X = 3; }"), r#""X""#, b"\0\x08\x03"),
+        (protobuf("map<sint32, bytes> a = 1;"), r#"{"-1":"/w=="}"#, b"\0\x0a\x05\x08\x01\x12\x01\xff"),
+        (json(r#"{"type":"number"}"#), "1.10", br#"{"a":1.10}"#),
+    ]
+}
+
+#[test]
+fn values_have_the_bytes_of_the_specifications() {
+    for (source, value, payload) in examples() {
+        let schema = compiled(&source);
+        assert_eq!(encode(&schema, value).unwrap(), payload, "{value}");
+        assert_eq!(decode(&schema, payload), Ok(format!(r#"{{"a":{value}}}"#)));
+    }
+}
+
+#[test]
+fn a_truncated_payload_is_refused() {
+    for (source, value, payload) in examples() {
+        let schema = compiled(&source);
+        // An empty Protobuf message is whole.
+        for cut in (0..payload.len())
+            .map(|end| &payload[..end])
+            .filter(|it| *it != b"\0")
+        {
+            assert!(decode(&schema, cut).is_err(), "{value} as {cut:?}");
+        }
+    }
+}
+
+#[test]
+fn a_damaged_payload_causes_no_panic() {
+    let mut random = StdRng::seed_from_u64(test_features::seed());
+    for (source, _, payload) in examples() {
+        let schema = compiled(&source);
+        for _ in 0..200 {
+            let mut damaged = payload.to_vec();
+            damaged[random.random_range(..payload.len())] = random.random();
+            drop(decode(&schema, &damaged));
+        }
+    }
+}
+
+#[test]
+fn a_value_that_does_not_fit_is_refused_with_its_path() {
+    #[rustfmt::skip]
+    let cases = [
+        (avro(r#"{"type":"array","items":"int"}"#), "[1,2147483648]", ".a[1]: expected an int"),
+        (avro(DECIMAL), "0.001", ".a: expected at most 4 digits"),
+        (avro(DECIMAL), "1e999999999", ".a: expected a decimal"),
+        (avro(r#"["null","R"]"#), r#"{"b":1}"#, ".a.b: the record `R` has no such field"),
+        (protobuf("repeated uint32 a = 1;"), "[-1]", ".a[0]: expected a uint32"),
+        (protobuf("required bool a = 1;"), "null", ".a: the field is required"),
+        (protobuf("oneof o { M a = 1; M b = 2; }"), r#"{"a":{},"b":{}}"#, ".a.b: `a` of the same oneof"),
+        (json(r#"{"items":{"minimum":0}}"#), "[0,-1]", ".a[1]: "),
+    ];
+    for (source, value, words) in cases {
+        assert_refused(encode(&compiled(&source), value), words);
+    }
+}
+
+#[test]
+fn a_hostile_payload_is_refused() {
+    let huge = b"\xfe\xff\xff\xff\xff\x0f\0";
+    #[rustfmt::skip]
+    let cases: [(_, &[u8], _); _] = [
+        (avro(r#"{"type":"array","items":"null"}"#), huge, ".a: malformed Avro"),
+        (avro(r#""bytes""#), huge, ".a: malformed Avro"),
+        (avro(r#""string""#), b"\x02\xff", ".a: malformed Avro"),
+        (avro(r#""int""#), b"\0\0\0", "2 bytes follow"),
+        (avro(r#"["null","R"]"#), b"\x02\x04", ".a.a: malformed Avro"),
+        (avro(r#"["null","R"]"#), &[2; 100_000], "malformed Avro"),
+        (protobuf("optional bytes a = 1;"), b"\0\x0a\xff\xff\xff\xff\x0f", ".a: "),
+        (protobuf(""), &[&[0][..], &[0x0b; 100_000]].concat(), "recursion limit"),
+        (protobuf(""), b"\0\x10\x01", "no field number 2"),
+        (protobuf(""), b"\x02\x02", "no message at the indexes [1]"),
+        // As KafkaJS writes it.
+        (protobuf("optional string a = 1;"), b"\x0a\x03tea", "missing or malformed"),
+        (json("true"), &[b'['; 100_000], "nested more than 256"),
+        (json("true"), b"NaN", "not JSON"),
+    ];
+    // A worker has a larger stack than a test.
+    let thread = std::thread::Builder::new().stack_size(64 << 20);
+    std::thread::scope(|scope| {
+        let check = || {
+            for (source, payload, words) in cases {
+                assert_refused(decode(&compiled(&source), payload), words);
+            }
+        };
+        thread.spawn_scoped(scope, check).unwrap();
+    });
+}
