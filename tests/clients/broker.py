@@ -11,7 +11,7 @@ from ports import free_port
 READY_S = 60
 COMMAND_S = 240
 LOG_LEVEL = "error,audit=off"
-READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), kafka ([^,]+), http ([^,]+), ")
+READY = re.compile(r"strand broker \d+ ready: grpc ([^,]+), kafka ([^,]+), http ([^,]+), .*?registry ([^,]+), ")
 
 
 class Broker:
@@ -22,7 +22,7 @@ class Broker:
         self.home = tempfile.TemporaryDirectory(prefix="strandline-clients-")
         self.process = start(self.home.name, "--grpc", "127.0.0.1:0", "--kafka", "127.0.0.1:0", *flags, **logging)
         try:
-            self.grpc, self.kafka, self.http = wait_until_ready(self.process)
+            self.grpc, self.kafka, self.http, self.registry = wait_until_ready(self.process)
         except RuntimeError:
             self.close()
             raise
@@ -85,7 +85,7 @@ class Cluster:
 
 def start(home, *flags, log_level=LOG_LEVEL, log=None):
     """`log` is a file that takes the broker's log instead of the standard error."""
-    settings = ["--http", "127.0.0.1:0", "--log-level", log_level, "--data", os.path.join(home, "data")]
+    settings = ["--http=127.0.0.1:0", "--registry=127.0.0.1:0", "--log-level", log_level, "--data", os.path.join(home, "data")]
     command = [os.environ["STRAND"], "broker", *settings, *flags]
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True, env=without_settings())
 
@@ -105,7 +105,7 @@ def without_settings():
 
 
 def wait_until_ready(process):
-    """Its addresses: gRPC, Kafka, HTTP."""
+    """Its addresses: gRPC, Kafka, HTTP, the schema registry."""
     is_heard, _, _ = select.select([process.stdout], [], [], READY_S)
     line = process.stdout.readline() if is_heard else "it says nothing"
     ready = READY.match(line)

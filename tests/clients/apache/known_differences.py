@@ -54,10 +54,11 @@ KNOWN: dict[str, dict[str, str]] = {
         "topic configs/segment.bytes/value": "134217728",
         "broker configs/log.segment.bytes": "134217728",
     },
-    "`durability` and `message.downconversion.enable`": {
+    "`durability`, `message.downconversion.enable`": {
         "topic configs/durability": "*'fsync'*",
         "topic configs/message.downconversion.enable": "*'true'*",
     },
+    "`schema.validation.key`": {"topic configs/schema.validation.*": "*'none'*"},
     "two configs of Kafka 4.4 are not stored": {
         "topic configs/errors.deadletterqueue.group.enable": ABSENT,
         "topic configs/max.decompressed.message.bytes": ABSENT,

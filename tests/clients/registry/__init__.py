@@ -1,0 +1,1 @@
+"""The clients and the random schemas of the schema registry's tests."""
