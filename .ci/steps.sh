@@ -59,7 +59,7 @@ step_script_lints() {
   check_types deploy/check --strict on_kubernetes
   # These programs have few annotations, and their libraries are not installed here.
   check_types tests/clients --check-untyped-defs --disable-error-code var-annotated --ignore-missing-imports \
-    --follow-imports silent apache cost.py group_member.py results.py suites/program.py
+    --follow-imports silent apache cost.py group_member.py results.py suites/program.py registry suites/karapace
   if quietly ensure shellcheck shellcheck; then
     grep -rnIE '^#(!/.*\b(ba)?sh$| shellcheck shell=)' --exclude-dir={.git,.venv,node_modules,target} . |
       sed -n 's/:1:#.*//p' | xargs shellcheck --external-sources --source-path=SCRIPTDIR

@@ -60,6 +60,11 @@ class TransformTest(BrowserTest):
                 for word in words:
                     self.assertIn(word, answer.page().text())
 
+    def test_without_fetch_metadata_only_the_consoles_own_links_run_a_filter(self) -> None:
+        origin = self.brokers.console()
+        for headers, status in (({}, 400), ({"Referer": "http://example.com/"}, 400), ({"Referer": f"{origin}/topics"}, 200)):
+            self.assertEqual(ask(origin, "/topics/orders?jq=true", headers).status, status, headers)
+
     def test_live_reading_applies_the_filter(self) -> None:
         tab = self.tab()
         tab.open(self.brokers.console() + query("/topics/orders", jq=".total % 2 == 1") + "#live")

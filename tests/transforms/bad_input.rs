@@ -19,6 +19,16 @@ fn a_bad_definition_is_refused_and_creates_nothing() {
         ("--from in --to out", "env.HOME", "sees only its record"),
         ("--from in --to out", "import \"x\" as x; .", "line 1"),
         ("--from in --to out", "emit({})", "--tombstones"),
+        (
+            "--from in --to out",
+            "emit({}) | del(.card)",
+            "column 1: `emit` must be the last step",
+        ),
+        (
+            "--from in --to out",
+            "def f: if . then emit({}) end; f | .a",
+            "column 32: `f` must be the last step",
+        ),
         ("--from in --to out", &" .|".repeat(30_000), "program"),
         (
             "--from in --to out",
@@ -71,6 +81,10 @@ fn a_record_that_exceeds_a_limit_costs_only_itself() {
         (r#""x" | until(false; . + .)"#, "(worker_"),
         ("(def f: 1 + f; f)", "recurses too deeply"),
         ("repeat(1)", "1000 outputs"),
+        (
+            r#"range(1e9) as $n | "x" | select(test("\($n)"))"#,
+            "CPU time",
+        ),
         (r#""x" * 1100000"#, "max.message.bytes"),
         ("reduce range(300) as $n (1; [.])", "256"),
     ];
@@ -88,6 +102,9 @@ fn a_record_that_exceeds_a_limit_costs_only_itself() {
             &format!("if . == true then . {branches} end"),
         )
         .ok();
+    for errors in 1..=bad.len() as u64 {
+        broker.described("t", |it| it["totals"]["errors"].as_u64() >= Some(errors));
+    }
     broker.drained("t");
     assert_eq!(broker.values("out"), vec!["true"; bad.len()]);
     assert!(broker.values("t.errors") == inputs);
@@ -184,5 +201,5 @@ fn schema_bombs_are_refused_or_cost_only_their_record() {
             "INVALID_RECORD",
         );
     }
-    broker.feed("produce nulls --schema", "[null]").ok();
+    broker.feed("produce --schema nulls", "[null]").ok();
 }

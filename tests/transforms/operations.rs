@@ -137,6 +137,12 @@ fn deleted_topics_and_queues_stall_it_until_the_named_remedy() {
 #[test]
 fn clients_touch_neither_the_catalog_nor_the_offsets() {
     let broker = broker();
+    for name in ["catalog", "intake_1"] {
+        assert_refused(
+            broker.feed(&format!("topic create __strandline_{name}"), ""),
+            "internal",
+        );
+    }
     broker.feed("produce in", "1").ok();
     broker.create("t --from in --to out", ".").ok();
     for line in [
@@ -155,4 +161,23 @@ fn clients_touch_neither_the_catalog_nor_the_offsets() {
     ] {
         assert_refused(broker.feed(line, ""), "reserved for a transform");
     }
+}
+
+#[test]
+fn a_reset_during_a_retry_repeats_no_error() {
+    let (broker, inputs) = (
+        broker(),
+        (0..400).map(|it| it.to_string()).collect::<Vec<_>>(),
+    );
+    broker.feed("produce in", inputs.join("\n")).ok();
+    broker.create("t --from in --to out", "error").ok();
+    broker.drained("t");
+    broker.ok("transform update t select(last(range(2000))) --yes");
+    for _ in 0..5 {
+        broker.ok("transform retry t");
+        broker.ok("transform reset t --start latest --yes");
+    }
+    broker.ok("transform retry t");
+    broker.drained("t");
+    assert_eq!(broker.values("out"), inputs);
 }

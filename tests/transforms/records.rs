@@ -2,9 +2,11 @@
 
 use ring::hmac;
 use serde_json::json;
-use strandline_tests::harness::{AmqpClient, QueueCalls, SecretFiles, eventually, numbered};
+use strandline_tests::harness::{
+    AmqpClient, Broker, QueueCalls, SecretFiles, eventually, numbered,
+};
 
-use crate::stage::{ORDER, Stage, broker, header, parsed};
+use crate::stage::{ORDER, Stage, assert_refused, broker, header, parsed};
 
 #[test]
 fn an_output_has_all_but_the_value_of_its_input() {
@@ -173,6 +175,23 @@ fn a_stream_feeds_a_list_a_window_and_a_stream() {
     }
     client.publish("events", &["1".to_owned()]);
     assert!(client.receive(3).iter().all(|it| it.body == "2"));
+    for (name, options) in [
+        ("key", "{key: null}"),
+        ("headers", "{headers: {}}"),
+        ("kept", "{}"),
+    ] {
+        broker
+            .create(
+                &format!("{name} --from-stream events --to {name} --tombstones drop"),
+                &format!("emit({options})"),
+            )
+            .ok();
+        broker.drained(name);
+        assert_eq!(
+            broker.records(name)[0]["headers"][0]["key"] == "amqp",
+            name == "kept"
+        );
+    }
 }
 
 #[test]
@@ -190,4 +209,94 @@ fn outputs_wait_for_a_full_list_through_a_crash() {
     let jobs = QueueCalls::connect(broker.grpc(), "jobs");
     assert_eq!(jobs.consume(35), numbered(0..35));
     jobs.await_empty();
+}
+
+#[test]
+fn a_list_that_takes_nothing_stalls_its_transform_with_bounded_writes() {
+    let broker = broker();
+    broker.ok("queue create jobs --max-length 0 --overflow reject");
+    broker.feed("produce in", "900000\n".repeat(60)).ok();
+    broker
+        .create("t --from in --to-queue jobs --output text", r#""x" * ."#)
+        .ok();
+    let info = broker.described("t", |it| {
+        it["problem"]
+            .to_string()
+            .contains("wait for the queue `jobs`")
+    });
+    assert!(info["lag"].as_u64() > Some(30), "{info}");
+    let logs = broker
+        .ok("topic describe __strandline_queues --json")
+        .json();
+    let sent: u64 = logs["partitions"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| it["high_watermark"].as_u64().unwrap())
+        .sum();
+    assert!(sent <= 4, "the first output was sent {sent} times");
+    assert_refused(
+        broker.feed("queue delete jobs --if-empty --yes", ""),
+        "empty",
+    );
+    let mut client = AmqpClient::connect(broker.amqp());
+    client.consume("jobs", 0);
+    client.receive(60);
+}
+
+#[test]
+fn an_output_that_a_list_could_never_hold_is_an_error() {
+    let broker = broker();
+    broker.ok("queue create jobs --max-bytes 10 --overflow reject");
+    broker.feed("produce in", "11\n10").ok();
+    broker
+        .create("t --from in --to-queue jobs --output text", r#""x" * ."#)
+        .ok();
+    assert_eq!(broker.drained("t")["errors"], 1);
+    assert_eq!(
+        QueueCalls::connect(broker.grpc(), "jobs").consume(1),
+        ["x".repeat(10)]
+    );
+    broker.ok("queue delete jobs --if-empty --yes");
+}
+
+#[test]
+fn a_key_is_framed_only_by_its_topics_subject() {
+    let (broker, key) = (broker(), "\0\0\0\0\x01\x02");
+    broker
+        .feed("schema add framed-key - --type avro", ORDER)
+        .ok();
+    for (topic, shown, kind) in [
+        ("framed", r#"{"id":1}"#, "object"),
+        ("binary", key, "string"),
+    ] {
+        broker
+            .feed(
+                &format!("produce {topic} --key-separator ="),
+                format!("{key}=1"),
+            )
+            .ok();
+        broker
+            .create(
+                &format!("{topic} --from {topic} --to {kind} --output text"),
+                "$key | type",
+            )
+            .ok();
+        broker.drained(topic);
+        let output = &broker.records(kind)[0];
+        assert_eq!([&output["key"], &output["value"]], [shown, kind]);
+    }
+}
+
+#[test]
+fn compiling_a_pattern_does_not_count_against_the_record() {
+    let broker = Broker::with(&["--worker-record-time=50ms"]);
+    broker.feed("produce in", "ann").ok();
+    broker
+        .create(
+            "t --from in --to out --input text",
+            r#"test("^\\w{1,30}$")"#,
+        )
+        .ok();
+    assert_eq!(broker.drained("t")["outputs"], 1);
 }

@@ -33,7 +33,9 @@ fn a_transform_needs_each_right_of_its_owner_while_it_runs() {
     for right in &rights[1..4] {
         closed.admin(&format!("security revoke app {right}"));
         closed.feed("produce in", "1").ok();
-        closed.described("t", |it| it["state"] == "stalled" && it["lag"] == 1);
+        closed.described("t", |it| {
+            it["problem"].to_string().contains("take it over") && it["lag"] == 1
+        });
         closed.admin(&format!("security allow app {right}"));
         closed.drained("t");
     }
@@ -41,7 +43,9 @@ fn a_transform_needs_each_right_of_its_owner_while_it_runs() {
     closed.admin("security user add app");
     closed.admin("security allow app all topic *");
     closed.feed("produce in", "1").ok();
-    closed.described("t", |it| it["state"] == "stalled" && it["lag"] == 1);
+    closed.described("t", |it| {
+        it["problem"].to_string().contains("take it over") && it["lag"] == 1
+    });
     closed.admin("transform update t --yes");
     assert_eq!(closed.drained("t")["outputs"], 5);
 }

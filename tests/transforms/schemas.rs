@@ -1,7 +1,10 @@
 //! `strand schema`, the registry's port, and validation for every protocol.
 
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
 use kafka_wire::ErrorCode;
-use strandline_tests::harness::{AmqpClient, Login, get, get_as, kafka};
+use strandline_tests::harness::{AmqpClient, Login, TIMEOUT, get, get_as, kafka};
 
 use crate::stage::{ORDER, Stage, assert_refused, broker, workers_of};
 
@@ -93,7 +96,7 @@ fn validation_holds_for_every_protocol() {
             "topic create {level} --config schema.validation.value={level}"
         ));
         broker.ok(&format!("queue create {level} --topic {level}"));
-        let (mut stored, mut client) = (Vec::new(), AmqpClient::connect(broker.amqp()));
+        let mut stored = Vec::new();
         for (value, is_taken) in [
             ("plain", false),
             (foreign, false),
@@ -118,7 +121,10 @@ fn validation_holds_for_every_protocol() {
                 answer.responses[0].partition_responses[0].error_code,
                 code as i16
             );
-            assert_eq!(client.is_confirmed(level, &[value.to_owned()]), is_taken);
+            assert_eq!(
+                AmqpClient::connect(broker.amqp()).is_confirmed(level, &[value.to_owned()]),
+                is_taken
+            );
             stored.extend([value; 5].into_iter().filter(|_| is_taken));
         }
         broker
@@ -133,5 +139,29 @@ fn validation_holds_for_every_protocol() {
     assert_refused(
         broker.feed("produce full --schema", "{\"id\":1}\n{\"id\":\"x\"}"),
         "line 2",
+    );
+}
+
+#[test]
+fn bodies_that_have_not_arrived_hold_no_request_up() {
+    let broker = broker();
+    let exchange = |mut socket: &TcpStream, sent: &str, expected: &str| {
+        let mut answer = vec![0; expected.len()];
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        socket
+            .write_all(sent.as_bytes())
+            .and_then(|()| socket.read_exact(&mut answer))
+            .unwrap();
+        assert_eq!(String::from_utf8_lossy(&answer), expected);
+    };
+    let head = "PUT /config HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n";
+    let sockets = [(); 20].map(|()| TcpStream::connect(broker.registry()).unwrap());
+    sockets
+        .iter()
+        .for_each(|it| exchange(it, head, "HTTP/1.1 100 Continue\r\n\r\n"));
+    exchange(
+        &sockets[0],
+        "18\r\n{\"compatibility\":\"FULL\"}\r\n0\r\n\r\n",
+        "HTTP/1.1 200",
     );
 }

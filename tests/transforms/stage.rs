@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::process::Command;
+use std::time::Duration;
 
 use rustix::process::Pid;
 use serde_json::Value;
@@ -53,7 +54,12 @@ pub(crate) trait Stage {
             if std::mem::replace(&mut last, ran.text() + &ran.stderr) != last {
                 println!("{last}");
             }
-            (ran.code == 0).then(|| ran.json()).filter(&is_wanted)
+            let found = (ran.code == 0).then(|| ran.json()).filter(&is_wanted);
+            if found.is_none() {
+                // Workers have a lower priority than these commands.
+                std::thread::sleep((4 * ran.took).min(Duration::from_millis(500)));
+            }
+            found
         })
     }
 

@@ -63,6 +63,9 @@ impl QueueService {
                 "deletion only if unused, because its readers are not counted",
             )?;
         }
+        if if_empty && crate::intake::has_records(self, queue).await? {
+            return Err(refused(queue, OperationRefusal::NotEmpty));
+        }
         let has_condition = if_unused || if_empty;
         if has_condition && queue.topic().is_none() {
             let close = QueueOperation::Delete {

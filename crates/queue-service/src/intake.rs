@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{LogAddress, LogCallError, LogExcerpt};
+use broker::{LogAddress, LogBound, LogCallError, LogExcerpt};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use metadata::{CATALOG_SINCE, Command};
@@ -23,13 +23,17 @@ use crate::logs::RoundTicket;
 use crate::{QueueError, QueueService};
 
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// The wait after a failure, and for a full list.
+/// The wait after a failure.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// A full list may have changed and changed back unseen.
+const RESEND_SECONDS: u64 = 30;
 const READ_BYTES: u64 = 1 << 20;
 const ROUND_RECORDS_MAX: usize = 4_096;
-/// Moved records are deleted after this many, or when no more come.
+/// Moved records are deleted at any of these limits, since lanes wait for that.
 const TRIM_RECORDS: u64 = 2_000;
+const TRIM_BYTES: usize = 2 << 20;
+const TRIM_INTERVAL: Duration = Duration::from_secs(4);
 
 /// Serves every intake until shutdown.
 pub(crate) async fn run_intakes(service: Arc<QueueService>) {
@@ -99,6 +103,8 @@ async fn relay(
 ) -> Result<(), QueueError> {
     let broker = &service.broker;
     let (mut mark, mut from, mut count_max) = (None, Offset::ZERO, 1);
+    let began = Instant::now();
+    let (mut is_full, mut refused_with, mut trimming) = (false, None, (began, 0));
     while let Some(queue) = service.topology(|known| known.queue_by_number(number).cloned())
         && let QueueStorage::List { log: partition } = queue.storage
         && broker.leads_log(log)
@@ -119,6 +125,30 @@ async fn relay(
             mark = Some(from);
             continue;
         };
+        trim(service, log, from, &mut trimming).await;
+        if is_full {
+            // A refused record has been written too, so it is sent again only to a list that has changed.
+            sleep(LEADER_CHECK_INTERVAL).await;
+            let counts = service
+                .queue_totals(std::slice::from_ref(&queue))
+                .await
+                .pop()
+                .flatten();
+            let state = counts.map(|it| {
+                (
+                    began.elapsed().as_secs() / RESEND_SECONDS,
+                    queue.revision,
+                    it.ready,
+                    it.delayed,
+                    it.held,
+                    it.bytes,
+                    it.consumers,
+                )
+            });
+            if std::mem::replace(&mut refused_with, state) == state {
+                continue;
+            }
+        }
         let excerpt = match broker.read_log(log, from, READ_BYTES).await {
             Ok(excerpt) => excerpt,
             // Markers and aborted records are deleted without moving the mark.
@@ -134,15 +164,17 @@ async fn relay(
             Err(error) => return Err(QueueError::unavailable(error)),
         };
         let records = publications(&queue, &excerpt, from, count_max)?;
-        let mut is_idle = false;
+
         if let Some((last, publication)) = records.last() {
             service.check_queue_memory(std::slice::from_ref(publication))?;
             let reached = mark_after(link.enqueue_once(&queue, current, &records).await?).await?;
-            if reached == current {
-                return Err(QueueError::QueueFull {
-                    queue: queue.path().clone(),
-                });
+            is_full = reached == current;
+            if is_full {
+                count_max = 1;
+                continue;
             }
+            refused_with = None;
+            trimming.1 += excerpt.batches.iter().map(|it| it.len()).sum::<usize>();
             // Refused records have been written too, so a list near its limit gets few at a time.
             count_max = if reached > *last {
                 ROUND_RECORDS_MAX.min(4 * count_max)
@@ -153,12 +185,11 @@ async fn relay(
         } else if excerpt.next > from {
             from = excerpt.next;
         } else {
-            is_idle = !broker
+            broker
                 .wait_for_log(log, from)
                 .await
                 .map_err(QueueError::unavailable)?;
         }
-        trim(service, log, from, if is_idle { 1 } else { TRIM_RECORDS }).await;
     }
     Ok(())
 }
@@ -214,11 +245,44 @@ fn publication(queue: &Arc<QueueDefinition>, record: Record) -> Publication {
     }
 }
 
-async fn trim(service: &QueueService, log: &LogAddress, to: Offset, records_min: u64) {
-    if let Ok(found) = service.broker.find_partition(&log.topic, log.partition)
-        && to.since(found.partition.group.ends().log_start) >= records_min
-        && let Err(error) = service.broker.move_log_start(&found.partition, to).await
-    {
-        tracing::debug!(topic = %log.topic, ?error, "an intake is not trimmed, retrying later");
+/// `since` is the time of the last trim, and the bytes that were read after it.
+async fn trim(service: &QueueService, log: &LogAddress, to: Offset, since: &mut (Instant, usize)) {
+    let Ok(found) = service.broker.find_partition(&log.topic, log.partition) else {
+        return;
+    };
+    let is_due = since.0.elapsed() >= TRIM_INTERVAL || since.1 >= TRIM_BYTES;
+    if to.since(found.partition.group.ends().log_start) >= if is_due { 1 } else { TRIM_RECORDS } {
+        *since = (Instant::now(), 0);
+        if let Err(error) = service.broker.move_log_start(&found.partition, to).await {
+            tracing::debug!(topic = %log.topic, ?error, "an intake is not trimmed, retrying later");
+        }
     }
+}
+
+/// Whether committed records have yet to reach a list.
+pub(crate) async fn has_records(
+    service: &Arc<QueueService>,
+    queue: &Arc<QueueDefinition>,
+) -> Result<bool, QueueError> {
+    let (broker, log) = (
+        &service.broker,
+        LogAddress::from(ServiceTopic::Intake(queue.number.0)),
+    );
+    if broker.state(|state| state.topic(log.id).is_none()) {
+        return Ok(false);
+    }
+    let find = async |bound| {
+        broker
+            .find_in_log(&log, bound)
+            .await
+            .map_err(QueueError::unavailable)
+    };
+    let (start, end) = (find(LogBound::Start).await?, find(LogBound::End).await?);
+    let ask = QueueOperation::EnqueueOnce {
+        mark: Offset::ZERO,
+        first: Offset::ZERO,
+        run: EnqueueRun::default(),
+    };
+    let mark = Offset::new(service.operate_everywhere(queue, ask).await?);
+    Ok(find(LogBound::RecordFrom(mark.max(start))).await? < end)
 }

@@ -1,6 +1,7 @@
 //! The gRPC service `Schema`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use broker::Broker;
 use formats::framing::{FramedBytes, RecordPart, SchemaTag};
@@ -21,6 +22,7 @@ use crate::{CatalogState, ReadableSchemas, SchemaRegistry, of_worker, rights};
 
 const PAGE_SUBJECTS: usize = 1_000;
 const RECORDS_MAX: usize = 10_000;
+const KEY_LOOKUP_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Serves a registry over gRPC.
 pub struct SchemaService {
@@ -192,24 +194,34 @@ impl SchemaService {
             .zip(partitions)
             .map(|(record, partition)| plain(record, partition))
             .collect();
-        let has_tag = |is_known: bool| {
-            let state = self.registry.catalog.state();
-            let parts = records.iter().flat_map(|record| {
-                [RecordPart::Key, RecordPart::Value].map(|part| record.framed(part))
-            });
-            parts
-                .flatten()
-                .any(|FramedBytes { tag, .. }| state.ids_of(tag).is_empty() != is_known)
+        let catalog = &self.registry.catalog;
+        let has_tag = |part, is_known: bool| {
+            let state = catalog.state();
+            let key_ids = state.key_ids(&request.topic);
+            let knows = |record: &PlainRecord| {
+                record
+                    .framed_among(part, &key_ids)
+                    .is_some_and(|FramedBytes { tag, .. }| !state.ids_of(tag).is_empty())
+            };
+            records
+                .iter()
+                .any(|record| record.framed(part).is_some() && knows(record) == is_known)
         };
-        // Binary records in a cluster without a registry must stay readable without a quorum.
-        if !self.registry.catalog.exists() {
+        // Binary keys, and all records in a cluster without a registry, must stay readable without the catalog's quorum.
+        if !catalog.exists() {
             self.broker.refresh_metadata().await;
         }
-        if self.registry.catalog.exists() && has_tag(false) {
-            self.registry.catalog.catch_up().await?;
+        if catalog.exists() && has_tag(RecordPart::Value, false) {
+            catalog.catch_up().await?;
+        } else if catalog.exists() && has_tag(RecordPart::Key, false) {
+            let _ = tokio::time::timeout(KEY_LOOKUP_TIME_MAX, catalog.catch_up()).await;
         }
-        let filter = Some(request.filter).filter(|it| !it.is_empty());
-        if filter.is_none() && !has_tag(true) {
+        let (filter, key_ids) = (
+            Some(request.filter).filter(|it| !it.is_empty()),
+            catalog.state().key_ids(&request.topic),
+        );
+        if filter.is_none() && !has_tag(RecordPart::Key, true) && !has_tag(RecordPart::Value, true)
+        {
             return Ok(v1::DecodeRecordsResponse {
                 records: vec![v1::DecodedRecord::default(); records.len()],
             });
@@ -220,6 +232,7 @@ impl SchemaService {
             .decode(
                 &caller.identity.principal().to_string(),
                 records,
+                key_ids,
                 filter,
                 self.schemas_of(caller),
             )

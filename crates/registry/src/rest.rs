@@ -10,19 +10,20 @@ mod settings;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, to_bytes};
+use axum::body::{Body, Bytes};
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
 use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use boxed::boxed;
 use broker::HeaderLogins;
+use futures_util::TryStreamExt;
 use grpc_api::access::{denied, login_failure};
 use model::host::is_own_host;
 use percent_encoding::percent_decode_str;
 use rpc::{Reason, Retry, v1};
 use serde_json::json;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 use tonic::Code;
 
@@ -127,29 +128,13 @@ impl RegistryApi {
         caller
             .check_admitted()
             .map_err(|refusal| denied(&refusal))?;
-        let bytes = http_body::Body::size_hint(&body)
-            .upper()
-            .unwrap_or(u64::MAX)
-            .min(BODY_BYTES_MAX as u64);
-        let _memory = if bytes > 0 {
-            self.bodies.acquire_many(bytes as u32).await.ok()
-        } else {
-            None
-        };
-        let body = timeout(BODY_TIME_MAX, to_bytes(body, BODY_BYTES_MAX))
-            .await
-            .map_err(|_| {
-                failure(
-                    408,
-                    format!("the body has not arrived within {BODY_TIME_MAX:?}"),
-                )
-            })?;
-        let body = body.map_err(|_| {
-            RegistryFault::TooLarge.said(format!(
-                "the body is incomplete or has more than {} MiB",
-                BODY_BYTES_MAX >> 20
-            ))
-        })?;
+        let read = timeout(BODY_TIME_MAX, self.read_body(body)).await;
+        let (body, _memory) = read.map_err(|_| {
+            failure(
+                408,
+                format!("the body has not arrived within {BODY_TIME_MAX:?}"),
+            )
+        })??;
         // Split before it is decoded, since a subject may have a `/`.
         let path = head
             .uri
@@ -176,6 +161,38 @@ impl RegistryApi {
             .check_session()
             .map(|()| answer)
             .map_err(|error| login_failure(&error))
+    }
+
+    /// Counts only what has arrived, so that a slow sender holds nobody up.
+    async fn read_body(&self, body: Body) -> RegistryResult<(Bytes, SemaphorePermit<'_>)> {
+        let reserve = |bytes: usize| {
+            self.bodies.try_acquire_many(bytes as u32).map_err(|_| {
+                failure(
+                    50301,
+                    format!(
+                        "other requests hold {} MiB; try again",
+                        BODIES_BYTES_MAX >> 20
+                    ),
+                )
+            })
+        };
+        let (mut chunks, mut bytes, mut memory) =
+            (body.into_data_stream(), Vec::new(), reserve(0)?);
+        while let Some(chunk) = chunks
+            .try_next()
+            .await
+            .map_err(|_| failure(400, "the body is incomplete"))?
+        {
+            if bytes.len() + chunk.len() > BODY_BYTES_MAX {
+                return Err(RegistryFault::TooLarge.said(format!(
+                    "the body has more than {} MiB",
+                    BODY_BYTES_MAX >> 20
+                )));
+            }
+            memory.merge(reserve(chunk.len())?);
+            bytes.extend_from_slice(&chunk);
+        }
+        Ok((bytes.into(), memory))
     }
 
     /// No page is served here, so whatever a page sends comes from another site.

@@ -41,6 +41,13 @@ pub struct CatalogState {
 }
 
 impl CatalogState {
+    /// The ids with which a topic's keys count as framed. A binary number may begin like a frame with any other.
+    pub fn key_ids(&self, topic: &str) -> Vec<u32> {
+        self.versions(&workers::RecordPart::Key.subject(topic), true)
+            .map(|it| it.id)
+            .collect()
+    }
+
     /// The number of versions in all subjects, and the memory that counts towards the limit.
     pub fn size(&self) -> (usize, usize) {
         (self.uses.len(), self.bytes)

@@ -5,10 +5,12 @@ use futures_util::future::try_join_all;
 use model::access::Operation;
 use model::{Timestamp, TopicName};
 use registry::CatalogChange;
+use registry::CatalogState;
 use rpc::v1::TransformAction::{Delete, Pause, Reset, Resume, Retry, Unspecified};
 use rpc::{InvalidField, Reason, v1};
 
 use crate::definition::{InputTopic, StoredTransform, check_topic, resource_name};
+use crate::lane::producer::LaneProducer;
 use crate::route::RouteTarget;
 use crate::{TransformResult, TransformService, unavailable};
 
@@ -45,7 +47,7 @@ impl TransformService {
             Pause => "paused",
             Resume => "resumed",
             Reset => self
-                .prepare_reset(&mut new, bound_of(request.start)?)
+                .prepare_reset(caller, &mut new, bound_of(request.start)?)
                 .await
                 .map(|()| "reset")?,
             Retry => self
@@ -72,7 +74,8 @@ impl TransformService {
                             ..current
                         },
                         _ if (current.generation, current.version)
-                            != (old.generation, old.version) =>
+                            != (old.generation, old.version)
+                            || (action == Reset && current.retry_end > 0) =>
                         {
                             return Err(v1::Error::new(
                                 Reason::Conflict,
@@ -100,17 +103,36 @@ impl TransformService {
     /// It ends a retry. What was retried stays so.
     async fn prepare_reset(
         &self,
+        caller: &Caller,
         transform: &mut StoredTransform,
         to: LogBound,
     ) -> TransformResult<()> {
-        let errors = transform
-            .positions(&self.broker, &[None])
-            .await
-            .map_err(|failure| unavailable(failure.reason))?;
+        transform.source = self.input_topic(&transform.source.name)?;
+        self.find_starts(&mut transform.source, to).await?;
+        let name = &transform.spec.name;
+        if transform.retry_end > 0 {
+            let mut end_retry = |state: &CatalogState| {
+                Ok(StoredTransform {
+                    retry_end: 0,
+                    ..StoredTransform::find(state, name)?
+                }
+                .stored())
+            };
+            self.registry
+                .catalog
+                .change(
+                    caller,
+                    &format!("ended the retry of the transform `{name}`"),
+                    &mut end_retry,
+                )
+                .await?;
+        }
+        // A round that has begun could still commit retried errors.
+        LaneProducer::take_over(&self.broker, name, 0).await?;
+        let errors = transform.stable_positions(&self.broker, &[None]).await?;
         (transform.errors.starts, transform.retry_end) =
             (errors.iter().map(|it| it.next.get()).collect(), 0);
-        transform.source = self.input_topic(&transform.source.name)?;
-        self.find_starts(&mut transform.source, to).await
+        Ok(())
     }
 
     async fn prepare_retry(&self, transform: &mut StoredTransform) -> TransformResult<()> {

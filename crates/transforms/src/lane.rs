@@ -3,11 +3,12 @@
 //! After any failure it begins again as a new leader would: it takes its transactional id, and reads the stable offsets.
 
 mod inputs;
-mod producer;
+mod intakes;
+pub(crate) mod producer;
 
 use std::time::Duration;
 
-use broker::{Caller, LogBound};
+use broker::Caller;
 use model::access::{Operation, QuotaKey};
 use rpc::v1;
 use tokio::time::sleep;
@@ -24,8 +25,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// How often an idle lane checks its topics and rights.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// A lane waits while a list's intake has more offsets than this.
-const INTAKE_OFFSETS_MAX: u64 = 50_000;
+
 /// Names lanes in quotas.
 const CLIENT_ID: &str = "transform";
 
@@ -36,6 +36,7 @@ struct Lane<'a> {
     index: u32,
     /// Before the next attempt.
     pause: Duration,
+    intakes: intakes::LaneIntakes,
 }
 
 /// The definition and its topics at one moment.
@@ -53,6 +54,7 @@ pub(crate) async fn run(service: &TransformService, name: String, generation: u6
         generation,
         index,
         pause: PAUSE_MIN,
+        intakes: Default::default(),
     };
     let mut changes = service.registry.catalog.watch();
     while let Err(error) = lane.attempt().await {
@@ -83,10 +85,13 @@ impl Lane<'_> {
                     biased;
                     () = inputs.wait() => {}
                     _ = changes.changed() => continue,
-                    () = sleep(IDLE_CHECK_INTERVAL) => continue,
+                    () = sleep(IDLE_CHECK_INTERVAL) => {
+                        self.intakes.are_full(broker, &view.route).await?;
+                        continue;
+                    }
                 }
             }
-            match self.back_pressure(&view).await? {
+            match self.back_pressure(&view, &mut inputs).await? {
                 Duration::ZERO => self.round(&mut inputs, &mut producer).await?,
                 pause => sleep(pause.min(IDLE_CHECK_INTERVAL)).await,
             }
@@ -113,7 +118,18 @@ impl Lane<'_> {
             return Ok(None);
         };
         let owner = transform.owner.caller(broker)?;
-        let route = self.service.route(&transform, &owner)?;
+        let route = self
+            .service
+            .route(&transform, &owner)
+            .map_err(|mut error| {
+                if error.known_reason() == Some(rpc::Reason::NotAllowed) {
+                    error.message.insert_str(
+                        0,
+                        "take it over with `strand transform update`, or grant its owner a right: ",
+                    );
+                }
+                error
+            })?;
         for target in &route.targets {
             target.log(0)?;
             if let Some(name) = target
@@ -139,30 +155,18 @@ impl Lane<'_> {
     }
 
     /// How long to wait for the owner's quotas, or for a list that takes no more.
-    async fn back_pressure(&self, view: &LaneView) -> TransformResult<Duration> {
-        for (target, limits) in view
-            .route
-            .targets
-            .iter()
-            .zip(&view.route.plan.destinations)
-            .filter(|(_, it)| it.is_intake)
+    async fn back_pressure(
+        &mut self,
+        view: &LaneView,
+        inputs: &mut LaneInputs<'_>,
+    ) -> TransformResult<Duration> {
+        if self
+            .intakes
+            .are_full(&self.service.broker, &view.route)
+            .await?
         {
-            let (log, broker) = (target.log(0)?, &self.service.broker);
-            let (start, end) = tokio::try_join!(
-                broker.find_in_log(&log, LogBound::Start),
-                broker.find_in_log(&log, LogBound::End)
-            )
-            .map_err(unavailable)?;
-            if end.since(start) > INTAKE_OFFSETS_MAX {
-                let reason = format!(
-                    "over {INTAKE_OFFSETS_MAX} outputs wait for the queue `{}`; consume its messages or raise its limit",
-                    limits.name
-                );
-                self.service
-                    .status
-                    .report(&self.name, self.index, Err(reason));
-                return Ok(5 * PAUSE_MIN);
-            }
+            self.report(inputs);
+            return Ok(5 * PAUSE_MIN);
         }
         Ok(view
             .owner
@@ -212,6 +216,9 @@ impl Lane<'_> {
             }
         };
         if reads.iter().any(|it| it.input.partition.is_none()) {
+            if transform.retry_end == 0 {
+                return Ok(());
+            }
             check_topic(&owner, Operation::Read, &transform.errors.name)?;
         }
         let mut outcome = service
@@ -240,6 +247,7 @@ impl Lane<'_> {
                 .map(|(read, done)| read.bytes_up_to(done.next))
                 .sum(),
         );
+        self.intakes.count(&route, &outcome.batches);
         let (offsets, totals) = inputs.advance(&reads, &outcome.progress);
         producer
             .commit(
@@ -271,9 +279,14 @@ impl Lane<'_> {
 
     fn report(&mut self, inputs: &LaneInputs<'_>) {
         self.pause = PAUSE_MIN;
-        self.service
-            .status
-            .report(&self.name, self.index, inputs.lag());
+        self.service.status.report(
+            &self.name,
+            self.index,
+            self.intakes
+                .problem
+                .clone()
+                .map_or_else(|| inputs.lag(), Err),
+        );
     }
 
     fn failure(

@@ -9,7 +9,9 @@ use model::Offset;
 use rpc::v1;
 use transaction_service::{CallFailure, offsets_from_coordinator};
 
+use crate::TransformResult;
 use crate::definition::StoredTransform;
+use crate::lane::producer::persist;
 
 /// A partition of the source, or `None` for the error topic.
 pub(crate) type InputKey = Option<u32>;
@@ -25,6 +27,25 @@ pub(crate) struct InputPosition {
 }
 
 impl StoredTransform {
+    /// Waits until no transaction may change them. The caller must have fenced their lane.
+    pub(crate) async fn stable_positions(
+        &self,
+        broker: &Broker,
+        keys: &[InputKey],
+    ) -> TransformResult<Vec<InputPosition>> {
+        persist(&|| {
+            Box::pin(async move {
+                let stable = Some(self.positions(broker, keys).await?)
+                    .filter(|all| !all.iter().any(|it| it.is_pending));
+                stable.ok_or_else(|| CallFailure {
+                    reason: "its last transaction is still ending".to_owned(),
+                    is_transient: true,
+                })
+            })
+        })
+        .await
+    }
+
     /// The committed positions, or else the starts.
     pub(crate) async fn positions(
         &self,

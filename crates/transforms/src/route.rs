@@ -104,6 +104,11 @@ impl TransformService {
             version: transform.version,
             source: transform.source.name.clone(),
             source_partitions: source.partition_count(),
+            key_ids: self
+                .registry
+                .catalog
+                .state()
+                .key_ids(&transform.source.name),
             program: spec.program.clone(),
             hash_key: transform.hash_key.clone(),
             input: choices.input,
@@ -112,7 +117,15 @@ impl TransformService {
             destinations: names
                 .zip(&targets)
                 .map(|((name, is_queue), target)| {
-                    limits(name, is_queue, target, &source, self.broker.clock().now())
+                    let limits = limits(name, is_queue, target, &source, self.broker.clock().now());
+                    let value_bytes_max = limits
+                        .is_intake
+                        .then(|| self.refused_above(&queue_path(spec, name)))
+                        .flatten();
+                    DestinationLimits {
+                        value_bytes_max,
+                        ..limits
+                    }
                 })
                 .collect(),
             error_bytes_max: choices.keeps_errors.then(|| match targets.last() {
@@ -151,6 +164,16 @@ impl TransformService {
                 Reason::InvalidTopicName,
                 format!("topic `{name}` is internal"),
             )),
+        })
+    }
+
+    /// A larger value would block the list's intake for good.
+    fn refused_above(&self, path: &QueuePath) -> Option<u64> {
+        self.queues.topology(|known| {
+            let settings = &known.queue(&path.vhost, &path.name).ok()?.settings;
+            settings
+                .bytes_max
+                .filter(|_| settings.overflow == queue_service::QueueOverflow::Reject)
         })
     }
 
@@ -222,6 +245,7 @@ fn limits(
         is_intake: target.topic_name().is_none(),
         partitions: 1,
         batch_bytes_max: queue_service::MESSAGE_BYTES_MAX as usize,
+        value_bytes_max: None,
         needs_keys: false,
         timestamps: (
             Timestamp::from_millis(i64::MIN),

@@ -232,10 +232,7 @@ impl Console {
             now: self.clock.now().as_millis(),
             clock: self.clock.clone(),
             is_cluster_closed: connection.is_cluster_closed,
-            is_linked_from_elsewhere: head
-                .headers
-                .get("sec-fetch-site")
-                .is_some_and(|it| it == "cross-site" || it == "same-site"),
+            is_linked_from_elsewhere: gate::may_be_linked_from_elsewhere(&head.headers, host),
             settings: self.settings.clone(),
             slots: self.slots.clone(),
         }

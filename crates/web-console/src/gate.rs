@@ -90,6 +90,14 @@ pub(crate) fn is_from_other_site(headers: &HeaderMap) -> bool {
     text(headers, "sec-fetch-site") == Some("cross-site")
 }
 
+/// Over plain HTTP, browsers send `Sec-Fetch-Site` only to loopback.
+pub(crate) fn may_be_linked_from_elsewhere(headers: &HeaderMap, host: &str) -> bool {
+    match text(headers, "sec-fetch-site") {
+        Some(site) => !matches!(site, "same-origin" | "none"),
+        None => text(headers, "referer").and_then(|it| it.split('/').nth(2)) != Some(host),
+    }
+}
+
 /// Adds the headers of every response. One that is already there stays.
 pub(crate) fn protect(headers: &mut HeaderMap, is_encrypted: bool) {
     // Browsers complain about this one over plain HTTP.

@@ -22,7 +22,7 @@ pub(crate) struct Visit {
     pub(crate) now: i64,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) is_cluster_closed: bool,
-    /// Whether a page of another origin has led here.
+    /// Whether a page of another origin may have led here.
     pub(crate) is_linked_from_elsewhere: bool,
     pub(crate) settings: Arc<ConsoleSettings>,
     pub(crate) slots: ReadSlots,

@@ -32,6 +32,8 @@ pub(crate) struct JobContext<'a> {
     /// `None` outside a worker process, where nothing is timed.
     link: Option<&'a BrokerLink>,
     history: JobHistory,
+    /// A key that begins with another id is binary.
+    pub(crate) key_ids: Vec<u32>,
     /// Rights differ between jobs, so each asks again.
     found: BTreeMap<SchemaTag, Result<Option<KnownSchema>, String>>,
     steps: u64,
@@ -76,6 +78,7 @@ impl<'a> JobContext<'a> {
             directory,
             link,
             history,
+            key_ids: Vec::new(),
             found: BTreeMap::new(),
             steps: 0,
             record_bytes: None,
@@ -153,7 +156,7 @@ impl<'a> JobContext<'a> {
         part: RecordPart,
     ) -> Result<Option<(Val, FramingSchema)>, Misfit> {
         record
-            .framed(part)
+            .framed_among(part, &self.key_ids)
             .map_or(Ok(None), |framed| self.decode_framed(framed))
     }
 

@@ -36,7 +36,12 @@ pub(crate) fn run(job: &WorkerJob, context: &mut JobContext<'_>) -> Result<JobOu
             *first,
             context,
         )?),
-        WorkerJob::Decode { records, filter } => {
+        WorkerJob::Decode {
+            records,
+            key_ids,
+            filter,
+        } => {
+            context.key_ids.clone_from(key_ids);
             JobOutput::Decoded(decode(records, filter.as_deref(), context)?)
         }
         WorkerJob::Encode {

@@ -41,6 +41,17 @@ impl JqProgram {
     /// An error begins with its line and column.
     pub(crate) fn compile(text: &str) -> Result<Self, Misfit> {
         let (mut body, mut names) = (parse(text)?, Vec::new());
+        if let Err(name) = rewrite::emits(&mut body, true, &mut vec!["emit"]) {
+            return Err(first(
+                text,
+                std::iter::once((
+                    name,
+                    format!(
+                        "`{name}` must be the last step, since nothing can change what is emitted"
+                    ),
+                )),
+            ));
+        }
         rewrite::as_in_jq(&mut body, &mut names);
         let own = [
             functions::all(),
@@ -166,13 +177,11 @@ pub(crate) fn text_or_bytes(bytes: &Bytes) -> Val {
 
 /// Whether a header frames the record, or is an AMQP message's envelope. Programs neither see nor change those.
 pub(crate) fn is_hidden_header(name: &[u8]) -> bool {
-    [
-        b"amqp",
-        &b"amqp-key"[..],
-        RecordPart::Key.header(),
-        RecordPart::Value.header(),
-    ]
-    .contains(&name)
+    is_envelope(name) || name == RecordPart::Key.header() || name == RecordPart::Value.header()
+}
+
+pub(crate) fn is_envelope(name: &[u8]) -> bool {
+    matches!(name, b"amqp" | b"amqp-key")
 }
 
 fn lists(names: &str, name: &str) -> bool {

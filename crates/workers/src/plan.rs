@@ -34,6 +34,8 @@ pub struct TransformPlan {
     pub version: u32,
     pub source: String,
     pub source_partitions: u32,
+    /// The ids of the source's subject for keys.
+    pub key_ids: Vec<u32>,
     pub program: String,
     pub hash_key: Bytes,
     pub input: ValueInput,
@@ -91,6 +93,8 @@ pub struct DestinationLimits {
     pub is_intake: bool,
     pub partitions: u32,
     pub batch_bytes_max: usize,
+    /// Of a list that refuses what exceeds its limit of bytes.
+    pub value_bytes_max: Option<u64>,
     pub needs_keys: bool,
     /// The earliest and the latest.
     pub timestamps: (Timestamp, Timestamp),

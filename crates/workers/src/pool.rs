@@ -190,10 +190,11 @@ impl WorkerPool {
         &self,
         tenant: &str,
         records: Vec<PlainRecord>,
+        key_ids: Vec<u32>,
         filter: Option<String>,
         schemas: Arc<dyn SchemaDirectory>,
     ) -> Result<Vec<RecordView>, WorkerError> {
-        run!(self, tenant, WorkerJob::Decode { records, filter }, schemas, JobOutput::Decoded(views) => views)
+        run!(self, tenant, WorkerJob::Decode { records, key_ids, filter }, schemas, JobOutput::Decoded(views) => views)
     }
 
     /// Frames the first JSON values by a schema and its Protobuf message, and says if the next one does not fit.

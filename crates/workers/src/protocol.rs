@@ -98,6 +98,7 @@ pub(crate) enum WorkerJob {
     },
     Decode {
         records: Vec<PlainRecord>,
+        key_ids: Vec<u32>,
         filter: Option<String>,
     },
     Encode {
@@ -161,6 +162,11 @@ impl PlainRecord {
             self.part(part)?,
             header.and_then(|(_, value)| value.as_deref()),
         )
+    }
+
+    /// The same, but a key with another id than these is binary.
+    pub fn framed_among(&self, part: RecordPart, key_ids: &[u32]) -> Option<FramedBytes<'_>> {
+        self.framed(part).filter(|it| !matches!((part, it.tag), (RecordPart::Key, SchemaTag::Id(id)) if !key_ids.contains(&id)))
     }
 
     pub(crate) fn part(&self, part: RecordPart) -> Option<&Bytes> {

@@ -112,6 +112,11 @@ fn begin_work(allowance: u64) {
     WORK.store(((WORK.load(Relaxed) | PREPARING) + 1) | allowance, Release);
 }
 
+/// Gives the present record the time of a preparation. A second call adds nothing.
+pub(crate) fn allow_preparation() {
+    WORK.fetch_or(PREPARING, Release);
+}
+
 /// Counts CPU time, so that a busy machine fails no record.
 fn watch(record_time: Duration) {
     let used = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();

@@ -112,7 +112,7 @@ impl AmqpClient {
         assert!(self.is_confirmed(queue, bodies), "a message was refused");
     }
 
-    /// The same, but returns `false` at a `basic.nack`.
+    /// The same, but returns `false` if the channel is closed with `PRECONDITION_FAILED`.
     #[track_caller]
     pub fn is_confirmed(&mut self, queue: &str, bodies: &[String]) -> bool {
         let publish = AmqpMethod::BasicPublish {
@@ -143,7 +143,9 @@ impl AmqpClient {
                     multiple,
                 } => unconfirmed
                     .retain(|tag| *tag > delivery_tag || (*tag < delivery_tag && !multiple)),
-                AmqpMethod::BasicNack { .. } => return false,
+                AmqpMethod::ChannelClose {
+                    reply_code: 406, ..
+                } => return false,
                 other => panic!("{other:?} instead of the confirms {unconfirmed:?}"),
             }
         }

@@ -36,6 +36,9 @@ impl Broker {
     /// [`ChangeError::Refused`] where it breaks a rule.
     #[boxed]
     pub async fn create_topic(&self, wanted: CreateTopic) -> Result<TopicCreation, ChangeError> {
+        if model::ServiceTopic::is_name(wanted.name.as_str()) {
+            return Err(MetadataRefusal::InternalTopic { name: wanted.name }.into());
+        }
         let new = TopicSpec {
             name: wanted.name,
             partitions: wanted

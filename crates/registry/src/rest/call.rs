@@ -70,6 +70,15 @@ impl RestCall<'_> {
 
     /// A JSON array of the items that `offset` and `limit` select.
     pub(super) fn list(&self, items: &mut dyn Iterator<Item = Value>) -> RegistryResult<String> {
+        self.list_as(items, &|item| item)
+    }
+
+    /// The same, but builds only the selected items.
+    pub(super) fn list_as<T>(
+        &self,
+        items: &mut dyn Iterator<Item = T>,
+        json: &dyn Fn(T) -> Value,
+    ) -> RegistryResult<String> {
         let limit = self
             .parameter("limit")
             .parse()
@@ -82,7 +91,7 @@ impl RestCall<'_> {
             .take(limit)
         {
             text.extend((text.len() > 1).then_some(','));
-            text += &item.to_string();
+            text += &json(item).to_string();
             if text.len() > LIST_BYTES_MAX {
                 return Err(failure(
                     422,

@@ -54,7 +54,7 @@ impl RestCall<'_> {
                 );
             }
         }
-        self.list(&mut found.iter().map(|(name, it)| self.version_json(name, it)))
+        self.list_as(&mut found.iter(), &|(name, it)| self.version_json(name, it))
     }
 
     pub(super) async fn list_versions(&self, subject: &str) -> RegistryResult<String> {
@@ -164,13 +164,18 @@ impl RestCall<'_> {
             .state()
             .versions(subject, self.flag("deleted"))
             .collect();
-        let found = versions.iter().rfind(|it| {
-            let metadata = parsed(&it.schema.metadata);
-            self.parameters("key")
+        for version in versions.iter().rev() {
+            let metadata = parsed(&version.schema.metadata);
+            if self
+                .parameters("key")
                 .zip(self.parameters("value"))
                 .all(|(key, value)| metadata["properties"][&*key] == *value)
-        });
-        Ok(self.version_json(subject, found.ok_or_else(no_schema)?))
+            {
+                return Ok(self.version_json(subject, version));
+            }
+            tokio::task::yield_now().await;
+        }
+        Err(no_schema())
     }
 
     /// Against one version, or else against those that the subject's level names.

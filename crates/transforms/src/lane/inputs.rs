@@ -10,10 +10,9 @@ use futures_util::{FutureExt, StreamExt};
 use model::Offset;
 use rpc::v1;
 use tokio::time::{Instant, sleep};
-use transaction_service::CallFailure;
+
 use workers::{InputProgress, JOB_BYTES, TransformInput};
 
-use super::producer::persist;
 use crate::TransformResult;
 use crate::definition::StoredTransform;
 use crate::progress::{self, InputKey, InputPosition};
@@ -92,18 +91,7 @@ impl<'a> LaneInputs<'a> {
             .filter(|key| !self.inputs.contains_key(key))
             .collect();
         if !new.is_empty() {
-            let (broker, new) = (self.broker, &new);
-            let positions = persist(&|| {
-                Box::pin(async move {
-                    let stable = Some(transform.positions(broker, new).await?)
-                        .filter(|all| !all.iter().any(|it| it.is_pending));
-                    stable.ok_or_else(|| CallFailure {
-                        reason: "its last transaction is still ending".to_owned(),
-                        is_transient: true,
-                    })
-                })
-            })
-            .await?;
+            let positions = transform.stable_positions(self.broker, &new).await?;
             self.ready.extend(new.iter().filter(|key| key.is_some()));
             self.inputs.extend(positions.into_iter().map(|position| {
                 (

@@ -28,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// A partition recognises this many batches when they are sent again.
 const BATCHES_PER_CALL_MAX: usize = 5;
 
-pub(super) struct LaneProducer<'a> {
+pub(crate) struct LaneProducer<'a> {
     broker: &'a Broker,
     id: TransactionalId,
     producer: ProducerIdAndEpoch,
@@ -36,7 +36,7 @@ pub(super) struct LaneProducer<'a> {
 
 impl<'a> LaneProducer<'a> {
     /// Fences the lane's former producer, and aborts its transaction.
-    pub(super) async fn take_over(
+    pub(crate) async fn take_over(
         broker: &'a Broker,
         name: &str,
         lane: u32,
@@ -190,7 +190,7 @@ async fn act(
 }
 
 /// Repeats a call through a failover.
-pub(super) async fn persist<'a, T>(
+pub(crate) async fn persist<'a, T>(
     call: &(dyn Fn() -> BoxFuture<'a, Result<T, CallFailure>> + Sync + '_),
 ) -> TransformResult<T> {
     let (began, mut pause) = (Instant::now(), Duration::from_millis(1));

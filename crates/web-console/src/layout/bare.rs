@@ -44,6 +44,8 @@ impl BarePage {
     }
 
     pub(crate) fn leading_to(self, address: &PageAddress, seconds: u32) -> Self {
+        // The next request is this site's own, and would run another site's filter.
+        let address = address.clone().without(&["jq"]);
         let refresh = Some(format!("{seconds}; url={address}"));
         Self { refresh, ..self }
     }
@@ -57,5 +59,16 @@ impl BarePage {
         };
         let title = format!("{} · Strandline", self.title);
         document(headers, self.status, &title, self.refresh.as_deref(), body)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_that_leads_on_by_itself_drops_the_jq_filter() {
+        let page = BarePage::waiting(&PageAddress::parse("/topics/t?jq=true&key=k"));
+        assert!(page.refresh.unwrap().ends_with("url=/topics/t?key=k"));
     }
 }

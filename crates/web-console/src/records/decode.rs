@@ -62,6 +62,7 @@ impl ReadableRecord {
 /// Decodes the first records, at least one, and returns their number. Without a filter it does not fail.
 pub(crate) async fn decode(
     api: &VisitorApi,
+    topic: &str,
     records: &mut [ReadableRecord],
     jq: Option<&str>,
 ) -> Result<usize, PageError> {
@@ -76,6 +77,7 @@ pub(crate) async fn decode(
         let left = &mut records[done..];
         let answers = match call(
             api,
+            topic,
             &left[..left.len().min(CALL_RECORDS_MAX)],
             jq.unwrap_or_default(),
         )
@@ -106,6 +108,7 @@ pub(crate) async fn decode(
 /// Without records it only compiles the filter.
 pub(super) async fn call(
     api: &VisitorApi,
+    topic: &str,
     records: &[ReadableRecord],
     jq: &str,
 ) -> Result<Vec<v1::DecodedRecord>, PageError> {
@@ -113,6 +116,7 @@ pub(super) async fn call(
         records: records.iter().map(|it| it.record.clone()).collect(),
         partitions: records.iter().map(|it| it.partition).collect(),
         filter: jq.to_owned(),
+        topic: topic.to_owned(),
     };
     Ok(api
         .schema()

@@ -266,7 +266,13 @@ impl LiveFollower {
                 .map(|it| ReadableRecord::as_stored(of.partition, it.clone()))
         });
         let mut records: Vec<_> = stored.collect();
-        let done = decode(&self.api, &mut records, self.selection.filter.jq.as_deref()).await?;
+        let done = decode(
+            &self.api,
+            &self.context.topic,
+            &mut records,
+            self.selection.filter.jq.as_deref(),
+        )
+        .await?;
         if let Some(failure) = records.iter().find_map(ReadableRecord::jq_failure) {
             self.set_trouble(format!(
                 "records on which the jq filter fails are left out, as {}",

@@ -181,7 +181,13 @@ impl RangeScan<'_> {
         let mut records: Vec<_> = wanted
             .map(|it| ReadableRecord::as_stored(self.partition, it))
             .collect();
-        let done = decode(self.api, &mut records, self.filter.jq.as_deref()).await?;
+        let done = decode(
+            self.api,
+            self.topic,
+            &mut records,
+            self.filter.jq.as_deref(),
+        )
+        .await?;
         for one in &records[..done] {
             self.bytes += record_bytes(&one.record).saturating_sub(one.stored_bytes);
             self.jq_failure = self.jq_failure.take().or_else(|| one.jq_failure());

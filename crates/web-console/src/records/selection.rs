@@ -33,9 +33,9 @@ impl RecordFilter {
             None => Ok(()),
             // That site could learn about the records from how long the page takes.
             Some(_) if visit.is_linked_from_elsewhere => Err(PageError::invalid(
-                "this jq filter comes from a link on another site; press `Show` to run it",
+                "this jq filter may come from a link on another site; press `Show` to run it",
             )),
-            Some(jq) => decode::call(&visit.api, &[], jq).await.map(drop),
+            Some(jq) => decode::call(&visit.api, "", &[], jq).await.map(drop),
         }
     }
 

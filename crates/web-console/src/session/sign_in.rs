@@ -17,9 +17,9 @@ use crate::reply::PageError;
 use crate::visit::Visit;
 use crate::{cookies, links};
 
-/// Where the visitor wanted to go.
+/// Where the visitor wanted to go, without a filter that another site may have chosen.
 pub(super) fn next(visit: &Visit) -> PageAddress {
-    PageAddress::parse(visit.query().text("next"))
+    PageAddress::parse(visit.query().text("next")).without(&["jq"])
 }
 
 pub(super) fn show(visit: &Visit, headers: &HeaderMap) -> Response {

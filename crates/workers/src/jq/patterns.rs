@@ -15,6 +15,8 @@ use super::{JqData, JqFunction, text_of};
 
 /// A program may take patterns from its records.
 const CACHED_MAX: usize = 256;
+/// Each repetition of `\w` takes about 50 KB.
+const COMPILED_BYTES_MAX: usize = 48 << 20;
 
 thread_local! {
     static COMPILED: RefCell<HashMap<[Val; 2], Rc<JqPattern>>> = RefCell::default();
@@ -89,15 +91,22 @@ impl JqPattern {
                 "`{flag}` is no flag of a regular expression; use g, i, n, p, s or x"
             )));
         }
+        crate::serve::allow_preparation();
         let mut builder = RegexBuilder::new(pattern);
         builder
+            .size_limit(COMPILED_BYTES_MAX)
             .case_insensitive(flags.contains('i'))
             .ignore_whitespace(flags.contains('x'))
             .dot_matches_new_line(flags.contains('p'));
         let regex = builder.build().map_err(|error| {
             Error::str(format!(
-                "the pattern `{pattern}` has an {}",
-                error.to_string().lines().last().unwrap_or_default()
+                "the pattern `{pattern}` does not compile: {}",
+                error
+                    .to_string()
+                    .lines()
+                    .last()
+                    .unwrap_or_default()
+                    .trim_start_matches("error: ")
             ))
         })?;
         Ok(Self {
@@ -168,4 +177,19 @@ impl JqPattern {
 
 fn matched(group: Option<Match<'_>>) -> Val {
     group.map(|it| string(it.as_str())).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_usual_pattern_for_an_address_compiles() {
+        assert!(
+            JqPattern::new(r"^[\w.+-]{1,64}@[\w.-]{1,255}$", "")
+                .unwrap()
+                .regex
+                .is_match("a@b.c")
+        );
+    }
 }

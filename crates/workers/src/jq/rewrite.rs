@@ -26,6 +26,46 @@ pub(super) fn as_in_jq<'a>(term: &mut Term<&'a str>, names: &mut Vec<&'a str>) {
     }
 }
 
+/// Whether a term calls one of the functions that emit. An error is such a call whose result is no output of the program.
+pub(super) fn emits<'a>(
+    term: &mut Term<&'a str>,
+    is_last: bool,
+    emitting: &mut Vec<&'a str>,
+) -> Result<bool, &'a str> {
+    let mut found = false;
+    // Which of its children's outputs are its own.
+    let passes: fn(usize, usize) -> bool = match term {
+        Term::Call(name, _) if emitting.contains(name) => {
+            found = is_last.then_some(true).ok_or(*name)?;
+            |_, _| false
+        }
+        Term::Def(definitions, body) => {
+            for definition in definitions {
+                if emits(&mut definition.body, true, emitting)? {
+                    emitting.push(definition.name);
+                    emits(&mut definition.body, true, emitting)?;
+                }
+            }
+            return emits(body, is_last, emitting);
+        }
+        Term::BinOp(_, BinaryOp::Comma | BinaryOp::Alt, _)
+        | Term::TryCatch(..)
+        | Term::Label(..) => |_, _| true,
+        Term::BinOp(_, BinaryOp::Pipe(_), _) | Term::Call("first" | "limit", _) => {
+            |index, last| index == last
+        }
+        Term::IfThenElse(..) => |index, last| index % 2 == 1 || index == last,
+        Term::Fold("foreach", .., steps) if steps.len() == 3 => |index, _| index == 2,
+        _ => |_, _| false,
+    };
+    let children = children(term);
+    let last = children.len().saturating_sub(1);
+    for (index, child) in children.into_iter().enumerate() {
+        found |= emits(child, is_last && passes(index, last), emitting)?;
+    }
+    Ok(found)
+}
+
 /// jaq's `.a.b = 1` fails if `.a` is missing.
 fn create_missing_objects(target: &mut Term<&str>) {
     match target {

@@ -58,6 +58,7 @@ impl<'a> RecordTransformer<'a> {
                 "a program with `emit` must choose --tombstones pass, run or drop: passing them reveals their keys to every destination",
             ));
         }
+        context.key_ids.clone_from(&plan.key_ids);
         jq::set_hash_key(Some(&plan.hash_key));
         let output = match &plan.output {
             ValueOutput::Same => None,
@@ -180,7 +181,7 @@ impl<'a> RecordTransformer<'a> {
         })
     }
 
-    /// Applies the options of `emit`, and returns the destination.
+    /// Applies the options of `emit`, and returns the destination. An AMQP envelope goes with the key or the headers, which it holds too.
     fn emit(
         &self,
         options: &jaq_json::Map,
@@ -208,14 +209,14 @@ impl<'a> RecordTransformer<'a> {
                 ("key", _) if framed_key == Some(value) => {}
                 ("key", _) => {
                     output.key = nullable(value)?;
-                    output
-                        .headers
-                        .retain(|(name, _)| name != RecordPart::Key.header());
+                    output.headers.retain(|(name, _)| {
+                        name != RecordPart::Key.header() && !jq::is_envelope(name)
+                    });
                 }
                 ("headers", Val::Obj(headers)) => {
                     output
                         .headers
-                        .retain(|(name, _)| jq::is_hidden_header(name));
+                        .retain(|(name, _)| jq::is_hidden_header(name) && !jq::is_envelope(name));
                     for (name, value) in headers.iter() {
                         let bytes = ValueFormat::Text.encode(name, 0)?;
                         if jq::is_hidden_header(&bytes) {
@@ -258,6 +259,17 @@ impl<'a> RecordTransformer<'a> {
             return Err(Misfit::new(format!(
                 "`{name}` does not take the timestamp {} (message.timestamp.before.max.ms, message.timestamp.after.max.ms)",
                 output.timestamp
+            )));
+        }
+        if let Some((value, limit)) = output
+            .value
+            .as_ref()
+            .zip(limits.value_bytes_max)
+            .filter(|(value, limit)| value.len() as u64 > *limit)
+        {
+            return Err(Misfit::new(format!(
+                "an output has {} bytes, the queue `{name}` holds {limit} in all",
+                value.len()
             )));
         }
         if !batches.form_for(limits).takes(output) {

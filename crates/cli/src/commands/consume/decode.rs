@@ -19,6 +19,7 @@ pub(super) const RECORDS_MAX: usize = 4_096;
 pub(super) struct FrameDecoder {
     /// `None` leaves all records as they are.
     admin: Option<Admin>,
+    topic: String,
     retry_for: Duration,
     is_warned: bool,
 }
@@ -27,6 +28,7 @@ impl FrameDecoder {
     pub(super) fn new(args: &ConsumeArgs, session: &CliSession) -> Self {
         Self {
             admin: (!args.raw).then(|| session.admin()),
+            topic: args.topic.clone(),
             retry_for: args.timeout,
             is_warned: false,
         }
@@ -43,6 +45,7 @@ impl FrameDecoder {
         let mut count = left.len();
         while let Some(admin) = self.admin.as_ref().filter(|_| !left.is_empty()) {
             let request = v1::DecodeRecordsRequest {
+                topic: self.topic.clone(),
                 records: left
                     .iter()
                     .take(count)

@@ -15,7 +15,7 @@ const VALUES_MAX: usize = 4_096;
 #[derive(Debug, Args)]
 pub(super) struct SchemaArgs {
     /// Encode each value, which is JSON, by this subject's latest schema [default: TOPIC-value]
-    #[arg(long, value_name = "SUBJECT", num_args = 0..=1, default_missing_value = "")]
+    #[arg(long, value_name = "SUBJECT", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     schema: Option<String>,
 
     /// The Protobuf message of that schema [default: its first]

@@ -27,7 +27,7 @@ Examples:
 
 Allowing read, write, delete or alter also allows describe; alter-configs also allows describe-configs.
 A queue counts as the topic /queues/NAME, an exchange as /exchanges/NAME; other vhosts than / add /vhosts/VHOST in front.
-So a rule for the topics '*' also covers all queues and exchanges, unless it has --topics-only.";
+So a rule for the topics '*' also covers all queues, exchanges, subjects and transforms, unless it has --topics-only.";
 
 pub(super) const DENY_HELP: &str = "\
 Examples:

@@ -42,7 +42,7 @@ pub(crate) async fn show(visit: &Visit, topic: &str, partition: &str, offset: &s
     let (stored, kept) = record_at(&visit.api, topic, (partition, offset)).await?;
     let mut whole = [ReadableRecord::as_stored(partition, stored)];
     if matches!(view, None | Some(ValueView::Tree)) {
-        decode(&visit.api, &mut whole, None).await?;
+        decode(&visit.api, topic, &mut whole, None).await?;
     }
     let record = ShownRecord::new(&whole[0], &PAGE_LIMITS, b"");
     drop(whole);
