@@ -261,7 +261,9 @@ fn command(plan: &Plan, data: &Path, log: &Path) -> Command {
         .open(log)
         .expect("the log file opens");
     command.arg("broker");
-    for listener in ["--grpc", "--kafka", "--amqp", "--http", "--registry"] {
+    // Earlier releases would refuse the flag.
+    command.env("STRAND_REGISTRY", "127.0.0.1:0");
+    for listener in ["--grpc", "--kafka", "--amqp", "--http"] {
         if !plan.flags.iter().any(|flag| flag == listener) {
             command.args([listener, "127.0.0.1:0"]);
         }

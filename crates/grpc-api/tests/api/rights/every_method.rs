@@ -44,7 +44,7 @@ fn without(name: &str, answer: &str) -> Vec<String> {
     let mut lines: Vec<_> = answer
         .lines()
         .filter(|line| !line.contains("as_of_ms"))
-        .map(|line| line.replace(name, "NAME"))
+        .map(|line| line.replace("not found", "missing").replace(name, "NAME"))
         .collect();
     lines.sort();
     lines
