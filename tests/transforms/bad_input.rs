@@ -76,7 +76,7 @@ fn a_cycle_is_refused_also_through_errors_and_windows() {
 fn a_record_that_exceeds_a_limit_costs_only_itself() {
     let mut broker = Broker::with(&["--worker-record-time=500ms"]);
     let bad = [
-        ("last(repeat(1))", "worker_record_time"),
+        (r#""a" | test("a") | last(repeat(1))"#, "worker_record_time"),
         (r#""x" * 4000000000"#, "worker_memory"),
         (r#""x" | until(false; . + .)"#, "(worker_"),
         ("(def f: 1 + f; f)", "recurses too deeply"),

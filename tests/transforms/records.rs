@@ -286,6 +286,9 @@ fn a_key_is_framed_only_by_its_topics_subject() {
         let output = &broker.records(kind)[0];
         assert_eq!([&output["key"], &output["value"]], [shown, kind]);
     }
+    broker.ok("topic create checked --config schema.validation.key=id");
+    broker.create("t --from binary --to checked", ".").ok();
+    assert_eq!(broker.drained("t")["outputs"], 1);
 }
 
 #[test]
@@ -299,4 +302,25 @@ fn compiling_a_pattern_does_not_count_against_the_record() {
         )
         .ok();
     assert_eq!(broker.drained("t")["outputs"], 1);
+}
+
+#[test]
+fn a_union_never_changes_its_branch_unnoticed() {
+    let (broker, refund) = (broker(), ORDER.replace("Order", "Refund"));
+    broker
+        .feed(
+            "schema add in-value - --type avro",
+            format!(r#"{{"type":"array","items":[{ORDER},{refund}]}}"#),
+        )
+        .ok();
+    broker
+        .feed(
+            "produce in",
+            "\0\0\0\0\x01\x02\0\x02\0\n\0\0\0\0\x01\x02\x02\x04\0",
+        )
+        .ok();
+    broker.create("t --from in --to out", ".[].id += 10").ok();
+    broker.drained("t");
+    assert_eq!(broker.values("out"), [r#"[{"id":11}]"#]);
+    assert!(header(&broker.records("t.errors")[0], "transform.reason").contains("looks like"));
 }

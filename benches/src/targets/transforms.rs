@@ -337,7 +337,11 @@ fn validation(setup: &Setup, scratch: &Scratch) -> Result<Vec<Figure>> {
         broker.delete_topic("in").map(|()| pass)
     };
     let levels = [
-        ("none", "validation `none`", AtMost(1.05)),
+        (
+            "none",
+            "validation `none`",
+            setup.before.first().map_or(Bound::None, |_| AtMost(1.05)),
+        ),
         ("id", "validation `id`", AtMost(1.3)),
         ("full", "validation `full`, with the worker", Bound::None),
     ];

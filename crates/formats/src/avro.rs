@@ -1,5 +1,6 @@
 //! Avro, read and written by `apache-avro`. Source: the Apache Avro specification, 1.12.
 
+mod branches;
 mod compatibility;
 mod normalize;
 mod values;
@@ -22,6 +23,8 @@ const VALUE_BYTES_MAX: usize = 64 << 20;
 
 pub(crate) struct AvroSchema {
     parsed: ParsedAvro,
+    /// Whether a union has two branches besides null.
+    has_choices: bool,
     pub(crate) normalized: String,
 }
 
@@ -65,6 +68,7 @@ impl AvroSchema {
         }
         let all = Schema::parse(json!({"type": "record", "name": "the schemas", "fields": fields}))
             .map_err(Misfit::new)?;
+        let has_choices = branches::has_choices(&all);
         let parsed = ParsedAvro::try_new(all, |all| {
             let root = match all {
                 Schema::Record(record) => record.fields.last().map_or(all, |last| &last.schema),
@@ -82,6 +86,7 @@ impl AvroSchema {
         });
         Ok(Self {
             parsed: parsed.map_err(Misfit::new)?,
+            has_choices,
             normalized,
         })
     }

@@ -118,25 +118,31 @@ impl ProtobufSchema {
 
     fn message(&self, indexes: &[usize]) -> Result<MessageDescriptor, Misfit> {
         let (first, nested) = indexes.split_first().unwrap_or((&0, &[]));
-        let child = |parent: MessageDescriptor, index: &usize| {
-            let is_declared = |it: &MessageDescriptor| !it.is_map_entry();
-            // A client that has parsed the text does not count the entries of maps.
-            parent
-                .child_messages()
-                .nth(*index)
-                .filter(is_declared)
-                .or_else(|| parent.child_messages().filter(is_declared).nth(*index))
-        };
-        let found = self
-            .0
-            .messages()
-            .nth(*first)
-            .and_then(|top| nested.iter().try_fold(top, child));
-        found.ok_or_else(|| {
-            Misfit::new(format!(
-                "the schema has no message at the indexes {indexes:?}"
-            ))
-        })
+        // A client that has parsed the text does not count the entries of maps.
+        let found = [true, false].map(|counts_entries| {
+            let child = |parent: MessageDescriptor, index: &usize| {
+                parent
+                    .child_messages()
+                    .filter(|it| counts_entries || !it.is_map_entry())
+                    .nth(*index)
+            };
+            nested
+                .iter()
+                .try_fold(self.0.messages().nth(*first)?, child)
+                .filter(|it| !it.is_map_entry())
+        });
+        match found {
+            [Some(one), Some(other)] if one != other => Err(Misfit::new(format!(
+                "the indexes {indexes:?} mean `{}` to some clients and `{}` to others; declare these messages at the top level",
+                one.name(),
+                other.name()
+            ))),
+            [one, other] => one.or(other).ok_or_else(|| {
+                Misfit::new(format!(
+                    "the schema has no message at the indexes {indexes:?}"
+                ))
+            }),
+        }
     }
 }
 

@@ -112,6 +112,14 @@ impl CompiledSchema {
         })
     }
 
+    /// Fails if decoding a payload and encoding it again would change its meaning.
+    pub fn check_rewritable(&self, framed: FramedBytes<'_>) -> Result<(), Misfit> {
+        match &self.0 {
+            AnySchema::Avro(schema) => schema.check_rewritable(framed.rest),
+            _ => Ok(()),
+        }
+    }
+
     /// Writes a value, framed with this id and, for Protobuf, these message indexes.
     pub fn encode(&self, id: u32, indexes: &[usize], value: &Val) -> Result<Vec<u8>, Misfit> {
         let mut out = Vec::new();

@@ -45,7 +45,7 @@ pub(crate) struct JobContext<'a> {
 #[derive(Clone)]
 pub(crate) struct FramingSchema {
     pub(crate) id: u32,
-    schema: Rc<CompiledSchema>,
+    pub(crate) schema: Rc<CompiledSchema>,
     indexes: Vec<usize>,
 }
 

@@ -4,8 +4,8 @@ use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::process::{ExitCode, exit};
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::thread;
 use std::time::Duration;
 
@@ -29,6 +29,7 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A serial number of the present piece of work, and in the lower 16 bits how many record times it may take.
 static WORK: AtomicU64 = AtomicU64::new(IDLE);
+static IS_COMPILING: AtomicBool = AtomicBool::new(false);
 const IDLE: u64 = 0;
 const PREPARING: u64 = 0xffff;
 
@@ -112,22 +113,30 @@ fn begin_work(allowance: u64) {
     WORK.store(((WORK.load(Relaxed) | PREPARING) + 1) | allowance, Release);
 }
 
-/// Gives the present record the time of a preparation. A second call adds nothing.
-pub(crate) fn allow_preparation() {
-    WORK.fetch_or(PREPARING, Release);
+/// Does not count against the present record, up to the time of one preparation in all.
+pub(crate) fn compiling<T>(compile: impl FnOnce() -> T) -> T {
+    IS_COMPILING.store(true, Relaxed);
+    let compiled = compile();
+    IS_COMPILING.store(false, Relaxed);
+    compiled
 }
 
 /// Counts CPU time, so that a busy machine fails no record.
 fn watch(record_time: Duration) {
     let used = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
     let (mut watched, mut since) = (IDLE, Duration::ZERO);
+    let (mut last, mut credit) = (Duration::ZERO, Duration::ZERO);
     loop {
         let (now, work) = (used(), WORK.load(Acquire));
+        if IS_COMPILING.load(Relaxed) {
+            credit = preparation_time(record_time).min(credit + (now - last));
+        }
+        last = now;
         match work & PREPARING {
             IDLE => thread::park(),
-            _ if work != watched => (watched, since) = (work, used()),
+            _ if work != watched => (watched, since, credit) = (work, used(), Duration::ZERO),
             PREPARING if now - since > preparation_time(record_time) => exit(EXIT_PREPARATION_TIME),
-            times if now - since > record_time * times as u32 => exit(EXIT_RECORD_TIME),
+            times if now - since > record_time * times as u32 + credit => exit(EXIT_RECORD_TIME),
             _ => {}
         }
         thread::sleep(WATCH_INTERVAL);

@@ -104,8 +104,9 @@ fn work_off(
         let end = stable_offset(address, "out")? + RECORDS / 2;
         pass = WarmPages::for_mebibytes(RECORDS >> 11, scratch)?.spend_on(|| {
             measure_processes(&[&server.processes(), processors].concat(), || {
+                let start = Instant::now();
                 control(Resume)?;
-                await_outputs(address, end)
+                await_outputs(address, end, start)
             })
         })?;
         eprintln!("    {:.0} records/s", pass.batches_per_second());
@@ -113,8 +114,7 @@ fn work_off(
     Ok(pass)
 }
 
-fn await_outputs(server: SocketAddr, end: u64) -> Result<Pass> {
-    let start = Instant::now();
+fn await_outputs(server: SocketAddr, end: u64, start: Instant) -> Result<Pass> {
     while stable_offset(server, "out")? < end {
         ensure!(
             start.elapsed() < DONE_WITHIN,

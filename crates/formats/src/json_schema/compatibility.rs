@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use serde_json::Value;
 
 use super::JsonSchema;
-use super::node::{ANY, JsonNode, KINDS, NUMBER, OBJECT, kind_of};
+use super::node::{ANY, JsonSchemaNode, KINDS, NUMBER, OBJECT, kind_of};
 use crate::Misfit;
 use crate::schema::{INCOMPATIBILITIES_MAX, broken};
 
@@ -21,7 +21,11 @@ pub(super) struct JsonInclusion {
 
 impl JsonSchema {
     pub(crate) fn cannot_read(&self, writer: &Self) -> Vec<Misfit> {
-        JsonInclusion::default().compare(JsonNode::root(self), JsonNode::root(writer), ANY)
+        JsonInclusion::default().compare(
+            JsonSchemaNode::root(self),
+            JsonSchemaNode::root(writer),
+            ANY,
+        )
     }
 }
 
@@ -29,8 +33,8 @@ impl JsonInclusion {
     /// Compares only the writer's values of these kinds.
     pub(super) fn compare(
         &mut self,
-        reader: JsonNode<'_>,
-        writer: JsonNode<'_>,
+        reader: JsonSchemaNode<'_>,
+        writer: JsonSchemaNode<'_>,
         kinds: u8,
     ) -> Vec<Misfit> {
         let kinds = kinds & writer.kinds();
@@ -64,8 +68,8 @@ impl JsonInclusion {
     /// It is enough that the reader accepts any one of the things that the writer's values satisfy.
     fn compare_parts(
         &mut self,
-        reader: JsonNode<'_>,
-        writer: JsonNode<'_>,
+        reader: JsonSchemaNode<'_>,
+        writer: JsonSchemaNode<'_>,
         kinds: u8,
     ) -> Vec<Misfit> {
         let mut closest = self.compare_keywords(reader, writer, kinds);
@@ -103,8 +107,8 @@ impl JsonInclusion {
 
     fn compare_keywords(
         &mut self,
-        reader: JsonNode<'_>,
-        writer: JsonNode<'_>,
+        reader: JsonSchemaNode<'_>,
+        writer: JsonSchemaNode<'_>,
         kinds: u8,
     ) -> Vec<Misfit> {
         let mut found = self.compare_assertions(reader, writer, kinds);
@@ -159,9 +163,9 @@ impl JsonInclusion {
 
     fn compare_union(
         &mut self,
-        reader: JsonNode<'_>,
+        reader: JsonSchemaNode<'_>,
         keyword: &str,
-        writer: JsonNode<'_>,
+        writer: JsonSchemaNode<'_>,
         kind: u8,
     ) -> Vec<Misfit> {
         let branches = reader.list(keyword).iter().map(|it| reader.at(it));
@@ -192,7 +196,11 @@ impl JsonInclusion {
 }
 
 /// Whether the reader lacks the first of these keywords, or has all of them as the writer does.
-pub(super) fn is_kept(reader: JsonNode<'_>, writer: JsonNode<'_>, keywords: &[&str]) -> bool {
+pub(super) fn is_kept(
+    reader: JsonSchemaNode<'_>,
+    writer: JsonSchemaNode<'_>,
+    keywords: &[&str],
+) -> bool {
     let is_same = |keyword: &&str| {
         reader.get(keyword).is_some() == writer.get(keyword).is_some()
             && reader.child(keyword).equals(writer.child(keyword))
@@ -213,7 +221,7 @@ pub(super) fn undecided(keyword: &str) -> Misfit {
 }
 
 /// Whether certainly no value of these kinds fits both.
-fn are_disjoint(one: JsonNode<'_>, other: JsonNode<'_>, kinds: u8, depth: u8) -> bool {
+fn are_disjoint(one: JsonSchemaNode<'_>, other: JsonSchemaNode<'_>, kinds: u8, depth: u8) -> bool {
     let kinds = kinds & one.kinds() & other.kinds();
     // 1 and 1.0 are the same value, also inside an array or an object.
     let differ = |left: &Value, right: &Value| match kind_of(left) & NUMBER {
@@ -253,7 +261,7 @@ fn are_disjoint(one: JsonNode<'_>, other: JsonNode<'_>, kinds: u8, depth: u8) ->
 }
 
 /// A schema that this property's values certainly fit.
-fn property<'a>(object: JsonNode<'a>, name: &str) -> JsonNode<'a> {
+fn property<'a>(object: JsonSchemaNode<'a>, name: &str) -> JsonSchemaNode<'a> {
     object.named("properties", name).unwrap_or_else(|| {
         match object.names("patternProperties").is_empty() {
             true => object.child("additionalProperties"),

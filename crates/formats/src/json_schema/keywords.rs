@@ -7,7 +7,7 @@ use apache_avro::BigDecimal;
 use serde_json::Value;
 
 use super::compatibility::{JsonInclusion, is_kept, undecided};
-use super::node::{ANY, ARRAY, INTEGER, JsonNode, KINDS, NUMBER, OBJECT, STRING, kind_of};
+use super::node::{ANY, ARRAY, INTEGER, JsonSchemaNode, KINDS, NUMBER, OBJECT, STRING, kind_of};
 use crate::Misfit;
 use crate::schema::broken;
 
@@ -26,8 +26,8 @@ const BOUNDS: [(&str, u8, Ordering); 8] = [
 impl JsonInclusion {
     pub(super) fn compare_assertions(
         &mut self,
-        reader: JsonNode<'_>,
-        writer: JsonNode<'_>,
+        reader: JsonSchemaNode<'_>,
+        writer: JsonSchemaNode<'_>,
         kinds: u8,
     ) -> Vec<Misfit> {
         let refused = kinds & !reader.declared_kinds();
@@ -79,7 +79,11 @@ impl JsonInclusion {
         found
     }
 
-    fn compare_items(&mut self, reader: JsonNode<'_>, writer: JsonNode<'_>) -> Vec<Misfit> {
+    fn compare_items(
+        &mut self,
+        reader: JsonSchemaNode<'_>,
+        writer: JsonSchemaNode<'_>,
+    ) -> Vec<Misfit> {
         let ((reads, further_reads), (writes, further_writes)) = (items(reader), items(writer));
         let mut found = Vec::new();
         for index in 0..reads.len().max(writes.len()) {
@@ -103,7 +107,11 @@ impl JsonInclusion {
         found
     }
 
-    fn compare_properties(&mut self, reader: JsonNode<'_>, writer: JsonNode<'_>) -> Vec<Misfit> {
+    fn compare_properties(
+        &mut self,
+        reader: JsonSchemaNode<'_>,
+        writer: JsonSchemaNode<'_>,
+    ) -> Vec<Misfit> {
         let mut found = Vec::new();
         for name in
             BTreeSet::from_iter([reader.names("properties"), writer.names("properties")].concat())
@@ -138,7 +146,7 @@ impl JsonInclusion {
         }
         // The names that neither lists. Two different patterns may match the same one.
         let unlisted =
-            |node: JsonNode<'_>, pattern| node.named("patternProperties", pattern).is_none();
+            |node: JsonSchemaNode<'_>, pattern| node.named("patternProperties", pattern).is_none();
         for pattern in reader
             .names("patternProperties")
             .into_iter()
@@ -173,7 +181,11 @@ impl JsonInclusion {
         found
     }
 
-    fn compare_requirements(&mut self, reader: JsonNode<'_>, writer: JsonNode<'_>) -> Vec<Misfit> {
+    fn compare_requirements(
+        &mut self,
+        reader: JsonSchemaNode<'_>,
+        writer: JsonSchemaNode<'_>,
+    ) -> Vec<Misfit> {
         let required = writer.list("required");
         let added = reader
             .list("required")
@@ -229,7 +241,11 @@ impl JsonInclusion {
     }
 }
 
-fn stricter_keywords(reader: JsonNode<'_>, writer: JsonNode<'_>, kinds: u8) -> Vec<&'static str> {
+fn stricter_keywords(
+    reader: JsonSchemaNode<'_>,
+    writer: JsonSchemaNode<'_>,
+    kinds: u8,
+) -> Vec<&'static str> {
     let mut found = Vec::new();
     for (keyword, concerns, stricter) in BOUNDS
         .into_iter()
@@ -272,7 +288,7 @@ fn stricter_keywords(reader: JsonNode<'_>, writer: JsonNode<'_>, kinds: u8) -> V
 }
 
 /// Each with whether it is exclusive.
-fn bounds(node: JsonNode<'_>, keyword: &str) -> Vec<(BigDecimal, bool)> {
+fn bounds(node: JsonSchemaNode<'_>, keyword: &str) -> Vec<(BigDecimal, bool)> {
     let exclusive = match keyword {
         "minimum" => Some("exclusiveMinimum"),
         "maximum" => Some("exclusiveMaximum"),
@@ -293,12 +309,12 @@ fn bounds(node: JsonNode<'_>, keyword: &str) -> Vec<(BigDecimal, bool)> {
         .collect()
 }
 
-fn number(node: JsonNode<'_>, keyword: &str) -> Option<BigDecimal> {
+fn number(node: JsonSchemaNode<'_>, keyword: &str) -> Option<BigDecimal> {
     node.get(keyword)?.as_number()?.to_string().parse().ok()
 }
 
 /// The schemas of the first items, and that of the others.
-fn items(node: JsonNode<'_>) -> (&[Value], JsonNode<'_>) {
+fn items(node: JsonSchemaNode<'_>) -> (&[Value], JsonSchemaNode<'_>) {
     match node.get("items") {
         Some(Value::Array(first)) => (first, node.child("additionalItems")),
         _ => (node.list("prefixItems"), node.child("items")),
@@ -306,7 +322,7 @@ fn items(node: JsonNode<'_>) -> (&[Value], JsonNode<'_>) {
 }
 
 /// All that apply to a property; `None` if a pattern cannot be read.
-fn schemas_of<'a>(object: JsonNode<'a>, name: &str) -> Option<Vec<JsonNode<'a>>> {
+fn schemas_of<'a>(object: JsonSchemaNode<'a>, name: &str) -> Option<Vec<JsonSchemaNode<'a>>> {
     let mut found = Vec::from_iter(object.named("properties", name));
     for pattern in object.names("patternProperties") {
         // ECMAScript's classes differ from these beyond ASCII.

@@ -18,7 +18,7 @@ pub(super) const OBJECT: u8 = 1 << 6;
 pub(super) const ANY: u8 = (1 << KINDS.len()) - 1;
 
 #[derive(Clone, Copy)]
-pub(super) struct JsonNode<'a> {
+pub(super) struct JsonSchemaNode<'a> {
     pub(super) value: &'a Value,
     /// What a `$ref` that begins with `#` is relative to.
     resource: &'a Value,
@@ -26,7 +26,7 @@ pub(super) struct JsonNode<'a> {
     pub(super) draft: u16,
 }
 
-impl<'a> JsonNode<'a> {
+impl<'a> JsonSchemaNode<'a> {
     pub(super) fn root(schema: &'a JsonSchema) -> Self {
         Self::document(&schema.root, schema)
     }

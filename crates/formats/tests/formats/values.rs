@@ -117,3 +117,16 @@ fn a_hostile_payload_is_refused() {
         thread.spawn_scoped(scope, check).unwrap();
     });
 }
+
+#[test]
+fn indexes_that_clients_count_differently_are_refused() {
+    let schema = compiled(&protobuf(
+        "map<bool, bool> m = 1; message A { optional bool a = 1; } message B { optional bool b = 1; }",
+    ));
+    let nested = |index: u8| decode(&schema, &[4, 0, 2 * index, 8, 1]);
+    assert_eq!(
+        [0, 2].map(|index| nested(index).unwrap()),
+        [r#"{"a":true}"#, r#"{"b":true}"#]
+    );
+    assert_refused(nested(1), "`A` to some clients and `B` to others");
+}

@@ -91,14 +91,14 @@ impl JqPattern {
                 "`{flag}` is no flag of a regular expression; use g, i, n, p, s or x"
             )));
         }
-        crate::serve::allow_preparation();
+
         let mut builder = RegexBuilder::new(pattern);
         builder
             .size_limit(COMPILED_BYTES_MAX)
             .case_insensitive(flags.contains('i'))
             .ignore_whitespace(flags.contains('x'))
             .dot_matches_new_line(flags.contains('p'));
-        let regex = builder.build().map_err(|error| {
+        let regex = crate::serve::compiling(|| builder.build()).map_err(|error| {
             Error::str(format!(
                 "the pattern `{pattern}` does not compile: {}",
                 error

@@ -126,12 +126,18 @@ impl<'a> RecordTransformer<'a> {
             .then(|| context.decode_key(record))
             .flatten();
         let (mut outputs, mut bytes) = (Vec::new(), 0);
+        let mut unchecked = record.framed(RecordPart::Value);
         for result in self.program.run(value, record, key.clone()) {
             let (value, options) = jq::split_emitted(result.map_err(at(Program))?);
             let mut output = record.clone();
             let is_untouched =
                 (self.output.is_none() || record.value.is_none()) && witness.is(&value);
             if !is_untouched {
+                if let (ValueFormat::Framed(input), ValueFormat::Framed(_), Some(framed)) =
+                    (&own, format, unchecked.take())
+                {
+                    input.schema.check_rewritable(framed).map_err(at(Output))?;
+                }
                 output.value = Some(format.encode(&value, record.bytes()).map_err(at(Output))?);
                 output
                     .headers
@@ -304,7 +310,11 @@ impl<'a> RecordTransformer<'a> {
         if limits.is_intake || output.part(part).is_none() {
             return Ok(());
         }
-        let Some(id) = known.or_else(|| Some(context.decode(output, part).ok()??.1.id)) else {
+        let framed = match limits.validated.contains(&part) {
+            true => output.framed(part),
+            false => output.framed_among(part, &self.plan.key_ids),
+        };
+        let Some(id) = known.or_else(|| Some(context.decode_framed(framed?).ok()??.1.id)) else {
             return match limits.validated.contains(&part) {
                 true => Err(at(Output)(Misfit::new(format!(
                     "`{}` validates schemas, and the {part} fits none",
