@@ -55,7 +55,8 @@ class TransformTest(BrowserTest):
             ("/topics/orders/0/0?view=hex", "none", 200, ("01 64",)),
         ):
             with self.subTest(address):
-                answer = ask(self.brokers.console(), address, {"Sec-Fetch-Site": site})
+                headers = {"Sec-Fetch-Site": site, "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}
+                answer = ask(self.brokers.console(), address, headers)
                 self.assertEqual(answer.status, status)
                 for word in words:
                     self.assertIn(word, answer.page().text())
