@@ -25,24 +25,24 @@ pub(crate) async fn forward<R: ApiRequest>(
     request: &R,
 ) -> Result<R::Response, String> {
     let addresses = call.broker.kafka_addresses_of(to);
-    let asking = ask(&call.settings.tls, addresses, request, call.version);
+    let asking = async {
+        let stream = dial(&call.settings.tls, &addresses, ANSWER_MAX).await?;
+        round_trip(stream, request, call.version, FORWARDED_CLIENT_ID).await
+    };
     let asked = timeout(ANSWER_MAX, asking).await;
     let answer = asked.unwrap_or_else(|_| Err(format!("no answer for {ANSWER_MAX:?}")));
     answer.map_err(|reason| format!("broker {to}: {reason}"))
 }
 
-/// Uses the first address that accepts a connection: some listeners are reachable only from outside.
-async fn ask<R: ApiRequest>(
-    tls: &BrokerTls,
-    addresses: Vec<String>,
-    request: &R,
-    version: i16,
-) -> Result<R::Response, String> {
+/// Uses the first address that accepts a connection in its share of the time: some listeners are reachable only from outside.
+async fn dial(tls: &BrokerTls, addresses: &[String], time_max: Duration) -> Result<Socket, String> {
     let mut reason = "it has no address".to_owned();
     for address in addresses {
-        match tls.dial_broker(&address).await {
-            Ok(stream) => return round_trip(stream, request, version, FORWARDED_CLIENT_ID).await,
-            Err(error) => reason = format!("{address}: {error}"),
+        let share = time_max / addresses.len() as u32;
+        match timeout(share, tls.dial_broker(address)).await {
+            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Err(error)) => reason = format!("{address}: {error}"),
+            Err(_) => reason = format!("{address}: no connection for {share:?}"),
         }
     }
     Err(reason)
@@ -73,4 +73,31 @@ pub(crate) async fn round_trip<R: ApiRequest>(
     let header = R::API.read_response_header(version, &mut reader);
     let answer = header.and_then(|_| R::Response::read(&mut reader, form));
     answer.map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use tokio::net::{TcpListener, TcpSocket, TcpStream};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_silent_address_leaves_time_for_the_next() {
+        // Linux drops the packets of connections beyond the backlog.
+        let silent = TcpSocket::new_v4().unwrap();
+        silent.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let silent = silent.listen(0).unwrap();
+        let open = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addresses = [&silent, &open].map(|port| port.local_addr().unwrap().to_string());
+        let _backlog = TcpStream::connect(&addresses[0]).await.unwrap();
+        let connects = async {
+            let time_max = Duration::from_secs(1);
+            let _stream = dial(&BrokerTls::default(), &addresses, time_max)
+                .await
+                .unwrap();
+            open.accept().await.unwrap();
+        };
+        timeout(Duration::from_secs(20), connects).await.unwrap();
+    }
 }
