@@ -6,6 +6,7 @@ use std::sync::Arc;
 use metadata::ClusterState;
 use model::{MemberId, TopicId, TopicName};
 use regex::{Regex, RegexBuilder};
+use regex_syntax::ast::{self, Ast, Flag};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -39,11 +40,48 @@ impl TopicSubscription {
         names.sum::<usize>() + self.pattern.as_ref().map_or(0, String::len)
     }
 
-    /// Checks that the pattern compiles.
+    /// Checks that the pattern compiles, also at an older coordinator, where it would otherwise match no topic.
     pub fn check(&self) -> Result<(), PatternError> {
-        self.pattern
-            .as_deref()
-            .map_or(Ok(()), |text| compile(text).map(drop))
+        let Some(pattern) = &self.pattern else {
+            return Ok(());
+        };
+        compile(pattern)?;
+        let parsed = ast::parse::Parser::new().parse(&format!("(?:{pattern})"));
+        if pattern.contains("\\p")
+            || pattern.contains("\\P")
+            || parsed.is_ok_and(|it| folds_unicode_case(&it, &mut [false, true]))
+        {
+            return Err(PatternError {
+                pattern: pattern.clone(),
+                reason: "Unicode's classes and cases are not available; ignore case as in `(?i-u:orders)`".to_owned(),
+            });
+        }
+        Ok(())
+    }
+}
+
+/// `flags` are `i` and `u` as they stand before this part of a pattern.
+fn folds_unicode_case(part: &Ast, flags: &mut [bool; 2]) -> bool {
+    let changed = |by: &ast::Flags| {
+        let state = |flag, old| by.flag_state(flag).unwrap_or(old);
+        [
+            state(Flag::CaseInsensitive, flags[0]),
+            state(Flag::Unicode, flags[1]),
+        ]
+    };
+    match part {
+        Ast::Flags(set) => {
+            *flags = changed(&set.flags);
+            false
+        }
+        Ast::Group(group) => {
+            folds_unicode_case(&group.ast, &mut group.flags().map_or(*flags, changed))
+        }
+        Ast::Repetition(repeated) => folds_unicode_case(&repeated.ast, flags),
+        Ast::Concat(all) => all.asts.iter().any(|it| folds_unicode_case(it, flags)),
+        Ast::Alternation(any) => any.asts.iter().any(|it| folds_unicode_case(it, flags)),
+        Ast::Literal(_) | Ast::ClassBracketed(_) => *flags == [true, true],
+        _ => false,
     }
 }
 
@@ -112,4 +150,34 @@ fn match_topics(pattern: &str, cluster: &ClusterState) -> BTreeSet<TopicId> {
         .filter(|topic| !cluster.is_internal(topic.id()))
         .filter(|topic| pattern.is_match(topic.name().as_str()));
     matching.map(|topic| topic.id()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_patterns_that_older_brokers_compile_are_taken() {
+        let is_taken = |pattern: &str| {
+            let pattern = Some(pattern.to_owned());
+            TopicSubscription {
+                pattern,
+                topics: BTreeSet::new(),
+            }
+            .check()
+            .is_ok()
+        };
+        for pattern in [r"orders\.\d+", "(?i-u:orders).*", "(?-u)(?i)a|b", "(?i:.)a"] {
+            assert!(is_taken(pattern), "{pattern}");
+        }
+        for pattern in [
+            "(?i)orders.*",
+            r"[\p{L}]",
+            "(?-u:a)(?i)[b]+",
+            "a|(?i:b)",
+            ")(?i)(a",
+        ] {
+            assert!(!is_taken(pattern), "{pattern}");
+        }
+    }
 }
