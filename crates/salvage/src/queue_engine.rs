@@ -35,6 +35,8 @@ pub(crate) struct SalvageEngine {
     high_watermark: Offset,
     /// Each list's messages at the first gap, and those sent to it since.
     expected: BTreeMap<QueueNumber, u64>,
+    /// The offset up to which each list's intake is counted in `expected`.
+    intake_ends: BTreeMap<QueueNumber, Offset>,
 }
 
 impl Default for SalvageEngine {
@@ -50,6 +52,7 @@ impl Default for SalvageEngine {
             last_queue: 0,
             high_watermark: Offset::ZERO,
             expected: BTreeMap::new(),
+            intake_ends: BTreeMap::new(),
         }
     }
 }
@@ -102,6 +105,7 @@ impl SalvageEngine {
 
     /// Makes [`SalvageEngine::dropped`] count from here, and not from the first command.
     pub(crate) fn count_drops_from_here(&mut self) {
+        self.intake_ends.clear();
         let queues = self.engine.queues();
         self.expected = queues
             .map(|(queue, _)| (queue, self.accounted(queue)))
@@ -147,10 +151,8 @@ impl SalvageEngine {
         let mut operations = Vec::new();
         for (number, operation) in std::mem::take(&mut round.operations) {
             let mut restored = None;
+            self.count_sent(number, &operation);
             match &operation {
-                QueueOperation::Enqueue(run) => {
-                    *self.expected.entry(number).or_default() += u64::from(run.count);
-                }
                 // The first of a round names a mark that the list has had, perhaps by a lost round.
                 QueueOperation::EnqueueOnce { mark, .. }
                     if !operations.iter().any(|(of, it)| {
@@ -194,6 +196,24 @@ impl SalvageEngine {
             operations.push((number, operation));
         }
         round.operations = operations;
+    }
+
+    fn count_sent(&mut self, queue: QueueNumber, operation: &QueueOperation) {
+        let count = match operation {
+            QueueOperation::Enqueue(run) => run.count.into(),
+            // An intake sends again what its list has refused.
+            QueueOperation::EnqueueOnce { first, run, .. } if run.count > 0 => {
+                let counted = self
+                    .intake_ends
+                    .entry(queue)
+                    .or_insert(self.engine.intake_mark(queue));
+                let (start, end) = ((*first).max(*counted), first.plus(run.count.into()));
+                *counted = end.max(*counted);
+                end.since(start)
+            }
+            _ => return,
+        };
+        *self.expected.entry(queue).or_default() += count;
     }
 
     /// The number of the last round that was applied to an open session.

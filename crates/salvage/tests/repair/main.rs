@@ -8,7 +8,7 @@ mod transactions;
 use std::path::Path;
 
 use metadata::ClusterState;
-use model::{BrokerId, ReplicaId};
+use model::{BrokerId, Offset, ReplicaId};
 use queues::{
     ConsumerNumber, ConsumerTerms, LeaseTerm, MessageSource, QueueNumber, QueueOperation,
     QueueOverflow, QueueSettings,
@@ -19,7 +19,7 @@ use segment_log::disk::replace_file_durably;
 use segment_log::salvage::SalvagedJournal;
 use topology::{Topology, TopologyChange};
 
-use stage::{METADATA, ORDERS, OWNER, Stage, TOPOLOGY, enqueue_two, orders_log, queue_log};
+use stage::{METADATA, ORDERS, OWNER, Stage, TOPOLOGY, TWO, enqueue_two, orders_log, queue_log};
 
 #[test]
 fn an_intact_directory_is_whole() {
@@ -66,22 +66,26 @@ fn messages_that_a_queue_refuses_only_in_the_replay_are_named() {
         overflow: QueueOverflow::Reject,
         ..QueueSettings::default()
     };
-    // The second round is refused before the damage, and is no loss.
-    let rounds = [
-        enqueue_two(),
-        enqueue_two(),
-        QueueOperation::Purge,
-        enqueue_two(),
-    ];
-    let stage = Stage::with_rounds(settings, &rounds.map(|it| vec![it]));
-    // The purge, which made space for the last two messages.
-    stage.garble(&queue_log(), 7);
-    let report = stage.repair();
-    let of_queues = report
-        .lost
-        .iter()
-        .filter_map(|it| it.queue.as_deref().zip(it.count));
-    assert_eq!(Vec::from_iter(of_queues), [("first", 2)], "{report:#?}");
+    let of_a_transform = QueueOperation::EnqueueOnce {
+        mark: Offset::ZERO,
+        first: Offset::ZERO,
+        run: TWO,
+    };
+    // An intake repeats what was refused.
+    for last in [vec![enqueue_two()], vec![of_a_transform; 2]] {
+        // The second round is refused before the damage, and is no loss.
+        let first = [enqueue_two(), enqueue_two(), QueueOperation::Purge];
+        let rounds = Vec::from_iter(first.into_iter().chain(last).map(|it| vec![it]));
+        let stage = Stage::with_rounds(settings.clone(), &rounds);
+        // The purge, which made space for the last two messages.
+        stage.garble(&queue_log(), 7);
+        let report = stage.repair();
+        let of_queues = report
+            .lost
+            .iter()
+            .filter_map(|it| it.queue.as_deref().zip(it.count));
+        assert_eq!(Vec::from_iter(of_queues), [("first", 2)], "{report:#?}");
+    }
 }
 
 #[test]

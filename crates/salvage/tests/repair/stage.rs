@@ -332,15 +332,17 @@ fn declaration_with(name: &str, arguments: FieldTable, storage: QueueStorage) ->
     command(&change.encode())
 }
 
+pub(crate) const TWO: EnqueueRun = EnqueueRun {
+    first: 0,
+    count: 2,
+    bytes: 2,
+    priority: 0,
+    delay: Duration::ZERO,
+    ttl: None,
+};
+
 pub(crate) fn enqueue_two() -> QueueOperation {
-    QueueOperation::Enqueue(EnqueueRun {
-        first: 0,
-        count: 2,
-        bytes: 2,
-        priority: 0,
-        delay: Duration::ZERO,
-        ttl: None,
-    })
+    QueueOperation::Enqueue(TWO)
 }
 
 /// A round that enqueues follows its batch.
@@ -369,7 +371,16 @@ fn queue_entries(settings: QueueSettings, rounds: &[Vec<QueueOperation>]) -> Vec
         settings: Box::new(settings),
     });
     for (sequence, operations) in (1_u8..).zip(rounds) {
-        let batch = (operations.contains(&enqueue_two())).then(|| two_records(sequence));
+        let enqueues = |it: &_| {
+            matches!(
+                it,
+                QueueOperation::Enqueue(_) | QueueOperation::EnqueueOnce { .. }
+            )
+        };
+        let batch = operations
+            .iter()
+            .any(enqueues)
+            .then(|| two_records(sequence));
         let operations = configure.take().into_iter().chain(operations.clone());
         let round = SessionRound {
             session,
