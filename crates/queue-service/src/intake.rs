@@ -42,10 +42,10 @@ pub(crate) async fn run_intakes(service: Arc<QueueService>) {
     loop {
         applied.mark_unchanged();
         service.broker.state(|state| {
-            for topic in state
-                .topics()
-                .take_while(|_| state.least_version() >= CATALOG_SINCE)
-            {
+            if state.least_version() < CATALOG_SINCE {
+                return;
+            }
+            for topic in state.topics() {
                 if let Some(ServiceTopic::Intake(number)) = ServiceTopic::of(topic.id())
                     && known.insert(number)
                 {
@@ -110,16 +110,7 @@ async fn relay(
         && broker.leads_log(log)
     {
         let link = service.queue_link(&service.log_of(&queue, partition)?);
-        let move_mark = |mark, first| {
-            mark_after(link.submit(
-                &queue,
-                QueueOperation::EnqueueOnce {
-                    mark,
-                    first,
-                    run: EnqueueRun::default(),
-                },
-            ))
-        };
+        let move_mark = |mark, to| mark_after(link.submit(&queue, moving_mark(mark, to)));
         let Some(current) = mark else {
             from = move_mark(Offset::ZERO, Offset::ZERO).await?;
             mark = Some(from);
@@ -192,6 +183,12 @@ async fn relay(
         }
     }
     Ok(())
+}
+
+/// Its reply is the list's mark, which has moved only if it was `mark`.
+fn moving_mark(mark: Offset, to: Offset) -> QueueOperation {
+    let (first, run) = (to, EnqueueRun::default());
+    QueueOperation::EnqueueOnce { mark, first, run }
 }
 
 async fn mark_after(ticket: RoundTicket) -> Result<Offset, QueueError> {
@@ -278,11 +275,7 @@ pub(crate) async fn has_records(
             .map_err(QueueError::unavailable)
     };
     let (start, end) = (find(LogBound::Start).await?, find(LogBound::End).await?);
-    let ask = QueueOperation::EnqueueOnce {
-        mark: Offset::ZERO,
-        first: Offset::ZERO,
-        run: EnqueueRun::default(),
-    };
+    let ask = moving_mark(Offset::ZERO, Offset::ZERO);
     let mark = Offset::new(service.operate_everywhere(queue, ask).await?);
     Ok(find(LogBound::RecordFrom(mark.max(start))).await? < end)
 }
