@@ -130,10 +130,14 @@ impl AvroResolution<'_> {
                 .find_map(|name| written.get(name))
             {
                 Some(schema) => self.compare(&field.schema, schema),
-                None if field.custom_attributes.contains_key(DEFAULT) => continue,
+                None if field.custom_attributes.contains_key(DEFAULT)
+                    && self.reader.default_of(field).is_ok() =>
+                {
+                    continue;
+                }
                 None => vec![broken(
                     "READER_FIELD_MISSING_DEFAULT_VALUE",
-                    "the writer lacks this field, and the reader has no default for it",
+                    "the writer lacks this field, and the reader has no valid default for it",
                 )],
             };
             all.extend(found.into_iter().map(|it| it.in_field(&field.name)));

@@ -3,11 +3,11 @@
 //! Clients rewrite a schema before they look it up, so its identity must not depend on how names are qualified. Avro's
 //! Parsing Canonical Form will not do: it drops defaults and logical types.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use apache_avro::AvroResult;
 use apache_avro::validator::{SchemaNameValidator, SchemaNamespaceValidator};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::Misfit;
 
@@ -17,12 +17,12 @@ const PRIMITIVES: [&str; 8] = [
     "null", "boolean", "int", "long", "float", "double", "bytes", "string",
 ];
 
-/// The named types of a schema and of its references.
+/// The named types of a schema and of its references, each with the layout of its values.
 #[derive(Default)]
 pub(super) struct AvroNames {
-    defined: BTreeSet<String>,
+    defined: BTreeMap<String, Value>,
     /// Those of the references. Some clients send a schema with their definitions in it again.
-    inherited: BTreeSet<String>,
+    inherited: BTreeMap<String, Value>,
 }
 
 /// Leaves the names of types to [`AvroNames`], which takes hyphens, as connectors derive them from topics.
@@ -38,29 +38,33 @@ impl AvroNames {
         Ok(text)
     }
 
-    fn qualify(&mut self, schema: &mut Value, namespace: &str) -> Result<(), Misfit> {
-        match schema {
+    /// Returns what the encoding and the meaning of its values depend on, with the names of named types.
+    fn qualify(&mut self, schema: &mut Value, namespace: &str) -> Result<Value, Misfit> {
+        Ok(match schema {
             Value::String(name) if !PRIMITIVES.contains(&name.as_str()) => {
                 let candidates = [full_name(name, namespace), full_name(name, "")];
                 let known = candidates
                     .into_iter()
-                    .find(|it| self.defined.contains(it) || self.inherited.contains(it));
+                    .find(|it| self.defined.contains_key(it) || self.inherited.contains_key(it));
                 *name = known.ok_or_else(|| {
                     Misfit::new(format!(
                         "the type `{name}` is not defined; define it first, or add a reference"
                     ))
                 })?;
+                schema.clone()
             }
             Value::Array(branches) => branches
                 .iter_mut()
-                .try_for_each(|branch| self.qualify(branch, namespace))?,
+                .map(|branch| self.qualify(branch, namespace))
+                .collect::<Result<_, _>>()?,
             Value::Object(attributes) => {
-                let inner = match attributes.get("type").and_then(Value::as_str) {
+                let key = match attributes.get("type").and_then(Value::as_str) {
                     Some("record" | "error" | "enum" | "fixed") => {
-                        if let Some(inherited) = self.define(attributes, namespace)? {
-                            *schema = inherited.into();
+                        let name = self.define(attributes, namespace)?;
+                        if self.inherited.contains_key(&name) {
+                            *schema = name.clone().into();
                         }
-                        return Ok(());
+                        return Ok(name.into());
                     }
                     Some("array") => "items",
                     Some("map") => "values",
@@ -69,26 +73,29 @@ impl AvroNames {
                 // Java's parser drops these from a type that defines no name.
                 attributes
                     .retain(|key, _| !matches!(&**key, "name" | "namespace" | "aliases" | "doc"));
-                let is_alone = attributes.len() == 1;
+                let (is_alone, logical) = (attributes.len() == 1, logical_type(attributes));
                 let inner = attributes
-                    .get_mut(inner)
-                    .ok_or_else(|| Misfit::new(format!("a type lacks `{inner}`")))?;
-                self.qualify(inner, namespace)?;
+                    .get_mut(key)
+                    .ok_or_else(|| Misfit::new(format!("a type lacks `{key}`")))?;
+                let layout = self.qualify(inner, namespace)?;
                 if is_alone {
                     *schema = inner.take();
                 }
+                match logical {
+                    None if key == "type" => layout,
+                    _ => json!([key, layout, logical]),
+                }
             }
-            _ => {}
-        }
-        Ok(())
+            other => other.clone(),
+        })
     }
 
-    /// Returns the type's name if a reference has defined it.
+    /// Returns the type's full name.
     fn define(
         &mut self,
         attributes: &mut Map<String, Value>,
         outer: &str,
-    ) -> Result<Option<String>, Misfit> {
+    ) -> Result<String, Misfit> {
         let own = attributes.remove("namespace");
         let name = attributes
             .get("name")
@@ -105,10 +112,8 @@ impl AvroNames {
                 "`{name}` cannot name a type; use letters, digits and `_`"
             )));
         }
-        if self.inherited.contains(&name) {
-            return Ok(Some(name));
-        }
-        if !self.defined.insert(name.clone()) {
+        let is_new = !self.inherited.contains_key(&name);
+        if is_new && self.defined.insert(name.clone(), Value::Null).is_some() {
             return Err(Misfit::new(format!("the type `{name}` is defined twice")));
         }
         attributes.insert("name".to_owned(), short.into());
@@ -123,22 +128,38 @@ impl AvroNames {
                 *alias = full_name(alias, namespace);
             }
         }
+        let mut fields = Vec::new();
         for field in elements(attributes, "fields").filter_map(Value::as_object_mut) {
             drop_empty(field);
             let qualified = field
                 .get_mut("type")
-                .map_or(Ok(()), |schema| self.qualify(schema, namespace));
-            qualified.map_err(|it| {
-                it.in_field(
-                    field
-                        .get("name")
-                        .and_then(Value::as_str)
-                        .unwrap_or_default(),
-                )
-            })?;
+                .map_or(Ok(Value::Null), |schema| self.qualify(schema, namespace));
+            let name = field
+                .get("name")
+                .and_then(Value::as_str)
+                .unwrap_or_default();
+            fields.push(json!([name, qualified.map_err(|it| it.in_field(name))?]));
         }
-        Ok(None)
+        let layout = json!([
+            fields,
+            attributes.get("symbols"),
+            attributes.get("size"),
+            logical_type(attributes)
+        ]);
+        if is_new {
+            self.defined.insert(name.clone(), layout);
+        } else if self.inherited.get(&name) != Some(&layout) {
+            return Err(Misfit::new(format!(
+                "the type `{name}` differs from its definition in a reference; register that first, and name its new version"
+            )));
+        }
+        Ok(name)
     }
+}
+
+fn logical_type(attributes: &Map<String, Value>) -> Option<Value> {
+    let scale = attributes.get("scale").filter(|it| **it != 0);
+    Some(json!([attributes.get("logicalType")?, scale]))
 }
 
 fn full_name(name: &str, namespace: &str) -> String {

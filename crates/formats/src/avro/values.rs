@@ -200,7 +200,7 @@ impl AvroSchema {
     }
 
     /// A field without a default is null, if it can be.
-    fn default_of(&self, field: &RecordField) -> Result<Value, Misfit> {
+    pub(super) fn default_of(&self, field: &RecordField) -> Result<Value, Misfit> {
         let default = field
             .custom_attributes
             .get(DEFAULT)

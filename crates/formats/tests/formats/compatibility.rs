@@ -15,6 +15,9 @@ fn avro_follows_schema_resolution() {
         [r#"{"type":"enum","name":"E","symbols":["A"],"default":"A"}"#, r#"{"type":"enum","name":"E","symbols":["B"]}"#, ".a", "MISSING_ENUM_SYMBOLS"],
         [r#"{"type":"fixed","name":"G","aliases":["F"],"size":1}"#, r#"{"type":"fixed","name":"F","size":1}"#, ".a", "NAME_MISMATCH"],
     ]);
+    let with_default = |value| avro(&format!(r#""int"}},{{"name":"b","type":"string","default":{value}"#));
+    assert_eq!(compiled(&with_default(r#""""#)).cannot_read(&compiled(&avro(r#""int""#))), []);
+    assert_breaks(&with_default("null"), &avro(r#""int""#), ".b", "READER_FIELD_MISSING_DEFAULT_VALUE");
 }
 
 #[test]

@@ -27,6 +27,36 @@ fn an_invalid_schema_is_refused_with_a_reason() {
 }
 
 #[test]
+fn a_copy_of_a_referenced_type_must_have_its_layout() {
+    let part = r#"{"type":"record","name":"P","namespace":"n","fields":[{"name":"e","type":{"type":"enum","name":"E","symbols":["A"]}},
+        {"name":"price","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}},
+        {"name":"next","type":["null",{"type":"array","items":"P"}]}]}"#;
+    let with = |field: &str| SchemaSource {
+        references: vec![("n.P".into(), part.into())],
+        ..avro(field)
+    };
+    let named = forms(&with(r#""n.P""#)).normalized;
+    let by_name = part.replace(
+        r#"{"type":"enum","name":"E","symbols":["A"]}"#,
+        r#""n.E","doc":"d""#,
+    );
+    for copy in [part, &by_name] {
+        assert_eq!(forms(&with(copy)).normalized, named);
+    }
+    for (old, new) in [
+        ("[\"A\"]", "[\"B\"]"),
+        ("\"next\"", "\"last\""),
+        (":2", ":4"),
+        ("\"null\"", "\"int\""),
+    ] {
+        assert_refused(
+            CompiledSchema::new(&with(&part.replace(old, new))),
+            "differs from its definition",
+        );
+    }
+}
+
+#[test]
 fn confluents_imports_need_no_references() {
     let text = r#"syntax = "proto3"; import "confluent/meta.proto"; import "confluent/type/decimal.proto";
         message M { confluent.type.Decimal a = 1 [(confluent.field_meta) = { params: [{ value: "2", key: "scale" }], tags: ["PII"] }]; }"#;
