@@ -1,5 +1,7 @@
 //! JSON as RFC 8259 defines it. jaq's own reader and writer take a superset, and any depth.
 
+mod fields;
+
 use std::borrow::Cow;
 use std::io::Write;
 
@@ -10,24 +12,18 @@ use hifijson::token::Lex;
 use hifijson::{Error, Expect, SliceLexer};
 use jaq_json::{Map, Num, Val};
 
+pub use self::fields::parse_fields;
 use crate::{Misfit, scalar};
 
 /// How deep arrays and objects may nest.
 pub const DEPTH_MAX: usize = 256;
 
+/// UTF-8, borrowed if it had no escape.
+type JsonString<'a> = Cow<'a, [u8]>;
+
 /// Reads one value. Numbers keep their digits, objects their order, and strings share `text`.
 pub fn parse(text: &Bytes) -> Result<Val, Misfit> {
-    let mut lexer = SliceLexer::new(text);
-    let parsed = lexer.exactly_one(Lex::ws_peek, |next, lexer| {
-        value(next, lexer, text, DEPTH_MAX)
-    });
-    parsed.map_err(|error| match error {
-        Error::Depth => too_deep(),
-        _ => Misfit::new(format!(
-            "not JSON: {error} at byte {}",
-            text.len() - lexer.as_slice().len()
-        )),
-    })
+    only_value(text, |next, lexer| value(next, lexer, text, DEPTH_MAX))
 }
 
 /// Appends a value without any layout. Byte strings become base64.
@@ -83,9 +79,24 @@ pub(crate) fn too_deep() -> Misfit {
     ))
 }
 
+fn only_value(
+    text: &[u8],
+    read: impl FnOnce(u8, &mut SliceLexer<'_>) -> Result<Val, Error>,
+) -> Result<Val, Misfit> {
+    let mut lexer = SliceLexer::new(text);
+    let parsed = lexer.exactly_one(Lex::ws_peek, read);
+    parsed.map_err(|error| match error {
+        Error::Depth => too_deep(),
+        _ => Misfit::new(format!(
+            "not JSON: {error} at byte {}",
+            text.len() - lexer.as_slice().len()
+        )),
+    })
+}
+
 fn value(next: u8, lexer: &mut SliceLexer<'_>, text: &Bytes, depth: usize) -> Result<Val, Error> {
     Ok(match next {
-        b'"' => quoted(lexer, text)?,
+        b'"' => shared(quoted(lexer)?, text),
         b'0'..=b'9' | b'-' => {
             let (digits, parts) = lexer.num_string().validated()?;
             let whole = parts
@@ -109,19 +120,8 @@ fn value(next: u8, lexer: &mut SliceLexer<'_>, text: &Bytes, depth: usize) -> Re
                 Default::default(),
             );
             lexer.discarded().seq(b'}', Lex::ws_peek, |next, lexer| {
-                let name = (next == b'"')
-                    .then(|| quoted(lexer, text))
-                    .ok_or(Expect::String)??;
-                lexer.expect(Lex::ws_peek, b':').ok_or(Expect::Colon)?;
-                fields.insert(
-                    name,
-                    value(
-                        lexer.ws_peek().ok_or(Expect::Value)?,
-                        lexer,
-                        text,
-                        depth - 1,
-                    )?,
-                );
+                let (name, next) = field_name(next, lexer)?;
+                fields.insert(shared(name, text), value(next, lexer, text, depth - 1)?);
                 Ok::<_, Error>(())
             })?;
             Val::obj(fields)
@@ -133,11 +133,54 @@ fn value(next: u8, lexer: &mut SliceLexer<'_>, text: &Bytes, depth: usize) -> Re
     })
 }
 
-fn quoted(lexer: &mut SliceLexer<'_>, text: &Bytes) -> Result<Val, Error> {
-    Ok(match lexer.discarded().str_string()? {
-        Cow::Borrowed(plain) => Val::utf8_str(text.slice_ref(plain.as_bytes())),
-        Cow::Owned(unescaped) => Val::utf8_str(unescaped),
+/// Also returns the first byte of the field's value.
+#[inline(always)]
+fn field_name<'a>(next: u8, lexer: &mut SliceLexer<'a>) -> Result<(JsonString<'a>, u8), Error> {
+    if next != b'"' {
+        return Err(Expect::String.into());
+    }
+    let name = quoted(lexer)?;
+    lexer.expect(Lex::ws_peek, b':').ok_or(Expect::Colon)?;
+    Ok((name, lexer.ws_peek().ok_or(Expect::Value)?))
+}
+
+#[inline(always)]
+fn quoted<'a>(lexer: &mut SliceLexer<'a>) -> Result<JsonString<'a>, Error> {
+    let rest = lexer.discarded().as_slice();
+    if let (plain, [b'"', after @ ..]) = rest.split_at(plain_length(rest)) {
+        *lexer = SliceLexer::new(after);
+        return Ok(Cow::Borrowed(plain));
+    }
+    Ok(match lexer.str_string()? {
+        Cow::Borrowed(plain) => Cow::Borrowed(plain.as_bytes()),
+        Cow::Owned(unescaped) => Cow::Owned(unescaped.into()),
     })
+}
+
+fn shared(string: JsonString<'_>, text: &Bytes) -> Val {
+    match string {
+        Cow::Borrowed(plain) => Val::utf8_str(text.slice_ref(plain)),
+        Cow::Owned(unescaped) => Val::utf8_str(unescaped),
+    }
+}
+
+/// How many of the first bytes are ASCII that needs no escape. It looks at eight at a time.
+#[inline(always)]
+fn plain_length(text: &[u8]) -> usize {
+    const ONES: u64 = u64::MAX / 255;
+    let (words, rest) = text.as_chunks();
+    for (index, word) in words.iter().enumerate() {
+        let word = u64::from_le_bytes(*word);
+        // A subtraction sets the top bit of a smaller byte. Its borrow reaches only the bytes after that.
+        let equal = |byte: u8| (word ^ (ONES * u64::from(byte))).wrapping_sub(ONES);
+        let found =
+            (word | word.wrapping_sub(ONES * 0x20) | equal(b'"') | equal(b'\\')) & (ONES << 7);
+        if found != 0 {
+            return 8 * index + found.trailing_zeros() as usize / 8;
+        }
+    }
+    let is_plain = |byte: &&u8| matches!(byte, 0x20..0x80) && !matches!(byte, b'"' | b'\\');
+    8 * words.len() + rest.iter().take_while(is_plain).count()
 }
 
 fn write_within(value: &Val, out: &mut Vec<u8>, depth: usize) -> Result<(), Misfit> {
@@ -145,11 +188,7 @@ fn write_within(value: &Val, out: &mut Vec<u8>, depth: usize) -> Result<(), Misf
         Val::Null => out.extend(b"null"),
         Val::Bool(flag) => out.extend(if *flag { "true" } else { "false" }.as_bytes()),
         Val::Num(number) => write_number(number, out)?,
-        Val::TStr(text) if is_plain(text) => {
-            out.push(b'"');
-            out.extend_from_slice(text);
-            out.push(b'"');
-        }
+        Val::TStr(text) if plain_length(text) == text.len() => write_quoted(text, out),
         Val::TStr(_) => serde_json::to_writer(out, as_str(value)?).map_err(Misfit::new)?,
         Val::BStr(bytes) => write_within(&scalar::from_bytes(bytes), out, depth)?,
         Val::Arr(_) | Val::Obj(_) if depth == 0 => return Err(too_deep()),
@@ -164,10 +203,12 @@ fn write_within(value: &Val, out: &mut Vec<u8>, depth: usize) -> Result<(), Misf
         Val::Obj(fields) => {
             out.push(b'{');
             for (index, (name, value)) in fields.iter().enumerate() {
-                let Val::TStr(text) = name else {
-                    return Err(scalar::not_a_name(name));
-                };
                 out.extend((index > 0).then_some(b','));
+                let Val::TStr(text) = name else {
+                    let unread = fields::unread(name, value);
+                    out.extend(unread.ok_or_else(|| scalar::not_a_name(name))?);
+                    continue;
+                };
                 write_within(name, out, depth)?;
                 out.push(b':');
                 write_within(value, out, depth - 1)
@@ -179,11 +220,11 @@ fn write_within(value: &Val, out: &mut Vec<u8>, depth: usize) -> Result<(), Misf
     Ok(())
 }
 
-/// Whether it is ASCII that needs no escape. Without an early exit, the loop is vectorised.
-fn is_plain(text: &[u8]) -> bool {
-    text.iter().fold(true, |all, byte| {
-        all & matches!(byte, 0x20..0x80) & (*byte != b'"') & (*byte != b'\\')
-    })
+#[inline(always)]
+fn write_quoted(escaped: &[u8], out: &mut Vec<u8>) {
+    out.push(b'"');
+    out.extend_from_slice(escaped);
+    out.push(b'"');
 }
 
 fn write_number(number: &Num, out: &mut Vec<u8>) -> Result<(), Misfit> {

@@ -81,7 +81,7 @@ impl JsonSchema {
         let Err(mut error) = self.compiled.validate(&value, self.index) else {
             return Ok(());
         };
-        // Among alternatives, the one that has come furthest was probably meant.
+        // Among alternatives, the one with the deepest error was probably meant.
         while let Some(cause) = error
             .causes
             .drain(..)

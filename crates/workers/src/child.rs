@@ -44,7 +44,9 @@ impl WorkerChild {
             .arg0("strand")
             .arg(WORKER_COMMAND)
             .args(limits.map(|it| it.to_string()))
-            .env_clear();
+            .env_clear()
+            // A record frees hundreds of small blocks at once, of which glibc would keep only 7 of each size at hand.
+            .env("GLIBC_TUNABLES", "glibc.malloc.tcache_count=1024");
         // What a crash prints may quote a record.
         let process = command
             .stdin(OwnedFd::from(other_end))

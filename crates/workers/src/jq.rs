@@ -2,6 +2,7 @@
 //!
 //! Where jaq differs from jq in common programs, `prelude.jq` and `rewrite.rs` restore jq's meaning.
 
+mod fields;
 mod functions;
 mod paths;
 mod patterns;
@@ -35,6 +36,8 @@ pub(crate) struct JqProgram {
     pub(crate) emits: bool,
     pub(crate) reads_key: bool,
     reads_headers: bool,
+    /// The only fields of its input that it reads or changes, if that is evident.
+    pub(crate) fields: Option<Vec<String>>,
 }
 
 impl JqProgram {
@@ -52,6 +55,7 @@ impl JqProgram {
                 )),
             ));
         }
+        let fields = fields::used_by(&body);
         rewrite::as_in_jq(&mut body, &mut names);
         let own = [
             functions::all(),
@@ -110,6 +114,7 @@ impl JqProgram {
             emits: names.contains(&"emit"),
             reads_key: names.contains(&"$key"),
             reads_headers: names.contains(&"$headers"),
+            fields,
         })
     }
 

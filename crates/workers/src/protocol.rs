@@ -1,7 +1,7 @@
 //! What a broker and its worker say: frames of a length (u32, little-endian) and postcard. Both are the same program, so
 //! there are no versions.
 
-use std::io::{self, Read, Write};
+use std::io::{self, BufWriter, Read, Write};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -189,16 +189,20 @@ impl PlainRecord {
     }
 }
 
-pub(crate) fn send(mut to: impl Write, message: &impl Serialize) -> io::Result<()> {
+pub(crate) fn send(to: impl Write, message: &impl Serialize) -> io::Result<()> {
     let length = postcard::serialize_with_flavor(message, postcard::ser_flavors::Size::default())
         .map_err(io::Error::other)?;
-    let mut frame = Vec::with_capacity(4 + length);
-    frame.extend(
-        u32::try_from(length)
+    // Batches are larger than the buffer, and so are not copied.
+    let mut to = BufWriter::with_capacity((4 + length).min(32 << 10), to);
+    to.write_all(
+        &u32::try_from(length)
             .map_err(io::Error::other)?
             .to_le_bytes(),
-    );
-    to.write_all(&postcard::to_io(message, frame).map_err(io::Error::other)?)
+    )?;
+    // It flushes.
+    postcard::to_io(message, to)
+        .map(drop)
+        .map_err(io::Error::other)
 }
 
 pub(crate) fn receive<T: DeserializeOwned>(mut from: impl Read) -> io::Result<T> {

@@ -4,5 +4,6 @@
 
 mod compatibility;
 mod fixture;
+mod json;
 mod schemas;
 mod values;

@@ -182,7 +182,13 @@ impl<'a> RecordTransformer<'a> {
                         .ok_or_else(|| context::unknown(framed.tag))?;
                     (value, ValueFormat::Framed(schema))
                 }
-                None => (json::parse(bytes)?, ValueFormat::Json),
+                None => {
+                    let value = match (&self.program.fields, &self.output) {
+                        (None, _) | (_, Some(ValueFormat::Framed(_))) => json::parse(bytes)?,
+                        (Some(names), _) => json::parse_fields(bytes, names)?,
+                    };
+                    (value, ValueFormat::Json)
+                }
             },
         })
     }
