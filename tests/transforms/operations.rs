@@ -1,9 +1,9 @@
 //! Previews, errors, and what an operator does with a transform.
 
 use serde_json::json;
-use strandline_tests::harness::{eventually, get};
+use strandline_tests::harness::{Broker, eventually, get};
 
-use crate::stage::{Stage, assert_refused, broker, header};
+use crate::stage::{RECORD_TIME, Stage, assert_refused, broker, header};
 
 #[test]
 fn a_preview_shows_the_last_records_and_changes_nothing() {
@@ -180,4 +180,45 @@ fn a_reset_during_a_retry_repeats_no_error() {
     broker.ok("transform retry t");
     broker.drained("t");
     assert_eq!(broker.values("out"), inputs);
+}
+
+#[test]
+fn many_lanes_get_no_more_turns_than_one() {
+    let broker = Broker::with(&[RECORD_TIME, "--workers=1"]);
+    broker.ok("topic create wide --partitions 64");
+    broker.ok("topic create out --partitions 1");
+    let keyed: String = (0..2_000).map(|key| format!("{key}=0\n")).collect();
+    broker.feed("produce wide --key-separator =", keyed).ok();
+    broker.feed("produce narrow", "1\n".repeat(5)).ok();
+    // Unoptimised, a record is a job of its own.
+    let slow = "select(last(range(30000)))";
+    broker
+        .create("wide --from wide --to out --lanes 64", slow)
+        .ok();
+    broker.create("narrow --from narrow --to out", slow).ok();
+    broker.described("narrow", |it| it["lag"] == 0);
+    broker.ok("transform pause wide");
+    let order = eventually("the outputs", || {
+        Some(broker.values("out").concat()).filter(|it| it.matches('1').count() == 5)
+    });
+    assert!(order.trim_matches('0').len() < 60, "{order}");
+}
+
+#[test]
+fn a_backlog_of_many_rounds_arrives_once_and_in_order() {
+    let mut broker = broker();
+    let padding = "x".repeat(20_000);
+    let inputs: String = (0..1_000)
+        .map(|n| format!("{{\"n\":{n},\"padding\":\"{padding}\"}}\n"))
+        .collect();
+    broker.feed("produce in", inputs).ok();
+    broker.create("t --from in --to out", ".n").ok();
+    broker.described("t", |it| it["totals"]["inputs"].as_u64() > Some(0));
+    broker.kill();
+    broker.restart();
+    broker.drained("t");
+    assert_eq!(
+        broker.values("out"),
+        Vec::from_iter((0..1_000).map(|n| n.to_string()))
+    );
 }

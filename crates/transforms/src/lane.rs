@@ -5,20 +5,20 @@
 mod inputs;
 mod intakes;
 pub(crate) mod producer;
+mod round;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use broker::Caller;
-use model::access::{Operation, QuotaKey};
-use rpc::v1;
+use model::access::QuotaKey;
+use tokio::sync::Semaphore;
 use tokio::time::sleep;
-use workers::{InputProgress, JOB_BYTES, TransformObstacle, TransformOutcome};
 
-use self::inputs::{InputRead, LaneInputs};
+use self::inputs::LaneInputs;
 use self::producer::LaneProducer;
-use crate::definition::{StoredTransform, TransformFailure, check_topic};
+use crate::definition::StoredTransform;
 use crate::route::{RouteTarget, TransformRoute};
-use crate::status::DEATHS_MAX;
 use crate::{TransformResult, TransformService, unavailable};
 
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -34,6 +34,8 @@ struct Lane<'a> {
     name: String,
     generation: u64,
     index: u32,
+    /// The memory of the transform's lanes on this broker.
+    share: &'a Semaphore,
     /// Before the next attempt.
     pause: Duration,
     intakes: intakes::LaneIntakes,
@@ -47,12 +49,19 @@ struct LaneView {
 }
 
 /// Ends when the transform stops or is reset, or another broker leads.
-pub(crate) async fn run(service: &TransformService, name: String, generation: u64, index: u32) {
+pub(crate) async fn run(
+    service: &TransformService,
+    name: String,
+    generation: u64,
+    index: u32,
+    share: Arc<Semaphore>,
+) {
     let mut lane = Lane {
         service,
         name,
         generation,
         index,
+        share: &share,
         pause: PAUSE_MIN,
         intakes: Default::default(),
     };
@@ -80,7 +89,8 @@ impl Lane<'_> {
         while let Some(view) = self.view().await? {
             inputs.follow(&view.transform, self.index).await?;
             if !inputs.has_ready() {
-                self.report(&inputs);
+                self.pause = PAUSE_MIN;
+                self.report(inputs.lag());
                 tokio::select! {
                     biased;
                     () = inputs.wait() => {}
@@ -91,10 +101,41 @@ impl Lane<'_> {
                     }
                 }
             }
-            match self.back_pressure(&view, &mut inputs).await? {
-                Duration::ZERO => self.round(&mut inputs, &mut producer).await?,
+            if self.intakes.are_full(broker, &view.route).await? {
+                self.report(inputs.lag());
+                sleep(5 * PAUSE_MIN).await;
+                continue;
+            }
+            match view.quota_pause() {
+                Duration::ZERO => self.work_off(&mut inputs, &mut producer).await?,
                 pause => sleep(pause.min(IDLE_CHECK_INTERVAL)).await,
             }
+        }
+        Ok(())
+    }
+
+    /// Runs one round, and more while there is a backlog. A worker then transforms one while the one before is committed.
+    async fn work_off(
+        &mut self,
+        inputs: &mut LaneInputs<'_>,
+        producer: &mut LaneProducer<'_>,
+    ) -> TransformResult<()> {
+        let mut next = self.transform(inputs).await?;
+        while let Some(round) = next {
+            let (view, may_overlap) = (round.view.clone(), round.may_overlap());
+            self.intakes.count(&view.route, &round.outcome.batches);
+            let transforming = async {
+                if !(may_overlap && inputs.has_backlog()) {
+                    return Ok(None);
+                }
+                inputs.follow(&view.transform, self.index).await?;
+                self.transform(inputs).await
+            };
+            // An error must not cancel the commit: readers would wait for its transaction.
+            let (committed, transformed) = tokio::join!(self.commit(round, producer), transforming);
+            committed?;
+            self.pause = PAUSE_MIN;
+            next = transformed?;
         }
         Ok(())
     }
@@ -154,214 +195,16 @@ impl Lane<'_> {
         }))
     }
 
-    /// How long to wait for the owner's quotas, or for a list that takes no more.
-    async fn back_pressure(
-        &mut self,
-        view: &LaneView,
-        inputs: &mut LaneInputs<'_>,
-    ) -> TransformResult<Duration> {
-        if self
-            .intakes
-            .are_full(&self.service.broker, &view.route)
-            .await?
-        {
-            self.report(inputs);
-            return Ok(5 * PAUSE_MIN);
-        }
-        Ok(view
-            .owner
-            .charge(CLIENT_ID, QuotaKey::FetchBytes, 0)
-            .max(view.owner.charge(CLIENT_ID, QuotaKey::ProduceBytes, 0)))
+    fn report(&self, lag: Result<u64, String>) {
+        let problem = self.intakes.problem.clone();
+        let status = &self.service.status;
+        status.report(&self.name, self.index, problem.map_or(lag, Err));
     }
+}
 
-    async fn round(
-        &mut self,
-        inputs: &mut LaneInputs<'_>,
-        producer: &mut LaneProducer<'_>,
-    ) -> TransformResult<()> {
-        let service = self.service;
-        // A batch or a record that is larger by itself exceeds this.
-        let mut memory = service
-            .memory
-            .acquire_many((inputs.read_bytes + JOB_BYTES) as u32)
-            .await
-            .map_err(unavailable)?;
-        let reads = inputs.read().await;
-        if reads.as_ref().is_ok_and(Vec::is_empty) {
-            return Ok(());
-        }
-        // After the read: a record that follows an update, a pause or its schema's registration never meets the older catalog.
-        service.registry.catalog.catch_up().await?;
-        let Some(LaneView {
-            transform,
-            owner,
-            route,
-        }) = self.view().await?
-        else {
-            return Ok(());
-        };
-        let mut reads = match reads {
-            Ok(reads) => reads,
-            Err(reason) => {
-                return self
-                    .fail(
-                        &transform,
-                        &owner,
-                        TransformFailure {
-                            reason,
-                            ..Default::default()
-                        },
-                    )
-                    .await;
-            }
-        };
-        if reads.iter().any(|it| it.input.partition.is_none()) {
-            if transform.retry_end == 0 {
-                return Ok(());
-            }
-            check_topic(&owner, Operation::Read, &transform.errors.name)?;
-        }
-        let mut outcome = service
-            .run_job(
-                &transform,
-                &route,
-                &owner,
-                reads.iter_mut().map(InputRead::take_input).collect(),
-                false,
-            )
-            .await?;
-        let bytes: usize = outcome
-            .batches
-            .iter()
-            .flat_map(|it| &it.batches)
-            .map(|it| it.len())
-            .sum();
-        drop(memory.split(memory.num_permits().saturating_sub(bytes)));
-        owner.charge(CLIENT_ID, QuotaKey::ProduceBytes, bytes as u64);
-        owner.charge(
-            CLIENT_ID,
-            QuotaKey::FetchBytes,
-            reads
-                .iter()
-                .zip(&outcome.progress)
-                .map(|(read, done)| read.bytes_up_to(done.next))
-                .sum(),
-        );
-        self.intakes.count(&route, &outcome.batches);
-        let (offsets, totals) = inputs.advance(&reads, &outcome.progress);
-        producer
-            .commit(
-                transform.group()?,
-                offsets,
-                &route,
-                std::mem::take(&mut outcome.batches),
-            )
-            .await?;
-        drop(memory);
-        self.count(totals);
-        self.report(inputs);
-        match self.failure(&transform, &reads, &outcome) {
-            Some(failure) => self.fail(&transform, &owner, failure).await,
-            None => Ok(()),
-        }
-    }
-
-    fn count(&self, totals: v1::TransformTotals) {
-        self.service.status.count(&self.name, totals);
-        if totals.skipped > 0 {
-            tracing::warn!(
-                transform = self.name,
-                offsets = totals.skipped,
-                "records were deleted before a transform read them"
-            );
-        }
-    }
-
-    fn report(&mut self, inputs: &LaneInputs<'_>) {
-        self.pause = PAUSE_MIN;
-        self.service.status.report(
-            &self.name,
-            self.index,
-            self.intakes
-                .problem
-                .clone()
-                .map_or_else(|| inputs.lag(), Err),
-        );
-    }
-
-    fn failure(
-        &self,
-        transform: &StoredTransform,
-        reads: &[InputRead],
-        outcome: &TransformOutcome,
-    ) -> Option<TransformFailure> {
-        let (read, InputProgress { next, .. }) = reads.iter().zip(&outcome.progress).next_back()?;
-        let (partition, errors) = (read.input.partition, &transform.errors.name);
-        let Some(TransformObstacle::Failed(stage)) = outcome.obstacle else {
-            let reason = || {
-                format!(
-                    "{DEATHS_MAX} records within a minute have exceeded a worker's time or memory; they are in `{errors}`"
-                )
-            };
-            return (outcome.has_culprit && self.service.status.count_death(&self.name)).then(
-                || TransformFailure {
-                    reason: reason(),
-                    ..Default::default()
-                },
-            );
-        };
-        let place = partition.map_or_else(
-            || format!("`{errors}`"),
-            |partition| format!("partition {partition}"),
-        );
-        let remedy = match &*transform.spec.on_error {
-            "pause" => format!(
-                "`strand transform update {} --dry-run` shows why",
-                self.name
-            ),
-            _ => format!("it is too large for `{errors}` (max.message.bytes)"),
-        };
-        Some(TransformFailure {
-            reason: format!(
-                "the record at offset {next} of {place} has failed ({}); {remedy}",
-                stage.as_str()
-            ),
-            partition,
-            offset: next.get(),
-        })
-    }
-
-    /// Stops all lanes, unless the transform has been changed meanwhile.
-    async fn fail(
-        &self,
-        seen: &StoredTransform,
-        owner: &Caller,
-        failure: TransformFailure,
-    ) -> TransformResult<()> {
-        tracing::warn!(
-            transform = self.name,
-            reason = failure.reason,
-            "a transform has failed, and waits to be updated or resumed"
-        );
-        let description = format!("stopped the transform `{}`", self.name);
-        self.service
-            .registry
-            .catalog
-            .change(owner, &description, &mut |state| {
-                let current = StoredTransform::find(state, &self.name).ok().filter(|it| {
-                    (it.generation, it.version, &it.failure)
-                        == (seen.generation, seen.version, &None)
-                });
-                Ok(current
-                    .map(|it| {
-                        StoredTransform {
-                            failure: Some(failure.clone()),
-                            ..it
-                        }
-                        .stored()
-                    })
-                    .unwrap_or_default())
-            })
-            .await
+impl LaneView {
+    fn quota_pause(&self) -> Duration {
+        let pause = |key| self.owner.charge(CLIENT_ID, key, 0);
+        pause(QuotaKey::FetchBytes).max(pause(QuotaKey::ProduceBytes))
     }
 }

@@ -13,6 +13,7 @@ mod definition;
 mod describe;
 mod grpc;
 mod lane;
+mod memory;
 mod preview;
 mod progress;
 mod put;

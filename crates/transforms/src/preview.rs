@@ -27,7 +27,7 @@ impl TransformService {
         route: &TransformRoute,
         caller: &Caller,
     ) -> TransformResult<Vec<v1::PreviewedRecord>> {
-        let _memory = self.memory.acquire_many(2 * JOB_BYTES as u32).await;
+        let _memory = self.memory.reserve(&self.previews, JOB_BYTES).await?;
         let mut inputs = self
             .previewed_inputs(transform)
             .await

@@ -1,4 +1,4 @@
-//! How far a transform has come: its group's offsets. Their metadata counts its records, so the counts are exact too.
+//! A transform's progress: its group's offsets. Their metadata counts its records, so the counts are exact too.
 //!
 //! ```text
 //! metadata = inputs outputs filtered errors retried skipped      decimal, with spaces

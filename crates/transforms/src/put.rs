@@ -214,7 +214,7 @@ impl TransformService {
             };
             name = queue.topic().ok_or_else(is_list)?.0.to_string();
         }
-        self.topic_target(caller, Operation::Read, &name)?;
+        self.check_source(caller, spec, TopicName::new(&name)?.as_str())?;
         self.input_topic(&name)
     }
 
@@ -227,12 +227,14 @@ impl TransformService {
     ) -> TransformResult<()> {
         match target {
             RouteTarget::Topic(_) => Ok(()),
-            RouteTarget::MissingIntake(intake) => self
-                .broker
-                .ensure_service_topic(*intake)
-                .await
-                .map_err(|error| failure::change(&error)),
+            RouteTarget::MissingIntake(intake) => {
+                client.charge_topic_change(1)?;
+                let created = self.broker.ensure_service_topic(*intake).await;
+                created.map_err(|error| failure::change(&error))
+            }
             RouteTarget::MissingQueue(path) => {
+                // For its intake, which a lane creates.
+                client.charge_topic_change(1)?;
                 let change = client.begin_change(format!("created {path}"));
                 let declaration = QueueDeclaration {
                     path: path.clone(),

@@ -75,7 +75,7 @@ impl TransformService {
             &transform.spec,
             TransformChoices::of(&transform.spec, transform.output_schema_id)?,
         );
-        check_topic(caller, Operation::Read, &transform.source.name)?;
+        self.check_source(caller, spec, &transform.source.name)?;
         let source = self
             .broker
             .state(|state| state.topic(transform.source.log(0)?.id).cloned());
@@ -83,14 +83,14 @@ impl TransformService {
         let topics = spec
             .topics
             .iter()
-            .map(|name| self.topic_target(caller, Operation::Write, name));
+            .map(|name| self.topic_target(caller, name));
         let queues = spec
             .queues
             .iter()
             .map(|name| self.queue_target(caller, queue_path(spec, name)));
         let errors = choices
             .keeps_errors
-            .then(|| self.topic_target(caller, Operation::Write, &transform.errors.name));
+            .then(|| self.topic_target(caller, &transform.errors.name));
         let targets = topics
             .chain(queues)
             .chain(errors)
@@ -142,14 +142,35 @@ impl TransformService {
         })
     }
 
-    pub(crate) fn topic_target(
+    /// A stream needs the rights of its other readers.
+    pub(crate) fn check_source(
         &self,
         caller: &Caller,
-        operation: Operation,
-        name: &str,
-    ) -> TransformResult<RouteTarget> {
+        spec: &v1::TransformSpec,
+        topic: &str,
+    ) -> TransformResult<()> {
+        if spec.source_is_stream {
+            let path = queue_path(spec, &spec.source);
+            let checked = caller.check_queue(Operation::Read, &path);
+            checked.map_err(|refusal| denied(&refusal))?;
+            let stream = self
+                .queues
+                .topology(|known| known.queue(&path.vhost, &path.name).cloned());
+            if let Ok(stream) = stream
+                && stream
+                    .topic()
+                    .is_some_and(|(name, _)| name.as_str() == topic)
+            {
+                let checked = caller.check_queue_topic(Operation::Read, &stream);
+                return checked.map_err(|refusal| denied(&refusal));
+            }
+        }
+        check_topic(caller, Operation::Read, topic)
+    }
+
+    fn topic_target(&self, caller: &Caller, name: &str) -> TransformResult<RouteTarget> {
         let name = TopicName::new(name)?;
-        check_topic(caller, operation, name.as_str())?;
+        check_topic(caller, Operation::Write, name.as_str())?;
         self.public_topic(name)
     }
 

@@ -7,11 +7,9 @@ use queue_service::QueueService;
 use registry::SchemaRegistry;
 use tokio::sync::Semaphore;
 
+use crate::memory::TransformMemory;
 use crate::status::{STATUS_CALLS, StatusBoard};
 use crate::supervisor;
-
-/// The records that all lanes of a broker hold, in bytes.
-const MEMORY_BYTES: usize = 96 << 20;
 
 /// The transforms as one broker runs and serves them.
 pub struct TransformService {
@@ -20,7 +18,9 @@ pub struct TransformService {
     pub queues: Arc<QueueService>,
     /// The same.
     pub registry: Arc<SchemaRegistry>,
-    pub(crate) memory: Semaphore,
+    pub(crate) memory: TransformMemory,
+    /// Their share of it.
+    pub(crate) previews: Semaphore,
     pub(crate) status: Arc<StatusBoard>,
 }
 
@@ -31,11 +31,13 @@ impl TransformService {
         queues: Arc<QueueService>,
         registry: Arc<SchemaRegistry>,
     ) -> Arc<Self> {
+        let memory = TransformMemory::new(registry.workers.count());
         let service = Arc::new(Self {
             broker: starting.broker().clone(),
             queues,
             registry,
-            memory: Semaphore::new(MEMORY_BYTES),
+            previews: memory.new_share(),
+            memory,
             status: Arc::default(),
         });
         starting.add_peer_calls(STATUS_CALLS, service.status.clone());

@@ -1,11 +1,12 @@
 //! Starts the lanes whose partitions this broker leads, and deletes the groups of former transforms.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::definition::StoredTransform;
@@ -38,7 +39,7 @@ async fn supervise(service: &TransformService) {
     let (catalog, mut changes) = (&service.registry.catalog, service.registry.catalog.watch());
     let (mut transforms, mut running, mut lanes) = (
         Vec::<StoredTransform>::new(),
-        BTreeSet::new(),
+        BTreeMap::<(String, u32), Arc<Semaphore>>::new(),
         FuturesUnordered::new(),
     );
     changes.mark_changed();
@@ -53,7 +54,7 @@ async fn supervise(service: &TransformService) {
             Some(ended) = lanes.next() => drop(running.remove(&ended)),
         }
         service.status.retain(&transforms, &|name, index| {
-            running.contains(&(name.to_owned(), index))
+            running.contains_key(&(name.to_owned(), index))
         });
         for transform in transforms.iter().filter(|it| it.should_run()) {
             for index in (0..transform.lanes).filter(|index| {
@@ -63,13 +64,17 @@ async fn supervise(service: &TransformService) {
                     .is_some_and(|log| service.broker.leads_log(&log))
             }) {
                 let key = (transform.spec.name.clone(), index);
-                if running.insert(key.clone()) {
-                    lanes.push(
-                        lane::run(service, key.0.clone(), transform.generation, index)
-                            .map(|()| key)
-                            .boxed(),
-                    );
+                if running.contains_key(&key) {
+                    continue;
                 }
+                let sibling = running.iter().find(|((name, _), _)| *name == key.0);
+                let share = sibling.map_or_else(
+                    || Arc::new(service.memory.new_share()),
+                    |(_, share)| share.clone(),
+                );
+                running.insert(key.clone(), share.clone());
+                let lane = lane::run(service, key.0.clone(), transform.generation, index, share);
+                lanes.push(lane.map(|()| key).boxed());
             }
         }
     }

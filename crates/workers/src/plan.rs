@@ -138,7 +138,7 @@ pub struct PartitionBatches {
     pub batches: Vec<Bytes>,
 }
 
-/// How far a job has come in one input, and its counts of records.
+/// A job's progress in one input, and its counts of records.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct InputProgress {
@@ -187,6 +187,13 @@ pub struct RecordPreview {
     pub outputs: Vec<(usize, ShownParts)>,
     pub output_count: usize,
     pub error: Option<Misfit>,
+}
+
+impl PartitionBatches {
+    /// Their size together.
+    pub fn bytes(&self) -> usize {
+        self.batches.iter().map(Bytes::len).sum()
+    }
 }
 
 impl FailureStage {

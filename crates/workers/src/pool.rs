@@ -29,6 +29,8 @@ use crate::{
 const IDLE_MAX: Duration = Duration::from_secs(60);
 /// How long a job waits for its first turn.
 const WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long a worker waits for the next job of a tenant whose turn it still is, and no longer than the last one took.
+const GRACE_MAX: Duration = Duration::from_millis(20);
 const RUNS_MAX: u8 = 6;
 
 /// How workers are started and bounded.
@@ -63,7 +65,10 @@ struct PoolShared {
     settings: WorkerSettings,
     nice: u8,
     state: Mutex<PoolState>,
+    /// For idle workers.
     news: Condvar,
+    /// For workers that wait for one tenant.
+    arrivals: Condvar,
 }
 
 #[derive(Default)]
@@ -138,7 +143,13 @@ impl WorkerPool {
             nice,
             state: Mutex::default(),
             news: Condvar::new(),
+            arrivals: Condvar::new(),
         }))
+    }
+
+    /// The most workers.
+    pub fn count(&self) -> usize {
+        self.0.settings.count
     }
 
     /// Parses and checks a schema.
@@ -293,6 +304,7 @@ impl PoolShared {
         state.turns.retain(|it| !it.reply.is_closed());
         state.turns.jobs_of(tenant).push_back(job);
         self.news.notify_one();
+        self.arrivals.notify_all();
         Ok(())
     }
 
@@ -307,10 +319,17 @@ impl PoolShared {
                     let again = MutexGuard::unlocked(&mut state, || {
                         self.run_once(job, &mut child, program)
                     });
-                    state.turns.charge(&tenant, began.elapsed());
+                    let (took, ended) = (began.elapsed(), Instant::now());
+                    state.turns.charge(&tenant, took);
                     again
                         .into_iter()
                         .for_each(|job| state.turns.jobs_of(&tenant).push_front(job));
+                    let until = ended + took.min(GRACE_MAX);
+                    while state.turns.is_awaited(&tenant)
+                        && !self.arrivals.wait_until(&mut state, until).timed_out()
+                    {
+                    }
+                    state.turns.charge(&tenant, ended.elapsed());
                     is_idle = false;
                 }
                 None if is_idle => break,

@@ -35,6 +35,15 @@ impl<J> FairTurns<J> {
         self.tenant(tenant).used += time;
     }
 
+    /// Whether this tenant would be next, but has no job. One that sends a job only after the last one's result would
+    /// otherwise alternate with the others, however long their jobs take.
+    pub(crate) fn is_awaited(&self, tenant: &str) -> bool {
+        let waiting = self.tenants.values().filter(|it| !it.jobs.is_empty());
+        let least = waiting.map(|it| it.used).min();
+        let own = self.tenants.get(tenant);
+        own.is_some_and(|it| Some(it.used) < least)
+    }
+
     pub(crate) fn retain(&mut self, is_wanted: fn(&J) -> bool) {
         self.tenants
             .values_mut()
@@ -86,5 +95,25 @@ mod tests {
             *used.entry(tenant).or_default() += millis;
         }
         assert!(used["quick"].abs_diff(used["slow"]) <= 105, "{used:?}");
+    }
+
+    #[test]
+    fn a_tenant_with_one_job_at_a_time_is_awaited_until_it_has_had_its_share() {
+        let (mut turns, mut served) = (FairTurns::default(), String::new());
+        turns.jobs_of("quick").push_back(30);
+        assert!(!turns.is_awaited("quick"));
+        turns.jobs_of("slow").extend([100; 3]);
+        let mut is_late = false;
+        for _ in 0..11 {
+            let (tenant, millis) = turns.next().unwrap();
+            turns.charge(&tenant, Duration::from_millis(millis));
+            served.push_str(&tenant[..1]);
+            if std::mem::take(&mut is_late) || turns.is_awaited(&tenant) {
+                turns.jobs_of("quick").push_back(30);
+            } else {
+                is_late = tenant == "quick";
+            }
+        }
+        assert_eq!(served, "qsqqqsqqqsq");
     }
 }

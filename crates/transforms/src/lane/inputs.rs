@@ -123,6 +123,11 @@ impl<'a> LaneInputs<'a> {
         !self.ready.is_empty()
     }
 
+    /// Whether the last round has left records behind. Records that arrive later are better served by a later read.
+    pub(super) fn has_backlog(&mut self) -> bool {
+        !self.ready.is_empty() && self.has_ready()
+    }
+
     /// Waits until a partition may have records. Cancel-safe.
     pub(super) async fn wait(&mut self) {
         match self.waits.next().await {

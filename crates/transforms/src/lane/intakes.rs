@@ -1,4 +1,4 @@
-//! Keeps a lane from running far ahead of its lists. An intake's log start shows how far its list has come.
+//! Keeps a lane from running far ahead of its lists. An intake's log start shows its list's progress.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -92,7 +92,7 @@ impl LaneIntakes {
             if let Some(RouteTarget::Topic(topic)) = route.targets.get(output.destination)
                 && let Some(intake) = self.watched.get_mut(&topic.id())
             {
-                intake.window_bytes += output.batches.iter().map(|it| it.len()).sum::<usize>();
+                intake.window_bytes += output.bytes();
             }
         }
     }

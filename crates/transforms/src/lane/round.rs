@@ -1,0 +1,208 @@
+//! The two halves of a lane's round: a worker transforms what was read, and a transaction commits it.
+
+use std::mem::take;
+use std::sync::Arc;
+
+use broker::{Caller, NamedPartition};
+use model::Offset;
+use model::access::{Operation, QuotaKey};
+use rpc::v1;
+use workers::{InputProgress, TransformObstacle, TransformOutcome};
+
+use super::inputs::{InputRead, LaneInputs};
+use super::producer::LaneProducer;
+use super::{CLIENT_ID, Lane, LaneView};
+use crate::TransformResult;
+use crate::definition::{StoredTransform, TransformFailure, check_topic};
+use crate::memory::HeldMemory;
+use crate::status::DEATHS_MAX;
+
+/// Transformed, and not yet committed.
+pub(super) struct LaneRound<'a> {
+    pub(super) view: Arc<LaneView>,
+    pub(super) outcome: TransformOutcome,
+    reads: Vec<InputRead>,
+    offsets: Vec<(NamedPartition, Offset, String)>,
+    totals: v1::TransformTotals,
+    lag: Result<u64, String>,
+    memory: HeldMemory<'a>,
+}
+
+impl LaneRound<'_> {
+    /// Whether the next round may begin before this one is committed. An intake's fill shows only after that.
+    pub(super) fn may_overlap(&self) -> bool {
+        let destinations = &self.view.route.plan.destinations;
+        self.outcome.obstacle.is_none()
+            && !self.outcome.has_culprit
+            && !destinations.iter().any(|it| it.is_intake)
+            && self.view.quota_pause().is_zero()
+    }
+}
+
+impl<'a> Lane<'a> {
+    /// Moves `inputs` on, so the lane must commit the round or begin again. `None` if there is nothing to commit.
+    pub(super) async fn transform(
+        &self,
+        inputs: &mut LaneInputs<'_>,
+    ) -> TransformResult<Option<LaneRound<'a>>> {
+        let service = self.service;
+        let mut memory = service
+            .memory
+            .reserve(self.share, inputs.read_bytes)
+            .await?;
+        let reads = inputs.read().await;
+        if reads.as_ref().is_ok_and(Vec::is_empty) {
+            return Ok(None);
+        }
+        // After the read: a record that follows an update, a pause or its schema's registration never meets the older catalog.
+        service.registry.catalog.catch_up().await?;
+        let Some(view) = self.view().await? else {
+            return Ok(None);
+        };
+        let LaneView {
+            transform,
+            owner,
+            route,
+        } = &view;
+        let mut reads = match reads {
+            Ok(reads) => reads,
+            Err(reason) => {
+                let failure = TransformFailure {
+                    reason,
+                    ..Default::default()
+                };
+                return self.fail(transform, owner, failure).await.map(|()| None);
+            }
+        };
+        if reads.iter().any(|it| it.input.partition.is_none()) {
+            if transform.retry_end == 0 {
+                return Ok(None);
+            }
+            check_topic(owner, Operation::Read, &transform.errors.name)?;
+        }
+        let job = reads.iter_mut().map(InputRead::take_input).collect();
+        let outcome = service.run_job(transform, route, owner, job, false).await?;
+        let written = outcome.batches.iter().map(|it| it.bytes()).sum();
+        memory.shrink_to(written);
+        let passed = reads.iter().zip(&outcome.progress);
+        let read = passed.map(|(read, done)| read.bytes_up_to(done.next)).sum();
+        owner.charge(CLIENT_ID, QuotaKey::ProduceBytes, written as u64);
+        owner.charge(CLIENT_ID, QuotaKey::FetchBytes, read);
+        let (offsets, totals) = inputs.advance(&reads, &outcome.progress);
+        Ok(Some(LaneRound {
+            view: Arc::new(view),
+            outcome,
+            reads,
+            offsets,
+            totals,
+            lag: inputs.lag(),
+            memory,
+        }))
+    }
+
+    pub(super) async fn commit(
+        &self,
+        mut round: LaneRound<'_>,
+        producer: &mut LaneProducer<'_>,
+    ) -> TransformResult<()> {
+        let LaneView {
+            transform,
+            owner,
+            route,
+        } = &*round.view;
+        let outputs = take(&mut round.outcome.batches);
+        producer
+            .commit(transform.group()?, round.offsets, route, outputs)
+            .await?;
+        drop(round.memory);
+        self.service.status.count(&self.name, round.totals);
+        if round.totals.skipped > 0 {
+            tracing::warn!(
+                transform = self.name,
+                offsets = round.totals.skipped,
+                "records were deleted before a transform read them"
+            );
+        }
+        self.report(round.lag);
+        match self.failure(transform, &round.reads, &round.outcome) {
+            Some(failure) => self.fail(transform, owner, failure).await,
+            None => Ok(()),
+        }
+    }
+
+    fn failure(
+        &self,
+        transform: &StoredTransform,
+        reads: &[InputRead],
+        outcome: &TransformOutcome,
+    ) -> Option<TransformFailure> {
+        let (read, InputProgress { next, .. }) = reads.iter().zip(&outcome.progress).next_back()?;
+        let (partition, errors) = (read.input.partition, &transform.errors.name);
+        let Some(TransformObstacle::Failed(stage)) = outcome.obstacle else {
+            let reason = || {
+                format!(
+                    "{DEATHS_MAX} records within a minute have exceeded a worker's time or memory; they are in `{errors}`"
+                )
+            };
+            return (outcome.has_culprit && self.service.status.count_death(&self.name)).then(
+                || TransformFailure {
+                    reason: reason(),
+                    ..Default::default()
+                },
+            );
+        };
+        let place = partition.map_or_else(
+            || format!("`{errors}`"),
+            |partition| format!("partition {partition}"),
+        );
+        let remedy = match &*transform.spec.on_error {
+            "pause" => format!(
+                "`strand transform update {} --dry-run` shows why",
+                self.name
+            ),
+            _ => format!("it is too large for `{errors}` (max.message.bytes)"),
+        };
+        Some(TransformFailure {
+            reason: format!(
+                "the record at offset {next} of {place} has failed ({}); {remedy}",
+                stage.as_str()
+            ),
+            partition,
+            offset: next.get(),
+        })
+    }
+
+    /// Stops all lanes, unless the transform has been changed meanwhile.
+    async fn fail(
+        &self,
+        seen: &StoredTransform,
+        owner: &Caller,
+        failure: TransformFailure,
+    ) -> TransformResult<()> {
+        tracing::warn!(
+            transform = self.name,
+            reason = failure.reason,
+            "a transform has failed, and waits to be updated or resumed"
+        );
+        let description = format!("stopped the transform `{}`", self.name);
+        self.service
+            .registry
+            .catalog
+            .change(owner, &description, &mut |state| {
+                let current = StoredTransform::find(state, &self.name).ok().filter(|it| {
+                    (it.generation, it.version, &it.failure)
+                        == (seen.generation, seen.version, &None)
+                });
+                Ok(current
+                    .map(|it| {
+                        StoredTransform {
+                            failure: Some(failure.clone()),
+                            ..it
+                        }
+                        .stored()
+                    })
+                    .unwrap_or_default())
+            })
+            .await
+    }
+}
