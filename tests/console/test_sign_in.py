@@ -103,6 +103,11 @@ class SignInTest(BrowserTest):
             self.assertEqual(reply.status, 303)
             self.assertRegex(reply.headers["Location"], r"^/(?![/\\\s])")
 
+    def test_the_sign_in_runs_no_filter_of_another_site(self) -> None:
+        target = query("/topics/news", jq=".secret", partition="0")
+        reply = self.ask_as("", query("/sign-in", next=target), {"name": "reader", "password": PASSWORD})
+        self.assertEqual(reply.headers["Location"], "/topics/news?partition=0")
+
     def test_a_new_password_ends_the_session_and_its_live_reading(self) -> None:
         visitor = self.at_the_form("/topics/news")
         self.sign_in(visitor, "leaver")

@@ -89,3 +89,65 @@ fn a_topics_writer_registers_and_its_reader_decodes() {
         ["[]"; 2]
     );
 }
+
+#[test]
+fn a_denial_on_a_topic_holds_for_its_subjects() {
+    let closed = SecuredBroker::with(&[RECORD_TIME]);
+    closed.add_user("app");
+    closed.admin("security allow app all topic *");
+    closed.admin("security deny app all topic payments");
+    for subject in ["payments-value", "orders-value"] {
+        closed
+            .feed(&format!("schema add {subject} - --type json"), "{}")
+            .ok();
+    }
+    for verb in ["show", "add - --type json", "delete --yes"] {
+        let (verb, rest) = verb.split_once(' ').unwrap_or((verb, ""));
+        let ask = |subject| {
+            closed.strand_as(
+                "app",
+                &format!("schema {verb} {subject} --json {rest}"),
+                b"{}",
+            )
+        };
+        assert_refused(ask("payments-value"), "NOT_ALLOWED");
+        ask("orders-value").ok();
+    }
+}
+
+#[test]
+fn a_stream_is_transformed_with_the_permission_of_its_readers() {
+    let closed = SecuredBroker::with(&[RECORD_TIME]);
+    closed.add_user("app");
+    closed.admin("queue create events --amqp-defaults --argument x-queue-type=stream");
+    closed.admin("topic create out");
+    closed.admin("security allow app create topic /transforms/t");
+    closed.admin("security allow app write topic out");
+    closed.admin("security permission set app ^$ ^$ ^events$");
+    let create = "transform create t --from-stream events --to out . --on-error pause --yes";
+    closed.strand_as("app", create, b"").ok();
+    closed.feed("queue send events", "1").ok();
+    assert_eq!(closed.drained("t")["outputs"], 1);
+    closed.admin("security deny app read topic /queues/events");
+    closed.described("t", |it| {
+        it["problem"].to_string().contains("read queue `events`")
+    });
+}
+
+#[test]
+fn the_intake_of_a_list_counts_towards_the_quota_of_partitions() {
+    let closed = SecuredBroker::with(&[RECORD_TIME]);
+    let login = closed.tls().basic("app", &closed.add_user("app"));
+    closed.admin("topic create in");
+    closed.admin("security allow app all topic *");
+    closed.admin("security allow app describe cluster");
+    // One partition is just more than a burst.
+    closed.admin("security quota set --user app --topic-changes 0.08");
+    let create = "transform create t --from in --to-queue jobs . --on-error pause --yes";
+    closed.strand_as("app", create, b"").ok();
+    let metrics = get_as(closed.broker.http(), "/metrics", &login)
+        .unwrap()
+        .body;
+    let counted = r#"strandline_throttled_total{quota="controller_mutation_rate"} 1"#;
+    assert!(metrics.contains(counted), "{metrics}");
+}

@@ -4,7 +4,13 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use kafka_wire::ErrorCode;
-use strandline_tests::harness::{AmqpClient, Login, TIMEOUT, get, get_as, kafka};
+use rpc::v1::GetSchemaRequest;
+use rpc::v1::schema_client::SchemaClient;
+use strandline_tests::harness::{
+    AmqpClient, Ballast, Broker, Cluster, Login, Plan, SmallFileSystem, TIMEOUT, eventually, get,
+    get_as, is_root, kafka, skip,
+};
+use tonic::Code;
 
 use crate::stage::{ORDER, Stage, assert_refused, broker, workers_of};
 
@@ -164,4 +170,125 @@ fn bodies_that_have_not_arrived_hold_no_request_up() {
         "18\r\n{\"compatibility\":\"FULL\"}\r\n0\r\n\r\n",
         "HTTP/1.1 200",
     );
+}
+
+#[test]
+fn neither_one_subject_nor_unread_responses_take_all_memory() {
+    let broker = broker();
+    let add = |subject: &str, number: u32| {
+        let text = format!(r#"{{"description":"{number}{}"}}"#, "x".repeat(1_000_000));
+        broker.feed(&format!("schema add {subject} - --type json"), text)
+    };
+    broker.ok("schema compatibility none big");
+    (0..16).for_each(|number| drop(add("big", number).ok()));
+    assert_refused(add("big", 16), "16 MiB in one subject");
+    add("other", 16).ok();
+
+    let answer = |path| get(broker.registry(), path).unwrap();
+    let page: serde_json::Value =
+        serde_json::from_str(&answer("/schemas?offset=15&limit=2").body).unwrap();
+    assert_eq!([&page[0]["id"], &page[1]["id"]], [16, 17]);
+    assert!(page[2].is_null());
+    let unread = [(); 5].map(|()| {
+        let mut socket = TcpStream::connect(broker.registry()).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        let request =
+            "GET /schemas?limit=16 HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+        socket.write_all(request.as_bytes()).unwrap();
+        socket.read_exact(&mut [0]).unwrap();
+        socket
+    });
+    let is_whole = unread.map(|mut socket| {
+        let mut rest = Vec::new();
+        socket.read_to_end(&mut rest).is_ok() && rest.ends_with(b"}]")
+    });
+    assert_eq!(is_whole, [false, true, true, true, true]);
+}
+
+#[test]
+fn a_full_disk_refuses_a_schema_plainly_and_lets_a_transform_be_deleted() {
+    let Some(small) = is_root().then(|| SmallFileSystem::mount(64)).flatten() else {
+        return skip("the full disk", "mounting a small file system needs root");
+    };
+    let broker = Broker::start_as(Plan {
+        data: Some(small.path().join("data")),
+        ..Plan::default()
+    });
+    broker.ok("topic create in");
+    broker.create("t --from in --to out", ".").ok();
+    let mut ballast = Ballast::fill(small.path());
+    eventually("a refused record", || {
+        ballast.top_up();
+        let ran = broker.feed("produce out --json --timeout 1s", "x".repeat(500_000));
+        ran.stderr.contains("NO_SPACE").then_some(())
+    });
+    let body = format!(
+        r#"{{"schemaType":"JSON","schema":"{{\"title\":\"{}\"}}"}}"#,
+        "x".repeat(900_000)
+    );
+    let (mut socket, mut answer) = (
+        TcpStream::connect(broker.registry()).unwrap(),
+        String::new(),
+    );
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let head = "POST /subjects/s/versions HTTP/1.1\r\nHost: localhost\r\nConnection: close";
+    write!(
+        socket,
+        "{head}\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    )
+    .unwrap();
+    socket.read_to_string(&mut answer).unwrap();
+    assert!(
+        answer.contains("50301")
+            && answer.contains("free")
+            && !answer.contains("may not be stored"),
+        "{answer}"
+    );
+    broker.ok("transform delete t --yes");
+    assert!(!broker.log().contains("outcome unknown"));
+}
+
+#[tokio::test]
+async fn a_leader_that_may_be_replaced_calls_no_id_unknown() {
+    let mut cluster = Cluster::start(3);
+    cluster.feed("schema add s - --type avro", ORDER).ok();
+    let leader = cluster.await_leader("__strandline_catalog", 0);
+    let address = format!("http://{}", cluster.grpc(leader));
+    let mut client = SchemaClient::connect(address).await.unwrap();
+    let mut ask = async |id| {
+        let request = GetSchemaRequest {
+            id,
+            ..Default::default()
+        };
+        client
+            .get_schema(request)
+            .await
+            .map_or_else(|it| it.code(), |_| Code::Ok)
+    };
+    assert_eq!([ask(1).await, ask(2).await], [Code::Ok, Code::NotFound]);
+    (0..3)
+        .filter(|id| *id != leader)
+        .for_each(|id| cluster.freeze(id));
+    assert_eq!([ask(2).await, ask(1).await], [Code::Unavailable, Code::Ok]);
+}
+
+#[test]
+fn the_catalog_takes_more_replicas() {
+    let mut cluster = Cluster::start(5);
+    cluster.feed("schema add s - --type avro", ORDER).ok();
+    let described = cluster
+        .ok("topic describe __strandline_catalog --json")
+        .json();
+    cluster.ok("topic reassign __strandline_catalog --replicas 0,1,2,3,4 --wait");
+    for replica in 0..2 {
+        cluster.kill(
+            described["partitions"][0]["replicas"][replica]
+                .as_u64()
+                .unwrap() as u32,
+        );
+    }
+    eventually("a new schema", || {
+        (cluster.feed("schema add t - --type avro", "\"int\"").code == 0).then_some(())
+    });
 }

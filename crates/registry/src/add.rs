@@ -313,6 +313,9 @@ impl SchemaDraft {
         }
         let mut changes = Vec::new();
         if !state.schemas.contains_key(&id) {
+            if !self.is_import() {
+                state.check_share(subject, &schema)?;
+            }
             changes.extend([
                 CatalogChange::Schema(id, Some(schema.clone())),
                 CatalogChange::NextId(state.next_id.max(id + 1)),

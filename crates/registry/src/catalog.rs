@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use boxed::boxed;
-use broker::{AppendTerms, Broker, Caller, LogAddress, LogCallError, LogExcerpt};
+use broker::{AppendTerms, Broker, Caller, LogAddress, LogBound, LogCallError, LogExcerpt};
 use model::batch::{Batch, BatchBuilder, Codec, Records};
 use model::limits::DECOMPRESSED_BYTES_MAX;
 use model::{Offset, ServiceTopic, Timestamp};
@@ -138,9 +138,14 @@ impl Catalog {
                 .await;
             created.map_err(|error| grpc_api::failure::change(&error))?;
             let mut doubt = UnknownOutcome(caller, Some(description));
-            let is_written = self.append(&changes, offset, deadline).await?;
-            doubt.1.take();
-            if is_written {
+            let appended = self.append(&changes, offset, deadline).await;
+            if !appended
+                .as_ref()
+                .is_err_and(|it| it.known_reason() == Some(Reason::OutcomeUnknown))
+            {
+                doubt.1.take();
+            }
+            if appended? {
                 caller.audit(description);
                 // The change stands in any case, and the copy gets it later.
                 let _ = self.catch_up().await;
@@ -184,6 +189,9 @@ impl Catalog {
             {
                 Ok(()) => return Ok(true),
                 Err(LogCallError::MovedOn) if !may_be_written => return Ok(false),
+                Err(LogCallError::NoSpace(reason)) if !may_be_written => {
+                    return Err(v1::Error::new(Reason::NoSpace, reason));
+                }
                 Err(LogCallError::MovedOn) => match self
                     .broker
                     .read_log(&self.log, offset, 1)
@@ -195,7 +203,9 @@ impl Catalog {
                 },
                 Err(error) => error,
             };
-            if Instant::now() >= deadline || matches!(error, LogCallError::Refused(_)) {
+            if Instant::now() >= deadline
+                || matches!(error, LogCallError::Refused(_) | LogCallError::NoSpace(_))
+            {
                 return Err(v1::Error::new(
                     Reason::OutcomeUnknown,
                     format!("the change may not be stored: {error}"),
@@ -248,7 +258,17 @@ impl Catalog {
             .loading
             .as_ref()
             .map_or_else(|| self.state().end, |it| it.end);
-        let excerpt = match self.broker.read_log(&self.log, from, READ_BYTES).await {
+        // Unlike a read, this fails at a leader that has just been replaced.
+        let read = match self.broker.find_in_log(&self.log, LogBound::End).await {
+            Ok(end) if end == from => Ok(LogExcerpt {
+                batches: Vec::new(),
+                next: end,
+                end,
+            }),
+            Ok(_) => self.broker.read_log(&self.log, from, READ_BYTES).await,
+            Err(error) => Err(error),
+        };
+        let excerpt = match read {
             Ok(excerpt) => excerpt,
             // Both follow a loss that an operator has accepted.
             Err(LogCallError::BelowStart(next)) => LogExcerpt {

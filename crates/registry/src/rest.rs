@@ -3,6 +3,7 @@
 //! Source: Confluent's "Schema Registry API Reference", and the requests of its clients.
 
 mod call;
+mod responses;
 mod routes;
 mod schemas;
 mod settings;
@@ -28,6 +29,7 @@ use tokio::time::timeout;
 use tonic::Code;
 
 use self::call::RestCall;
+use self::responses::LargeResponses;
 use crate::SchemaRegistry;
 use crate::error::{CODE, RegistryFault, RegistryResult};
 
@@ -57,6 +59,7 @@ pub struct RegistryApi {
     settings: RegistryApiSettings,
     registry: Arc<SchemaRegistry>,
     bodies: Semaphore,
+    responses: LargeResponses,
 }
 
 impl RegistryApi {
@@ -66,6 +69,7 @@ impl RegistryApi {
             settings,
             registry,
             bodies: Semaphore::new(BODIES_BYTES_MAX),
+            responses: LargeResponses::default(),
         }
     }
 
@@ -79,18 +83,18 @@ impl RegistryApi {
                 format!("the request has taken {REQUEST_TIME_MAX:?}; try again"),
             ))
         };
-        let (status, text) = match timeout(REQUEST_TIME_MAX, self.answer(logins, &head, body))
-            .await
-            .unwrap_or_else(late)
-        {
-            Ok(text) => (StatusCode::OK, text),
+        let answered = timeout(REQUEST_TIME_MAX, self.answer(logins, &head, body)).await;
+        let (status, body) = match answered.unwrap_or_else(late) {
+            Ok(text) => (StatusCode::OK, self.responses.of(text)),
             Err(error) => {
                 let code = code_of(&error);
                 let status = StatusCode::from_u16(if code < 1000 { code } else { code / 100 })
                     .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
                 (
                     status,
-                    json!({"error_code": code, "message": error.message}).to_string(),
+                    json!({"error_code": code, "message": error.message})
+                        .to_string()
+                        .into_response(),
                 )
             }
         };
@@ -105,7 +109,7 @@ impl RegistryApi {
         let plain = (accepted.contains("application/json")
             && !accepted.contains("vnd.schemaregistry"))
         .then_some([(CONTENT_TYPE, "application/json")]);
-        (status, HEADERS, plain, challenge, text).into_response()
+        (status, HEADERS, plain, challenge, body).into_response()
     }
 
     async fn answer(
@@ -163,7 +167,7 @@ impl RegistryApi {
             .map_err(|error| login_failure(&error))
     }
 
-    /// Counts only what has arrived, so that a slow sender holds nobody up.
+    /// Counts only what has arrived, so that a slow sender delays no other request.
     async fn read_body(&self, body: Body) -> RegistryResult<(Bytes, SemaphorePermit<'_>)> {
         let reserve = |bytes: usize| {
             self.bodies.try_acquire_many(bytes as u32).map_err(|_| {

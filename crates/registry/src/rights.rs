@@ -1,7 +1,7 @@
 //! Rights on subjects. Rules name a subject as the topic `/subjects/NAME`.
 //!
-//! A right on the topic `T` also counts for `T-key` and `T-value`, unless a rule denies it on the subject. Writers may
-//! read, since serializers look their schema up. A schema's readers may read what it names.
+//! A right on the topic `T` also counts for `T-key` and `T-value`, unless a rule denies it on the subject, and so does
+//! a denial. Writers may read, since serializers look their schema up. A schema's readers may read what it names.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -57,12 +57,17 @@ impl SchemaDirectory for ReadableSchemas {
 
 pub(crate) fn may(caller: &Caller, operation: Operation, subject: &str) -> bool {
     let own = format!("/subjects/{subject}");
-    let allows = |name| {
-        caller.may(operation, Resource::topic(name))
-            || (operation == Operation::Read && caller.may(Operation::Write, Resource::topic(name)))
+    let (own, topic) = (
+        Resource::topic(&own),
+        topic_of(subject).map(Resource::topic),
+    );
+    let allows = |operation| {
+        topic.is_some_and(|it| caller.may(operation, it))
+            || (caller.may(operation, own)
+                && !topic.is_some_and(|it| caller.is_denied(operation, it)))
     };
-    (allows(&own) || topic_of(subject).is_some_and(allows))
-        && !caller.is_denied(operation, Resource::topic(&own))
+    (allows(operation) || (operation == Operation::Read && allows(Operation::Write)))
+        && !caller.is_denied(operation, own)
 }
 
 /// An open cluster reports no missing rule for a topic's subject, since it reports that for the topic.
@@ -72,7 +77,11 @@ pub(crate) fn check(caller: &Caller, operation: Operation, subject: &str) -> Reg
         true if topic_of(subject).is_some() || !caller.may(operation, Resource::topic(&own)) => {
             caller.check_admitted()
         }
-        _ => caller.check(operation, Resource::topic(&own)),
+        _ => {
+            let denying =
+                topic_of(subject).filter(|it| caller.is_denied(operation, Resource::topic(it)));
+            caller.check(operation, Resource::topic(denying.unwrap_or(&own)))
+        }
     };
     checked.map_err(|refusal| denied(&refusal))
 }

@@ -16,6 +16,8 @@ const VERSIONS_MAX: usize = 100_000;
 /// The deletion of a subject is one batch.
 const VERSIONS_PER_SUBJECT_MAX: usize = 10_000;
 const BYTES_MAX: usize = 128 << 20;
+/// So that one producer cannot fill the registry. An import may exceed it.
+const BYTES_PER_SUBJECT_MAX: usize = 16 << 20;
 /// About what an entry takes in the maps, besides its texts.
 const ENTRY_BYTES: usize = 300;
 
@@ -119,10 +121,19 @@ impl CatalogState {
         } else {
             return Ok(());
         };
-        Err(v1::Error::extended(
-            ExtendedReason::CatalogFull,
-            format!("the registry holds at most {limit}; delete some versions permanently"),
-        ))
+        Err(full(&limit))
+    }
+
+    /// Checks that a subject has room for the text of another schema.
+    pub(crate) fn check_share(&self, subject: &str, new: &StoredSchema) -> RegistryResult<()> {
+        let known = self.versions(subject, true).map(|it| it.schema.bytes());
+        match known.sum::<usize>() + new.bytes() <= BYTES_PER_SUBJECT_MAX {
+            true => Ok(()),
+            false => Err(full(&format!(
+                "{} MiB in one subject",
+                BYTES_PER_SUBJECT_MAX >> 20
+            ))),
+        }
     }
 
     /// The schemas with this content or GUID, by id.
@@ -205,6 +216,13 @@ impl StoredSchema {
             .map(|it| ENTRY_BYTES / 2 + it.name.len() + 2 * it.subject.len());
         ENTRY_BYTES + self.text.len() + texts.chain(references).sum::<usize>()
     }
+}
+
+fn full(limit: &str) -> v1::Error {
+    v1::Error::extended(
+        ExtendedReason::CatalogFull,
+        format!("the registry holds at most {limit}; delete some versions permanently"),
+    )
 }
 
 fn replace<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> Option<V> {

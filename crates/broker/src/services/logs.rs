@@ -96,6 +96,9 @@ pub enum LogCallError {
     /// Another append was first.
     #[error("the log has moved on")]
     MovedOn,
+    /// The leader's disk is full. The batch is not written.
+    #[error("{0}")]
+    NoSpace(String),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -154,7 +157,7 @@ impl Broker {
         found.is_ok_and(|it| it.topic_id() == log.id && it.partition.group.serves())
     }
 
-    /// Reads without waiting. It sees all that was stable before the call. The first batch comes whole.
+    /// Reads without waiting. The first batch comes whole. A leader that has just been replaced may report an earlier end.
     #[boxed]
     pub async fn read_log(
         &self,
@@ -176,7 +179,7 @@ impl Broker {
             > from)
     }
 
-    /// Finds an offset.
+    /// Finds an offset. A quorum confirms the leader, so the end covers all that was stable before the call.
     #[boxed]
     pub async fn find_in_log(
         &self,
@@ -414,6 +417,7 @@ async fn append(
                 "a record does not fit the schemas of topic `{}`",
                 log.topic
             )),
+            ProduceBatchError::NoSpace { .. } => LogCallError::NoSpace(failed.to_string()),
             error if error.is_retryable() => LogCallError::Unavailable(failed.to_string()),
             _ => LogCallError::Refused(failed.to_string()),
         });
