@@ -9,16 +9,21 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use formats::Misfit;
+use rustix::net::sockopt::set_socket_send_buffer_size;
 use rustix::process::Signal;
 
 use crate::protocol::{
     JobHistory, JobOutput, SchemaQuestion, WorkerJob, WorkerMessage, receive, send,
 };
 use crate::serve::{EXIT_PANIC, EXIT_PREPARATION_TIME, EXIT_RECORD_TIME, preparation_time};
-use crate::{SchemaDirectory, WORKER_COMMAND, WorkerDeath, WorkerSettings};
+use crate::{JOB_BYTES, SchemaDirectory, WORKER_COMMAND, WorkerDeath, WorkerSettings};
 
 /// A worker that says nothing for this long is stopped or starved, and is replaced.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
+
+/// A record frees hundreds of small blocks at once, of which glibc would keep 7 of each size at hand. And it would return
+/// each job's buffers to the kernel.
+const ALLOCATOR_SETTINGS: &str = "glibc.malloc.tcache_count=1024:glibc.malloc.mmap_threshold=8388608:glibc.malloc.trim_threshold=33554432";
 
 /// Dropping it ends the process.
 pub(crate) struct WorkerChild {
@@ -32,6 +37,10 @@ pub(crate) struct WorkerChild {
 impl WorkerChild {
     pub(crate) fn start(program: &Path, settings: &WorkerSettings, nice: u8) -> io::Result<Self> {
         let (link, other_end) = UnixStream::pair()?;
+        for end in [&link, &other_end] {
+            // Fewer switches between the processes. The kernel may grant less.
+            let _ = set_socket_send_buffer_size(end, JOB_BYTES);
+        }
         link.set_read_timeout(Some(SILENCE_MAX + 10 * settings.record_time))?;
         link.set_write_timeout(Some(SILENCE_MAX))?;
         let limits = [
@@ -45,8 +54,7 @@ impl WorkerChild {
             .arg(WORKER_COMMAND)
             .args(limits.map(|it| it.to_string()))
             .env_clear()
-            // A record frees hundreds of small blocks at once, of which glibc would keep only 7 of each size at hand.
-            .env("GLIBC_TUNABLES", "glibc.malloc.tcache_count=1024");
+            .env("GLIBC_TUNABLES", ALLOCATOR_SETTINGS);
         // What a crash prints may quote a record.
         let process = command
             .stdin(OwnedFd::from(other_end))

@@ -4,6 +4,7 @@
 //! A name that occurs twice there stays twice, as it does in a value that is copied whole.
 
 use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::LazyLock;
 
@@ -43,9 +44,14 @@ pub fn parse_fields(text: &Bytes, names: &[String]) -> Result<Val, Misfit> {
                 let run = FIRST_RUN.wrapping_add_unsigned(unread.len());
                 fields.insert(Val::Num(Num::Int(run)), Val::Null);
             }
-            copy_string(&name, &mut unread);
+            write_string(&name, &mut unread);
             unread.push(b':');
-            copy(next, lexer, &mut unread, DEPTH_MAX - 1)
+            let copy = CompactCopy {
+                out: RefCell::new(&mut unread),
+                pending: Cell::new(lexer.as_slice()),
+            };
+            copy.value(next, lexer, DEPTH_MAX - 1)
+                .map(|()| copy.omit(lexer.as_slice(), &[]))
         })?;
         let mut unread = Bytes::from(unread);
         for (name, value) in fields.iter_mut().rev() {
@@ -72,46 +78,65 @@ fn start_of_run(name: &Val) -> Option<u32> {
     }
 }
 
-/// Checks a value as [`value`] does, and appends it without its layout.
-fn copy(
-    next: u8,
-    lexer: &mut SliceLexer<'_>,
-    out: &mut Vec<u8>,
-    depth: usize,
-) -> Result<(), Error> {
-    let (start, length) = (lexer.as_slice(), out.len());
-    match next {
-        b'"' => return quoted(lexer).map(|string| copy_string(&string, out)),
-        b'[' | b'{' if depth == 0 => return Err(Error::Depth),
-        b'[' | b'{' => {
-            let (is_object, end) = (next == b'{', if next == b'{' { b'}' } else { b']' });
-            out.push(next);
-            lexer
-                .discarded()
-                .seq(end, Lex::ws_peek, |mut next, lexer| {
-                    if out.len() > length + 1 {
-                        out.push(b',');
-                    }
-                    if is_object {
-                        let name;
-                        (name, next) = field_name(next, lexer)?;
-                        copy_string(&name, out);
-                        out.push(b':');
-                    }
-                    copy(next, lexer, out, depth - 1)
-                })?;
-            out.push(end);
-            return Ok(());
-        }
-        b'0'..=b'9' | b'-' => drop(lexer.num_ignore().validate()?),
-        _ => drop(lexer.null_or_bool().ok_or(Expect::Value)?),
-    }
-    out.extend_from_slice(&start[..start.len() - lexer.as_slice().len()]);
-    Ok(())
+/// Checks a value as [`value`] does, and appends it as [`write`](super::write) would. Only layout and escapes interrupt a copy.
+struct CompactCopy<'a, 'o> {
+    out: RefCell<&'o mut Vec<u8>>,
+    /// The text from its first byte that is not copied yet.
+    pending: Cell<&'a [u8]>,
 }
 
-#[inline(always)]
-fn copy_string(string: &JsonString<'_>, out: &mut Vec<u8>) {
+impl<'a> CompactCopy<'a, '_> {
+    fn value(&self, next: u8, lexer: &mut SliceLexer<'a>, depth: usize) -> Result<(), Error> {
+        let peek = |lexer: &mut _| self.peek(lexer);
+        match next {
+            b'"' => self.string(lexer),
+            b'[' | b'{' if depth == 0 => Err(Error::Depth),
+            b'[' => lexer
+                .discarded()
+                .seq(b']', peek, |next, lexer| self.value(next, lexer, depth - 1)),
+            b'{' => lexer.discarded().seq(b'}', peek, |next, lexer| {
+                (next == b'"')
+                    .then(|| self.string(lexer))
+                    .ok_or(Expect::String)??;
+                lexer.expect(peek, b':').ok_or(Expect::Colon)?;
+                self.value(peek(lexer).ok_or(Expect::Value)?, lexer, depth - 1)
+            }),
+            b'0'..=b'9' | b'-' => Ok(lexer.num_ignore().validate().map(drop)?),
+            _ => Ok(lexer.null_or_bool().map(drop).ok_or(Expect::Value)?),
+        }
+    }
+
+    #[inline(always)]
+    fn peek(&self, lexer: &mut SliceLexer<'a>) -> Option<u8> {
+        let before = lexer.as_slice();
+        match before.first() {
+            Some(next @ b'!'..) => Some(*next),
+            _ => lexer
+                .ws_peek()
+                .inspect(|_| self.omit(before, lexer.as_slice())),
+        }
+    }
+
+    #[inline(always)]
+    fn string(&self, lexer: &mut SliceLexer<'a>) -> Result<(), Error> {
+        let before = lexer.as_slice();
+        if let unescaped @ Cow::Owned(_) = quoted(lexer)? {
+            self.omit(before, lexer.as_slice());
+            write_string(&unescaped, &mut self.out.borrow_mut());
+        }
+        Ok(())
+    }
+
+    /// Copies what is pending up to `start`, and goes on at `end`. Both are rests of the text.
+    fn omit(&self, start: &[u8], end: &'a [u8]) {
+        let pending = self.pending.replace(end);
+        self.out
+            .borrow_mut()
+            .extend(&pending[..pending.len() - start.len()]);
+    }
+}
+
+fn write_string(string: &JsonString<'_>, out: &mut Vec<u8>) {
     match string {
         Cow::Borrowed(plain) => write_quoted(plain, out),
         // Writing to a vector cannot fail.
