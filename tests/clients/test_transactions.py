@@ -85,7 +85,8 @@ class Transactions(unittest.TestCase):
         # It returns once the marker is written.
         self.producer()
         flags = "--input-topic t --input-partition 0 --output-topic copy --consumer-group g --transactional-id copier"
-        flags += f" --broker-list {cluster.kafka} --enable-random-aborts --transaction-size"
+        # A copier asks for its offset before it fences the last one, and gives up after 60 s. Pending offsets must time out sooner.
+        flags += f" --broker-list {cluster.kafka} --transaction-timeout 30000 --enable-random-aborts --transaction-size"
         command = ["org.apache.kafka.tools.TransactionalMessageCopier", *flags.split()]
         for kill in range(KILLS):
             with Jvm(*command, "1") as copier:
