@@ -6,6 +6,7 @@ import tempfile
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from management import eventually, strand
 from ports import free_port
 from servers import broker_command, running, wait_until_ready, without_settings
 
@@ -20,6 +21,9 @@ class Member(NamedTuple):
         self.process.kill()
         self.process.wait()
 
+    def reaches_all(self) -> bool:
+        return [broker["state"] for broker in strand(self.grpc, "cluster", "brokers")] == ["active"] * 3
+
 
 @contextlib.contextmanager
 def three_brokers(*settings: str) -> Iterator[list[Member]]:
@@ -30,7 +34,10 @@ def three_brokers(*settings: str) -> Iterator[list[Member]]:
         for number, peer in enumerate(peers):
             flags = ["--id", str(number), "--peer", peer, "--cluster-peers", ",".join(peers), *settings]
             processes.append(stack.enter_context(running([*broker_command(f"{home}/{number}", 0), *flags], without_settings())))
-        yield [Member(process, *wait_until_ready(process)) for process in processes]
+        members = [Member(process, *wait_until_ready(process)) for process in processes]
+        # A broker is ready with a majority, before it has heard of the third.
+        eventually("every broker reaches the others", lambda: all(member.reaches_all() for member in members))
+        yield members
         for process in processes[1:]:
             if process.poll() is not None:
                 raise RuntimeError(f"a broker has ended with status {process.returncode}")
