@@ -165,7 +165,7 @@ step_semver() {
   type -P cargo-semver-checks >/dev/null ||
     cargo install --locked --debug --config profile.dev.debug=false --config 'profile.dev.package."*".opt-level=0' \
       --root "$tools" cargo-semver-checks@$SEMVER_CHECKS_VERSION
-  # From 0.1 to 0.2 counts as a major release, which may break anything.
+  # From 0.1 to 0.3 counts as a major release, which may break anything.
   cargo semver-checks --package strandline-client --baseline-rev $LAST_RELEASE --release-type minor
 }
 

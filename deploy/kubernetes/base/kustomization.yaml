@@ -11,7 +11,7 @@ labels:
     includeTemplates: true
 images:
   - name: strandline
-    newTag: 0.2.0
+    newTag: 0.3.0
 # The name includes a hash of the content, so changing a setting triggers a rolling restart.
 configMapGenerator:
   - name: strandline

@@ -16,6 +16,6 @@ components:
 images:
   - name: strandline
     newName: registry.example.com/strandline
-    newTag: 0.2.0
+    newTag: 0.3.0
 patches:
   - path: stateful-set.yaml
