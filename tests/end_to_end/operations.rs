@@ -271,6 +271,22 @@ fn completions_exist_for_the_common_shells() {
 }
 
 #[test]
+fn each_command_has_a_manual_page_with_its_options() {
+    let home = tempfile::tempdir().unwrap();
+    let pages = home.path().join("man1");
+    strand(&["manual", pages.to_str().unwrap()], b"").ok();
+    let page = |name: &str| fs::read_to_string(pages.join(name)).unwrap();
+    assert!(page("strand.1").contains(r"strand\-topic(1)"));
+    assert!(page("strand-topic-create.1").contains(r"\-\-partitions"));
+    assert!(page("strand-broker.1").contains(r"\-\-cluster\-key"));
+
+    let below_a_file = pages.join("strand.1/more");
+    let refused = strand(&["manual", below_a_file.to_str().unwrap()], b"");
+    assert_eq!(refused.code, 1);
+    assert!(refused.stderr.contains("strand.1/more"), "{refused}");
+}
+
+#[test]
 fn the_help_lists_every_exit_code() {
     let help = strand(&["--help"], b"").ok().text();
     let codes = help

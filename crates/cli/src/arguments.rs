@@ -17,8 +17,8 @@ pub(crate) use parsers::{
 };
 
 use crate::commands::{
-    bench, broker, cluster, completions, consume, dev, exchange, group, log, produce, queue,
-    schema, security, topic, transaction, transform,
+    bench, broker, cluster, completions, consume, dev, exchange, group, log, manual, produce,
+    queue, schema, security, topic, transaction, transform,
 };
 use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
@@ -76,6 +76,7 @@ pub(crate) enum CliCommand {
     Log(log::LogCommand),
     Bench(bench::BenchCommand),
     Completions(completions::CompletionsArgs),
+    Manual(manual::ManualArgs),
 }
 
 /// Parses the process's arguments. Returns an exit code if there is nothing to run.
@@ -111,7 +112,9 @@ fn parse_from(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Er
     }
     let reason = match &cli.command {
         CliCommand::Broker(_) | CliCommand::Dev(_) => "a broker listens on --grpc and has an --id",
-        CliCommand::Log(_) | CliCommand::Completions(_) => "this command asks no broker",
+        CliCommand::Log(_) | CliCommand::Completions(_) | CliCommand::Manual(_) => {
+            "this command asks no broker"
+        }
         CliCommand::Security(command) if command.is_offline() => "this command asks no broker",
         _ => return Ok(cli),
     };

@@ -9,6 +9,7 @@ pub(crate) mod dev;
 pub(crate) mod exchange;
 pub(crate) mod group;
 pub(crate) mod log;
+pub(crate) mod manual;
 pub(crate) mod produce;
 pub(crate) mod queue;
 pub(crate) mod schema;
@@ -37,6 +38,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), CliError> {
         CliCommand::Broker(command) => broker::run(command, format),
         CliCommand::Dev(args) => dev::run(&args),
         CliCommand::Completions(args) => completions::run(&args),
+        CliCommand::Manual(args) => manual::run(&args),
         CliCommand::Log(command) => log::run(&command, format),
         command => with_session(&cli.global, command),
     }
@@ -85,6 +87,7 @@ fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError
             CliCommand::Broker(_)
             | CliCommand::Dev(_)
             | CliCommand::Completions(_)
+            | CliCommand::Manual(_)
             | CliCommand::Log(_) => Ok(()),
         }
     });
