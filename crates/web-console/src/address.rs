@@ -18,7 +18,11 @@ impl FormFields {
     /// Parses `application/x-www-form-urlencoded`.
     pub(crate) fn parse(encoded: &[u8]) -> Self {
         let field = |(name, value): (String, String)| match name.strip_suffix(ENCODED_SUFFIX) {
-            Some(name) => (name.to_owned(), decode(&value)),
+            // No name keeps the suffix, or a link with this field would give it another name.
+            Some(name) => (
+                name.trim_end_matches(ENCODED_SUFFIX).to_owned(),
+                decode(&value),
+            ),
             None => (name, value),
         };
         let fields = form_urlencoded::parse(encoded).into_owned();

@@ -71,4 +71,17 @@ mod tests {
         let page = BarePage::waiting(&PageAddress::parse("/topics/t?jq=true&key=k"));
         assert!(page.refresh.unwrap().ends_with("url=/topics/t?key=k"));
     }
+
+    #[test]
+    fn a_filter_is_dropped_however_often_it_is_marked_as_encoded() {
+        for field in [
+            "jq.encoded",
+            "jq.encoded.encoded",
+            "jq.encoded.encoded.encoded",
+        ] {
+            let address = PageAddress::parse(&format!("/topics/t?{field}=true"));
+            let page = BarePage::new(StatusCode::OK, "", html! {}).leading_to(&address, 0);
+            assert_eq!(page.refresh.unwrap(), "0; url=/topics/t");
+        }
+    }
 }
