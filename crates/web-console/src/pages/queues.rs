@@ -33,6 +33,7 @@ use crate::address::PageAddress;
 use crate::links::{self, DEFAULT_VHOST};
 use crate::parts::frame::{ViewTab, tabs};
 use crate::parts::preview::{PreviewFrame, command_with, text_field};
+use crate::parts::text::{known, none};
 use crate::reply::{ConsoleArea, PageError};
 use crate::visit::{Visit, on_cluster, on_group, on_topic};
 
@@ -253,7 +254,15 @@ fn parse_millis(field: &str, text: &str) -> Result<Option<i64>, PageError> {
     }
 }
 
-pub(crate) fn millis_span(millis: i64) -> String {
+/// The age of the oldest ready or held message.
+pub(crate) fn oldest(counts: Option<v1::MessageCounts>) -> Markup {
+    match counts {
+        Some(counts) if counts.ready + counts.held == 0 => none(),
+        _ => known(counts.and_then(|it| it.oldest_age_ms).map(millis_span)),
+    }
+}
+
+fn millis_span(millis: i64) -> String {
     match millis {
         1..100 => format!("{millis} ms"),
         _ => span(millis as f64 / 1_000.0),

@@ -5,12 +5,12 @@ use readable::{count, counted, rate};
 use rpc::v1;
 
 use crate::links::{self, DEFAULT_VHOST};
-use crate::pages::queues::millis_span;
+use crate::pages::queues::oldest;
 use crate::parts::chart::sparkline;
 use crate::parts::finding::Tone;
 use crate::parts::frame::{fact, section};
 use crate::parts::list::{cut_note, table};
-use crate::parts::text::{known, name, name_link, none};
+use crate::parts::text::{known, name, name_link};
 use crate::reply::PageError;
 use crate::visit::Visit;
 
@@ -66,13 +66,6 @@ pub(super) fn render(page: &v1::ListQueueSummariesResponse) -> Markup {
     let list = links::in_vhost("queues", first.map_or("", |it| &it.vhost)).with("sort", "oldest");
     let beside = html! { p { "Of all vhosts, longest wait first" } a.more href=(list) { "Queues by vhost" } };
     section("queues", "Waiting messages", beside, content)
-}
-
-fn oldest(counts: Option<v1::MessageCounts>) -> Markup {
-    match counts {
-        Some(counts) if counts.ready + counts.held == 0 => none(),
-        _ => known(counts.and_then(|it| it.oldest_age_ms).map(millis_span)),
-    }
 }
 
 fn row(summary: &v1::QueueSummary) -> Markup {

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use readable::{count, rate};
 use rpc::v1::{self, Operation, QueueOrder};
 
-use super::{letters_address, millis_span, navigation, queue_command, vhost};
+use super::{letters_address, navigation, oldest, queue_command, vhost};
 use crate::links;
 use crate::parts::chart::sparkline;
 use crate::parts::finding::{Tone, gaps};
@@ -134,10 +134,10 @@ fn row(summary: &v1::QueueSummary) -> Markup {
         },
         None => leased(|counts| counts.dead),
     };
-    let oldest = counts.map(|counts| match counts.oldest_age_ms {
-        Some(age) => html! { (millis_span(age)) },
-        None => none(),
-    });
+    let age = match queue.kind.as_str() {
+        "stream" => none(),
+        _ => oldest(queue.counts),
+    };
     // A share group's members do not attach to its queue.
     let consumers = match queue.share_group.as_str() {
         "" => leased(|counts| counts.consumers),
@@ -149,7 +149,7 @@ fn row(summary: &v1::QueueSummary) -> Markup {
         ("n late", leased(|counts| counts.held)),
         ("n", dead),
         ("n late", consumers),
-        ("n late", known(oldest)),
+        ("n late", age),
         ("n late", known(summary.rates.map(|it| rate(it.sent)))),
         (
             "n later",
@@ -177,5 +177,18 @@ mod tests {
     fn missing_counts_are_not_shown_as_zero() {
         let shown = row(&v1::QueueSummary::default()).into_string();
         assert_eq!(shown.matches("Not known").count(), 8, "{shown}");
+    }
+
+    #[test]
+    fn waiting_messages_without_an_age_have_an_unknown_one() {
+        let unknown = |kind: &str, ready| {
+            let mut summary = v1::QueueSummary::default();
+            let queue = summary.info.insert(v1::QueueInfo::default());
+            queue.kind = kind.to_owned();
+            queue.counts.get_or_insert_default().ready = ready;
+            row(&summary).0.matches("Not known").count()
+        };
+        assert_eq!(unknown("window", 1), unknown("window", 0) + 1);
+        assert_eq!(unknown("stream", 1), unknown("stream", 0));
     }
 }
