@@ -42,6 +42,7 @@ pub(super) fn removal(user: &str, rule: &v1::Rule) -> PageAddress {
             if rule.prefixed { "prefixed" } else { "literal" },
         )
         .with("host", &rule.host)
+        .with_optional("topics-only", rule.topics_only.then_some("yes"))
 }
 
 fn requested(query: &FormFields) -> Result<v1::Rule, PageError> {
@@ -70,7 +71,7 @@ fn requested(query: &FormFields) -> Result<v1::Rule, PageError> {
         host: access.host.clone(),
         operation: access.operation.code().into(),
         deny,
-        topics_only: false,
+        topics_only: query.get("remove").and(query.get("topics-only")).is_some(),
     })
 }
 
@@ -210,5 +211,8 @@ mod tests {
         rule.name.push('*');
         assert_eq!(requested(&removal("app", &rule).query).unwrap(), rule);
         assert_eq!(rule_command(&rule, true), None);
+        let mut rule = typed("type=topic&resource=*").unwrap();
+        rule.topics_only = true;
+        assert_eq!(requested(&removal("app", &rule).query).unwrap(), rule);
     }
 }
