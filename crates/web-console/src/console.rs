@@ -305,11 +305,8 @@ async fn render(
 async fn show(visit: &Visit) -> PageResult {
     let segments = visit.address.segments();
     let path: Vec<&str> = segments.iter().map(String::as_str).collect();
-    let shown = timeout(
-        PAGE_TIME_MAX,
-        across_handovers(|| routes::show(visit, &path)),
-    )
-    .await;
+    let showing = across_handovers(|| routes::show(visit, &path, None));
+    let shown = timeout(PAGE_TIME_MAX, showing).await;
     shown.unwrap_or_else(|_| {
         let message = format!(
             "the page was not ready within {} s",

@@ -48,16 +48,20 @@ pub(crate) const FIRST_SEGMENTS: &[&str] = &[
     "write",
 ];
 
-/// Answers a GET.
-pub(crate) fn show<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, PageResult> {
+/// Answers a GET. A preview also shows the `failure` of its button.
+pub(crate) fn show<'a>(
+    visit: &'a Visit,
+    path: &[&'a str],
+    failure: Option<PageError>,
+) -> BoxFuture<'a, PageResult> {
     match *path {
         [] => overview::show(visit).boxed(),
         ["find"] => find::show(visit).boxed(),
 
         ["topics"] => topics::list::show(visit).boxed(),
-        ["create-topic"] => topics::create::show(visit).boxed(),
-        ["change-topic"] => topics::change::show(visit).boxed(),
-        ["delete-topic"] => topics::delete::show(visit).boxed(),
+        ["create-topic"] => topics::create::show(visit, failure).boxed(),
+        ["change-topic"] => topics::change::show(visit, failure).boxed(),
+        ["delete-topic"] => topics::delete::show(visit, failure).boxed(),
         ["write"] => topic::write::show(visit).boxed(),
         ["topics", name] => topic::records::show(visit, name).boxed(),
         ["topics", name, "live"] => topic::live::stream(visit, name).boxed(),
@@ -74,64 +78,68 @@ pub(crate) fn show<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, Page
         ["groups"] => groups::list::show(visit).boxed(),
         ["group"] => groups::detail::show(visit).boxed(),
         ["group", "reset"] => groups::reset::show(visit).boxed(),
-        ["group", "delete"] => groups::delete::show(visit).boxed(),
+        ["group", "delete"] => groups::delete::show(visit, failure).boxed(),
 
         ["transactions"] => transactions::list::show(visit).boxed(),
         ["transaction"] => transactions::detail::show(visit).boxed(),
-        ["transaction", "abort"] => transactions::abort::show(visit).boxed(),
+        ["transaction", "abort"] => transactions::abort::show(visit, failure).boxed(),
 
         ["transforms"] => transforms::list::show(visit).boxed(),
         ["transform"] => transforms::detail::show(visit).boxed(),
         ["create-transform"] => transforms::put::show_create(visit).boxed(),
         ["transform", "update"] => transforms::put::show_update(visit).boxed(),
-        ["transform", verb] => transforms::control::show(visit, verb).boxed(),
+        ["transform", verb] => transforms::control::show(visit, verb, failure).boxed(),
         ["schemas"] => schemas::list(visit).boxed(),
         ["schema"] => schemas::show(visit).boxed(),
         ["brokers"] => brokers::list::show(visit).boxed(),
-        ["drain"] => brokers::drain::show(visit).boxed(),
-        ["undrain"] => brokers::undrain::show(visit).boxed(),
-        ["rebalance"] => brokers::rebalance::show(visit).boxed(),
-        ["decommission"] => brokers::decommission::show(visit).boxed(),
+        ["drain"] => brokers::drain::show(visit, failure).boxed(),
+        ["undrain"] => brokers::undrain::show(visit, failure).boxed(),
+        ["rebalance"] => brokers::rebalance::show(visit, failure).boxed(),
+        ["decommission"] => brokers::decommission::show(visit, failure).boxed(),
 
         ["queues"] => queues::list::show(visit).boxed(),
         ["queue"] => queues::detail::show(visit).boxed(),
-        ["create-queue"] => queues::create::show(visit).boxed(),
+        ["create-queue"] => queues::create::show(visit, failure).boxed(),
         ["queue", "messages"] => queues::peek::show(visit).boxed(),
-        ["queue", "send"] => queues::send::show(visit).boxed(),
-        ["queue", "purge"] => queues::purge::show(visit).boxed(),
-        ["queue", "delete"] => queues::delete::show(visit).boxed(),
+        ["queue", "send"] => queues::send::show(visit, failure).boxed(),
+        ["queue", "purge"] => queues::purge::show(visit, failure).boxed(),
+        ["queue", "delete"] => queues::delete::show(visit, failure).boxed(),
         ["dead-letters"] => queues::dead_letters::show(visit).boxed(),
-        ["dead-letters", "redrive"] => queues::redrive::show_redrive(visit).boxed(),
-        ["dead-letters", "delete"] => queues::redrive::show_delete(visit).boxed(),
+        ["dead-letters", "redrive"] => queues::redrive::show_redrive(visit, failure).boxed(),
+        ["dead-letters", "delete"] => queues::redrive::show_delete(visit, failure).boxed(),
         ["exchanges"] => queues::exchanges::show(visit).boxed(),
         ["exchange"] => queues::exchange::show(visit).boxed(),
-        ["create-exchange"] => queues::create_exchange::show(visit).boxed(),
-        ["exchange", "delete"] => queues::delete_exchange::show(visit).boxed(),
-        ["bind"] => queues::bind::show(visit).boxed(),
-        ["unbind"] => queues::unbind::show(visit).boxed(),
+        ["create-exchange"] => queues::create_exchange::show(visit, failure).boxed(),
+        ["exchange", "delete"] => queues::delete_exchange::show(visit, failure).boxed(),
+        ["bind"] => queues::bind::show(visit, failure).boxed(),
+        ["unbind"] => queues::unbind::show(visit, failure).boxed(),
         ["connections"] => queues::connections::show(visit).boxed(),
-        ["connection"] => queues::connection::show(visit).boxed(),
+        ["connection"] => queues::connection::show(visit, failure).boxed(),
 
         ["users"] => users::list::show(visit).boxed(),
         ["user"] => users::detail::show(visit).boxed(),
-        ["create-user"] => users::create::show(visit).boxed(),
-        ["user", "rule"] => users::rule::show(visit).boxed(),
-        ["user", "delete"] => users::delete::show(visit).boxed(),
+        ["create-user"] => users::create::show(visit, failure).boxed(),
+        ["user", "rule"] => users::rule::show(visit, failure).boxed(),
+        ["user", "delete"] => users::delete::show(visit, failure).boxed(),
         _ => unknown(visit, "page").boxed(),
     }
 }
 
-/// Answers a POST: the button of the preview at the same address.
-pub(crate) fn act<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, PageResult> {
-    match *path {
+/// Answers a POST: the button of the preview at the same address. If it fails, that preview is shown again.
+pub(crate) async fn act(visit: &Visit, path: &[&str]) -> PageResult {
+    let action = match *path {
+        // These show their failures themselves.
+        ["write"] => return topic::write::act(visit).boxed().await,
+        ["group", "reset"] => return groups::reset::act(visit).boxed().await,
+        ["create-transform"] | ["transform", "update"] => {
+            return transforms::put::act(visit).boxed().await;
+        }
+
         ["create-topic"] => topics::create::act(visit).boxed(),
         ["change-topic"] => topics::change::act(visit).boxed(),
         ["delete-topic"] => topics::delete::act(visit).boxed(),
-        ["write"] => topic::write::act(visit).boxed(),
-        ["group", "reset"] => groups::reset::act(visit).boxed(),
         ["group", "delete"] => groups::delete::act(visit).boxed(),
         ["transaction", "abort"] => transactions::abort::act(visit).boxed(),
-        ["create-transform"] | ["transform", "update"] => transforms::put::act(visit).boxed(),
         ["transform", verb] => transforms::control::act(visit, verb).boxed(),
         ["drain"] => brokers::drain::act(visit).boxed(),
         ["undrain"] => brokers::undrain::act(visit).boxed(),
@@ -151,7 +159,11 @@ pub(crate) fn act<'a>(visit: &'a Visit, path: &[&'a str]) -> BoxFuture<'a, PageR
         ["create-user"] => users::create::act(visit).boxed(),
         ["user", "rule"] => users::rule::act(visit).boxed(),
         ["user", "delete"] => users::delete::act(visit).boxed(),
-        _ => unknown(visit, "action").boxed(),
+        _ => return unknown(visit, "action").await,
+    };
+    match action.await {
+        Err(failure) => show(visit, path, Some(failure)).await,
+        done => done,
     }
 }
 

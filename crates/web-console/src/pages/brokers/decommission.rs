@@ -19,18 +19,7 @@ use crate::visit::{Visit, on_cluster};
 const SUMMARY: &str = "Decommissioning moves every replica off a broker permanently. \
     To restart a broker, drain it instead.";
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    match start(visit).await {
-        Err(error) => page(visit, Some(error)).await,
-        done => done,
-    }
-}
-
-async fn start(visit: &Visit) -> PageResult {
     let broker: i32 = visit.query().required_number("broker")?;
     check_typed(visit, &format!("broker {broker}"))?;
     let planned = plan(visit, broker).await?;
@@ -57,7 +46,7 @@ async fn plan(visit: &Visit, broker: i32) -> Result<v1::PreviewDecommissionRespo
     Ok(planned.into_inner())
 }
 
-async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let (broker, _) = named_broker(visit).await?;
     let id = broker.id;
     let moving = moves::current(visit, Some(id)).await;

@@ -17,23 +17,16 @@ use crate::visit::{Visit, on_cluster};
 const SUMMARY: &str = "A drain moves all leaderships off a broker, so that stopping it interrupts no client. \
     Its replicas stay. The drain ends when the broker restarts.";
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
     let broker: i32 = visit.query().required_number("broker")?;
-    let drained = visit.api.cluster().drain(v1::DrainRequest { broker }).await;
-    match drained {
-        Ok(_) => Ok(PageReply::done(
-            links::broker_action("drain", broker),
-            format!("Started to drain broker {broker}."),
-        )),
-        Err(status) => page(visit, Some(status.into())).await,
-    }
+    let request = v1::DrainRequest { broker };
+    visit.api.cluster().drain(request).await?;
+    let address = links::broker_action("drain", broker);
+    let notice = format!("Started to drain broker {broker}.");
+    Ok(PageReply::done(address, notice))
 }
 
-async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let (broker, brokers) = named_broker(visit).await?;
     let id = broker.id;
     if matches!(

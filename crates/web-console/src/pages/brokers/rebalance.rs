@@ -13,18 +13,7 @@ use crate::parts::frame::section;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    match start(visit).await {
-        Err(error) => page(visit, Some(error)).await,
-        done => done,
-    }
-}
-
-async fn start(visit: &Visit) -> PageResult {
     let plan = rebalance(visit, true).await?;
     check_pinned(visit, &pin(&plan), "the plan")?;
     let started = rebalance(visit, false).await?;
@@ -57,7 +46,7 @@ fn extent(plan: &v1::RebalanceResponse) -> String {
     }
 }
 
-async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let (plan, moving) = tokio::join!(rebalance(visit, true), moves::current(visit, None));
     let plan = plan?;
     let label = format!("Start {}", extent(&plan));

@@ -11,27 +11,15 @@ use crate::parts::frame::fact;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_cluster};
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
     let broker: i32 = visit.query().required_number("broker")?;
-    let undrained = visit
-        .api
-        .cluster()
-        .undrain(v1::UndrainRequest { broker })
-        .await;
-    match undrained {
-        Ok(_) => Ok(PageReply::done(
-            links::page("brokers"),
-            format!("Broker {broker} may lead again."),
-        )),
-        Err(status) => page(visit, Some(status.into())).await,
-    }
+    let request = v1::UndrainRequest { broker };
+    visit.api.cluster().undrain(request).await?;
+    let notice = format!("Broker {broker} may lead again.");
+    Ok(PageReply::done(links::page("brokers"), notice))
 }
 
-async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let (found, [is_allowed]) = tokio::join!(
         named_broker(visit),
         visit.may([on_cluster(Operation::Alter)])

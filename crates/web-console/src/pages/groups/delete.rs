@@ -15,18 +15,7 @@ use crate::parts::preview::command_with;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_group};
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    match delete(visit).await {
-        Err(error) => page(visit, Some(error)).await,
-        done => done,
-    }
-}
-
-async fn delete(visit: &Visit) -> PageResult {
     let group = visit.query().required("name")?;
     check_typed(visit, group)?;
     let found = describe(visit, group).await?;
@@ -48,7 +37,7 @@ fn pin(group: &v1::DescribeGroupResponse) -> String {
     checksum.finalize().to_string()
 }
 
-async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let group = visit.query().required("name")?;
     let rights = [on_group(Operation::Delete, group)];
     let (found, [is_allowed]) = tokio::join!(describe(visit, group), visit.may(rights));

@@ -1,6 +1,5 @@
 //! `/bind`: adds a binding.
 
-use futures_util::TryFutureExt;
 use maud::{Markup, html};
 use rpc::v1::{self, Operation};
 
@@ -18,15 +17,7 @@ use crate::parts::text::{name, none};
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_cluster};
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    bind(visit).or_else(|error| page(visit, Some(error))).await
-}
-
-async fn bind(visit: &Visit) -> PageResult {
     let binding = requested(visit)?;
     let address = links::exchange(vhost(visit), &binding.source);
     let request = v1::BindRequest {
@@ -53,7 +44,7 @@ pub(super) fn requested(visit: &Visit) -> Result<v1::BindingInfo, PageError> {
     })
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let query = visit.query();
     // A link names only one end, and the form sends both.
     let preview = match query.present("source").and(query.present("to")) {

@@ -1,6 +1,5 @@
 //! `/connection`: one AMQP connection, and the button that closes it.
 
-use futures_util::TryFutureExt;
 use maud::html;
 use rpc::v1::{self, Operation};
 
@@ -13,15 +12,7 @@ use crate::parts::text::name;
 use crate::reply::{ConsoleArea, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_cluster};
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    close(visit).or_else(|error| page(visit, Some(error))).await
-}
-
-async fn close(visit: &Visit) -> PageResult {
     let (broker, connection) = find(visit).await?;
     // A broker's ids start again with it.
     check_pinned(visit, &connection.name, "the connection with this id")?;
@@ -37,7 +28,7 @@ async fn close(visit: &Visit) -> PageResult {
     ))
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let (found, [may_close]) = tokio::join!(find(visit), visit.may([on_cluster(Operation::Alter)]));
     let (broker, connection) = found?;
     let button = ActionButton {

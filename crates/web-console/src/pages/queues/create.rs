@@ -1,6 +1,5 @@
 //! `/create-queue`: a list, or a window on a topic.
 
-use futures_util::TryFutureExt;
 use maud::{Markup, html};
 use model::access::AmqpResource;
 use readable::counted;
@@ -26,17 +25,7 @@ const SETTINGS: [(&str, &str, &str); 5] = [
     ("max-length", "Maximum length", "no limit"),
 ];
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    create(visit)
-        .or_else(|error| page(visit, Some(error)))
-        .await
-}
-
-async fn create(visit: &Visit) -> PageResult {
     let request = requested(visit)?;
     let address = links::queue(&request.vhost, &request.name);
     let created = visit.api.queue().create_queue(request).await?;
@@ -81,7 +70,7 @@ fn requested(visit: &Visit) -> Result<v1::CreateQueueRequest, PageError> {
     })
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let query = visit.query();
     let preview = match query.get("name") {
         Some(_) => preview(visit).await,

@@ -1,6 +1,5 @@
 //! `/create-exchange`.
 
-use futures_util::TryFutureExt;
 use maud::{Markup, html};
 use model::exchange::ExchangeKind;
 use rpc::v1::{self, Operation};
@@ -27,17 +26,7 @@ const SWITCHES: [(&str, &str); 3] = [
     ("transient", "Declared as not durable"),
 ];
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    create(visit)
-        .or_else(|error| page(visit, Some(error)))
-        .await
-}
-
-async fn create(visit: &Visit) -> PageResult {
     let exchange = requested(visit)?;
     let address = links::exchange(vhost(visit), &exchange.name);
     let request = v1::CreateExchangeRequest {
@@ -73,7 +62,7 @@ fn requested(visit: &Visit) -> Result<v1::ExchangeInfo, PageError> {
     })
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let query = visit.query();
     let preview = match query.get("name") {
         Some(_) => preview(visit).await,

@@ -1,6 +1,5 @@
 //! `/queue/delete`. A queue that was previewed as empty, unused or without dead letters is deleted only if it still is.
 
-use futures_util::TryFutureExt;
 use maud::html;
 use readable::{count, counted};
 use rpc::v1;
@@ -14,17 +13,7 @@ use crate::parts::text::{name, name_link};
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    delete(visit)
-        .or_else(|error| page(visit, Some(error)))
-        .await
-}
-
-async fn delete(visit: &Visit) -> PageResult {
     let queue = visit.query().required("name")?;
     check_typed(visit, queue)?;
     let counts = ShownQueue::load(visit, "name").await?.counts;
@@ -48,7 +37,7 @@ fn pin(counts: &v1::MessageCounts) -> String {
     (counts.dead == 0).to_string()
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let queue = ShownQueue::load(visit, "name").await?;
     let (info, counts) = (&queue.info, &queue.counts);
     let owns_topic = queue.is_stream() && !info.arguments.contains_key("x-strandline-topic");

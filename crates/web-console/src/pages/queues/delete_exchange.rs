@@ -1,6 +1,5 @@
 //! `/exchange/delete`.
 
-use futures_util::TryFutureExt;
 use maud::html;
 use readable::counted;
 use rpc::v1::{self, Operation};
@@ -12,17 +11,7 @@ use crate::parts::action::{ActionButton, check_typed, unless_allowed};
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    delete(visit)
-        .or_else(|error| page(visit, Some(error)))
-        .await
-}
-
-async fn delete(visit: &Visit) -> PageResult {
     let name = visit.query().required("name")?;
     check_typed(visit, name)?;
     let request = v1::DeleteExchangeRequest {
@@ -37,7 +26,7 @@ async fn delete(visit: &Visit) -> PageResult {
     ))
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let name = visit.query().required("name")?;
     let found = describe_exchange(visit, name).await?;
     let [may_delete] = visit

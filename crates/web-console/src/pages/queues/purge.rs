@@ -2,7 +2,6 @@
 //!
 //! The preview's counts are not pinned, or a queue that keeps growing could never be purged.
 
-use futures_util::TryFutureExt;
 use maud::html;
 use readable::{count, counted};
 use rpc::v1;
@@ -14,15 +13,7 @@ use crate::parts::text::name;
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    purge(visit).or_else(|error| page(visit, Some(error))).await
-}
-
-async fn purge(visit: &Visit) -> PageResult {
     let queue = visit.query().required("name")?;
     check_typed(visit, queue)?;
     let request = v1::PurgeQueueRequest {
@@ -34,7 +25,7 @@ async fn purge(visit: &Visit) -> PageResult {
     Ok(PageReply::done(links::queue(vhost(visit), queue), notice))
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let queue = ShownQueue::load(visit, "name").await?;
     let (info, counts) = (&queue.info, &queue.counts);
     let obstacle = unless_allowed(queue.may_read)

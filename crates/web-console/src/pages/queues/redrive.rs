@@ -5,7 +5,6 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::TryFutureExt;
 use maud::{Markup, html};
 use readable::counted;
 use rpc::v1;
@@ -25,27 +24,7 @@ const PINNED_MAX: usize = 1_000;
 /// The most letters that a preview shows.
 const SHOWN_MAX: usize = 5;
 
-pub(crate) async fn show_redrive(visit: &Visit) -> PageResult {
-    redrive_page(visit, None).await
-}
-
-pub(crate) async fn show_delete(visit: &Visit) -> PageResult {
-    delete_page(visit, None).await
-}
-
 pub(crate) async fn redrive(visit: &Visit) -> PageResult {
-    redrive_letters(visit)
-        .or_else(|error| redrive_page(visit, Some(error)))
-        .await
-}
-
-pub(crate) async fn delete(visit: &Visit) -> PageResult {
-    delete_letters(visit)
-        .or_else(|error| delete_page(visit, Some(error)))
-        .await
-}
-
-async fn redrive_letters(visit: &Visit) -> PageResult {
     let all = visit.query().get("id").is_none();
     let ids = if all {
         Vec::new()
@@ -62,7 +41,7 @@ async fn redrive_letters(visit: &Visit) -> PageResult {
     Ok(done(visit, "Redrove", redriven.messages))
 }
 
-async fn delete_letters(visit: &Visit) -> PageResult {
+pub(crate) async fn delete(visit: &Visit) -> PageResult {
     let queue = visit.query().required("queue")?;
     if visit.query().get("id").is_none() {
         check_typed(visit, queue)?;
@@ -135,7 +114,7 @@ fn still_dead(letters: &[v1::DeadLetterInfo], pins: &str) -> Result<Vec<String>,
     }
 }
 
-async fn redrive_page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show_redrive(visit: &Visit, error: Option<PageError>) -> PageResult {
     let (queue, letters) =
         tokio::join!(ShownQueue::load(visit, "queue"), selected(visit, SHOWN_MAX));
     let (queue, letters) = (queue?, letters?);
@@ -178,7 +157,7 @@ async fn redrive_page(visit: &Visit, error: Option<PageError>) -> PageResult {
     })
 }
 
-async fn delete_page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show_delete(visit: &Visit, error: Option<PageError>) -> PageResult {
     let (queue, letters) = tokio::join!(
         ShownQueue::load(visit, "queue"),
         selected(visit, PINNED_MAX)

@@ -1,6 +1,5 @@
 //! `/queue/send`: one message. Its form posts `step=preview` first, so that no value stands in an address.
 
-use futures_util::TryFutureExt;
 use maud::{Markup, html};
 use readable::size;
 use rpc::v1;
@@ -19,18 +18,10 @@ use crate::visit::Visit;
 /// A longer value is not offered as a command.
 const COMMAND_VALUE_BYTES_MAX: usize = 4 << 10;
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
     if visit.form.text("step") != "confirm" {
-        return page(visit, None).await;
+        return show(visit, None).await;
     }
-    send(visit).or_else(|error| page(visit, Some(error))).await
-}
-
-async fn send(visit: &Visit) -> PageResult {
     let queue = visit.query().required("name")?;
     let request = v1::SendRequest {
         vhost: vhost(visit).to_owned(),
@@ -61,7 +52,7 @@ fn entry(form: &FormFields) -> Result<v1::SendEntry, PageError> {
     })
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let (queue, form) = (ShownQueue::load(visit, "name").await?, &visit.form);
     let preview = match form.get("step") {
         Some(_) => entry(form).map(|entry| preview(visit, &queue, entry)),

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use futures_util::TryFutureExt;
 use maud::html;
 use rpc::v1::{self, Operation, amqp_value::Kind};
 
@@ -25,17 +24,7 @@ pub(super) fn address(vhost: &str, binding: &v1::BindingInfo) -> PageAddress {
         .with_optional("digest", digest(binding))
 }
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    unbind(visit)
-        .or_else(|error| page(visit, Some(error)))
-        .await
-}
-
-async fn unbind(visit: &Visit) -> PageResult {
     let binding = find(visit).await?;
     let source = binding.source.clone();
     if describe_exchange(visit, &source)
@@ -68,7 +57,7 @@ async fn unbind(visit: &Visit) -> PageResult {
     Ok(PageReply::done(address, "The binding is removed."))
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let binding = find(visit).await?;
     let source = describe_exchange(visit, &binding.source)
         .await?

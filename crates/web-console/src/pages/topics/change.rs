@@ -21,18 +21,7 @@ use crate::visit::{Visit, on_topic};
 /// Expiring records are not counted in larger topics, because each lookup by time may read the disk.
 const COUNTED_PARTITIONS_MAX: usize = 1_000;
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    match change(visit).await {
-        Err(error) => page(visit, Some(error)).await,
-        done => done,
-    }
-}
-
-async fn change(visit: &Visit) -> PageResult {
     let topic = topic_info(visit, visit.query().required("topic")?).await?;
     let Some(config) = visit.query().get("config") else {
         return grow::add(visit, &topic).await;
@@ -91,7 +80,7 @@ async fn update(
     existing(&updated.into_inner().topic.unwrap_or_default(), config).cloned()
 }
 
-async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let topic = topic_info(visit, visit.query().required("topic")?).await?;
     let (title, fields, previewed) = match visit.query().get("config") {
         Some(config) => {

@@ -21,19 +21,8 @@ use crate::visit::Visit;
 pub(super) const PAGE_CACHE_RISK: &str =
     "With `page-cache`, a record is acknowledged before it is synced to disk.";
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
-pub(crate) async fn act(visit: &Visit) -> PageResult {
-    match create(visit).await {
-        Err(error) => page(visit, Some(error)).await,
-        done => done,
-    }
-}
-
 /// Uses the previewed counts, because the defaults depend on the broker and on the size of the cluster.
-async fn create(visit: &Visit) -> PageResult {
+pub(crate) async fn act(visit: &Visit) -> PageResult {
     let request = v1::CreateTopicRequest {
         partitions: Some(visit.form.required_number("partitions")?),
         replication_factor: Some(visit.form.required_number("replicas")?),
@@ -64,7 +53,7 @@ fn validation(query: &FormFields) -> Result<v1::CreateTopicRequest, PageError> {
     })
 }
 
-async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let previewed = match visit.query().get("name") {
         Some(_) => preview(visit).await,
         None => Ok(html! {}),

@@ -23,18 +23,7 @@ const NAMED_MAX: usize = 10;
 /// The queues that are searched for windows. ListQueues asks the leader of each for its counts.
 const SEARCHED_QUEUES_MAX: i32 = 200;
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    match delete(visit).await {
-        Err(error) => page(visit, Some(error)).await,
-        done => done,
-    }
-}
-
-async fn delete(visit: &Visit) -> PageResult {
     let topic = topic_info(visit, visit.query().required("topic")?).await?;
     check_typed(visit, &topic.name)?;
     check_pinned(visit, &topic.id, "the id of the topic with this name")?;
@@ -44,7 +33,7 @@ async fn delete(visit: &Visit) -> PageResult {
     Ok(PageReply::done(links::page("topics"), notice))
 }
 
-async fn page(visit: &Visit, failure: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let topic = visit.query().required("topic")?;
     let (info, stats, groups, queues, [is_allowed]) = tokio::join!(
         topic_info(visit, topic),

@@ -13,18 +13,7 @@ use crate::parts::preview::{PreviewFrame, command_with};
 use crate::reply::{ConsoleArea, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_transactional_id};
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    match abort(visit).await {
-        Err(error) => page(visit, Some(error)).await,
-        done => done,
-    }
-}
-
-async fn abort(visit: &Visit) -> PageResult {
     let id = visit.query().required("name")?;
     check_typed(visit, id)?;
     let request = v1::AbortTransactionRequest {
@@ -36,7 +25,7 @@ async fn abort(visit: &Visit) -> PageResult {
     Ok(PageReply::done(links::page("transactions"), notice))
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let id = visit.query().required("name")?;
     let rights = [on_transactional_id(Operation::Write, id)];
     let (found, [is_allowed]) = tokio::join!(describe(visit, id), visit.may(rights));

@@ -45,18 +45,7 @@ fn action_of(verb: &str) -> Result<(TransformAction, &'static str, &'static str)
     })
 }
 
-pub(crate) async fn show(visit: &Visit, verb: &str) -> PageResult {
-    page(visit, verb, None).await
-}
-
 pub(crate) async fn act(visit: &Visit, verb: &str) -> PageResult {
-    match control(visit, verb).await {
-        Err(error) => page(visit, verb, Some(error)).await,
-        done => done,
-    }
-}
-
-async fn control(visit: &Visit, verb: &str) -> PageResult {
     let ((action, _, effect), name) = (action_of(verb)?, visit.query().required("name")?);
     if matches!(action, Reset | Delete) {
         check_typed(visit, name)?;
@@ -78,7 +67,7 @@ async fn control(visit: &Visit, verb: &str) -> PageResult {
     })
 }
 
-async fn page(visit: &Visit, verb: &str, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, verb: &str, error: Option<PageError>) -> PageResult {
     let ((action, label, effect), name) = (action_of(verb)?, named(visit).await?.0.name);
     let [is_allowed] = visit
         .may([on_transform(

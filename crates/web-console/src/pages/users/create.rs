@@ -1,6 +1,5 @@
 //! `/create-user`. The password is a field of the last step, so it is in no address and on no page.
 
-use futures_util::TryFutureExt;
 use maud::{Markup, html};
 use model::access::{RoleName, UserName};
 use readable::listed;
@@ -15,17 +14,7 @@ use crate::parts::text::name;
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    create(visit)
-        .or_else(|error| page(visit, Some(error)))
-        .await
-}
-
-async fn create(visit: &Visit) -> PageResult {
     let user = visit.query().required("name")?;
     let request = v1::CreateUserRequest {
         name: user.to_owned(),
@@ -44,7 +33,7 @@ fn roles(visit: &Visit) -> Vec<String> {
         .collect()
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let query = visit.query();
     let preview = match query.get("name") {
         Some(user) => preview(visit, user).await,

@@ -1,6 +1,5 @@
 //! `/user/delete`: a user, with its rules, tokens and quotas.
 
-use futures_util::TryFutureExt;
 use maud::html;
 use readable::counted;
 use rpc::v1;
@@ -16,17 +15,7 @@ use crate::visit::Visit;
 
 const RULES_SHOWN_MAX: usize = 10;
 
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
 pub(crate) async fn act(visit: &Visit) -> PageResult {
-    delete(visit)
-        .or_else(|error| page(visit, Some(error)))
-        .await
-}
-
-async fn delete(visit: &Visit) -> PageResult {
     let user = visit.query().required("name")?;
     check_typed(visit, user)?;
     let request = v1::DeleteUserRequest {
@@ -39,7 +28,7 @@ async fn delete(visit: &Visit) -> PageResult {
     ))
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let user = named_user(visit).await?.name;
     let (rules, tokens, is_visitor, may_manage) = tokio::join!(
         rules_of(visit, principal(&user)),

@@ -1,6 +1,5 @@
 //! `/user/rule`: adds one rule for a user, or with `remove` removes it.
 
-use futures_util::TryFutureExt;
 use maud::{Markup, html};
 use model::access::WILDCARD;
 use rpc::v1;
@@ -16,16 +15,6 @@ use crate::parts::preview::{command_with, word_field};
 use crate::parts::text::name;
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
-
-pub(crate) async fn show(visit: &Visit) -> PageResult {
-    page(visit, None).await
-}
-
-pub(crate) async fn act(visit: &Visit) -> PageResult {
-    change(visit)
-        .or_else(|error| page(visit, Some(error)))
-        .await
-}
 
 /// The preview of removing a rule. `pattern` keeps a `*` in its name from being read as a prefix.
 pub(super) fn removal(user: &str, rule: &v1::Rule) -> PageAddress {
@@ -79,7 +68,7 @@ fn is_removal(visit: &Visit) -> bool {
     visit.query().get("remove").is_some()
 }
 
-async fn change(visit: &Visit) -> PageResult {
+pub(crate) async fn act(visit: &Visit) -> PageResult {
     let user = named_user(visit).await?;
     let (rule, mut request) = (requested(visit.query())?, v1::UpdateRulesRequest::default());
     match is_removal(visit) {
@@ -101,7 +90,7 @@ async fn change(visit: &Visit) -> PageResult {
     Ok(PageReply::done(links::user(&user.name), notice))
 }
 
-async fn page(visit: &Visit, error: Option<PageError>) -> PageResult {
+pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let (user, query) = (named_user(visit).await?.name, visit.query());
     let preview = match is_removal(visit) || query.get("operation").is_some() {
         true => preview(visit, &user).await,
