@@ -44,6 +44,7 @@ const SIGN_IN_BYTES_MAX: usize = 16 << 10;
 const FORM_TIME_MAX: Duration = Duration::from_secs(15);
 /// A stream ends if the browser takes nothing for this long.
 const STALL_MAX: Duration = Duration::from_secs(10);
+const STOPPING: &str = "The broker is stopping";
 
 /// The console of one broker. Until [`Console::start`] it says that the broker is starting.
 pub struct Console {
@@ -152,18 +153,21 @@ impl Console {
             return session::demand_tls(&self.settings, &head.headers, &host, &address);
         }
         let headers = head.headers.clone();
-        let wait = BarePage::waiting(&address);
+        let again = address.clone();
+        let wait = |title, detail: &str| BarePage::waiting(&again, title, detail).respond(&headers);
+        let stopping = || {
+            let detail = "Any other broker of the cluster serves the same console.";
+            wait(STOPPING, detail)
+        };
         let stage = self.stage.borrow().clone();
         let (routes, runtime) = match stage {
             ConsoleStage::Serving(routes, runtime) => (routes, runtime),
             ConsoleStage::Starting => {
                 let detail =
                     "It is recovering its data or waiting for its cluster; `/readyz` says which.";
-                return wait
-                    .saying("The broker is starting", detail)
-                    .respond(&headers);
+                return wait("The broker is starting", detail);
             }
-            ConsoleStage::Stopping => return stopping(wait).respond(&headers),
+            ConsoleStage::Stopping => return stopping(),
         };
         let mut visit = self.visit(&connection, &head, &host, address, routes);
         if head.method == Method::POST && visit.address.path() == SIGN_IN {
@@ -178,9 +182,7 @@ impl Console {
             let detail = format!(
                 "It renders {REQUESTS_MAX} pages at a time, and has not acted on this request."
             );
-            return wait
-                .saying("The console is busy", &detail)
-                .respond(&headers);
+            return wait("The console is busy", &detail);
         };
         let (mut sender, receiver) = oneshot::channel();
         let is_post = head.method == Method::POST;
@@ -196,7 +198,7 @@ impl Console {
         match receiver.await {
             Ok(response) => response,
             Err(_) if is_post => cut_off().respond(&headers),
-            Err(_) => stopping(wait).respond(&headers),
+            Err(_) => stopping(),
         }
     }
 
@@ -239,23 +241,12 @@ impl Console {
     }
 }
 
-fn stopping(page: BarePage) -> BarePage {
-    page.saying(
-        "The broker is stopping",
-        "Any other broker of the cluster serves the same console.",
-    )
-}
-
 /// For an action that the broker's stop has cancelled. It does not reload, so that it is read.
 fn cut_off() -> BarePage {
     let content = html! {
         p { "The change may have been made, in whole or in part. Check on another broker before you repeat it." }
     };
-    BarePage::new(
-        StatusCode::SERVICE_UNAVAILABLE,
-        "The broker is stopping",
-        content,
-    )
+    BarePage::new(StatusCode::SERVICE_UNAVAILABLE, STOPPING, content)
 }
 
 fn is_browser(head: &Parts) -> bool {

@@ -29,18 +29,11 @@ impl BarePage {
         }
     }
 
-    /// A 503 that tries `address` again, with a GET. [`Self::saying`] gives it its text.
-    pub(crate) fn waiting(address: &PageAddress) -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, "", html! {}).leading_to(address, RETRY_SECONDS)
-    }
-
-    pub(crate) fn saying(self, title: &'static str, detail: &str) -> Self {
+    /// A 503 that tries `address` again, with a GET.
+    pub(crate) fn waiting(address: &PageAddress, title: &'static str, detail: &str) -> Self {
         let content = html! { p { (with_code(detail)) " This page reloads itself." } };
-        Self {
-            title,
-            content,
-            ..self
-        }
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, title, content)
+            .leading_to(address, RETRY_SECONDS)
     }
 
     pub(crate) fn leading_to(self, address: &PageAddress, seconds: u32) -> Self {
@@ -68,7 +61,7 @@ mod tests {
 
     #[test]
     fn a_page_that_leads_on_by_itself_drops_the_jq_filter() {
-        let page = BarePage::waiting(&PageAddress::parse("/topics/t?jq=true&key=k"));
+        let page = BarePage::waiting(&PageAddress::parse("/topics/t?jq=true&key=k"), "", "");
         assert!(page.refresh.unwrap().ends_with("url=/topics/t?key=k"));
     }
 

@@ -10,13 +10,13 @@ pub(crate) mod undrain;
 
 use maud::{Markup, html};
 use model::limits::NEARLY_FULL;
-use readable::size;
+use readable::{count, size};
 use rpc::v1::{self, BrokerState};
 
 use crate::links;
 use crate::parts::chart::bar;
 use crate::parts::finding::{Tone, state};
-use crate::parts::frame::PageHeading;
+use crate::parts::frame::{PageHeading, fact};
 use crate::parts::text::known;
 use crate::reply::PageError;
 use crate::visit::Visit;
@@ -30,6 +30,16 @@ pub(crate) fn broker_state(broker: &v1::BrokerInfo) -> Markup {
         BrokerState::Decommissioned => state(Tone::Neutral, "Decommissioned"),
         BrokerState::Unreachable => state(Tone::Bad, "Unreachable"),
         BrokerState::Unspecified => state(Tone::Neutral, "Unknown"),
+    }
+}
+
+fn broker_facts(broker: &v1::BrokerInfo) -> Markup {
+    html! {
+        dl.facts {
+            (fact("State", broker_state(broker), ""))
+            (fact("Leaders", html! { (count(broker.leaders)) }, ""))
+            (fact("Replicas", html! { (count(broker.replicas)) }, ""))
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use rpc::v1::{self, GroupProgress};
 use self::member::member_label;
 use crate::links;
 use crate::parts::finding::{Tone, finding, state};
-use crate::parts::frame::PageHeading;
+use crate::parts::frame::preview_heading;
 use crate::parts::text::{name, none, time};
 use crate::reply::PageError;
 use crate::visit::Visit;
@@ -86,16 +86,11 @@ fn first_unread(partition: &v1::GroupPartition) -> Option<i64> {
 
 /// The heading of an action on a group.
 fn action_heading(group: &str, title: &str) -> Markup {
-    PageHeading {
-        trail: vec![
-            (links::page("groups"), "Groups"),
-            (links::group(group), group),
-        ],
-        title,
-        summary: html! { "Nothing changes until you confirm below." },
-        ..PageHeading::default()
-    }
-    .render()
+    let trail = vec![
+        (links::page("groups"), "Groups"),
+        (links::group(group), group),
+    ];
+    preview_heading(trail, title)
 }
 
 /// Names the members that prevent an action, if there are any.

@@ -7,11 +7,11 @@ pub(crate) mod delete;
 mod grow;
 pub(crate) mod list;
 
-use maud::{Markup, html};
+use maud::Markup;
 use rpc::v1;
 
 use crate::links;
-use crate::parts::frame::PageHeading;
+use crate::parts::frame::preview_heading;
 use crate::reply::PageError;
 use crate::visit::Visit;
 
@@ -35,15 +35,10 @@ pub(crate) async fn topic_stats(visit: &Visit, topic: &str) -> Option<v1::GetTop
 
 /// The heading of an action on a topic.
 fn action_heading(topic: &str, title: &str) -> Markup {
-    PageHeading {
-        trail: vec![
-            (links::page("topics"), "Topics"),
-            (links::topic(topic), topic),
-            (links::topic_part(topic, "settings"), "Settings"),
-        ],
-        title,
-        summary: html! { "Nothing changes until you confirm below." },
-        ..PageHeading::default()
-    }
-    .render()
+    let trail = vec![
+        (links::page("topics"), "Topics"),
+        (links::topic(topic), topic),
+        (links::topic_part(topic, "settings"), "Settings"),
+    ];
+    preview_heading(trail, title)
 }

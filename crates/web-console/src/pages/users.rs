@@ -7,13 +7,10 @@ pub(crate) mod list;
 pub(crate) mod rule;
 mod words;
 
-use maud::{Markup, html};
 use rpc::v1::{self, Operation};
 
 use crate::links;
-use crate::parts::finding::{Tone, finding};
 use crate::parts::preview::PreviewFrame;
-use crate::parts::text::sentence;
 use crate::reply::{ConsoleArea, PageError};
 use crate::visit::{Visit, on_cluster};
 
@@ -68,16 +65,6 @@ async fn may_manage(visit: &Visit) -> bool {
 async fn is_visitor(visit: &Visit, user: &str) -> Result<bool, PageError> {
     let visitor = visit.api.security().who_am_i(v1::WhoAmIRequest {}).await?;
     Ok(visitor.into_inner().principal == principal(user))
-}
-
-/// Stands in for a part of a page whose call failed.
-fn missing(headline: &str, error: &PageError) -> Markup {
-    finding(
-        Tone::Neutral,
-        html! { (headline) },
-        sentence(&error.message),
-        html! {},
-    )
 }
 
 /// The frame of an action, on a user if there is one yet.

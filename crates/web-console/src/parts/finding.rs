@@ -52,10 +52,19 @@ pub(crate) fn remark(tone: Tone, headline: &str, detail: &str) -> Markup {
     finding(tone, with_code(headline), with_code(detail), html! {})
 }
 
+/// A box whose detail is a message of the API.
+pub(crate) fn explained(tone: Tone, headline: &str, message: &str) -> Markup {
+    finding(tone, html! { (headline) }, sentence(message), html! {})
+}
+
+/// Stands in for a part of a page whose call failed.
+pub(crate) fn missing(headline: &str, error: &PageError) -> Markup {
+    explained(Tone::Neutral, headline, &error.message)
+}
+
 /// Why a form was refused. `headline` says what did not happen.
 pub(crate) fn refusal(headline: &str, error: &PageError) -> Markup {
-    let detail = sentence(&error.message);
-    html! { div role="alert" { (finding(Tone::Bad, html! { (headline) }, detail, html! {})) } }
+    html! { div role="alert" { (explained(Tone::Bad, headline, &error.message)) } }
 }
 
 /// A word with a coloured mark, for a table.

@@ -40,6 +40,17 @@ impl PageHeading<'_> {
     }
 }
 
+/// The heading of a preview.
+pub(crate) fn preview_heading(trail: Vec<(PageAddress, &str)>, title: &str) -> Markup {
+    let heading = PageHeading {
+        trail,
+        title,
+        summary: html! { "Nothing changes until you confirm below." },
+        ..PageHeading::default()
+    };
+    heading.render()
+}
+
 /// One of the views of a page.
 pub(crate) struct ViewTab<'a> {
     pub(crate) label: &'a str,

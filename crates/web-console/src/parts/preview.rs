@@ -1,9 +1,9 @@
-//! The page of an action on a queue or a user, and the fields of its form.
+//! The page of an action, and the fields of its form.
 
 use maud::{Markup, html};
 
 use super::action::{action_failure, command};
-use super::frame::PageHeading;
+use super::frame::preview_heading;
 use crate::address::{FormFields, PageAddress};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 
@@ -18,14 +18,8 @@ pub(crate) struct PreviewFrame<'a> {
 
 impl PreviewFrame<'_> {
     pub(crate) fn around(self, content: Markup) -> PageResult {
-        let heading = PageHeading {
-            trail: self.trail,
-            title: self.title,
-            summary: html! { "Nothing changes until you confirm below." },
-            ..PageHeading::default()
-        };
         let content = html! {
-            (heading.render())
+            (preview_heading(self.trail, self.title))
             (action_failure("That did not succeed.", self.error.as_ref()))
             (content)
         };

@@ -13,6 +13,14 @@ pub(crate) fn name_link(address: impl Render, text: &str) -> Markup {
     html! { a href=(address) { (name(text)) } }
 }
 
+/// The first `chars_max` characters, with an ellipsis if there are more.
+pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
 /// A value, or a mark that it is unknown, which is not 0.
 pub(crate) fn known(value: Option<impl Render>) -> Markup {
     html! {

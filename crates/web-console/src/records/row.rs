@@ -7,7 +7,8 @@ use rpc::v1;
 use super::decode::ReadableRecord;
 use super::value::{self, LIST_LIMITS, ShownLimits, ValuePart, ValueView};
 use crate::links;
-use crate::parts::action::{command, copy_button};
+use crate::parts::action::copy_button;
+use crate::parts::preview::command_with;
 use crate::parts::text::{name, time};
 use crate::visit::Visit;
 
@@ -184,11 +185,8 @@ impl RowContext {
 
 fn consume_command(topic: &str, partition: i32, offset: i64) -> String {
     let (partition, offset) = (partition.to_string(), offset.to_string());
-    let flags = ["--partition", &partition, "--offset", &offset, "--max", "1"];
-    match topic.starts_with('-') {
-        true => command(&[&["consume"][..], &flags[..], &["--", topic][..]].concat()),
-        false => command(&[&["consume", topic][..], &flags[..]].concat()),
-    }
+    let options = ["--partition", &partition, "--offset", &offset, "--max", "1"];
+    command_with(&["consume"], &options.map(str::to_owned), &[topic])
 }
 
 #[cfg(test)]

@@ -10,9 +10,8 @@ use crate::links;
 use crate::parts::action::{
     ActionButton, action_failure, check_pinned, check_typed, command, unless_allowed,
 };
-use crate::parts::finding::{Tone, finding, remark};
+use crate::parts::finding::{Tone, explained, remark};
 use crate::parts::frame::section;
-use crate::parts::text::sentence;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_cluster};
 
@@ -111,12 +110,8 @@ async fn preview(visit: &Visit, id: i32, label: &str) -> Markup {
     let planned = match planned {
         Ok(planned) => planned,
         Err(error) => {
-            return finding(
-                Tone::Warning,
-                html! { "It cannot be decommissioned now." },
-                sentence(&error.message),
-                html! {},
-            );
+            let headline = "It cannot be decommissioned now.";
+            return explained(Tone::Warning, headline, &error.message);
         }
     };
     let typed = format!("broker {id}");

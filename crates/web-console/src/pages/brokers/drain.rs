@@ -5,12 +5,12 @@ use readable::{count, counted, listed};
 use rpc::v1::{self, BrokerState, Operation};
 
 use super::stopping::{is_small, lasting_risks};
-use super::{action_heading, broker_state, moves, named_broker};
+use super::{action_heading, broker_facts, moves, named_broker};
 use crate::links;
 use crate::parts::action::{ActionButton, action_failure, command, unless_allowed};
-use crate::parts::finding::{Tone, finding, remark};
-use crate::parts::frame::{fact, section};
-use crate::parts::text::{name_link, sentence};
+use crate::parts::finding::{Tone, finding, missing, remark};
+use crate::parts::frame::section;
+use crate::parts::text::name_link;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_cluster};
 
@@ -67,11 +67,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
                 @if !is_preview { (status(&broker, !risks.0.is_empty())) }
                 (risks)
             }
-            dl.facts {
-                (fact("State", broker_state(&broker), ""))
-                (fact("Leaders", html! { (count(broker.leaders)) }, ""))
-                (fact("Replicas", html! { (count(broker.replicas)) }, ""))
-            }
+            (broker_facts(&broker))
             @if is_preview {
                 (preview(&plan))
                 (button.render(visit))
@@ -92,12 +88,7 @@ fn preview(plan: &Result<v1::PreviewDrainResponse, PageError>) -> Markup {
     let plan = match plan {
         Ok(plan) => plan,
         Err(error) => {
-            return finding(
-                Tone::Neutral,
-                html! { "The moves cannot be previewed." },
-                sentence(&error.message),
-                html! {},
-            );
+            return missing("The moves cannot be previewed.", error);
         }
     };
     let beside = html! {

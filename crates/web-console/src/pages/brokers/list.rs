@@ -8,10 +8,10 @@ use super::stopping::{is_small, verdict};
 use super::{all_brokers, broker_state, disk_bar, moves};
 use crate::links;
 use crate::pages::overview::health_finding;
-use crate::parts::finding::{Tone, finding, gaps};
+use crate::parts::finding::{gaps, missing};
 use crate::parts::frame::PageHeading;
 use crate::parts::list::{page_of, table};
-use crate::parts::text::{known, name, sentence};
+use crate::parts::text::{known, name};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 use crate::visit::{Visit, on_cluster};
 
@@ -64,7 +64,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         div #trouble .findings {
             (findings)
             @if let Err(error) = &cluster {
-                (finding(Tone::Neutral, html! { "Disks and rates are missing." }, sentence(&error.message), html! {}))
+                (missing("Disks and rates are missing.", error))
             }
         }
         (gaps(coverage))
@@ -95,13 +95,7 @@ async fn broker_findings(visit: &Visit) -> Markup {
     let mut findings = match found {
         Ok(found) => found.into_inner().findings,
         Err(status) => {
-            let cause = sentence(&PageError::from(status).message);
-            return finding(
-                Tone::Neutral,
-                html! { "The findings are missing." },
-                cause,
-                html! {},
-            );
+            return missing("The findings are missing.", &status.into());
         }
     };
     findings.retain(|one| one.group.is_none() && one.queue.is_none());

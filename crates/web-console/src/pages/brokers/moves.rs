@@ -6,7 +6,7 @@ use rpc::v1::{self, MoveState};
 
 use super::broker_ids;
 use crate::links;
-use crate::parts::finding::{Tone, finding, state};
+use crate::parts::finding::{Tone, missing, state};
 use crate::parts::frame::section;
 use crate::parts::list::{PAGE_SIZE, cut_note, table};
 use crate::parts::text::{known, name, name_link, none, sentence};
@@ -47,12 +47,7 @@ pub(super) fn in_progress(moves: &Result<Vec<v1::Move>, PageError>) -> Markup {
     let content = match moves {
         Ok(moves) if moves.is_empty() => html! { p.quiet { "No replica is moving." } },
         Ok(moves) => replica_moves(moves, moves.len() as i64),
-        Err(error) => finding(
-            Tone::Neutral,
-            html! { "The moves cannot be listed." },
-            sentence(&error.message),
-            html! {},
-        ),
+        Err(error) => missing("The moves cannot be listed.", error),
     };
     let beside = html! {
         @if moves.as_ref().is_ok_and(|moves| !moves.is_empty()) {

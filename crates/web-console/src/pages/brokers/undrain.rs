@@ -1,13 +1,11 @@
 //! `/undrain`: lets a drained broker lead again.
 
 use maud::html;
-use readable::count;
 use rpc::v1::{self, BrokerState, Operation};
 
-use super::{action_heading, broker_state, named_broker};
+use super::{action_heading, broker_facts, named_broker};
 use crate::links;
 use crate::parts::action::{ActionButton, action_failure, command, unless_allowed};
-use crate::parts::frame::fact;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_cluster};
 
@@ -41,11 +39,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
     let content = html! {
         (action_heading(&title, "This ends the drain. The broker's leaderships return to it over time."))
         (action_failure("The drain was not ended.", failure.as_ref()))
-        dl.facts {
-            (fact("State", broker_state(&broker), ""))
-            (fact("Leaders", html! { (count(broker.leaders)) }, ""))
-            (fact("Replicas", html! { (count(broker.replicas)) }, ""))
-        }
+        (broker_facts(&broker))
         (button.render(visit))
     };
     let page = ConsolePage::new(ConsoleArea::Brokers, title, content);

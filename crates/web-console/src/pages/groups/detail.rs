@@ -8,9 +8,9 @@ use super::member::member_label;
 use super::{behind_since, describe, first_unread, is_share_group, progress, tables, topics_of};
 use crate::links;
 use crate::parts::chart::{ChartLine, ChartUnit, TimeChart, chosen_span};
-use crate::parts::finding::{Tone, finding, remark};
+use crate::parts::finding::{Tone, finding, missing, remark};
 use crate::parts::frame::{PageHeading, fact};
-use crate::parts::text::{known, name, name_link, sentence, time};
+use crate::parts::text::{known, name, name_link, time};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 use crate::visit::{Visit, on_group};
 
@@ -58,10 +58,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         @match &history {
             Ok(history) => { (chart(visit, history, history_span)) }
             Err(error) => {
-                div #chart {
-                    (finding(Tone::Neutral, html! { "Its history is not available." },
-                        sentence(&error.message), html! {}))
-                }
+                div #chart { (missing("Its history is not available.", error)) }
             }
         }
         (tables::partitions(visit, group, &found, may_reset)?)

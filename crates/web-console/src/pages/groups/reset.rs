@@ -12,7 +12,7 @@ use super::{action_heading, describe, members_to_stop, topics_of, unless_empty};
 use crate::address::{FormFields, hidden};
 use crate::links;
 use crate::parts::action::{ActionButton, action_failure};
-use crate::parts::finding::{Tone, finding, refusal};
+use crate::parts::finding::{missing, refusal};
 use crate::parts::frame::section;
 use crate::parts::list::{page_of, table};
 use crate::parts::preview::command_with;
@@ -200,14 +200,7 @@ async fn skipped_records(visit: &Visit, one: &PlannedReset) -> Markup {
         SKIPPED_SHOWN_MAX,
     )
     .await;
-    let records = records.unwrap_or_else(|error| {
-        finding(
-            Tone::Neutral,
-            html! { "The records cannot be shown." },
-            sentence(&error.message),
-            html! {},
-        )
-    });
+    let records = records.unwrap_or_else(|error| missing("The records cannot be shown.", &error));
     let beside = html! {
         p {
             @if one.distance() > SKIPPED_SHOWN_MAX as i64 { "The first of " }

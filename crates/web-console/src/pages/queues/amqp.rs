@@ -6,6 +6,7 @@ use readable::{format_millis, size};
 use rpc::v1::{self, amqp_value::Kind};
 
 use crate::address::FormFields;
+use crate::parts::text::shortened;
 use crate::records::parse_headers;
 use crate::reply::PageError;
 
@@ -15,12 +16,7 @@ pub(super) fn table_text(table: &HashMap<String, v1::AmqpValue>, chars_max: usiz
     entries.sort_by_key(|(key, _)| *key);
     let entries = entries.into_iter();
     let entries = entries.map(|(key, value)| format!("{key}={}", value_text(value, chars_max)));
-    let mut text = entries.collect::<Vec<_>>().join(", ");
-    if let Some((end, _)) = text.char_indices().nth(chars_max) {
-        text.truncate(end);
-        text.push('…');
-    }
-    text
+    shortened(&entries.collect::<Vec<_>>().join(", "), chars_max)
 }
 
 fn value_text(value: &v1::AmqpValue, chars_max: usize) -> String {

@@ -6,10 +6,9 @@ use rpc::v1;
 use super::amqp::table_text;
 use super::{unbind, vhost};
 use crate::links;
-use crate::parts::finding::{Tone, finding};
+use crate::parts::finding::missing;
 use crate::parts::list::{PAGE_SIZE, pager, table};
-use crate::parts::text::{name, name_link, none, sentence};
-use crate::reply::PageError;
+use crate::parts::text::{name, name_link, none};
 use crate::visit::Visit;
 
 /// The bindings that match, as a table; or `if_none`; or why they are missing.
@@ -29,11 +28,7 @@ pub(super) async fn binding_list(
     let listed = visit.api.exchange().list_bindings(request).await;
     let page = match listed {
         Ok(page) => page.into_inner(),
-        Err(status) => {
-            let headline = html! { "The bindings could not be listed." };
-            let detail = sentence(&PageError::from(status).message);
-            return finding(Tone::Neutral, headline, detail, html! {});
-        }
+        Err(status) => return missing("The bindings could not be listed.", &status.into()),
     };
     if page.bindings.is_empty() && visit.query().get("after").is_none() {
         return html! {

@@ -9,7 +9,7 @@ use crate::links;
 use crate::parts::finding::{Tone, remark};
 use crate::parts::frame::{PageHeading, empty};
 use crate::parts::list::{PAGE_SIZE, pager, table};
-use crate::parts::text::{name, name_link};
+use crate::parts::text::{name, name_link, shortened};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 use crate::visit::Visit;
 
@@ -122,15 +122,9 @@ async fn brokers(visit: &Visit) -> Result<Vec<v1::BrokerInfo>, PageError> {
 }
 
 fn row(broker: i32, connection: &v1::ConnectionInfo) -> Markup {
-    let property = |key: &str| match connection
-        .client_properties
-        .get(key)
-        .and_then(|it| it.kind.as_ref())
-    {
-        Some(Kind::Text(text)) => match text.char_indices().nth(PROPERTY_CHARS_MAX) {
-            Some((end, _)) => name(&format!("{}…", &text[..end])),
-            None => name(text),
-        },
+    let properties = &connection.client_properties;
+    let property = |key: &str| match properties.get(key).and_then(|it| it.kind.as_ref()) {
+        Some(Kind::Text(text)) => name(&shortened(text, PROPERTY_CHARS_MAX)),
         _ => html! {},
     };
     html! {

@@ -13,7 +13,7 @@ use tonic::Code;
 use super::heading::{ShownTopic, TopicView};
 use crate::links;
 use crate::parts::action::command;
-use crate::parts::finding::{Tone, finding, refusal};
+use crate::parts::finding::{Tone, explained, finding, refusal};
 use crate::parts::frame::empty;
 use crate::parts::list::{PAGE_SIZE, chosen};
 use crate::parts::text::sentence;
@@ -186,7 +186,7 @@ impl RecordsPage {
                 (finding(Tone::Warning, html! { (noun) " " (names) " could not be read." }, sentence(&error.message), action))
             }
             @if let Some(failure) = &self.report.jq_failure {
-                (finding(Tone::Warning, html! { "Records on which the jq filter fails are left out." }, sentence(failure), html! {}))
+                (explained(Tone::Warning, "Records on which the jq filter fails are left out.", failure))
             }
             @if partitions.len() > 1 && total > MERGED_MAX {
                 (finding(

@@ -11,10 +11,10 @@ use super::{action_heading, grow, topic_info, topic_stats};
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, action_failure, check_pinned, unless_allowed};
-use crate::parts::finding::{Tone, finding, refusal, remark};
+use crate::parts::finding::{Tone, explained, refusal, remark};
 use crate::parts::frame::{fact, section};
 use crate::parts::preview::command_with;
-use crate::parts::text::{sentence, with_code};
+use crate::parts::text::with_code;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_topic};
 
@@ -185,7 +185,7 @@ async fn preview(
             div.findings {
                 (risk)
                 @if !after.note.is_empty() {
-                    (finding(Tone::Neutral, html! { "Note:" }, sentence(&after.note), html! {}))
+                    (explained(Tone::Neutral, "Note:", &after.note))
                 }
             }
             (button.render(visit))

@@ -6,10 +6,10 @@ use rpc::v1::{self, Operation};
 
 use super::{destinations, named, number, on_transform, state_of, trail};
 use crate::links;
-use crate::parts::finding::{Tone, finding};
+use crate::parts::finding::{Tone, explained, finding};
 use crate::parts::frame::{PageHeading, fact, section};
 use crate::parts::list::{page_of, table};
-use crate::parts::text::{known, name, name_link, sentence, source_text};
+use crate::parts::text::{known, name, name_link, source_text};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 use crate::visit::Visit;
 
@@ -39,7 +39,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         (heading.render())
         div #findings .findings {
             @if !info.problem.is_empty() {
-                (finding(Tone::Bad, html! { "It cannot go on." }, sentence(&info.problem), html! {}))
+                (explained(Tone::Bad, "It cannot go on.", &info.problem))
             }
             @if info.has_errors() {
                 (finding(

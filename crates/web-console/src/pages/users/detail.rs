@@ -9,10 +9,10 @@ use rpc::v1::{self, Operation, QuotaKey};
 
 use super::rule::removal;
 use super::words::{TypedAccess, access_fields, rule_sentence};
-use super::{may_manage, missing, named_user, principal, rules_of, tokens_of};
+use super::{may_manage, named_user, principal, rules_of, tokens_of};
 use crate::address::hidden;
 use crate::links;
-use crate::parts::finding::{Tone, finding, refusal};
+use crate::parts::finding::{Tone, finding, missing, refusal};
 use crate::parts::frame::{PageHeading, section};
 use crate::parts::list::{page_of, table};
 use crate::parts::text::{name, time};

@@ -6,10 +6,10 @@ use maud::{Markup, html};
 use readable::{age, count, counted, listed};
 use rpc::v1::{self, FindingKind};
 
-use super::{all_users, may_manage, missing, tokens_of};
+use super::{all_users, may_manage, tokens_of};
 use crate::links;
 use crate::parts::action::copy_button;
-use crate::parts::finding::{Tone, remark};
+use crate::parts::finding::{Tone, missing, remark};
 use crate::parts::frame::{PageHeading, empty, section};
 use crate::parts::list::{name_filter, page_of, table};
 use crate::parts::text::{name, name_link, none, time, with_code};
