@@ -141,12 +141,8 @@ fn without_credentials(address: &PageAddress, headers: &HeaderMap) -> Response {
 }
 
 async fn viewer(visit: &Visit, can_sign_out: bool) -> Result<Viewer, PageError> {
-    let identity = visit
-        .api
-        .security()
-        .who_am_i(v1::WhoAmIRequest {})
-        .await?
-        .into_inner();
+    let request = v1::WhoAmIRequest {};
+    let identity = visit.api.security().who_am_i(request).await?.into_inner();
     if !identity.closed {
         // The gate has admitted this peer only because the cluster was closed.
         return Err(PageError::new(

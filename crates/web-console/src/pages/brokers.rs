@@ -67,12 +67,10 @@ pub(crate) fn broker_ids(ids: &[i32]) -> String {
     ids.join(", ")
 }
 
-async fn all_brokers(visit: &Visit) -> Result<Vec<v1::BrokerInfo>, PageError> {
-    let found = visit
-        .api
-        .cluster()
-        .list_brokers(v1::ListBrokersRequest {})
-        .await?;
+/// Sorted by id.
+pub(super) async fn all_brokers(visit: &Visit) -> Result<Vec<v1::BrokerInfo>, PageError> {
+    let request = v1::ListBrokersRequest {};
+    let found = visit.api.cluster().list_brokers(request).await?;
     Ok(found.into_inner().brokers)
 }
 

@@ -116,12 +116,8 @@ async fn topics(visit: &Visit, text: &str) -> Result<NameHits, PageError> {
         page_size: HITS_MAX,
         ..Default::default()
     };
-    let page = visit
-        .api
-        .monitor()
-        .list_topic_summaries(request)
-        .await?
-        .into_inner();
+    let mut client = visit.api.monitor();
+    let page = client.list_topic_summaries(request).await?.into_inner();
     let has_more = page
         .position
         .is_some_and(|position| !position.next_page_token.is_empty());
@@ -141,12 +137,8 @@ async fn groups(
         page_size: HITS_MAX,
         ..Default::default()
     };
-    let page = visit
-        .api
-        .monitor()
-        .list_group_summaries(request)
-        .await?
-        .into_inner();
+    let mut client = visit.api.monitor();
+    let page = client.list_group_summaries(request).await?.into_inner();
     let has_more = page
         .position
         .is_some_and(|position| !position.next_page_token.is_empty());

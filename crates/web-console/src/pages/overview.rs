@@ -153,13 +153,10 @@ fn link(found: &v1::HealthFinding) -> (String, &'static str) {
     }
 }
 
-async fn findings(visit: &Visit) -> Result<v1::ListFindingsResponse, PageError> {
-    Ok(visit
-        .api
-        .monitor()
-        .list_findings(v1::ListFindingsRequest {})
-        .await?
-        .into_inner())
+pub(super) async fn findings(visit: &Visit) -> Result<v1::ListFindingsResponse, PageError> {
+    let request = v1::ListFindingsRequest {};
+    let found = visit.api.monitor().list_findings(request).await?;
+    Ok(found.into_inner())
 }
 
 /// The heading and the sentence below it. All is well only if everything was looked at.

@@ -158,12 +158,8 @@ async fn describe_exchange(
         vhost: vhost(visit).to_owned(),
         exchange: name.to_owned(),
     };
-    Ok(visit
-        .api
-        .exchange()
-        .describe_exchange(request)
-        .await?
-        .into_inner())
+    let found = visit.api.exchange().describe_exchange(request).await?;
+    Ok(found.into_inner())
 }
 
 fn exchange_preview<'a>(

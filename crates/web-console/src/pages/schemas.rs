@@ -18,13 +18,8 @@ pub(crate) async fn list(visit: &Visit) -> PageResult {
         prefix: visit.query().text("find").to_owned(),
         page_token: visit.query().text("after").to_owned(),
     };
-    let subjects = visit
-        .api
-        .schema()
-        .list_subjects(request)
-        .await?
-        .into_inner()
-        .subjects;
+    let mut client = visit.api.schema();
+    let subjects = client.list_subjects(request).await?.into_inner().subjects;
     // A token is the first name of its page.
     let next = subjects
         .get(PAGE_SIZE as usize)

@@ -24,12 +24,8 @@ async fn describe(
     let request = v1::DescribeTransactionRequest {
         transactional_id: id.to_owned(),
     };
-    let mut found = visit
-        .api
-        .transaction()
-        .describe_transaction(request)
-        .await?
-        .into_inner();
+    let mut client = visit.api.transaction();
+    let mut found = client.describe_transaction(request).await?.into_inner();
     Ok((found.info.take().unwrap_or_default(), found))
 }
 

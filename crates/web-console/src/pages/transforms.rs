@@ -23,13 +23,8 @@ async fn fetch(
     let request = v1::ListTransformsRequest {
         name: name.to_owned(),
     };
-    let found = visit
-        .api
-        .transform()
-        .list_transforms(request)
-        .await?
-        .into_inner()
-        .transforms;
+    let response = visit.api.transform().list_transforms(request).await?;
+    let found = response.into_inner().transforms;
     Ok(found
         .into_iter()
         .map(|mut info| (info.spec.take().unwrap_or_default(), info))

@@ -15,11 +15,8 @@ use crate::reply::{ConsoleArea, PageError};
 use crate::visit::{Visit, on_cluster};
 
 async fn all_users(visit: &Visit) -> Result<Vec<v1::User>, PageError> {
-    let listed = visit
-        .api
-        .security()
-        .list_users(v1::ListUsersRequest {})
-        .await?;
+    let request = v1::ListUsersRequest {};
+    let listed = visit.api.security().list_users(request).await?;
     Ok(listed.into_inner().users)
 }
 

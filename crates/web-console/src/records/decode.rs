@@ -118,10 +118,6 @@ pub(super) async fn call(
         filter: jq.to_owned(),
         topic: topic.to_owned(),
     };
-    Ok(api
-        .schema()
-        .decode_records(request)
-        .await?
-        .into_inner()
-        .records)
+    let found = api.schema().decode_records(request).await?;
+    Ok(found.into_inner().records)
 }

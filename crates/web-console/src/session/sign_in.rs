@@ -90,10 +90,8 @@ async fn new_session(visit: &Visit) -> Result<String, PageError> {
     );
     let mut api = visit.api.clone();
     api.authorization = authorization("Basic", &STANDARD.encode(format!("{name}:{password}")));
-    let created = api
-        .security()
-        .create_session(v1::CreateSessionRequest {})
-        .await?;
+    let request = v1::CreateSessionRequest {};
+    let created = api.security().create_session(request).await?;
     Ok(created.into_inner().secret)
 }
 

@@ -23,11 +23,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     check_typed(visit, &format!("broker {broker}"))?;
     let planned = plan(visit, broker).await?;
     check_pinned(visit, &pin(&planned), "the plan")?;
-    visit
-        .api
-        .cluster()
-        .decommission(v1::DecommissionRequest { broker })
-        .await?;
+    let request = v1::DecommissionRequest { broker };
+    visit.api.cluster().decommission(request).await?;
     let notice = format!("Started to decommission broker {broker}.");
     Ok(PageReply::done(
         links::broker_action("decommission", broker),

@@ -7,7 +7,7 @@ use rpc::v1::{self, BrokerState, Operation};
 use super::stopping::{is_small, verdict};
 use super::{all_brokers, broker_state, disk_bar, moves};
 use crate::links;
-use crate::pages::overview::health_finding;
+use crate::pages::overview::{self, health_finding};
 use crate::parts::finding::{gaps, missing};
 use crate::parts::frame::PageHeading;
 use crate::parts::list::{page_of, table};
@@ -87,16 +87,9 @@ async fn broker_versions(visit: &Visit) -> Vec<v1::BrokerVersionInfo> {
 }
 
 async fn broker_findings(visit: &Visit) -> Markup {
-    let found = visit
-        .api
-        .monitor()
-        .list_findings(v1::ListFindingsRequest {})
-        .await;
-    let mut findings = match found {
-        Ok(found) => found.into_inner().findings,
-        Err(status) => {
-            return missing("The findings are missing.", &status.into());
-        }
+    let mut findings = match overview::findings(visit).await {
+        Ok(found) => found.findings,
+        Err(error) => return missing("The findings are missing.", &error),
     };
     findings.retain(|one| one.group.is_none() && one.queue.is_none());
     html! {

@@ -20,11 +20,8 @@ pub(super) async fn current(
     visit: &Visit,
     broker: Option<i32>,
 ) -> Result<Vec<v1::Move>, PageError> {
-    let found = visit
-        .api
-        .cluster()
-        .list_moves(v1::ListMovesRequest { broker })
-        .await?;
+    let request = v1::ListMovesRequest { broker };
+    let found = visit.api.cluster().list_moves(request).await?;
     let mut moves = found.into_inner().moves;
     moves.sort_by_key(|one| (one.problem.is_empty(), one.state() == MoveState::Waiting));
     Ok(moves)

@@ -24,11 +24,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
 }
 
 async fn rebalance(visit: &Visit, dry_run: bool) -> Result<v1::RebalanceResponse, PageError> {
-    let plan = visit
-        .api
-        .cluster()
-        .rebalance(v1::RebalanceRequest { dry_run })
-        .await?;
+    let request = v1::RebalanceRequest { dry_run };
+    let plan = visit.api.cluster().rebalance(request).await?;
     Ok(plan.into_inner())
 }
 

@@ -23,12 +23,8 @@ pub(super) async fn load(visit: &Visit) -> Result<v1::ListQueueSummariesResponse
         page_size: QUEUES_SHOWN,
         ..Default::default()
     };
-    Ok(visit
-        .api
-        .monitor()
-        .list_queue_summaries(request)
-        .await?
-        .into_inner())
+    let found = visit.api.monitor().list_queue_summaries(request).await?;
+    Ok(found.into_inner())
 }
 
 pub(super) fn render(page: &v1::ListQueueSummariesResponse) -> Markup {

@@ -36,14 +36,8 @@ impl OverviewStats {
             let request = v1::GetClusterSummaryRequest {
                 span: history.into(),
             };
-            Ok(Some(
-                visit
-                    .api
-                    .monitor()
-                    .get_cluster_summary(request)
-                    .await?
-                    .into_inner(),
-            ))
+            let summary = visit.api.monitor().get_cluster_summary(request).await?;
+            Ok(Some(summary.into_inner()))
         };
         let topics = async {
             let request = v1::ListTopicSummariesRequest {
@@ -60,14 +54,8 @@ impl OverviewStats {
                 page_size: GROUPS_SHOWN,
                 ..Default::default()
             };
-            Ok::<_, PageError>(
-                visit
-                    .api
-                    .monitor()
-                    .list_group_summaries(request)
-                    .await?
-                    .into_inner(),
-            )
+            let page = visit.api.monitor().list_group_summaries(request).await?;
+            Ok::<_, PageError>(page.into_inner())
         };
         let (cluster, topics, groups, queues) =
             tokio::join!(cluster, topics, groups, queues::load(visit));

@@ -28,12 +28,8 @@ impl ShownActivity {
             queue: visit.query().required("name")?.to_owned(),
             span: span.into(),
         };
-        let found = visit
-            .api
-            .monitor()
-            .get_queue_activity(request)
-            .await?
-            .into_inner();
+        let mut client = visit.api.monitor();
+        let found = client.get_queue_activity(request).await?.into_inner();
         let [sees_connections] = visit.may([on_cluster(Operation::Describe)]).await;
         Ok(Self {
             found,

@@ -102,12 +102,8 @@ pub(super) async fn is_new(
         return Ok(None);
     }
     request.vhost = vhost(visit).to_owned();
-    let mut checked = visit
-        .api
-        .exchange()
-        .check_definitions(request)
-        .await?
-        .into_inner();
+    let mut client = visit.api.exchange();
+    let mut checked = client.check_definitions(request).await?.into_inner();
     let verdict = checked.verdicts.pop().unwrap_or_default();
     verdict
         .error

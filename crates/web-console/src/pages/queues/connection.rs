@@ -84,12 +84,8 @@ async fn find(visit: &Visit) -> Result<(i32, v1::ConnectionInfo), PageError> {
         ..Default::default()
     };
     loop {
-        let page = visit
-            .api
-            .exchange()
-            .list_connections(request.clone())
-            .await?
-            .into_inner();
+        let mut client = visit.api.exchange();
+        let page = client.list_connections(request.clone()).await?.into_inner();
         match page.connections.into_iter().find(|it| it.id >= id) {
             Some(connection) if connection.id == id => return Ok((broker, connection)),
             None if !page.next_page_token.is_empty() => request.page_token = page.next_page_token,

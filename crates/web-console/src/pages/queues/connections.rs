@@ -3,9 +3,11 @@
 use futures_util::future::join_all;
 use maud::{Markup, html};
 use rpc::v1::{self, BrokerState, amqp_value::Kind};
+use tonic::Code;
 
 use super::{navigation, vhost};
 use crate::links;
+use crate::pages::brokers::all_brokers;
 use crate::parts::finding::{Tone, remark};
 use crate::parts::frame::{PageHeading, empty};
 use crate::parts::list::{PAGE_SIZE, pager, table};
@@ -60,7 +62,7 @@ async fn read(visit: &Visit) -> Result<ConnectionPage, PageError> {
     let after = after.and_then(|(broker, token)| Some((broker.parse::<i32>().ok()?, token)));
     let (first, token) =
         after.ok_or_else(|| PageError::invalid("`after` is no position in this list"))?;
-    let mut brokers = brokers(visit).await?;
+    let mut brokers = all_brokers(visit).await?;
     brokers.retain(|it| it.id >= first && it.state() != BrokerState::Decommissioned);
     let ask = |broker: &v1::BrokerInfo| {
         let request = v1::ListConnectionsRequest {
@@ -71,18 +73,11 @@ async fn read(visit: &Visit) -> Result<ConnectionPage, PageError> {
         };
         let is_unreachable = broker.state() == BrokerState::Unreachable;
         async move {
-            match is_unreachable {
-                true => Err(PageError::new(
-                    tonic::Code::Unavailable,
-                    "it is unreachable",
-                )),
-                false => Ok(visit
-                    .api
-                    .exchange()
-                    .list_connections(request)
-                    .await?
-                    .into_inner()),
+            if is_unreachable {
+                return Err(PageError::new(Code::Unavailable, "it is unreachable"));
             }
+            let found = visit.api.exchange().list_connections(request).await?;
+            Ok(found.into_inner())
         }
     };
     let calls: Vec<_> = brokers.iter().map(ask).collect();
@@ -109,16 +104,6 @@ async fn read(visit: &Visit) -> Result<ConnectionPage, PageError> {
         }
     }
     Ok(page)
-}
-
-/// Sorted by id.
-async fn brokers(visit: &Visit) -> Result<Vec<v1::BrokerInfo>, PageError> {
-    let listed = visit
-        .api
-        .cluster()
-        .list_brokers(v1::ListBrokersRequest::default())
-        .await?;
-    Ok(listed.into_inner().brokers)
 }
 
 fn row(broker: i32, connection: &v1::ConnectionInfo) -> Markup {

@@ -8,6 +8,7 @@ use rpc::v1::{self, Operation, queue_window::Start};
 use super::{millis_span, parse_millis, queue_command, vhost};
 use crate::address::hidden;
 use crate::links;
+use crate::pages::topics::topic_info;
 use crate::parts::action::{ActionButton, unless_allowed};
 use crate::parts::frame::section;
 use crate::parts::list::chosen;
@@ -101,9 +102,7 @@ async fn preview(visit: &Visit) -> Result<Markup, PageError> {
     let request = requested(visit)?;
     check(&request)?;
     if let Some(window) = &request.window {
-        let name = window.topic.clone();
-        let mut topics = visit.api.topic();
-        topics.get_topic(v1::GetTopicRequest { name }).await?;
+        topic_info(visit, &window.topic).await?;
     }
     let resource = AmqpResource::topic_name(&request.vhost, "queue", &request.name);
     let same_name = v1::ListQueuesRequest {

@@ -33,14 +33,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
         vhost: vhost(visit).to_owned(),
         exchange: Some(exchange),
     };
-    let notice = match visit
-        .api
-        .exchange()
-        .create_exchange(request)
-        .await?
-        .get_ref()
-        .created
-    {
+    let response = visit.api.exchange().create_exchange(request).await?;
+    let notice = match response.get_ref().created {
         true => "The exchange is created.",
         false => "The exchange existed already, with these settings.",
     };

@@ -154,13 +154,8 @@ async fn route(visit: &Visit, exchange: &str) -> Result<Markup, PageError> {
         routing_key: key.to_owned(),
         properties: Some(properties),
     };
-    let hops = visit
-        .api
-        .exchange()
-        .explain_route(request)
-        .await?
-        .into_inner()
-        .hops;
+    let mut client = visit.api.exchange();
+    let hops = client.explain_route(request).await?.into_inner().hops;
     Ok(html! {
         (verdict(&hops, visit.is_cluster_closed))
         @if !hops.is_empty() { (hop_table(vhost(visit), &hops)) }

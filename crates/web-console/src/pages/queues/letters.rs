@@ -30,12 +30,8 @@ pub(super) async fn read_letters(
             page_size: (count_max - found.dead_letters.len()) as i32,
             page_token: found.next_page_token.clone(),
         };
-        let page = visit
-            .api
-            .queue()
-            .list_dead_letters(request)
-            .await?
-            .into_inner();
+        let mut client = visit.api.queue();
+        let page = client.list_dead_letters(request).await?.into_inner();
         found.dead_letters.extend(page.dead_letters);
         found.next_page_token = page.next_page_token;
         let letters = found.dead_letters.iter();

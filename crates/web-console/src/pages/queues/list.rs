@@ -40,12 +40,8 @@ pub(super) async fn search(
         page_size: PAGE_SIZE,
         page_token: visit.query().text("after").to_owned(),
     };
-    Ok(visit
-        .api
-        .monitor()
-        .list_queue_summaries(request)
-        .await?
-        .into_inner())
+    let found = visit.api.monitor().list_queue_summaries(request).await?;
+    Ok(found.into_inner())
 }
 
 pub(crate) async fn show(visit: &Visit) -> PageResult {

@@ -53,12 +53,8 @@ pub(crate) async fn delete(visit: &Visit) -> PageResult {
         ids,
         all: false,
     };
-    let deleted = visit
-        .api
-        .queue()
-        .delete_dead_letters(request)
-        .await?
-        .into_inner();
+    let mut client = visit.api.queue();
+    let deleted = client.delete_dead_letters(request).await?.into_inner();
     Ok(done(visit, "Deleted", deleted.messages))
 }
 

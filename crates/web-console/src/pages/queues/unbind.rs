@@ -27,25 +27,16 @@ pub(super) fn address(vhost: &str, binding: &v1::BindingInfo) -> PageAddress {
 pub(crate) async fn act(visit: &Visit) -> PageResult {
     let binding = find(visit).await?;
     let source = binding.source.clone();
-    if describe_exchange(visit, &source)
-        .await?
-        .exchange
-        .is_some_and(|it| it.auto_delete)
-    {
+    let exchange = describe_exchange(visit, &source).await?.exchange;
+    if exchange.is_some_and(|it| it.auto_delete) {
         check_typed(visit, &source)?;
     }
     let request = v1::UnbindRequest {
         vhost: vhost(visit).to_owned(),
         binding: Some(binding),
     };
-    if !visit
-        .api
-        .exchange()
-        .unbind(request)
-        .await?
-        .get_ref()
-        .removed
-    {
+    let response = visit.api.exchange().unbind(request).await?;
+    if !response.get_ref().removed {
         return Err(PageError::outdated(
             "the binding has arguments that only an AMQP client can name; unbind it there",
         ));
@@ -94,17 +85,10 @@ async fn find(visit: &Visit) -> Result<v1::BindingInfo, PageError> {
         ..Default::default()
     };
     loop {
-        let page = visit
-            .api
-            .exchange()
-            .list_bindings(request.clone())
-            .await?
-            .into_inner();
-        match page
-            .bindings
-            .into_iter()
-            .find(|it| it.key == wanted.key && digest(it) == arguments)
-        {
+        let mut client = visit.api.exchange();
+        let page = client.list_bindings(request.clone()).await?.into_inner();
+        let is_wanted = |it: &v1::BindingInfo| it.key == wanted.key && digest(it) == arguments;
+        match page.bindings.into_iter().find(is_wanted) {
             Some(binding) => return Ok(binding),
             None if page.next_page_token.is_empty() => {
                 return Err(PageError::not_found("there is no such binding"));

@@ -9,13 +9,13 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::Response;
 use futures_util::StreamExt;
 use readable::visible;
-use rpc::v1::{self, Operation};
+use rpc::v1::Operation;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
+use crate::pages::topics::topic_info;
 use crate::records::LIVE_READERS_MAX;
 use crate::records::follow::{LiveFollower, event};
-use crate::records::read::no_result;
 use crate::records::row::RowContext;
 use crate::records::selection::RecordSelection;
 use crate::reply::{PageError, PageReply, PageResult};
@@ -42,11 +42,7 @@ async fn start(visit: &Visit, name: &str) -> Result<Body, PageError> {
             format!("this broker serves at most {LIVE_READERS_MAX} live readers at a time");
         return Ok(Body::from(event("wait", &reason)));
     };
-    let request = v1::GetTopicRequest {
-        name: name.to_owned(),
-    };
-    let topic = visit.api.topic().get_topic(request).await?.into_inner();
-    let selection = RecordSelection::parse(visit.query(), &topic.topic.ok_or_else(no_result)?)?;
+    let selection = RecordSelection::parse(visit.query(), &topic_info(visit, name).await?)?;
     selection.filter.check(visit).await?;
     let offsets = match visit.query().get("after") {
         Some(cursor) => selection.parse_cursor(cursor)?,

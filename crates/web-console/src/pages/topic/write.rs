@@ -10,6 +10,7 @@ use tonic::Code;
 use super::record::{group_links, groups_of};
 use crate::address::hidden;
 use crate::links;
+use crate::pages::topics::topic_info;
 use crate::parts::action::{ActionButton, unless_allowed};
 use crate::parts::finding::{Tone, finding, refusal};
 use crate::parts::frame::{PageHeading, section};
@@ -117,19 +118,16 @@ impl WriteForm<'_> {
         let record = self.draft.record()?;
         check_size(&record)?;
         let asked = visit.form.number::<i32>("partition")?;
-        let request = v1::GetTopicRequest {
-            name: self.topic.to_owned(),
-        };
-        let topic = match visit.api.topic().get_topic(request).await {
-            Ok(response) => response.into_inner().topic.ok_or_else(no_result)?,
-            Err(status) if status.code() == Code::NotFound => {
+        let topic = match topic_info(visit, self.topic).await {
+            Ok(topic) => topic,
+            Err(error) if error.code == Code::NotFound => {
                 return Ok(WritePlan {
                     record,
                     topic_id: None,
                     partition: asked,
                 });
             }
-            Err(status) => return Err(status.into()),
+            Err(error) => return Err(error),
         };
         let exists = |partition: &i32| (0..topic.partitions.len() as i32).contains(partition);
         let partition = match (asked, record.key.as_deref()) {

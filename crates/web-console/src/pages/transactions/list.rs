@@ -20,12 +20,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         page_size: PAGE_SIZE,
         page_token: visit.query().text("after").to_owned(),
     };
-    let found = visit
-        .api
-        .transaction()
-        .list_transactions(request)
-        .await?
-        .into_inner();
+    let mut client = visit.api.transaction();
+    let found = client.list_transactions(request).await?.into_inner();
     let views = [("open", "Open"), ("all", "All ids")].map(|(word, label)| ViewTab {
         label,
         address: links::page("transactions").with("show", word),

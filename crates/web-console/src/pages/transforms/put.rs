@@ -68,12 +68,8 @@ async fn put(visit: &Visit) -> PageResult {
         dry_run: visit.form.text("step") != "confirm",
         ..Default::default()
     };
-    let result = visit
-        .api
-        .transform()
-        .put_transform(request.clone())
-        .await?
-        .into_inner();
+    let mut client = visit.api.transform();
+    let result = client.put_transform(request.clone()).await?.into_inner();
     if request.dry_run {
         return page(
             visit,

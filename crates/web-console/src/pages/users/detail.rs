@@ -165,12 +165,8 @@ async fn verdict(visit: &Visit, user: &str) -> Result<Markup, PageError> {
         resource_type: access.kind.code().into(),
         name: access.name,
     };
-    let checked = visit
-        .api
-        .security()
-        .check_access(request)
-        .await?
-        .into_inner();
+    let mut client = visit.api.security();
+    let checked = client.check_access(request).await?.into_inner();
     let (tone, headline) = match (checked.allowed, checked.closed) {
         (true, _) => (Tone::Good, "Yes."),
         (false, true) => (Tone::Bad, "No."),
@@ -222,11 +218,8 @@ async fn quotas(visit: &Visit, user: &str) -> Result<Markup, PageError> {
     if !may_list {
         return Ok(html! { p.quiet { "Your user may not read quotas." } });
     }
-    let listed = visit
-        .api
-        .security()
-        .list_quotas(v1::ListQuotasRequest {})
-        .await?;
+    let request = v1::ListQuotasRequest {};
+    let listed = visit.api.security().list_quotas(request).await?;
     let mut quotas = listed.into_inner().quotas;
     quotas.retain(|quota| {
         let whose = quota.user.as_ref();

@@ -75,12 +75,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
         true => request.remove.push(rule),
         false => request.add.push(rule),
     }
-    let changed = visit
-        .api
-        .security()
-        .update_rules(request)
-        .await?
-        .into_inner();
+    let mut client = visit.api.security();
+    let changed = client.update_rules(request).await?.into_inner();
     let notice = match (is_removal(visit), changed.added + changed.removed) {
         (true, 0) => "The rule did not exist.",
         (true, _) => "The rule is removed.",
