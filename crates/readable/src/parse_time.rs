@@ -75,8 +75,8 @@ fn since_1970(text: &str) -> Option<Result<i64, String>> {
 }
 
 fn with_zone(text: &str) -> Option<i64> {
-    let in_utc = ["Z", "UTC", "GMT"].iter();
-    if let Some(rest) = in_utc.filter_map(|zone| text.strip_suffix(zone)).next() {
+    let mut in_utc = ["Z", "UTC", "GMT"].iter();
+    if let Some(rest) = in_utc.find_map(|zone| text.strip_suffix(zone)) {
         return Some(without_zone(rest.trim_end())?.and_utc().timestamp_millis());
     }
     let text = text.replacen('T', " ", 1);
@@ -89,13 +89,10 @@ fn with_zone(text: &str) -> Option<i64> {
 fn without_zone(text: &str) -> Option<NaiveDateTime> {
     let text = text.replacen('T', " ", 1).replace('/', "-");
     let (date, time) = text.split_once(' ').unwrap_or((&text, "00:00"));
-    let date = NaiveDate::parse_from_str(date, "%Y-%m-%d").ok();
-    let forms = ["%H:%M:%S%.f", "%H:%M"].iter();
-    let mut time = forms.filter_map(|form| NaiveTime::parse_from_str(time, form).ok());
-    Some(
-        date.filter(|_| begins_with_year(&text))?
-            .and_time(time.next()?),
-    )
+    let date = NaiveDate::parse_from_str(date, "%Y-%m-%d").ok()?;
+    let mut forms = ["%H:%M:%S%.f", "%H:%M"].iter();
+    let time = forms.find_map(|form| NaiveTime::parse_from_str(time, form).ok())?;
+    begins_with_year(&text).then(|| date.and_time(time))
 }
 
 /// `01-02-03` is not the year 1.

@@ -17,7 +17,7 @@ pub(crate) enum PageReply {
         to: PageAddress,
         notice: Option<String>,
     },
-    /// A download, an event stream or an asset.
+    /// A download or an event stream.
     Raw(Response),
 }
 

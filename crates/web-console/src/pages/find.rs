@@ -81,31 +81,20 @@ fn list(path: &str, title: &str, found: &Result<NameHits, PageError>, text: &str
     let rows = html! {
         @for (hit, address) in &found.hits { tr data-row { th.wrap scope="row" { (name_link(address, hit)) } } }
     };
-    section(
-        path,
-        title,
-        more,
-        table(
-            &format!("Matching {path}"),
-            html! { th scope="col" { "Name" } },
-            rows,
-        ),
-    )
+    let columns = html! { th scope="col" { "Name" } };
+    let hits = table(&format!("Matching {path}"), columns, rows);
+    section(path, title, more, hits)
 }
 
 impl NameHits {
     fn new(
         names: impl Iterator<Item = String>,
         address: fn(&str) -> PageAddress,
-        has_more: bool,
+        next_page_token: &str,
     ) -> Self {
-        let hit = |name: String| {
-            let address = address(&name);
-            (name, address)
-        };
         Self {
-            hits: names.map(hit).collect(),
-            has_more,
+            hits: names.map(|name| (name.clone(), address(&name))).collect(),
+            has_more: !next_page_token.is_empty(),
         }
     }
 }
@@ -118,14 +107,9 @@ async fn topics(visit: &Visit, text: &str) -> Result<NameHits, PageError> {
     };
     let mut client = visit.api.monitor();
     let page = client.list_topic_summaries(request).await?.into_inner();
-    let has_more = page
-        .position
-        .is_some_and(|position| !position.next_page_token.is_empty());
-    Ok(NameHits::new(
-        page.topics.into_iter().map(|topic| topic.name),
-        links::topic,
-        has_more,
-    ))
+    let next = page.position.unwrap_or_default().next_page_token;
+    let names = page.topics.into_iter().map(|topic| topic.name);
+    Ok(NameHits::new(names, links::topic, &next))
 }
 
 async fn groups(
@@ -139,14 +123,12 @@ async fn groups(
     };
     let mut client = visit.api.monitor();
     let page = client.list_group_summaries(request).await?.into_inner();
-    let has_more = page
-        .position
-        .is_some_and(|position| !position.next_page_token.is_empty());
+    let next = page.position.unwrap_or_default().next_page_token;
     let names = page
         .groups
         .into_iter()
         .filter_map(|group| Some(group.info?.group));
-    Ok((NameHits::new(names, links::group, has_more), page.coverage))
+    Ok((NameHits::new(names, links::group, &next), page.coverage))
 }
 
 async fn queues(visit: &Visit, text: &str) -> Result<NameHits, PageError> {
@@ -157,11 +139,7 @@ async fn queues(visit: &Visit, text: &str) -> Result<NameHits, PageError> {
         page_token: String::new(),
     };
     let page = visit.api.queue().list_queues(request).await?.into_inner();
-    let has_more = !page.next_page_token.is_empty();
     let names = page.queues.into_iter().map(|queue| queue.name);
-    Ok(NameHits::new(
-        names,
-        |name| links::queue(DEFAULT_VHOST, name),
-        has_more,
-    ))
+    let address = |name: &str| links::queue(DEFAULT_VHOST, name);
+    Ok(NameHits::new(names, address, &page.next_page_token))
 }

@@ -77,10 +77,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     } else {
         "Overview"
     };
-    Ok(ConsolePage::new(ConsoleArea::Overview, tab, content)
-        .sampled(coverage)
-        .refreshing()
-        .into())
+    let page = ConsolePage::new(ConsoleArea::Overview, tab, content);
+    Ok(page.sampled(coverage).refreshing().into())
 }
 
 /// A finding with its start and its one link.

@@ -75,14 +75,8 @@ pub(crate) async fn decode(
             return Ok(done);
         }
         let left = &mut records[done..];
-        let answers = match call(
-            api,
-            topic,
-            &left[..left.len().min(CALL_RECORDS_MAX)],
-            jq.unwrap_or_default(),
-        )
-        .await
-        {
+        let next = &left[..left.len().min(CALL_RECORDS_MAX)];
+        let answers = match call(api, topic, next, jq.unwrap_or_default()).await {
             Ok(answers) if answers.is_empty() => return Err(no_result()),
             Ok(answers) => answers,
             Err(error) if jq.is_some() => return Err(error),

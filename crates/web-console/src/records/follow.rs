@@ -155,7 +155,7 @@ impl LiveFollower {
                     continue;
                 }
             };
-            let Some(mut response) = response else {
+            let Some(response) = response else {
                 return Ok(RETRY_PAUSE);
             };
             let bytes = self.show(&response.results).await?;
@@ -164,10 +164,7 @@ impl LiveFollower {
                 .iter()
                 .any(|one| one.next_offset < one.high_watermark);
             behind_since = is_behind.then(|| behind_since.unwrap_or_else(Instant::now));
-            if self
-                .report_failed(std::mem::take(&mut response.results))
-                .await?
-            {
+            if self.report_failed(response.results).await? {
                 has_failed = true;
                 check_at.get_or_insert_with(|| Instant::now() + RETRY_PAUSE);
             }
@@ -233,10 +230,8 @@ impl LiveFollower {
         if !self.must_skip && self.offsets.iter().all(Option::is_some) {
             return Ok(false);
         }
-        let (partitions, latest) = (
-            self.selection.partitions.clone(),
-            Position::Latest(v1::Latest {}),
-        );
+        let partitions = self.selection.partitions.clone();
+        let latest = Position::Latest(v1::Latest {});
         let ends = list_offsets(&self.api, &self.context.topic, partitions.clone(), latest).await?;
         let (mut passed, mut failure) = (0, None);
         for ((partition, offset), end) in partitions.zip(&mut self.offsets).zip(ends) {
@@ -266,13 +261,8 @@ impl LiveFollower {
                 .map(|it| ReadableRecord::as_stored(of.partition, it.clone()))
         });
         let mut records: Vec<_> = stored.collect();
-        let done = decode(
-            &self.api,
-            &self.context.topic,
-            &mut records,
-            self.selection.filter.jq.as_deref(),
-        )
-        .await?;
+        let jq = self.selection.filter.jq.as_deref();
+        let done = decode(&self.api, &self.context.topic, &mut records, jq).await?;
         if let Some(failure) = records.iter().find_map(ReadableRecord::jq_failure) {
             self.set_trouble(format!(
                 "records on which the jq filter fails are left out, as {}",

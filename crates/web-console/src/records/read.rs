@@ -181,13 +181,8 @@ impl RangeScan<'_> {
         let mut records: Vec<_> = wanted
             .map(|it| ReadableRecord::as_stored(self.partition, it))
             .collect();
-        let done = decode(
-            self.api,
-            self.topic,
-            &mut records,
-            self.filter.jq.as_deref(),
-        )
-        .await?;
+        let jq = self.filter.jq.as_deref();
+        let done = decode(self.api, self.topic, &mut records, jq).await?;
         for one in &records[..done] {
             self.bytes += record_bytes(&one.record).saturating_sub(one.stored_bytes);
             self.jq_failure = self.jq_failure.take().or_else(|| one.jq_failure());
@@ -329,13 +324,9 @@ pub(crate) async fn kept_ranges(
     topic: &str,
     partitions: Range<i32>,
 ) -> Result<Vec<Result<Range<i64>, PageError>>, PageError> {
+    let earliest = Position::Earliest(v1::Earliest {});
     let (starts, ends) = tokio::join!(
-        list_offsets(
-            api,
-            topic,
-            partitions.clone(),
-            Position::Earliest(v1::Earliest {})
-        ),
+        list_offsets(api, topic, partitions.clone(), earliest),
         list_offsets(api, topic, partitions, Position::Latest(v1::Latest {})),
     );
     let ranges = starts?.into_iter().zip(ends?).map(|(start, end)| {

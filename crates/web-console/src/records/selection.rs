@@ -69,7 +69,6 @@ impl RecordFilter {
 pub(crate) struct RecordSelection {
     /// At least one and at most [`MERGED_MAX`].
     pub(crate) partitions: Range<i32>,
-
     pub(crate) filter: RecordFilter,
 }
 
@@ -89,7 +88,6 @@ impl RecordSelection {
         let (first, last) = range.ok_or_else(|| no_partition(asked.unwrap_or("0"), topic))?;
         Ok(Self {
             partitions: first..(last + 1).min(first + MERGED_MAX),
-
             filter: RecordFilter {
                 key: key.map(str::to_owned),
                 text: query.get("text").map(|text| Finder::new(text).into_owned()),

@@ -116,12 +116,11 @@ fn boundary(bytes: &[u8], at: usize) -> usize {
 /// A summary of a key or value; `absent` stands for null.
 pub(crate) fn line(part: Option<&ValuePart>, needle: &[u8], absent: &str) -> Markup {
     // A column shows only the beginning of the line, so a hit moves there.
-    let bytes_max = match needle.len() {
-        0 => LINE_BYTES,
-        length => (2 * LEAD_BYTES + length).min(LINE_BYTES),
-    };
     let has_hit = part.is_some_and(|part| memmem::find(&part.bytes, needle).is_some());
-    let bytes_max = if has_hit { bytes_max } else { LINE_BYTES };
+    let bytes_max = match has_hit && !needle.is_empty() {
+        true => (2 * LEAD_BYTES + needle.len()).min(LINE_BYTES),
+        false => LINE_BYTES,
+    };
     let part = part.map(|part| part.narrowed(bytes_max, needle));
     inline(part.as_ref(), needle, absent)
 }

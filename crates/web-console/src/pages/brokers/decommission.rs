@@ -26,10 +26,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     let request = v1::DecommissionRequest { broker };
     visit.api.cluster().decommission(request).await?;
     let notice = format!("Started to decommission broker {broker}.");
-    Ok(PageReply::done(
-        links::broker_action("decommission", broker),
-        notice,
-    ))
+    let address = links::broker_action("decommission", broker);
+    Ok(PageReply::done(address, notice))
 }
 
 fn pin(plan: &v1::PreviewDecommissionResponse) -> String {

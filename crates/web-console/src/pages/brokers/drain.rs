@@ -87,9 +87,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
 fn preview(plan: &Result<v1::PreviewDrainResponse, PageError>) -> Markup {
     let plan = match plan {
         Ok(plan) => plan,
-        Err(error) => {
-            return missing("The moves cannot be previewed.", error);
-        }
+        Err(error) => return missing("The moves cannot be previewed.", error),
     };
     let beside = html! {
         p {

@@ -17,10 +17,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     let plan = rebalance(visit, true).await?;
     check_pinned(visit, &pin(&plan), "the plan")?;
     let started = rebalance(visit, false).await?;
-    Ok(PageReply::done(
-        links::page("brokers"),
-        format!("Started {}.", extent(&started)),
-    ))
+    let notice = format!("Started {}.", extent(&started));
+    Ok(PageReply::done(links::page("brokers"), notice))
 }
 
 async fn rebalance(visit: &Visit, dry_run: bool) -> Result<v1::RebalanceResponse, PageError> {

@@ -64,9 +64,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         (tables::partitions(visit, group, &found, may_reset)?)
         (tables::members(&found.members))
     };
-    Ok(ConsolePage::new(ConsoleArea::Groups, group, content)
-        .refreshing()
-        .into())
+    let page = ConsolePage::new(ConsoleArea::Groups, group, content);
+    Ok(page.refreshing().into())
 }
 
 fn heading(

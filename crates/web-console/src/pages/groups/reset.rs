@@ -68,9 +68,8 @@ async fn page(visit: &Visit, notice: Markup, failure: Option<PageError>) -> Page
         format!("Reset offsets of {group}"),
         content,
     );
-    Ok(page
-        .refused(failure.as_ref().or(previewed.as_ref().err()))
-        .into())
+    let error = failure.as_ref().or(previewed.as_ref().err());
+    Ok(page.refused(error).into())
 }
 
 fn form(query: &FormFields, topics: &[&str]) -> Markup {

@@ -22,10 +22,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
         broker: Some(broker),
     };
     visit.api.exchange().close_connection(request).await?;
-    Ok(PageReply::done(
-        links::in_vhost("connections", &connection.vhost),
-        "The connection is closing.",
-    ))
+    let address = links::in_vhost("connections", &connection.vhost);
+    Ok(PageReply::done(address, "The connection is closing."))
 }
 
 pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {

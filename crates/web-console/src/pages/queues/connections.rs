@@ -50,11 +50,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
             (pager(visit, "", &page.next))
         }
     };
-    Ok(
-        ConsolePage::new(ConsoleArea::Queues, "Connections", content)
-            .refreshing()
-            .into(),
-    )
+    let page = ConsolePage::new(ConsoleArea::Queues, "Connections", content);
+    Ok(page.refreshing().into())
 }
 
 async fn read(visit: &Visit) -> Result<ConnectionPage, PageError> {

@@ -26,10 +26,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     };
     visit.api.queue().delete_queue(request).await?;
     let notice = format!("The queue `{queue}` is deleted.");
-    Ok(PageReply::done(
-        links::in_vhost("queues", vhost(visit)),
-        notice,
-    ))
+    let address = links::in_vhost("queues", vhost(visit));
+    Ok(PageReply::done(address, notice))
 }
 
 /// `if_empty` does not cover dead letters.

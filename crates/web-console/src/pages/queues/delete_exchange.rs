@@ -20,10 +20,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
         if_unused: false,
     };
     visit.api.exchange().delete_exchange(request).await?;
-    Ok(PageReply::done(
-        links::in_vhost("exchanges", vhost(visit)),
-        "The exchange is deleted.",
-    ))
+    let address = links::in_vhost("exchanges", vhost(visit));
+    Ok(PageReply::done(address, "The exchange is deleted."))
 }
 
 pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {

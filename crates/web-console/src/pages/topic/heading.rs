@@ -66,7 +66,7 @@ impl ShownTopic {
     }
 
     /// Three children of `main`. "Write a record" follows `actions`.
-    pub(crate) fn heading(&self, _visit: &Visit, view: TopicView, actions: Markup) -> Markup {
+    pub(crate) fn heading(&self, view: TopicView, actions: Markup) -> Markup {
         let topic = self.info.name.as_str();
         let heading = PageHeading {
             trail: vec![(links::page("topics"), "Topics")],
@@ -79,26 +79,17 @@ impl ShownTopic {
         };
         let partitions = Some(self.info.partitions.len() as i64);
         let groups = self.sums().and_then(|sums| sums.groups).map(i64::from);
+        let part = |part| links::topic_part(topic, part);
         let views = [
             (TopicView::Records, "Records", links::topic(topic), None),
             (
                 TopicView::Partitions,
                 "Partitions",
-                links::topic_part(topic, "partitions"),
+                part("partitions"),
                 partitions,
             ),
-            (
-                TopicView::Groups,
-                "Groups",
-                links::topic_part(topic, "groups"),
-                groups,
-            ),
-            (
-                TopicView::Settings,
-                "Settings",
-                links::topic_part(topic, "settings"),
-                None,
-            ),
+            (TopicView::Groups, "Groups", part("groups"), groups),
+            (TopicView::Settings, "Settings", part("settings"), None),
         ];
         let views = views.map(|(one, label, address, count)| ViewTab {
             label,

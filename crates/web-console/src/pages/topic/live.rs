@@ -54,7 +54,6 @@ async fn start(visit: &Visit, name: &str) -> Result<Body, PageError> {
     let (sender, events) = mpsc::channel(EVENTS_MAX);
     let sources = (visit.api.clone(), Arc::clone(&visit.clock));
     let follower = LiveFollower::new(sources, selection, context, offsets, sender);
-    // The thread that answers health checks polls the body, so the work stays in a task on this one.
     tokio::spawn(async move {
         follower.run().await;
         drop(slot);

@@ -48,7 +48,7 @@ pub(crate) async fn show(visit: &Visit, topic: &str) -> PageResult {
         @if shown.may_add_partitions { a.button href=(links::topic_action("change-topic", topic)) { "Add partitions" } }
     };
     let content = html! {
-        (shown.heading(visit, TopicView::Partitions, actions))
+        (shown.heading(TopicView::Partitions, actions))
         (gaps(coverage))
         div #list { (table("Partitions", columns, rows)) (foot) }
     };

@@ -17,7 +17,7 @@ pub(crate) async fn show(visit: &Visit, topic: &str) -> PageResult {
     );
     let (shown, (sort, found)) = (shown?, found?);
     let content = html! {
-        (shown.heading(visit, TopicView::Groups, html! {}))
+        (shown.heading(TopicView::Groups, html! {}))
         (gaps(found.coverage.as_ref()))
         div #list {
             @if found.groups.is_empty() {

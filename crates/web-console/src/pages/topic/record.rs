@@ -31,12 +31,8 @@ const GROUPS_MAX: i32 = 20;
 
 pub(crate) async fn show(visit: &Visit, topic: &str, partition: &str, offset: &str) -> PageResult {
     let (partition, offset) = parse_position(partition, offset)?;
-    let view = chosen(
-        visit,
-        "view",
-        &VALUE_VIEWS.map(|(view, word, _)| (word, view)),
-    )?
-    .1;
+    let views = VALUE_VIEWS.map(|(view, word, _)| (word, view));
+    let (_, view) = chosen(visit, "view", &views)?;
     let view = visit.query().get("view").map(|_| view);
     let slot = visit.slots.page().await?;
     let (stored, kept) = record_at(&visit.api, topic, (partition, offset)).await?;
@@ -46,19 +42,10 @@ pub(crate) async fn show(visit: &Visit, topic: &str, partition: &str, offset: &s
     }
     let record = ShownRecord::new(&whole[0], &PAGE_LIMITS, b"");
     drop(whole);
+    let lane = |at| (partition, kept.clone(), at);
     let (previous, next) = tokio::join!(
-        neighbour(
-            visit,
-            topic,
-            ReadDirection::Earlier,
-            (partition, kept.clone(), offset)
-        ),
-        neighbour(
-            visit,
-            topic,
-            ReadDirection::Later,
-            (partition, kept.clone(), offset + 1)
-        ),
+        neighbour(visit, topic, ReadDirection::Earlier, lane(offset)),
+        neighbour(visit, topic, ReadDirection::Later, lane(offset + 1)),
     );
     drop(slot);
     let ([may_write], unread) = tokio::join!(
@@ -88,12 +75,8 @@ pub(crate) async fn show(visit: &Visit, topic: &str, partition: &str, offset: &s
         (heading.render())
         div.records { (context.body(&record, view, html! { dt { "Not read by" } dd { (unread) } })) }
     };
-    Ok(ConsolePage::new(
-        ConsoleArea::Topics,
-        format!("{topic} {partition}/{offset}"),
-        content,
-    )
-    .into())
+    let title = format!("{topic} {partition}/{offset}");
+    Ok(ConsolePage::new(ConsoleArea::Topics, title, content).into())
 }
 
 /// The offset of the nearest record in a direction. Offsets may have gaps.

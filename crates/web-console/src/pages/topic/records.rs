@@ -43,7 +43,7 @@ pub(crate) async fn show(visit: &Visit, name: &str) -> PageResult {
     let topic = ShownTopic::load(visit, name).await?;
     if !topic.may_read {
         let content = html! {
-            (topic.heading(visit, TopicView::Records, html! {}))
+            (topic.heading(TopicView::Records, html! {}))
             (empty("Records are hidden", html! { p { "Your user may not read this topic." } }))
         };
         return Ok(ConsolePage::new(ConsoleArea::Topics, name, content).into());
@@ -51,7 +51,7 @@ pub(crate) async fn show(visit: &Visit, name: &str) -> PageResult {
     let page = RecordsPage::read(visit, &topic).await;
     let live = page.as_ref().map(|page| page.live_button(visit, name));
     let content = html! {
-        (topic.heading(visit, TopicView::Records, live.unwrap_or_default()))
+        (topic.heading(TopicView::Records, live.unwrap_or_default()))
         (filters(visit, &topic))
         @match &page {
             Ok(page) => { (page.render(visit, &topic)) }
@@ -170,14 +170,7 @@ impl RecordsPage {
         let total = topic.info.partitions.len() as i32;
         let first_page = visit.here().without(&["before", "after"]);
         let button = |word: &str, label: &str| html! { a.button href=(first_page.clone().with("partition", word)) { (label) } };
-        let next = window(
-            if partitions.end < total {
-                partitions.end
-            } else {
-                0
-            },
-            total,
-        );
+        let next = window(partitions.end % total, total);
         html! {
             @if let Some(error) = failures.values().next() {
                 @let noun = if failures.len() == 1 { "Partition" } else { "Partitions" };
@@ -318,22 +311,12 @@ async fn start(
         PageOrigin::Time => {
             let time =
                 parse_utc_millis(query.text("at").trim(), visit.now).map_err(PageError::invalid)?;
-            let found = read::list_offsets(
-                &visit.api,
-                name,
-                partitions.clone(),
-                Position::TimestampMs(time),
-            )
-            .await?;
+            let position = Position::TimestampMs(time);
+            let found = read::list_offsets(&visit.api, name, partitions.clone(), position).await?;
             let mut offsets = Vec::new();
             for (partition, offset) in partitions.zip(found) {
                 // Without a record that late, the page begins at the partition's end.
-                offsets.push(
-                    offset
-                        .as_ref()
-                        .ok()
-                        .map(|offset| offset.unwrap_or(i64::MAX)),
-                );
+                offsets.push(offset.as_ref().ok().map(|it| it.unwrap_or(i64::MAX)));
                 failures.extend(offset.err().map(|error| (partition, error)));
             }
             offsets

@@ -36,7 +36,7 @@ pub(crate) async fn show(visit: &Visit, topic: &str) -> PageResult {
         }
     };
     let content = html! {
-        (shown.heading(visit, TopicView::Settings, actions))
+        (shown.heading(TopicView::Settings, actions))
         @if prominent.is_empty() {
             (remark(Tone::Neutral, "Your user may not read this topic's configs.",
                 "That needs DescribeConfigs on the topic."))

@@ -30,10 +30,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     check_pinned(visit, &pin(&topic, before), "the topic")?;
     let after = update(visit, &topic, config, false).await?;
     let notice = format!("Changed {config} to {}.", in_units(config, &after.value));
-    Ok(PageReply::done(
-        links::topic_part(&topic.name, "settings"),
-        notice,
-    ))
+    let address = links::topic_part(&topic.name, "settings");
+    Ok(PageReply::done(address, notice))
 }
 
 fn pin(topic: &v1::TopicInfo, config: &v1::TopicConfig) -> String {
@@ -111,9 +109,8 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
         }
     };
     let page = ConsolePage::new(ConsoleArea::Topics, title, content);
-    Ok(page
-        .refused(failure.as_ref().or(previewed.as_ref().err()))
-        .into())
+    let error = failure.as_ref().or(previewed.as_ref().err());
+    Ok(page.refused(error).into())
 }
 
 fn form(visit: &Visit, topic: &v1::TopicInfo, config: &v1::TopicConfig) -> Markup {

@@ -74,9 +74,8 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
         }
     };
     let page = ConsolePage::new(ConsoleArea::Topics, "Create a topic", content);
-    Ok(page
-        .refused(failure.as_ref().or(previewed.as_ref().err()))
-        .into())
+    let error = failure.as_ref().or(previewed.as_ref().err());
+    Ok(page.refused(error).into())
 }
 
 fn form(query: &FormFields) -> Markup {

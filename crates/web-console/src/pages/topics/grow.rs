@@ -26,10 +26,8 @@ pub(super) async fn add(visit: &Visit, topic: &v1::TopicInfo) -> PageResult {
         topic.name,
         counted(total.into(), "partition")
     );
-    Ok(PageReply::done(
-        links::topic_part(&topic.name, "partitions"),
-        notice,
-    ))
+    let address = links::topic_part(&topic.name, "partitions");
+    Ok(PageReply::done(address, notice))
 }
 
 fn pin(topic: &v1::TopicInfo) -> String {

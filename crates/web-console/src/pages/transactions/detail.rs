@@ -44,11 +44,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         }
         (participants(&found))
     };
-    Ok(
-        ConsolePage::new(ConsoleArea::Topics, format!("Transaction {id}"), content)
-            .refreshing()
-            .into(),
-    )
+    let page = ConsolePage::new(ConsoleArea::Topics, format!("Transaction {id}"), content);
+    Ok(page.refreshing().into())
 }
 
 pub(super) fn participants(found: &v1::DescribeTransactionResponse) -> Markup {

@@ -58,11 +58,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
             }
         }
     };
-    Ok(
-        ConsolePage::new(ConsoleArea::Topics, "Transactions", content)
-            .refreshing()
-            .into(),
-    )
+    let page = ConsolePage::new(ConsoleArea::Topics, "Transactions", content);
+    Ok(page.refreshing().into())
 }
 
 fn row(info: &v1::TransactionInfo, now: i64) -> Markup {

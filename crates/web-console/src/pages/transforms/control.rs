@@ -69,16 +69,11 @@ pub(crate) async fn act(visit: &Visit, verb: &str) -> PageResult {
 
 pub(crate) async fn show(visit: &Visit, verb: &str, error: Option<PageError>) -> PageResult {
     let ((action, label, effect), name) = (action_of(verb)?, named(visit).await?.0.name);
-    let [is_allowed] = visit
-        .may([on_transform(
-            if action == Delete {
-                Operation::Delete
-            } else {
-                Operation::Alter
-            },
-            &name,
-        )])
-        .await;
+    let operation = match action {
+        Delete => Operation::Delete,
+        _ => Operation::Alter,
+    };
+    let [is_allowed] = visit.may([on_transform(operation, &name)]).await;
     let (title, is_final) = (format!("{label} {name}"), matches!(action, Reset | Delete));
     let asked = visit.query().get("start").filter(|_| action == Reset);
     let (start, error) = match asked.map(|text| start(text, visit.now)).transpose() {

@@ -54,9 +54,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         (program(&spec, &info))
         (partitions(visit, &info)?)
     };
-    Ok(ConsolePage::new(ConsoleArea::Topics, &spec.name, content)
-        .refreshing()
-        .into())
+    let page = ConsolePage::new(ConsoleArea::Topics, &spec.name, content);
+    Ok(page.refreshing().into())
 }
 
 fn totals(info: &v1::TransformInfo) -> Markup {

@@ -59,7 +59,6 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
             }
         }
     };
-    Ok(ConsolePage::new(ConsoleArea::Topics, "Transforms", content)
-        .refreshing()
-        .into())
+    let page = ConsolePage::new(ConsoleArea::Topics, "Transforms", content);
+    Ok(page.refreshing().into())
 }

@@ -22,10 +22,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
         name: user.to_owned(),
     };
     visit.api.security().delete_user(request).await?;
-    Ok(PageReply::done(
-        links::page("users"),
-        format!("The user `{user}` is deleted."),
-    ))
+    let notice = format!("The user `{user}` is deleted.");
+    Ok(PageReply::done(links::page("users"), notice))
 }
 
 pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {

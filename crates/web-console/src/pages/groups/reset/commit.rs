@@ -141,12 +141,8 @@ async fn check_unchanged(
         .map(|one| ((one.topic.as_str(), one.partition), one.offset))
         .collect();
     for one in pinned {
-        if committed
-            .get(&(one.topic.as_str(), one.partition))
-            .copied()
-            .flatten()
-            != one.before
-        {
+        let current = committed.get(&(one.topic.as_str(), one.partition));
+        if current.copied().flatten() != one.before {
             return Err(PageError::outdated(format!(
                 "the committed offset in partition {} of `{}` has changed since the preview; \
                  check the new preview below",
@@ -196,10 +192,8 @@ async fn reset_to(
         Ok(answer) => {
             for result in answer.into_inner().results {
                 if let Some(error) = result.error {
-                    report.failed.push((
-                        format!("{} {}", result.topic, result.partition),
-                        error.into(),
-                    ));
+                    let label = format!("{} {}", result.topic, result.partition);
+                    report.failed.push((label, error.into()));
                 } else {
                     report.changed += 1;
                     report.clamped += i64::from(result.offset != offset);
@@ -208,10 +202,8 @@ async fn reset_to(
         }
         Err(error) => {
             for one in partitions {
-                report.failed.push((
-                    format!("{} {}", one.topic, listed(&one.partitions, 1, 1)),
-                    error.clone(),
-                ));
+                let label = format!("{} {}", one.topic, listed(&one.partitions, 1, 1));
+                report.failed.push((label, error.clone()));
             }
         }
     }
