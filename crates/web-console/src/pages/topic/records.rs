@@ -12,10 +12,10 @@ use tonic::Code;
 
 use super::heading::{ShownTopic, TopicView};
 use crate::links;
-use crate::parts::action::command;
 use crate::parts::finding::{Tone, explained, finding, refusal};
 use crate::parts::frame::empty;
 use crate::parts::list::{PAGE_SIZE, chosen};
+use crate::parts::preview::command_with;
 use crate::parts::text::sentence;
 use crate::records::merge::{PageMerge, ReadDirection};
 use crate::records::read::{self, PageReadReport};
@@ -251,7 +251,7 @@ impl RecordsPage {
                 p { (self.summary(visit.now)) " The search is case-sensitive." }
             } @else if is_everything && topic.may_write {
                 p { "Write one here, or from a shell:" }
-                pre tabindex="0" { "echo hello | " (command(&["produce", &topic.info.name])) }
+                pre tabindex="0" { "echo hello | " (command_with(&["produce"], &[], &[&topic.info.name])) }
             }
         };
         empty(&title, content)
