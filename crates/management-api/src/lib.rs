@@ -22,6 +22,8 @@ mod queues;
 mod rates;
 mod reply;
 mod routes;
+#[cfg(test)]
+mod tests;
 mod users;
 mod vhosts;
 

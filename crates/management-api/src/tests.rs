@@ -1,0 +1,87 @@
+//! The API in front of canned gRPC responses. `tests/amqp` has it in front of brokers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::http::{Extensions, Request, StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
+use prost::Message;
+use rpc::v1;
+use tokio::time::Instant;
+
+use crate::{ManagementApi, ManagementSettings};
+
+/// A sender who passes its own checks of rights. The methods without a response here are not allowed.
+fn api(mut responses: Vec<(&'static str, Vec<u8>)>) -> Arc<ManagementApi> {
+    let allowed = v1::CheckOwnAccessResponse {
+        allowed: vec![true],
+    };
+    responses.push(("CheckOwnAccess", allowed.encode_to_vec()));
+    responses.push(("WhoAmI", Vec::new()));
+    let services = Router::new().fallback(move |uri: Uri| async move {
+        let found = responses.iter().find(|(rpc, _)| uri.path().ends_with(rpc));
+        let Some((_, message)) = found else {
+            return [("grpc-status", "7")].into_response();
+        };
+        let length = (message.len() as u32).to_be_bytes();
+        let frame = [&[0][..], &length[..], &message[..]].concat();
+        ([("grpc-status", "0")], frame).into_response()
+    });
+    let settings = ManagementSettings {
+        host_names: Vec::new(),
+        cluster_name: "test".to_owned(),
+        broker: 0,
+        requires_tls: false,
+        listeners: Vec::new(),
+        alarm: Box::new(|| None),
+        certificate_left: Box::new(|| None),
+        is_ready: Box::new(|| true),
+    };
+    Arc::new(ManagementApi::new(settings, services.into()))
+}
+
+async fn ask(api: &Arc<ManagementApi>, method: &str, path: &str, body: &'static str) -> Response {
+    let request = Request::builder()
+        .method(method)
+        .uri(format!("/api/{path}"))
+        .header("host", "localhost");
+    let request = request.body(Body::from(body)).unwrap();
+    api.clone().respond(Extensions::new(), false, request).await
+}
+
+async fn read(response: Response) -> (StatusCode, String) {
+    let status = response.status();
+    let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
+    (status, String::from_utf8(body.into()).unwrap())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_response_keeps_its_slot_until_it_is_read_or_cut_short() {
+    let listed = v1::ListVhostsResponse {
+        vhosts: vec!["v".repeat(200); 1_000],
+        ..Default::default()
+    };
+    let api = api(vec![("ListVhosts", listed.encode_to_vec())]);
+    let (began, mut unread) = (Instant::now(), Vec::new());
+    let (_, whole) = read(ask(&api, "GET", "vhosts", "").await).await;
+    assert!(whole.len() > 200_000 && whole.ends_with("}]"));
+    for _ in 0..32 {
+        unread.push(ask(&api, "GET", "vhosts", "").await);
+    }
+    assert_eq!(began.elapsed(), Duration::ZERO);
+
+    let (_, next) = read(ask(&api, "GET", "vhosts", "").await).await;
+    assert_eq!(began.elapsed().as_secs(), 10);
+    assert!(next == whole);
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    for response in unread {
+        // By this the client notices the cut.
+        assert_eq!(
+            response.headers()["content-length"],
+            whole.len().to_string()
+        );
+        assert!(read(response).await.1.len() < whole.len());
+    }
+}
