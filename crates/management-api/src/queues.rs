@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use axum::http::StatusCode;
 use regex::bytes::Regex;
 use rpc::v1;
 use serde_json::{Map, Value, json};
@@ -112,7 +113,7 @@ pub(crate) async fn measured(
     ))
 }
 
-/// The definitions of the policies, by vhost and name.
+/// The definitions of the policies, by vhost and name. A sender may be allowed to see a queue, but not its policy.
 type PolicyDefinitions<'a> = BTreeMap<&'a str, Map<String, Value>>;
 
 async fn policies_of<'a>(
@@ -122,14 +123,21 @@ async fn policies_of<'a>(
     let mut all = BTreeMap::new();
     for MeasuredQueue { info, .. } in queues {
         if !info.policy.is_empty() && !all.contains_key(&*info.vhost) {
-            let policies = vhosts::policies(call, Some(&info.vhost)).await?.into_iter();
-            let by_name = policies.filter_map(|mut it| {
+            let policies = match vhosts::policies(call, Some(&info.vhost)).await {
+                Err(error) if error.status == StatusCode::UNAUTHORIZED => Vec::new(),
+                listed => listed?,
+            };
+            let by_name = policies.into_iter().filter_map(|mut it| {
                 Some((it["name"].as_str()?.to_owned(), it["definition"].take()))
             });
             all.insert(&*info.vhost, by_name.collect());
         }
     }
     Ok(all)
+}
+
+fn policy_of<'a>(queue: &v1::QueueInfo, all: &'a PolicyDefinitions<'_>) -> Option<&'a Value> {
+    all.get(&*queue.vhost)?.get(&queue.policy)
 }
 
 pub(crate) async fn list(call: &ManagementCall, vhost: Option<&str>) -> ApiResult {
@@ -221,11 +229,14 @@ fn shown(
     policies: &PolicyDefinitions<'_>,
 ) -> Value {
     let (mut queue, is_stream) = (definition(info, false), info.kind == "stream");
-    let policy = policies
-        .get(&*info.vhost)
-        .and_then(|all| all.get(&info.policy));
-    queue["policy"] = policy.map(|_| info.policy.as_str()).into();
-    queue["effective_policy_definition"] = policy.cloned().unwrap_or_else(|| json!({}));
+    if info.policy.is_empty() {
+        (queue["policy"], queue["effective_policy_definition"]) = (Value::Null, json!({}));
+    } else {
+        queue["policy"] = info.policy.as_str().into();
+    }
+    if let Some(policy) = policy_of(info, policies) {
+        queue["effective_policy_definition"] = policy.clone();
+    }
     queue["exclusive"] = info.exclusive.into();
     queue["state"] = "running".into();
     queue["messages"] = length(counts).into();

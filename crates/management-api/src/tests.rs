@@ -85,3 +85,27 @@ async fn a_large_response_keeps_its_slot_until_it_is_read_or_cut_short() {
         assert!(read(response).await.1.len() < whole.len());
     }
 }
+
+/// The response of ListQueues with so many queues under the policy `p`.
+fn queues_under_a_policy(count: usize) -> (&'static str, Vec<u8>) {
+    let queue = v1::QueueInfo {
+        vhost: "/".to_owned(),
+        name: "q".to_owned(),
+        policy: "p".to_owned(),
+        counts: Some(Default::default()),
+        ..Default::default()
+    };
+    let listed = v1::ListQueuesResponse {
+        queues: vec![queue; count],
+        ..Default::default()
+    };
+    ("ListQueues", listed.encode_to_vec())
+}
+
+#[tokio::test]
+async fn a_sender_who_may_not_read_policies_gets_queues_without_their_definitions() {
+    let api = api(vec![queues_under_a_policy(1)]);
+    let path = "queues/%2F?columns=policy,effective_policy_definition";
+    let answer = read(ask(&api, "GET", path, "").await).await;
+    assert_eq!(answer, (StatusCode::OK, r#"[{"policy":"p"}]"#.to_owned()));
+}
