@@ -152,6 +152,14 @@ pub(crate) async fn list(call: &ManagementCall, vhost: Option<&str>) -> ApiResul
         ));
     }
     let policies = policies_of(call, &queues).await?;
+    // Each queue repeats its policy, which can be far larger than the queue itself.
+    call.listed.reset();
+    for policy in queues
+        .iter()
+        .filter_map(|it| policy_of(&it.info, &policies))
+    {
+        call.listed.add(policy.to_string().len())?;
+    }
     listing::answer_filtered(call, total, queues.len(), &|at| {
         shown(&queues[at], &policies)
     })

@@ -109,3 +109,22 @@ async fn a_sender_who_may_not_read_policies_gets_queues_without_their_definition
     let answer = read(ask(&api, "GET", path, "").await).await;
     assert_eq!(answer, (StatusCode::OK, r#"[{"policy":"p"}]"#.to_owned()));
 }
+
+#[tokio::test]
+async fn a_policy_counts_towards_the_size_of_a_list_with_each_of_its_queues() {
+    let kind = Some(v1::amqp_value::Kind::Text("x".repeat(60_000)));
+    let listed = v1::ListPoliciesResponse {
+        policies: vec![v1::PolicyInfo {
+            name: "p".to_owned(),
+            definition: [("ha-params".to_owned(), v1::AmqpValue { kind })].into(),
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    for (count, status, words) in [(1, 200, "ha-params"), (600, 400, "more than 32 MiB")] {
+        let policies = ("ListPolicies", listed.encode_to_vec());
+        let api = api(vec![queues_under_a_policy(count), policies]);
+        let (found, text) = read(ask(&api, "GET", "queues/%2F", "").await).await;
+        assert_eq!((found.as_u16(), text.contains(words)), (status, true));
+    }
+}
