@@ -17,6 +17,9 @@ use crate::{users, vhosts};
 /// Concurrent requests share the syncs of the topology's log.
 const REQUESTS_IN_FLIGHT: usize = 128;
 
+/// As in AMQP.
+const VHOST_BYTES_MAX: usize = 255;
+
 #[derive(Default)]
 struct ImportedDefinitions {
     counts: BTreeMap<&'static str, u64>,
@@ -27,6 +30,10 @@ struct ImportedDefinitions {
 }
 
 pub(crate) async fn run(call: &ManagementCall, file: &[u8], vhost: Option<&str>) -> ApiResult {
+    // gRPC would take an empty vhost for `/`, and the plan copies a long one into each item.
+    if vhost.is_some_and(|vhost| !(1..=VHOST_BYTES_MAX).contains(&vhost.len())) {
+        return Err(ManagementError::not_found());
+    }
     let text = str::from_utf8(file).map_err(|error| error.to_string());
     let plan = text.and_then(|text| {
         ImportPlan::of(

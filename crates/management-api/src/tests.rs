@@ -128,3 +128,12 @@ async fn a_policy_counts_towards_the_size_of_a_list_with_each_of_its_queues() {
         assert_eq!((found.as_u16(), text.contains(words)), (status, true));
     }
 }
+
+#[tokio::test]
+async fn definitions_are_not_imported_into_a_vhost_that_cannot_exist() {
+    let (api, file) = (api(Vec::new()), r#"{"queues": [{"name": "q"}]}"#);
+    for vhost in [String::new(), "v".repeat(256)] {
+        let response = ask(&api, "POST", &format!("definitions/{vhost}/"), file).await;
+        assert_eq!(response.status(), StatusCode::NOT_FOUND);
+    }
+}
