@@ -3,6 +3,7 @@
 pub(crate) mod movements;
 mod versions;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use broker::Broker;
@@ -60,11 +61,10 @@ impl ClusterService {
         caller: &GrpcCaller,
         request: v1::DescribePartitionsRequest,
     ) -> Result<v1::DescribePartitionsResponse, v1::Error> {
-        let names: Result<Vec<_>, _> = request
-            .topics
-            .iter()
-            .map(|name| TopicName::new(name))
-            .collect();
+        // A repeated name would repeat all its partitions in the response.
+        let mut seen = HashSet::new();
+        let distinct = request.topics.iter().filter(|name| seen.insert(*name));
+        let names: Result<Vec<_>, _> = distinct.map(|name| TopicName::new(name)).collect();
         let names = names?;
         if names.is_empty() {
             caller.check_admitted()?;

@@ -50,6 +50,22 @@ async fn the_cluster_of_one_describes_itself() {
 }
 
 #[tokio::test]
+async fn a_topic_that_is_named_again_is_described_once() {
+    let stage = Stage::open().await;
+    stage.create("a", 1, &[]).await;
+    stage.create("b", 1, &[]).await;
+    let request = v1::DescribePartitionsRequest {
+        create_missing: false,
+        topics: ["b", "x", "a", "b", "x"].map(String::from).into(),
+    };
+    let found = stage.cluster().describe_partitions(request).await;
+    let found = found.unwrap().into_inner();
+    let names: Vec<_> = found.topics.iter().map(|topic| &topic.name).collect();
+    assert_eq!(names, ["b", "a"]);
+    assert_eq!(found.unknown, ["x"]);
+}
+
+#[tokio::test]
 async fn every_service_tells_its_health() {
     let stage = Stage::open().await;
     for service in grpc_admin::SERVICES {
