@@ -12,11 +12,12 @@ mod users;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{AccessChange, AccessChangeError, AccessChanged, Broker, Caller};
+use broker::{AccessChange, AccessChangeError, AccessChanged, Broker};
+use grpc_api::access::GrpcCaller;
 use grpc_api::forward::Forwarder;
 use grpc_api::meters::Meter;
 use grpc_api::numbers::broker_id;
-use grpc_api::{access, failure};
+use grpc_api::{failure, served};
 use model::Clock;
 use model::access::UserName;
 use rpc::v1::security_server::Security;
@@ -49,52 +50,29 @@ impl SecurityService {
     /// Also returns the brokers that have not confirmed the change.
     async fn change(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         change: AccessChange,
     ) -> Result<(AccessChanged, Vec<i32>), v1::Error> {
-        let changed = self.broker.change_access(caller, change).await;
+        let changed = self.broker.change_access(&caller.identity, change).await;
         let changed = changed.map_err(not_changed)?;
         let pending = self.broker.spread_access().await;
         Ok((changed, pending.into_iter().map(broker_id).collect()))
     }
 }
 
-/// Implements each RPC by the method named after the arrow. These calls are rare, so each looks up its meter.
-macro_rules! served {
-    ($($name:literal $rpc:ident($Request:ident) -> $Response:ident => $method:ident;)*) => {
-        #[boxed::boxed]
-        impl Security for SecurityService {
-            async fn get_report(
-                &self,
-                request: Request<v1::GetReportRequest>,
-            ) -> Result<Response<v1::GetReportResponse>, Status> {
-                let report = async { Ok(self.report(self.forward.permitted(&request)).await) };
-                Meter::of("GetReport").call_refreshed(&self.broker, report).await
-            }
-
-            // Without catching up: it predicts the checks of this broker, which do not catch up either.
-            async fn check_own_access(
-                &self,
-                request: Request<v1::CheckOwnAccessRequest>,
-            ) -> Result<Response<v1::CheckOwnAccessResponse>, Status> {
-                let caller = access::caller(&request)?;
-                let verdicts = async { own_access::verdicts(&caller, request.get_ref()) };
-                Meter::of("CheckOwnAccess").call_joined(&self.broker, verdicts).await
-            }
-
-            $(async fn $rpc(
-                &self,
-                request: Request<v1::$Request>,
-            ) -> Result<Response<v1::$Response>, Status> {
-                let caller = access::caller(&request)?;
-                let answer = self.$method(&caller, request.into_inner());
-                Meter::of($name).call_refreshed(&self.broker, answer).await
-            })*
-        }
-    };
-}
-
 served! {
+    impl Security for SecurityService by call_refreshed {
+        // Without catching up: it predicts the checks of this broker, which do not catch up either.
+        async fn check_own_access(
+            &self,
+            request: Request<v1::CheckOwnAccessRequest>,
+        ) -> Result<Response<v1::CheckOwnAccessResponse>, Status> {
+            let caller = GrpcCaller::of(&request)?.identity;
+            let verdicts = async { own_access::verdicts(&caller, request.get_ref()) };
+            Meter::of("CheckOwnAccess").call_joined(&self.broker, verdicts).await
+        }
+    }
+    "GetReport" get_report(GetReportRequest) -> GetReportResponse => report;
     "WhoAmI" who_am_i(WhoAmIRequest) -> WhoAmIResponse => describe_caller;
     "SetClosed" set_closed(SetClosedRequest) -> SetClosedResponse => close_or_open;
     "CheckAccess" check_access(CheckAccessRequest) -> CheckAccessResponse => decide;
@@ -126,10 +104,10 @@ pub(crate) fn not_changed(error: AccessChangeError) -> v1::Error {
 }
 
 /// Refuses a call that carries or returns a secret unless the connection is private.
-fn check_private(caller: &Caller) -> Result<(), v1::Error> {
+fn check_private(caller: &GrpcCaller) -> Result<(), v1::Error> {
     let message = "this call carries a secret, and the connection is not encrypted; connect with TLS, or run the \
                    command on the broker's machine";
-    match caller.is_private() {
+    match caller.identity.is_private() {
         true => Ok(()),
         false => Err(v1::Error::new(Reason::TlsRequired, message)),
     }

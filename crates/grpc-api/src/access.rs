@@ -33,11 +33,6 @@ pub use caller::GrpcCaller;
 pub use login::{GrpcOrigin, login_failure};
 use rules::{GrpcMethodRule, GrpcRight};
 
-/// The caller of a request that passed the layer.
-pub fn caller<T>(request: &tonic::Request<T>) -> Result<Caller, Status> {
-    GrpcCaller::of(request).map(|caller| caller.identity)
-}
-
 /// Maps a refusal to `NOT_PROVEN`, `NOT_READY` or `NOT_ALLOWED`.
 pub fn denied(denied: &AccessDenied) -> v1::Error {
     let reason = match denied.is_unauthenticated() {

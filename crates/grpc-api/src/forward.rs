@@ -130,12 +130,7 @@ impl Forwarder {
         }
     }
 
-    /// A forwarder that acts for the request's caller. `None` if the request was already forwarded.
-    pub fn permitted<T>(&self, request: &Request<T>) -> Option<Self> {
-        self.for_caller(request.extensions().get::<GrpcCaller>()?)
-    }
-
-    /// Like [`Forwarder::permitted`].
+    /// A forwarder that acts for the caller. `None` if its request was already forwarded.
     pub fn for_caller(&self, caller: &GrpcCaller) -> Option<Self> {
         (!caller.was_forwarded()).then(|| {
             let mut forward = self.clone();

@@ -1,8 +1,9 @@
 //! Users in RabbitMQ's terms: password hashes, tags and permissions.
 
 use broker::{
-    AccessChange, AmqpAccount, AmqpUserChange, Caller, NamePattern, UserExpectation, VhostPatterns,
+    AccessChange, AmqpAccount, AmqpUserChange, NamePattern, UserExpectation, VhostPatterns,
 };
+use grpc_api::access::GrpcCaller;
 use grpc_api::amqp_fields;
 use model::access::{ImportedPassword, Secret, UserName};
 use rpc::v1::update_amqp_user_request::Login;
@@ -16,7 +17,7 @@ const PERMISSIONS_MAX: usize = 1_000;
 impl SecurityService {
     pub(super) async fn change_amqp_user(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::UpdateAmqpUserRequest,
     ) -> Result<v1::UpdateAmqpUserResponse, v1::Error> {
         let name = user_name("name", &request.name)?;
@@ -83,7 +84,7 @@ impl SecurityService {
 
     async fn imported(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         name: UserName,
         login: Login,
     ) -> Result<Option<ImportedPassword>, v1::Error> {

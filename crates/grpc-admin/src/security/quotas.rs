@@ -1,6 +1,7 @@
 //! Sets and lists quotas.
 
-use broker::{AccessChange, Caller};
+use broker::AccessChange;
+use grpc_api::access::GrpcCaller;
 use model::access::QuotaChange;
 use rpc::v1;
 
@@ -9,7 +10,7 @@ use super::{SecurityService, each};
 impl SecurityService {
     pub(super) async fn change_quotas(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::UpdateQuotasRequest,
     ) -> Result<v1::UpdateQuotasResponse, v1::Error> {
         let changes = each("quotas", &request.quotas, v1::Quota::to_model)?;
@@ -19,7 +20,7 @@ impl SecurityService {
 
     pub(super) async fn quotas(
         &self,
-        _: &Caller,
+        _: &GrpcCaller,
         _: v1::ListQuotasRequest,
     ) -> Result<v1::ListQuotasResponse, v1::Error> {
         let quota = |(entity, key, rate)| {

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use broker::{AccessChange, Caller};
+use broker::AccessChange;
 use futures_util::future::join_all;
+use grpc_api::access::GrpcCaller;
 use grpc_api::forward::Forwarder;
 use grpc_api::numbers::{broker_id, count};
 use model::BrokerId;
@@ -18,17 +19,22 @@ const REPORT_WAIT_MAX: Duration = Duration::from_secs(3);
 impl SecurityService {
     pub(super) async fn describe_caller(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         _: v1::WhoAmIRequest,
     ) -> Result<v1::WhoAmIResponse, v1::Error> {
         let members = self.broker.cluster_members().into_iter();
         let kafka = self.broker.kafka_nodes(None).into_iter();
-        let account = caller.amqp_account().unwrap_or_default();
+        let account = caller.identity.amqp_account().unwrap_or_default();
         Ok(v1::WhoAmIResponse {
             tags: account.tags.clone(),
             has_amqp_account: !account.is_empty(),
-            principal: caller.principal().to_string(),
-            roles: caller.roles().iter().map(ToString::to_string).collect(),
+            principal: caller.identity.principal().to_string(),
+            roles: caller
+                .identity
+                .roles()
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             closed: self.broker.is_closed(),
             certificate_authority: self.tls.certificate_authority().unwrap_or_default(),
             tls: self.tls.is_enabled(),
@@ -39,12 +45,12 @@ impl SecurityService {
 
     pub(super) async fn close_or_open(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::SetClosedRequest,
     ) -> Result<v1::SetClosedResponse, v1::Error> {
         let change = AccessChange::SetClosed(request.closed);
-        let changed = self.broker.change_access(caller, change).await;
-        let changed = changed.map_err(not_changed)?.added > 0;
+        let counts = self.broker.change_access(&caller.identity, change).await;
+        let changed = counts.map_err(not_changed)?.added > 0;
         let pending = self.spread_closed(request.closed).await;
         Ok(v1::SetClosedResponse {
             changed,
@@ -53,7 +59,11 @@ impl SecurityService {
     }
 
     /// This broker's findings and, unless the request was forwarded, those of the others.
-    pub(super) async fn report(&self, forward: Option<Forwarder>) -> v1::GetReportResponse {
+    pub(super) async fn report(
+        &self,
+        caller: &GrpcCaller,
+        _: v1::GetReportRequest,
+    ) -> Result<v1::GetReportResponse, v1::Error> {
         let here = self.broker.settings().identity.broker;
         let (findings, dropped) = self.broker.findings();
         let mut report = v1::GetReportResponse {
@@ -66,8 +76,8 @@ impl SecurityService {
             dropped: count(dropped),
             warnings: Vec::new(),
         };
-        let Some(forward) = forward else {
-            return report;
+        let Some(forward) = self.forward.for_caller(caller) else {
+            return Ok(report);
         };
         report.warnings = self.broker.access_warnings();
         let others: Vec<_> = self.others().iter().map(|member| member.id).collect();
@@ -81,7 +91,7 @@ impl SecurityService {
                 None => report.silent_brokers.push(broker_id(id)),
             }
         }
-        report
+        Ok(report)
     }
 }
 

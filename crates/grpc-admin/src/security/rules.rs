@@ -1,6 +1,7 @@
 //! Rules, and which of them decides a request.
 
-use broker::{AccessChange, Caller};
+use broker::AccessChange;
+use grpc_api::access::GrpcCaller;
 use grpc_api::numbers::count;
 use model::access::{AccessRule, Permission, Principal, RuleFilter};
 use rpc::{InvalidField, access, v1};
@@ -12,7 +13,7 @@ const PAGE_SIZE: usize = 10_000;
 impl SecurityService {
     pub(super) async fn change_rules(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::UpdateRulesRequest,
     ) -> Result<v1::UpdateRulesResponse, v1::Error> {
         let change = AccessChange::UpdateRules {
@@ -29,7 +30,7 @@ impl SecurityService {
 
     pub(super) async fn rules(
         &self,
-        _: &Caller,
+        _: &GrpcCaller,
         request: v1::ListRulesRequest,
     ) -> Result<v1::ListRulesResponse, v1::Error> {
         let grantee = Some(request.principal.as_str()).filter(|text| !text.is_empty());
@@ -52,7 +53,7 @@ impl SecurityService {
 
     pub(super) async fn decide(
         &self,
-        _: &Caller,
+        _: &GrpcCaller,
         request: v1::CheckAccessRequest,
     ) -> Result<v1::CheckAccessResponse, v1::Error> {
         let user = match access::principal(&request.principal)? {

@@ -1,6 +1,7 @@
 //! Cluster tokens, and the sessions among them.
 
-use broker::{AccessChange, AccessChangeError, Caller, TokenRecord};
+use broker::{AccessChange, AccessChangeError, TokenRecord};
+use grpc_api::access::GrpcCaller;
 use model::Timestamp;
 use model::access::{Principal, Secret};
 use rpc::{InvalidField, Reason, v1};
@@ -10,13 +11,16 @@ use super::{SecurityService, check_private, lifetime, not_changed, user_name};
 impl SecurityService {
     pub(super) async fn issue_token(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::CreateTokenRequest,
     ) -> Result<v1::CreateTokenResponse, v1::Error> {
         check_private(caller)?;
         let user = user_name("user", &request.user)?;
         let lifetime = lifetime(request.lifetime_ms)?;
-        let created = self.broker.create_token(caller, user, lifetime).await;
+        let created = self
+            .broker
+            .create_token(&caller.identity, user, lifetime)
+            .await;
         let (record, secret) = created.map_err(not_changed)?;
         self.broker.spread_access().await;
         Ok(v1::CreateTokenResponse {
@@ -27,7 +31,7 @@ impl SecurityService {
 
     pub(super) async fn revoke_token(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::DeleteTokenRequest,
     ) -> Result<v1::DeleteTokenResponse, v1::Error> {
         // The text is not quoted: it may be the secret, sent by mistake.
@@ -39,7 +43,7 @@ impl SecurityService {
 
     pub(super) async fn tokens(
         &self,
-        _: &Caller,
+        _: &GrpcCaller,
         request: v1::ListTokensRequest,
     ) -> Result<v1::ListTokensResponse, v1::Error> {
         let user = (!request.user.is_empty()).then(|| user_name("user", &request.user));
@@ -53,12 +57,13 @@ impl SecurityService {
 
     pub(super) async fn start_session(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         _: v1::CreateSessionRequest,
     ) -> Result<v1::CreateSessionResponse, v1::Error> {
-        let login = caller.password_login().ok_or_else(|| no_password(caller))?;
+        let who = &caller.identity;
+        let login = who.password_login().ok_or_else(|| no_password(caller))?;
         check_private(caller)?;
-        let created = self.broker.create_session(caller, login).await;
+        let created = self.broker.create_session(who, login).await;
         let (record, secret) = created.map_err(|error| match error {
             // The password or the user has changed since the login.
             AccessChangeError::Refused(why) => v1::Error::new(Reason::NotProven, why.to_string()),
@@ -73,11 +78,11 @@ impl SecurityService {
 
     pub(super) async fn end_session(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::DeleteSessionRequest,
     ) -> Result<v1::DeleteSessionResponse, v1::Error> {
         let secret = Secret::new(request.secret);
-        let deleted = self.broker.delete_session(caller, &secret).await;
+        let deleted = self.broker.delete_session(&caller.identity, &secret).await;
         if deleted.map_err(not_changed)? {
             self.broker.spread_access().await;
         }
@@ -85,8 +90,8 @@ impl SecurityService {
     }
 }
 
-fn no_password(caller: &Caller) -> v1::Error {
-    match caller.principal() {
+fn no_password(caller: &GrpcCaller) -> v1::Error {
+    match caller.identity.principal() {
         // An open cluster also serves a wrong password as anonymous.
         Principal::Anonymous => {
             let message = "a session needs a login; send a user's name and password over TLS";

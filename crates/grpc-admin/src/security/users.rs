@@ -1,6 +1,7 @@
 //! Users, their passwords, roles and certificates.
 
-use broker::{AccessChange, AccessRefusal, Caller, UserChange, UserExpectation};
+use broker::{AccessChange, AccessRefusal, UserChange, UserExpectation};
+use grpc_api::access::GrpcCaller;
 use grpc_api::failure;
 use model::access::{RoleName, ScramCredential, ScramMechanism, Secret};
 use rpc::{InvalidField, Reason, v1};
@@ -11,7 +12,7 @@ use super::{SecurityService, check_private, invalid_name, lifetime, not_changed,
 impl SecurityService {
     pub(super) async fn add_user(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::CreateUserRequest,
     ) -> Result<v1::CreateUserResponse, v1::Error> {
         let name = user_name("name", &request.name)?;
@@ -26,7 +27,7 @@ impl SecurityService {
 
     pub(super) async fn change_user(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::UpdateUserRequest,
     ) -> Result<v1::UpdateUserResponse, v1::Error> {
         let name = user_name("name", &request.name)?;
@@ -50,7 +51,7 @@ impl SecurityService {
 
     pub(super) async fn remove_user(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::DeleteUserRequest,
     ) -> Result<v1::DeleteUserResponse, v1::Error> {
         let name = user_name("name", &request.name)?;
@@ -60,7 +61,7 @@ impl SecurityService {
 
     pub(super) async fn users(
         &self,
-        _: &Caller,
+        _: &GrpcCaller,
         _: v1::ListUsersRequest,
     ) -> Result<v1::ListUsersResponse, v1::Error> {
         let users = self.broker.users().into_iter();
@@ -82,7 +83,7 @@ impl SecurityService {
 
     pub(super) async fn certify_user(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         request: v1::CreateCertificateRequest,
     ) -> Result<v1::CreateCertificateResponse, v1::Error> {
         check_private(caller)?;
@@ -94,7 +95,9 @@ impl SecurityService {
         let signed = (self.tls).user_certificate(&name, user.serial, self.clock.now(), lifetime);
         let (certificate, key) =
             signed.map_err(|error| v1::Error::new(Reason::ClusterKeyNeeded, error.to_string()))?;
-        caller.audit(format_args!("signed a certificate for user `{name}`"));
+        caller
+            .identity
+            .audit(format_args!("signed a certificate for user `{name}`"));
         Ok(v1::CreateCertificateResponse {
             certificate,
             key: key.expose().to_owned(),
@@ -104,7 +107,7 @@ impl SecurityService {
     /// One credential per mechanism, or none without a password.
     async fn credentials(
         &self,
-        caller: &Caller,
+        caller: &GrpcCaller,
         password: Option<String>,
     ) -> Result<Vec<ScramCredential>, v1::Error> {
         let Some(password) = password else {
