@@ -8,8 +8,7 @@ use std::sync::Arc;
 
 use broker::Broker;
 use grpc_api::access::GrpcCaller;
-use grpc_api::deadline::Deadline;
-use grpc_api::forward::Forwarder;
+use grpc_api::forward::{Forwarder, LeaderHints};
 use grpc_api::{GrpcApiSettings, numbers, served};
 use model::TopicName;
 use model::access::{Operation, QuotaKey, Resource};
@@ -17,10 +16,9 @@ use rpc::v1;
 use rpc::v1::cluster_server::Cluster;
 
 use crate::topic::describe;
-use movements::Movements;
 
 pub(crate) struct ClusterService {
-    movements: Movements,
+    hints: LeaderHints,
     forward: Forwarder,
     broker: Arc<Broker>,
     message_bytes_max: i64,
@@ -31,7 +29,7 @@ impl ClusterService {
     pub(crate) fn new(broker: Arc<Broker>, forward: Forwarder, settings: &GrpcApiSettings) -> Self {
         Self::register_meters();
         Self {
-            movements: Movements::new(Arc::clone(&broker)),
+            hints: LeaderHints::new(Arc::clone(&broker)),
             forward,
             broker,
             message_bytes_max: i64::try_from(settings.message_bytes_max).unwrap_or(i64::MAX),
@@ -113,28 +111,6 @@ impl ClusterService {
         let brokers = self.describe().brokers;
         Ok(v1::ListBrokersResponse { brokers })
     }
-
-    async fn transfer(
-        &self,
-        caller: &GrpcCaller,
-        request: v1::TransferLeadershipRequest,
-        deadline: Deadline,
-    ) -> Result<v1::TransferLeadershipResponse, v1::Error> {
-        let forward = self.forward.for_caller(caller);
-        (self.movements)
-            .transfer(caller, request, forward, deadline)
-            .await
-    }
-
-    async fn moves(
-        &self,
-        caller: &GrpcCaller,
-        request: v1::ListMovesRequest,
-        deadline: Deadline,
-    ) -> Result<v1::ListMovesResponse, v1::Error> {
-        let forward = self.forward.for_caller(caller);
-        self.movements.list(request, forward, deadline).await
-    }
 }
 
 served! {
@@ -144,10 +120,10 @@ served! {
     "ListBrokers" list_brokers(ListBrokersRequest) -> ListBrokersResponse => brokers;
     "DescribePartitions" describe_partitions(DescribePartitionsRequest) -> DescribePartitionsResponse => partitions;
     "TransferLeadership" transfer_leadership(TransferLeadershipRequest) -> TransferLeadershipResponse => transfer(deadline);
-    "ReassignPartitions" reassign_partitions(ReassignPartitionsRequest) -> ReassignPartitionsResponse => movements.reassign;
-    "Rebalance" rebalance(RebalanceRequest) -> RebalanceResponse => movements.rebalance;
-    "Drain" drain(DrainRequest) -> DrainResponse => movements.drain;
-    "Undrain" undrain(UndrainRequest) -> UndrainResponse => movements.undrain;
-    "Decommission" decommission(DecommissionRequest) -> DecommissionResponse => movements.decommission;
+    "ReassignPartitions" reassign_partitions(ReassignPartitionsRequest) -> ReassignPartitionsResponse => reassign;
+    "Rebalance" rebalance(RebalanceRequest) -> RebalanceResponse => even_out;
+    "Drain" drain(DrainRequest) -> DrainResponse => drain_broker;
+    "Undrain" undrain(UndrainRequest) -> UndrainResponse => undrain_broker;
+    "Decommission" decommission(DecommissionRequest) -> DecommissionResponse => decommission_broker;
     "ListMoves" list_moves(ListMovesRequest) -> ListMovesResponse => moves(deadline);
 }

@@ -1,36 +1,24 @@
 //! Leadership transfers and replica moves. The access layer has checked the rights.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
-use broker::{Broker, ReassignmentRequest, TopicWarning};
+use broker::{ReassignmentRequest, TopicWarning};
 use grpc_api::access::GrpcCaller;
 use grpc_api::deadline::Deadline;
 use grpc_api::failure;
-use grpc_api::forward::{ForwardTarget, Forwarder, LeaderHints, groups};
+use grpc_api::forward::{ForwardTarget, Forwarder, groups};
 use grpc_api::numbers::{broker_id, count};
 use model::{BrokerId, TopicName};
 use rpc::{InvalidField, v1};
 use tonic::Response;
 
-pub(super) struct Movements {
-    broker: Arc<Broker>,
-    hints: LeaderHints,
-}
+use super::ClusterService;
 
-impl Movements {
-    pub(super) fn new(broker: Arc<Broker>) -> Self {
-        Self {
-            hints: LeaderHints::new(Arc::clone(&broker)),
-            broker,
-        }
-    }
-
+impl ClusterService {
     pub(super) async fn transfer(
         &self,
         caller: &GrpcCaller,
         request: v1::TransferLeadershipRequest,
-        forward: Option<Forwarder>,
         deadline: Deadline,
     ) -> Result<v1::TransferLeadershipResponse, v1::Error> {
         let topic = TopicName::new(&request.topic)?;
@@ -40,7 +28,7 @@ impl Movements {
         let change =
             format!("transferred the leadership of topic `{topic}`, partition {partition}{whom}");
         let change = caller.begin_change(change);
-        if let Some(forward) = forward
+        if let Some(forward) = self.forward.for_caller(caller)
             && let Some(target) = forward.remote_leader(&topic, partition)
         {
             return change.finish_with(transfer_there(&target, &forward, request, deadline).await);
@@ -90,7 +78,7 @@ impl Movements {
         Ok(v1::ReassignPartitionsResponse { results })
     }
 
-    pub(super) async fn rebalance(
+    pub(super) async fn even_out(
         &self,
         caller: &GrpcCaller,
         request: v1::RebalanceRequest,
@@ -105,7 +93,7 @@ impl Movements {
         })
     }
 
-    pub(super) async fn drain(
+    pub(super) async fn drain_broker(
         &self,
         caller: &GrpcCaller,
         request: v1::DrainRequest,
@@ -119,7 +107,7 @@ impl Movements {
         })
     }
 
-    pub(super) async fn undrain(
+    pub(super) async fn undrain_broker(
         &self,
         caller: &GrpcCaller,
         request: v1::UndrainRequest,
@@ -131,7 +119,7 @@ impl Movements {
         Ok(v1::UndrainResponse {})
     }
 
-    pub(super) async fn decommission(
+    pub(super) async fn decommission_broker(
         &self,
         caller: &GrpcCaller,
         request: v1::DecommissionRequest,
@@ -145,14 +133,14 @@ impl Movements {
         })
     }
 
-    pub(super) async fn list(
+    pub(super) async fn moves(
         &self,
+        caller: &GrpcCaller,
         request: v1::ListMovesRequest,
-        forward: Option<Forwarder>,
         deadline: Deadline,
     ) -> Result<v1::ListMovesResponse, v1::Error> {
         let of = request.broker.map(|id| broker("broker", id)).transpose()?;
-        let moves = self.broker.moves(of);
+        let (moves, forward) = (self.broker.moves(of), self.forward.for_caller(caller));
         let groups = groups(moves, |shown| {
             forward
                 .as_ref()?
@@ -162,7 +150,8 @@ impl Movements {
         for group in groups {
             let mut reported = HashMap::new();
             if let (Some(target), Some(forward)) = (&group.target, &forward) {
-                reported = fetch_move_progress(target, forward, request, deadline).await;
+                let fetched = fetch_move_progress(target, forward, request, deadline).await;
+                reported = fetched.unwrap_or_default();
             }
             moves.extend(group.parts.into_iter().map(|(index, shown)| {
                 let shown = wire_move(shown);
@@ -200,26 +189,18 @@ fn reassigned(wish: &ReassignmentRequest) -> String {
     )
 }
 
-/// Fetches the progress of moves from their leader. Empty if the call fails.
+/// Fetches the progress of moves from their leader; `None` if the call fails.
 async fn fetch_move_progress(
     target: &ForwardTarget,
     forward: &Forwarder,
     request: v1::ListMovesRequest,
     deadline: Deadline,
-) -> HashMap<(String, i32), v1::Move> {
-    let Ok(mut api) = forward.cluster(target) else {
-        return HashMap::new();
-    };
+) -> Option<HashMap<(String, i32), v1::Move>> {
+    let mut api = forward.cluster(target).ok()?;
     let request = forward.request(request, deadline.left());
-    match api.list_moves(request).await {
-        Ok(answer) => {
-            let moves = answer.into_inner().moves.into_iter();
-            moves
-                .map(|one| ((one.topic.clone(), one.partition), one))
-                .collect()
-        }
-        Err(_) => HashMap::new(),
-    }
+    let moves = api.list_moves(request).await.ok()?.into_inner().moves;
+    let with_key = |one: v1::Move| ((one.topic.clone(), one.partition), one);
+    Some(moves.into_iter().map(with_key).collect())
 }
 
 fn parse_reassignment(
