@@ -13,6 +13,7 @@ use grpc_api::access::GrpcCaller;
 use grpc_api::deadline::Deadline;
 use grpc_api::forward::{Forwarder, LeaderHints};
 use grpc_api::{failure, page, served};
+use model::TopicName;
 use model::access::{Operation, Resource};
 use rpc::v1;
 use rpc::v1::topic_server::Topic;
@@ -181,7 +182,7 @@ impl TopicService {
         caller: &GrpcCaller,
         request: v1::AcceptLossRequest,
     ) -> Result<v1::AcceptLossResponse, v1::Error> {
-        let name = requests::name(&request.name)?;
+        let name = TopicName::new(&request.name)?;
         let partition = request.partition;
         let partition = partition.map(|number| rpc::partition("partition", number));
         let partition = partition.transpose()?;

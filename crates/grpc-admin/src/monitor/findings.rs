@@ -146,11 +146,7 @@ impl MonitorService {
     }
 
     fn may_describe_all_queues(&self, caller: &GrpcCaller) -> bool {
-        let queues: Vec<_> = self.queues.topology(|known| {
-            let queues = known.vhosts().flat_map(|vhost| known.queues(vhost, None));
-            queues.cloned().collect()
-        });
-        queues
+        self.queue_definitions(None)
             .iter()
             .all(|queue| caller.identity.may_queue(Operation::Describe, queue.path()))
     }

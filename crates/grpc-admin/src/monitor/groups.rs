@@ -32,11 +32,10 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use self::lookup::is_share;
 use super::cache::SampleCache;
 use super::series::DAY_INTERVAL_MS;
 use super::{GrpcMonitor, MonitorService};
-use lookup::LeaderOffsets;
+use lookup::{LeaderOffsets, is_share};
 use progress::has_members;
 use tracker::{LagTracker, SampleOccasion};
 

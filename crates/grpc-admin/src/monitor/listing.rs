@@ -7,6 +7,15 @@ use std::cmp::Ordering;
 use grpc_api::page;
 use rpc::{InvalidField, v1};
 
+/// Validates a field whose type is an enum.
+pub(super) fn choice<T: TryFrom<i32>>(
+    field: &str,
+    value: i32,
+    expected: &str,
+) -> Result<T, InvalidField> {
+    T::try_from(value).map_err(|_| InvalidField::new(field, value, expected))
+}
+
 /// Finds a text in names, ignoring case.
 pub(super) struct NameSearch(String);
 

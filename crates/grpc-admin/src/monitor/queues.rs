@@ -89,7 +89,7 @@ impl MonitorService {
     }
 
     /// Those of one vhost, or of all.
-    fn queue_definitions(&self, vhost: Option<Arc<str>>) -> Vec<Arc<QueueDefinition>> {
+    pub(super) fn queue_definitions(&self, vhost: Option<Arc<str>>) -> Vec<Arc<QueueDefinition>> {
         let all = || self.queues.topology(|it| it.vhosts().cloned().collect());
         let vhosts = vhost.map_or_else(all, |vhost| vec![vhost]);
         vhosts

@@ -19,6 +19,16 @@ pub(super) fn history_span(span: i32) -> Result<v1::HistorySpan, InvalidField> {
     v1::HistorySpan::try_from(span).map_err(|_| InvalidField::new("span", span, "a HistorySpan"))
 }
 
+/// Adds one `last_hour` to another. Both end now, and either may be shorter.
+pub(super) fn add_last_hour(sums: &mut Vec<f32>, part: &[f32]) {
+    while sums.len() < part.len() {
+        sums.insert(0, 0.0);
+    }
+    for (sum, value) in sums.iter_mut().rev().zip(part.iter().rev()) {
+        *sum += value;
+    }
+}
+
 /// A value in a series. Default values take no memory until another value follows them.
 pub(super) trait SeriesPoint: Copy + Default + PartialEq {
     /// Combines `self`, which stands for `count` samples of one interval, with the next sample.

@@ -7,16 +7,16 @@ use std::collections::HashMap;
 use broker::TopicOutline;
 use grpc_api::access::GrpcCaller;
 use grpc_api::failure;
-use model::BrokerId;
 use model::access::Operation;
 use readable::counted;
-use rpc::{InvalidField, v1};
+use rpc::v1;
 
 use super::MonitorService;
 use super::brokers::SamplesByBroker;
 use super::cluster::joint_coverage;
 use super::groups::{MergedGroups, may_describe_group, name_of};
-use super::listing::{NameSearch, SortedPage, sort_value};
+use super::listing::{NameSearch, SortedPage, choice, sort_value};
+use crate::cluster::movements;
 use crate::topic::requests::allowed_name;
 use sums::{TopicSums, last_hour, topic_in};
 
@@ -44,7 +44,10 @@ impl MonitorService {
         request: v1::ListTopicSummariesRequest,
     ) -> Result<v1::ListTopicSummariesResponse, v1::Error> {
         caller.check_admitted()?;
-        let (filter, order, broker) = selection(&request)?;
+        let filter = choice("filter", request.filter, "a TopicFilter")?;
+        let order = choice("order", request.order, "a TopicOrder")?;
+        let broker = request.broker.map(|id| movements::broker("broker", id));
+        let broker = broker.transpose()?;
         let (size, token) = (request.page_size, &request.page_token);
         let page = SortedPage::new(request.order, request.reverse, size, token)?;
         let refreshed = self.broker.refresh_metadata();
@@ -112,19 +115,6 @@ impl MonitorService {
             coverage: Some(joint_coverage(&coverage, &groups.coverage)),
         })
     }
-}
-
-fn selection(
-    request: &v1::ListTopicSummariesRequest,
-) -> Result<(v1::TopicFilter, v1::TopicOrder, Option<BrokerId>), InvalidField> {
-    let filter = v1::TopicFilter::try_from(request.filter)
-        .map_err(|_| InvalidField::new("filter", request.filter, "a TopicFilter"))?;
-    let order = v1::TopicOrder::try_from(request.order)
-        .map_err(|_| InvalidField::new("order", request.order, "a TopicOrder"))?;
-    let broker = request.broker.map(|id| {
-        u32::try_from(id).map_err(|_| InvalidField::new("broker", id, "a broker id of 0 or more"))
-    });
-    Ok((filter, order, broker.transpose()?.map(BrokerId::new)))
 }
 
 /// Counts the groups that the caller may see, for one topic or for all.

@@ -3,7 +3,6 @@
 use broker::CreateTopic;
 use grpc_api::access::GrpcCaller;
 use model::access::{Operation, Resource};
-use model::name::NameError;
 use model::{Offset, PartitionIndex, TopicName};
 use rpc::{InvalidField, v1};
 
@@ -14,17 +13,13 @@ pub(crate) struct Deletion {
     pub(super) before: Option<Offset>,
 }
 
-pub(super) fn name(name: &str) -> Result<TopicName, NameError> {
-    TopicName::new(name)
-}
-
 /// Validates a topic's name and checks the caller's right on it.
 pub(crate) async fn allowed_name(
     caller: &GrpcCaller,
     operation: Operation,
     topic: &str,
 ) -> Result<TopicName, v1::Error> {
-    let name = name(topic)?;
+    let name = TopicName::new(topic)?;
     caller.check(operation, Resource::topic(topic)).await?;
     Ok(name)
 }
@@ -35,7 +30,7 @@ pub(crate) fn count(field: &str, value: i32) -> Result<u32, InvalidField> {
 
 /// Upper limits are checked later, against the cluster metadata.
 pub(crate) fn create(request: v1::CreateTopicRequest) -> Result<CreateTopic, v1::Error> {
-    let name = name(&request.name)?;
+    let name = TopicName::new(&request.name)?;
     let partitions = request.partitions.map(|number| count("partitions", number));
     let replicas = request.replication_factor.map(|number| {
         u16::try_from(number).map_err(|_| {
@@ -64,7 +59,7 @@ pub(crate) fn delete_records(
             .before_offset
             .map(|offset| rpc::offset("before_offset", offset));
         Ok(Deletion {
-            topic: name(&wanted.topic)?,
+            topic: TopicName::new(&wanted.topic)?,
             partition: rpc::partition("partition", wanted.partition).map_err(within)?,
             before: before.transpose().map_err(within)?,
         })

@@ -52,10 +52,7 @@ fn of_broker(replicas: &[(i32, &v1::StoppedReplica)]) -> Option<v1::HealthFindin
     let (&(broker, first), mut affected) = (replicas.first()?, AffectedPartitions::default());
     affected.brokers.insert(broker);
     for (_, replica) in replicas {
-        let start = ConditionStart {
-            at_ms: replica.since_ms,
-            is_bound: false,
-        };
+        let start = ConditionStart::at(replica.since_ms);
         affected.add(&replica.topic, replica.partition, start);
     }
     let headline = format!(

@@ -114,10 +114,7 @@ pub(super) fn stopped(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
         .collect();
     let mut by_broker: BTreeMap<i32, (AffectedPartitions<'_>, &str)> = BTreeMap::new();
     for &(broker, replica) in &evidence.stopped {
-        let start = ConditionStart {
-            at_ms: replica.since_ms,
-            is_bound: false,
-        };
+        let start = ConditionStart::at(replica.since_ms);
         if start.has_lasted(evidence.transient_max, evidence.observed.now_ms)
             && !in_doubt.contains(&(replica.topic.as_str(), replica.partition, broker))
         {

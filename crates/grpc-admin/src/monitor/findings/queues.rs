@@ -3,11 +3,12 @@
 use std::cmp::Reverse;
 
 use model::name::DEFAULT_VHOST;
-use readable::{counted, millis_of, shell_word};
+use readable::{counted, shell_word};
 use rpc::v1::{self, HealthFindingKind as Kind};
 
 use super::affected::{command_on, quoted};
 use super::observed::HealthEvidence;
+use super::starts::ConditionStart;
 
 /// The fullest first.
 pub(super) fn without_consumer(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
@@ -56,9 +57,8 @@ pub(super) fn dead_letters(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFindi
 }
 
 fn has_lasted(evidence: &HealthEvidence<'_>, since_ms: Option<i64>) -> bool {
-    since_ms.is_some_and(|since_ms| {
-        evidence.observed.now_ms.saturating_sub(since_ms) >= millis_of(evidence.transient_max)
-    })
+    let start = since_ms.map(ConditionStart::at);
+    start.is_some_and(|start| start.has_lasted(evidence.transient_max, evidence.observed.now_ms))
 }
 
 fn queue_finding(

@@ -14,6 +14,11 @@ pub(super) struct ConditionStart {
 }
 
 impl ConditionStart {
+    pub(super) fn at(at_ms: i64) -> Self {
+        let is_bound = false;
+        Self { at_ms, is_bound }
+    }
+
     pub(super) fn has_lasted(self, duration: Duration, now_ms: i64) -> bool {
         now_ms.saturating_sub(self.at_ms) >= millis_of(duration)
     }

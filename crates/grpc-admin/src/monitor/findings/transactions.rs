@@ -26,10 +26,7 @@ pub(super) fn hanging(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
 
 fn open_transaction(found: &v1::DescribeTransactionResponse) -> Option<v1::HealthFinding> {
     let info = found.info.as_ref()?;
-    let start = ConditionStart {
-        at_ms: info.since_ms,
-        is_bound: false,
-    };
+    let start = ConditionStart::at(info.since_ms);
     let mut affected = AffectedPartitions::default();
     for of in &found.partitions {
         for partition in &of.partitions {

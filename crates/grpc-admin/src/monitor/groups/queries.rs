@@ -7,12 +7,12 @@ use grpc_api::forward::{ForwardTarget, Forwarder};
 use grpc_api::group::coordinator_failure;
 use model::access::{Operation, Resource};
 use model::{GroupName, TopicName};
-use rpc::{InvalidField, v1};
+use rpc::v1;
 
 use super::name_of;
 use super::progress::is_behind;
 use crate::monitor::MonitorService;
-use crate::monitor::listing::{NameSearch, SortedPage, sort_value};
+use crate::monitor::listing::{NameSearch, SortedPage, choice, sort_value};
 use crate::monitor::series::history_span;
 
 impl MonitorService {
@@ -22,16 +22,10 @@ impl MonitorService {
         request: v1::ListGroupSummariesRequest,
     ) -> Result<v1::ListGroupSummariesResponse, v1::Error> {
         caller.check_admitted()?;
-        let filter = v1::GroupFilter::try_from(request.filter)
-            .map_err(|_| InvalidField::new("filter", request.filter, "a GroupFilter"))?;
-        let order = v1::GroupOrder::try_from(request.order)
-            .map_err(|_| InvalidField::new("order", request.order, "a GroupOrder"))?;
-        let page = SortedPage::new(
-            request.order,
-            request.reverse,
-            request.page_size,
-            &request.page_token,
-        )?;
+        let filter = choice("filter", request.filter, "a GroupFilter")?;
+        let order = choice("order", request.order, "a GroupOrder")?;
+        let (size, token) = (request.page_size, &request.page_token);
+        let page = SortedPage::new(request.order, request.reverse, size, token)?;
         if !request.topic.is_empty() {
             let topic = TopicName::new(&request.topic)?;
             caller

@@ -9,12 +9,12 @@ use grpc_api::queue::describe;
 use grpc_api::queue::listing::refresh_vhost;
 use model::access::Operation;
 use queue_service::{QueueCounts, QueueDefinition, QueueRights};
-use rpc::{InvalidField, v1};
+use rpc::v1;
 
 use super::SampledQueues;
 use super::sums::{add_counts, add_flows, has_leases, known_rates};
 use crate::monitor::MonitorService;
-use crate::monitor::listing::{NameSearch, SortedPage, sort_value};
+use crate::monitor::listing::{NameSearch, SortedPage, choice, sort_value};
 
 struct QueueSelection {
     vhost: Option<Arc<str>>,
@@ -31,27 +31,14 @@ impl MonitorService {
         request: v1::ListQueueSummariesRequest,
     ) -> Result<v1::ListQueueSummariesResponse, v1::Error> {
         caller.check_admitted()?;
+        let vhost = request.vhost.as_deref().map(amqp_fields::vhost);
+        let (size, token) = (request.page_size, &request.page_token);
         let selection = QueueSelection {
-            vhost: request
-                .vhost
-                .as_deref()
-                .map(amqp_fields::vhost)
-                .transpose()?,
+            vhost: vhost.transpose()?,
             search: NameSearch::new(&request.contains),
-            filter: request
-                .filter
-                .try_into()
-                .map_err(|_| InvalidField::new("filter", request.filter, "a QueueFilter"))?,
-            order: request
-                .order
-                .try_into()
-                .map_err(|_| InvalidField::new("order", request.order, "a QueueOrder"))?,
-            page: SortedPage::new(
-                request.order,
-                request.reverse,
-                request.page_size,
-                &request.page_token,
-            )?,
+            filter: choice("filter", request.filter, "a QueueFilter")?,
+            order: choice("order", request.order, "a QueueOrder")?,
+            page: SortedPage::new(request.order, request.reverse, size, token)?,
         };
         // The list of all vhosts needs no quorum, because the overview shows it during an outage too.
         if let Some(vhost) = &selection.vhost {

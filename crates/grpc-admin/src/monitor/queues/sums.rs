@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use queue_service::{QueueDefinition, QueueStorage};
 use rpc::v1;
 
-pub(super) fn add_part(sums: &mut BTreeMap<u64, v1::LedQueueSample>, mut part: v1::LedQueueSample) {
+use crate::monitor::series::add_last_hour;
+
+pub(super) fn add_part(sums: &mut BTreeMap<u64, v1::LedQueueSample>, part: v1::LedQueueSample) {
     let Some(sum) = sums.get_mut(&part.queue) else {
         sums.insert(part.queue, part);
         return;
@@ -18,17 +20,7 @@ pub(super) fn add_part(sums: &mut BTreeMap<u64, v1::LedQueueSample>, mut part: v
     });
     sum.rates = sum.rates.zip(part.rates).map(|(a, b)| add_flows(a, b));
     sum.oldest_ms = sum.oldest_ms.into_iter().chain(part.oldest_ms).min();
-    if part.last_hour.len() > sum.last_hour.len() {
-        std::mem::swap(&mut part.last_hour, &mut sum.last_hour);
-    }
-    for (sum, part) in sum
-        .last_hour
-        .iter_mut()
-        .rev()
-        .zip(part.last_hour.iter().rev())
-    {
-        *sum += part;
-    }
+    add_last_hour(&mut sum.last_hour, &part.last_hour);
 }
 
 pub(super) fn add_counts(a: v1::MessageCounts, b: v1::MessageCounts) -> v1::MessageCounts {

@@ -9,6 +9,7 @@ use rpc::v1;
 
 use crate::monitor::brokers::SamplesByBroker;
 use crate::monitor::brokers::traffic::add_rates;
+use crate::monitor::series::add_last_hour;
 
 /// A topic's statistics over all brokers. The default is that of a topic about which nothing is known.
 #[derive(Debug, Default, PartialEq)]
@@ -66,17 +67,13 @@ pub(super) fn topic_in<'a>(
     topics.get(found.ok()?)
 }
 
-/// Sums the brokers' `last_hour`, which all end now.
+/// Sums the brokers' `last_hour`.
 pub(super) fn last_hour(samples: &SamplesByBroker, name: &str) -> Vec<f32> {
-    let mut newest_first = Vec::<f32>::new();
+    let mut sums = Vec::new();
     for part in samples.values().filter_map(|one| topic_in(one, name)) {
-        newest_first.resize(newest_first.len().max(part.last_hour.len()), 0.0);
-        for (sum, rate) in newest_first.iter_mut().zip(part.last_hour.iter().rev()) {
-            *sum += rate;
-        }
+        add_last_hour(&mut sums, &part.last_hour);
     }
-    newest_first.reverse();
-    newest_first
+    sums
 }
 
 fn trouble(health: &TopicHealth, samples: &SamplesByBroker) -> String {
