@@ -139,22 +139,18 @@ impl ImportPlan {
             let vhost = planner.target(queue.vhost.clone());
             planner.with_streams.extend(vhost);
         }
-        file.policies
-            .into_iter()
-            .flatten()
-            .for_each(|entry| planner.policy(entry));
-        file.exchanges
-            .into_iter()
-            .flatten()
-            .for_each(|entry| planner.exchange(entry));
-        file.queues
-            .into_iter()
-            .flatten()
-            .for_each(|entry| planner.queue(entry));
-        file.bindings
-            .into_iter()
-            .flatten()
-            .for_each(|entry| planner.binding(entry));
+        for entry in file.policies.unwrap_or_default() {
+            planner.policy(entry);
+        }
+        for entry in file.exchanges.unwrap_or_default() {
+            planner.exchange(entry);
+        }
+        for entry in file.queues.unwrap_or_default() {
+            planner.queue(entry);
+        }
+        for entry in file.bindings.unwrap_or_default() {
+            planner.binding(entry);
+        }
         if let Some(chosen) =
             chosen.filter(|_| planner.is_whole_broker && planner.vhosts.is_empty())
         {
@@ -162,11 +158,8 @@ impl ImportPlan {
                 format!("the file is the export of a whole broker and has no vhost {chosen}");
             return Err(message);
         }
-        for entry in [file.parameters, file.global_parameters]
-            .into_iter()
-            .flatten()
-            .flatten()
-        {
+        let parameters = file.parameters.into_iter().chain(file.global_parameters);
+        for entry in parameters.flatten() {
             planner.parameter(entry);
         }
         let lists_permissions = planner.is_whole_broker && file.permissions.is_some();

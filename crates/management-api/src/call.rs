@@ -54,14 +54,11 @@ impl ManagementCall {
         }
         for vhost in vhosts {
             for noun in nouns {
-                if !self
-                    .may_on(
-                        Operation::Describe,
-                        ResourceType::Topic,
-                        AmqpResource::topic_name(vhost, noun, ""),
-                    )
-                    .await?
-                {
+                let (kind, all) = (
+                    ResourceType::Topic,
+                    AmqpResource::topic_name(vhost, noun, ""),
+                );
+                if !self.may_on(Operation::Describe, kind, all).await? {
                     return Ok(false);
                 }
             }
@@ -83,14 +80,8 @@ impl ManagementCall {
         let request = v1::CheckOwnAccessRequest {
             queries: vec![query],
         };
-        Ok(self
-            .api
-            .security()
-            .check_own_access(request)
-            .await?
-            .get_ref()
-            .allowed
-            == [true])
+        let response = self.api.security().check_own_access(request).await?;
+        Ok(response.get_ref().allowed == [true])
     }
 
     /// For what RabbitMQ shows to fewer users than gRPC does.
@@ -104,12 +95,8 @@ impl ManagementCall {
 
     /// The vhosts that the sender sees.
     pub(crate) async fn list_vhosts(&self) -> ApiResult<v1::ListVhostsResponse> {
-        Ok(self
-            .api
-            .exchange()
-            .list_vhosts(v1::ListVhostsRequest {})
-            .await?
-            .into_inner())
+        let request = v1::ListVhostsRequest {};
+        Ok(self.api.exchange().list_vhosts(request).await?.into_inner())
     }
 
     /// The named vhost, or else all. A list of one in which the sender has no permission would look empty, so it is refused.

@@ -31,12 +31,8 @@ pub(crate) fn node_name(broker: impl Display) -> String {
 
 pub(crate) async fn describe(call: &ManagementCall) -> ApiResult<v1::DescribeClusterResponse> {
     let request = v1::DescribeClusterRequest::default();
-    let mut cluster = call
-        .api
-        .cluster()
-        .describe_cluster(request)
-        .await?
-        .into_inner();
+    let response = call.api.cluster().describe_cluster(request).await?;
+    let mut cluster = response.into_inner();
     cluster
         .brokers
         .retain(|broker| broker.state() != BrokerState::Decommissioned);

@@ -38,12 +38,8 @@ pub(crate) async fn show(call: &ManagementCall, vhost: &str, name: &str) -> ApiR
         vhost: vhost.to_owned(),
         exchange: named(name),
     };
-    let described = call
-        .api
-        .exchange()
-        .describe_exchange(request)
-        .await?
-        .into_inner();
+    let response = call.api.exchange().describe_exchange(request).await?;
+    let described = response.into_inner();
     found(described.exchange.map(|exchange| shown(vhost, &exchange)))
 }
 
@@ -60,14 +56,8 @@ pub(crate) async fn put(call: &ManagementCall, vhost: &str, name: &str) -> ApiRe
         vhost: vhost.to_owned(),
         exchange: Some(exchange),
     };
-    stored(
-        call.api
-            .exchange()
-            .create_exchange(request)
-            .await?
-            .get_ref()
-            .created,
-    )
+    let response = call.api.exchange().create_exchange(request).await?;
+    stored(response.get_ref().created)
 }
 
 pub(crate) async fn delete(call: &ManagementCall, vhost: &str, name: &str) -> ApiResult {

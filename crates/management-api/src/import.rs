@@ -142,37 +142,27 @@ impl ImportedDefinitions {
 
 async fn create(call: &ManagementCall, item: &ImportItem) -> ApiResult<()> {
     let (vhost, mut api) = (item.vhost.clone(), call.api.exchange());
-    Ok(match &item.definition {
+    let created = match &item.definition {
         ImportDefinition::Vhost => return vhosts::create(call, &vhost).await.map(drop),
-        ImportDefinition::Policy(it) => api
-            .set_policy(v1::SetPolicyRequest {
-                vhost,
-                policy: Some(it.clone().into()),
-            })
-            .await
-            .map(drop),
-        ImportDefinition::Exchange(it) => api
-            .create_exchange(v1::CreateExchangeRequest {
-                vhost,
-                exchange: Some(it.clone().into()),
-            })
-            .await
-            .map(drop),
-        ImportDefinition::Queue(it) => call
-            .api
-            .queue()
-            .create_queue(v1::CreateQueueRequest {
-                vhost,
-                ..(**it).clone().into()
-            })
-            .await
-            .map(drop),
-        ImportDefinition::Binding(it) => api
-            .bind(v1::BindRequest {
-                vhost,
-                binding: Some(it.clone().into()),
-            })
-            .await
-            .map(drop),
-    }?)
+        ImportDefinition::Policy(it) => {
+            let policy = Some(it.clone().into());
+            let request = v1::SetPolicyRequest { vhost, policy };
+            api.set_policy(request).await.map(drop)
+        }
+        ImportDefinition::Exchange(it) => {
+            let exchange = Some(it.clone().into());
+            let request = v1::CreateExchangeRequest { vhost, exchange };
+            api.create_exchange(request).await.map(drop)
+        }
+        ImportDefinition::Queue(it) => {
+            let queue = (**it).clone().into();
+            let request = v1::CreateQueueRequest { vhost, ..queue };
+            call.api.queue().create_queue(request).await.map(drop)
+        }
+        ImportDefinition::Binding(it) => {
+            let binding = Some(it.clone().into());
+            api.bind(v1::BindRequest { vhost, binding }).await.map(drop)
+        }
+    };
+    Ok(created?)
 }

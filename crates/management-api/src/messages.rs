@@ -32,15 +32,8 @@ pub(crate) async fn publish(call: &ManagementCall, vhost: &str, exchange: &str) 
         exchange: exchanges::named(exchange),
         messages: vec![entry],
     };
-    let result = call
-        .api
-        .exchange()
-        .publish(request)
-        .await?
-        .into_inner()
-        .results
-        .pop()
-        .unwrap_or_default();
+    let response = call.api.exchange().publish(request).await?;
+    let result = response.into_inner().results.pop().unwrap_or_default();
     match result.error {
         Some(error) => Err(error.into()),
         None => Ok(json(&json!({"routed": result.routed > 0}))),

@@ -69,14 +69,8 @@ pub(crate) async fn measured(
                     vhost: vhost.to_owned(),
                     queue: name.to_owned(),
                 };
-                Vec::from_iter(
-                    call.api
-                        .queue()
-                        .describe_queue(request)
-                        .await?
-                        .into_inner()
-                        .queue,
-                )
+                let response = call.api.queue().describe_queue(request).await?;
+                Vec::from_iter(response.into_inner().queue)
             }
             None => all(call, vhost).await?,
         };
@@ -192,14 +186,8 @@ pub(crate) async fn put(call: &ManagementCall, vhost: &str, name: &str) -> ApiRe
         auto_delete: call.flag("auto_delete")?,
         ..Default::default()
     };
-    stored(
-        call.api
-            .queue()
-            .create_queue(request)
-            .await?
-            .get_ref()
-            .created,
-    )
+    let response = call.api.queue().create_queue(request).await?;
+    stored(response.get_ref().created)
 }
 
 pub(crate) async fn delete(call: &ManagementCall, vhost: &str, name: &str) -> ApiResult {

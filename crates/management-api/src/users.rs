@@ -11,13 +11,12 @@ use crate::reply::{ApiResult, ManagementError, done, found, json, stored};
 /// As in RabbitMQ, only for administrators.
 pub(crate) async fn all(call: &ManagementCall) -> ApiResult<Vec<v1::User>> {
     call.require(Operation::Alter).await?;
-    Ok(call
+    let response = call
         .api
         .security()
         .list_users(v1::ListUsersRequest {})
-        .await?
-        .into_inner()
-        .users)
+        .await?;
+    Ok(response.into_inner().users)
 }
 
 pub(crate) fn shown(user: &v1::User) -> Value {
@@ -76,12 +75,8 @@ pub(crate) async fn update(
     mut request: v1::UpdateAmqpUserRequest,
 ) -> ApiResult<v1::UpdateAmqpUserResponse> {
     name.clone_into(&mut request.name);
-    Ok(call
-        .api
-        .security()
-        .update_amqp_user(request)
-        .await?
-        .into_inner())
+    let response = call.api.security().update_amqp_user(request).await?;
+    Ok(response.into_inner())
 }
 
 pub(crate) async fn delete(call: &ManagementCall, name: &str) -> ApiResult {
@@ -149,16 +144,11 @@ pub(crate) async fn permit(
         write,
         read,
     }];
-    update(
-        call,
-        user,
-        v1::UpdateAmqpUserRequest {
-            set_permissions,
-            ..Default::default()
-        },
-    )
-    .await
-    .map(drop)
+    let request = v1::UpdateAmqpUserRequest {
+        set_permissions,
+        ..Default::default()
+    };
+    update(call, user, request).await.map(drop)
 }
 
 pub(crate) async fn delete_permission(call: &ManagementCall, vhost: &str, user: &str) -> ApiResult {

@@ -58,13 +58,8 @@ pub(crate) async fn create(call: &ManagementCall, name: &str) -> ApiResult<bool>
     let request = v1::CreateVhostRequest {
         name: name.to_owned(),
     };
-    let is_new = call
-        .api
-        .exchange()
-        .create_vhost(request)
-        .await?
-        .get_ref()
-        .created;
+    let response = call.api.exchange().create_vhost(request).await?;
+    let is_new = response.get_ref().created;
     if is_new
         && call.has_tag(UserTag::Administrator)
         && let Some(user) = call.user()

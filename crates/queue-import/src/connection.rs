@@ -158,16 +158,7 @@ impl SourceConnection {
     pub(crate) async fn is_auto_delete(&mut self, queue: &str) -> SourceResult<Option<bool>> {
         for durable in [true, false] {
             self.open_channel().await?;
-            let declaration = AmqpMethod::QueueDeclare {
-                queue: queue.into(),
-                passive: false,
-                durable,
-                exclusive: false,
-                auto_delete: false,
-                no_wait: false,
-                arguments: FieldTable::default(),
-            };
-            let text = match self.call(&declaration).await {
+            let text = match self.call(&declaration(queue, false, durable)).await {
                 Err(QueueImportError::SourceRefused { text, .. }) => text,
                 answer => return answer.map(|_| Some(false)),
             };
@@ -469,10 +460,14 @@ impl SourceConnection {
 }
 
 pub(crate) fn passive_declaration(queue: &str) -> AmqpMethod {
+    declaration(queue, true, false)
+}
+
+fn declaration(queue: &str, passive: bool, durable: bool) -> AmqpMethod {
     AmqpMethod::QueueDeclare {
         queue: queue.into(),
-        passive: true,
-        durable: false,
+        passive,
+        durable,
         exclusive: false,
         auto_delete: false,
         no_wait: false,
