@@ -1,7 +1,6 @@
 //! The `Monitor` service's statistics of topics and of the cluster, on one broker.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use grpc_api::GrpcApiSettings;
 use model::Timestamp;
@@ -10,25 +9,14 @@ use rpc::v1;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::monitor_client::MonitorClient;
 use tempfile::TempDir;
-use tokio::net::TcpListener;
-use tokio_stream::wrappers::TcpListenerStream;
-use tonic::transport::{Channel, Endpoint, Server};
+use tonic::transport::Channel;
 
-use crate::stage::{Stage, plain, reason};
+use crate::stage::{Stage, plain, reason, serve};
 
 /// Asks until the response is as expected: statistics are cached for a moment.
 pub(crate) async fn until<T>(ask: impl AsyncFn() -> T, is_expected: impl Fn(&T) -> bool) -> T {
-    let asking = async {
-        loop {
-            let response = ask().await;
-            if is_expected(&response) {
-                return response;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    let asked = tokio::time::timeout(Duration::from_secs(30), asking).await;
-    asked.unwrap()
+    let find = async || Some(ask().await).filter(&is_expected);
+    broker_fixture::eventually_some("the response is as expected", find).await
 }
 
 pub(crate) async fn listed(
@@ -125,11 +113,7 @@ async fn rounds_of_sampling_give_rates_a_history_and_the_disk() {
     settings.data_directory = Some(directory.path().to_owned());
     let api = grpc_admin::routes(stage.transforms.clone(), Arc::new(clock), settings);
     let api = api.await.unwrap();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let endpoint = Endpoint::from_shared(format!("http://{}", listener.local_addr().unwrap()));
-    let channel = endpoint.unwrap().connect_lazy();
-    let server = grpc_api::tuned(Server::builder(), 100).add_routes(api.console_routes);
-    tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
+    let channel = serve(api.console_routes).await;
     tokio::spawn(api.monitor.run());
     let summary = async || {
         let mut monitor = MonitorClient::new(channel.clone());

@@ -13,11 +13,9 @@ use model::{Clock, SystemClock};
 use rpc::v1;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::monitor_client::MonitorClient;
-use tokio::net::TcpListener;
-use tokio_stream::wrappers::TcpListenerStream;
-use tonic::transport::{Channel, Endpoint, Server};
+use tonic::transport::Channel;
 
-use crate::stage::{Stage, plain, reason};
+use crate::stage::{Stage, plain, reason, serve};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -40,15 +38,12 @@ impl LagStage {
         let settings = GrpcApiSettings::new("0.0.0-test");
         let api = grpc_admin::routes(stage.transforms.clone(), clock.clone(), settings);
         let api = api.await.unwrap();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = format!("http://{}", listener.local_addr().unwrap());
-        let server = grpc_api::tuned(Server::builder(), 100).add_routes(api.routes.clone());
-        tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
+        let channel = serve(api.routes.clone()).await;
         Self {
             stage,
             clock,
             api,
-            channel: Endpoint::from_shared(address).unwrap().connect_lazy(),
+            channel,
         }
     }
 

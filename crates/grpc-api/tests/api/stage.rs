@@ -57,13 +57,7 @@ impl Stage {
             .await
             .unwrap();
         grpc_admin::set_serving(&api.health, true).await;
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let server = grpc_api::tuned(Server::builder(), 100).add_routes(api.routes.clone());
-        tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
-        let channel = Endpoint::from_shared(format!("http://{address}"))
-            .unwrap()
-            .connect_lazy();
+        let channel = serve(api.routes.clone()).await;
         Self {
             broker,
             queues,
@@ -129,6 +123,15 @@ impl Stage {
         let response = self.consumer().fetch(request).await.unwrap();
         response.into_inner().results.remove(0)
     }
+}
+
+/// Serves on a loopback port, and returns a channel to it.
+pub(crate) async fn serve(routes: Routes) -> Channel {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = format!("http://{}", listener.local_addr().unwrap());
+    let server = grpc_api::tuned(Server::builder(), 100).add_routes(routes);
+    tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
+    Endpoint::from_shared(address).unwrap().connect_lazy()
 }
 
 pub(crate) fn from(topic: &str, partition: i32, offset: i64) -> v1::FetchPartition {
