@@ -1,16 +1,12 @@
 use std::time::{Duration, Instant};
 
-use broker::{At, BrokerSettings, FetchError, FetchParams, PartitionError, PartitionFetch};
-use broker_fixture::{
-    Node, PATIENCE, batch, name, numbered, request, settings, start, start_with, values_in,
-};
+use broker::{At, FetchError, FetchParams, PartitionError, PartitionFetch};
+use broker_fixture::{PATIENCE, batch, name, numbered, request, start, values_in};
 use futures_util::FutureExt;
 use model::{Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
 
-async fn node() -> Node {
-    start(SimulatedDisk::new(1).mount()).await
-}
+use crate::{node, node_with};
 
 #[tokio::test]
 async fn what_was_produced_is_fetched_and_the_end_is_empty() {
@@ -158,15 +154,8 @@ async fn the_first_batch_comes_whole_and_the_limit_holds_for_the_rest() {
 
 #[tokio::test]
 async fn answers_under_way_are_bounded() {
-    let settings = BrokerSettings {
-        fetch_bytes_in_flight_max: 300,
-        ..settings()
-    };
-    let node = start_with(SimulatedDisk::new(1).mount(), settings)
-        .await
-        .unwrap();
-    node.produce_values("t", [String::from_utf8(vec![b'x'; 500]).unwrap()])
-        .await;
+    let node = node_with(|it| it.fetch_bytes_in_flight_max = 300).await;
+    node.produce_values("t", ["x".repeat(500)]).await;
     // Small responses have a reserved share besides the common one.
     let held = [node.fetch("t", 0).await, node.fetch("t", 0).await];
     let second = node.fetch("t", 0);

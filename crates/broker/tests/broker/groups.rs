@@ -69,10 +69,7 @@ async fn commits_that_come_together_are_written_together() {
 
 #[tokio::test]
 async fn a_coordinator_takes_offsets_up_to_its_share_of_the_setting() {
-    let mut settings = broker_fixture::settings();
-    settings.offsets_memory_max = 3 * 8_000;
-    let started = broker_fixture::start_with(SimulatedDisk::new(1).mount(), settings);
-    let node = started.await.unwrap();
+    let node = crate::node_with(|it| it.offsets_memory_max = 3 * 8_000).await;
     node.create("t", 2, &[]).await;
     let offset = |partition| {
         let new = NewOffset {

@@ -1,10 +1,11 @@
 use std::time::Duration;
 
 use broker::{At, FoundOffset, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError};
-use broker_fixture::{Node, START, batch_at, name, start};
+use broker_fixture::{Node, START, batch_at, name};
 use model::batch::{BatchBuilder, Codec};
 use model::{Offset, PartitionIndex, Term, Timestamp};
-use segment_log::disk::SimulatedDisk;
+
+use crate::node;
 
 async fn at(
     node: &Node,
@@ -34,7 +35,7 @@ fn after(seconds: u64) -> Timestamp {
 
 #[tokio::test]
 async fn the_ends_and_the_exact_record_at_a_time_are_found() {
-    let node = start(SimulatedDisk::new(1).mount()).await;
+    let node = node().await;
     node.create("t", 1, &[]).await;
     assert_eq!(at(&node, "t", OffsetAt::Latest).await, Ok(found(0, None)));
     for base in [0, 10] {
@@ -61,7 +62,7 @@ async fn the_ends_and_the_exact_record_at_a_time_are_found() {
 
 #[tokio::test]
 async fn records_that_were_deleted_are_not_found_by_time() {
-    let node = start(SimulatedDisk::new(1).mount()).await;
+    let node = node().await;
     node.create("t", 1, &[]).await;
     // The second record of the first batch is the latest of all.
     let mut builder = BatchBuilder::new(Codec::None);
@@ -90,7 +91,7 @@ async fn records_that_were_deleted_are_not_found_by_time() {
 
 #[tokio::test]
 async fn an_unknown_topic_is_named() {
-    let node = start(SimulatedDisk::new(1).mount()).await;
+    let node = node().await;
     let refused = at(&node, "none", OffsetAt::Latest).await.unwrap_err();
     assert_eq!(
         refused,

@@ -1,14 +1,26 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::{At, BrokerSettings, PartitionError, ProduceBatchError, ProduceRefusal};
-use broker_fixture::{Node, START, batch, batch_at, name, numbered, settings, start, start_with};
+use broker::{At, Broker, PartitionError, ProduceBatchError, ProduceRefusal};
+use broker_fixture::{START, batch, batch_at, name, numbered, partition};
 use model::batch::{Batch, BatchBuilder, Codec, InvalidBatch, ProducerStamp};
-use model::{Acks, Durability, Offset, PartitionIndex, ProducerId, Timestamp, TimestampType};
-use segment_log::disk::SimulatedDisk;
+use model::{Acks, Durability, Offset, ProducerId, Timestamp, TimestampType};
 
-async fn node() -> Node {
-    start(SimulatedDisk::new(1).mount()).await
+use crate::{node, node_with};
+
+/// The refusal of one batch, in a session of its own.
+async fn refusal(broker: &Arc<Broker>, index: u32) -> At<ProduceBatchError> {
+    let (mut session, mut results) = broker.produce_session();
+    let (topic, batch) = (name("t"), batch(&["v"]));
+    let submit = session.submit(&topic, partition(index), batch, Acks::Quorum, ());
+    submit.await;
+    let mut taken = Vec::new();
+    results.next_ready(&mut taken).await;
+    taken.remove(0).outcome.unwrap().unwrap_err()
+}
+
+fn at(index: u32, error: PartitionError) -> At<ProduceBatchError> {
+    At::new(&name("t"), partition(index), error.into())
 }
 
 #[tokio::test]
@@ -31,21 +43,9 @@ async fn batches_are_acknowledged_in_order_with_adjoining_offsets() {
 #[tokio::test]
 async fn the_first_produce_creates_a_topic_once_however_many_there_are() {
     let node = node().await;
-    let producing = (0..20).map(|n| {
-        let (mut session, mut results) = node.broker.produce_session();
-        async move {
-            let topic = name("new");
-            let batch = batch(&[&n.to_string()]);
-            session
-                .submit(&topic, PartitionIndex::new(0), batch, Acks::Quorum, n)
-                .await;
-            drop(session);
-            let mut taken = Vec::new();
-            while results.next_ready(&mut taken).await {}
-            taken.remove(0).outcome.unwrap().unwrap().base_offset
-        }
-    });
-    let mut offsets: Vec<_> = futures_util::future::join_all(producing).await;
+    let producing = (0..20).map(|_| node.produce("new", batch(&["v"])));
+    let produced = futures_util::future::join_all(producing).await.into_iter();
+    let mut offsets: Vec<_> = produced.map(|it| it.unwrap().base_offset).collect();
     offsets.sort_unstable();
     assert_eq!(offsets, (0..20).map(Offset::new).collect::<Vec<_>>());
     assert_eq!(node.broker.topics(None, "", 10).topics.len(), 1);
@@ -54,23 +54,9 @@ async fn the_first_produce_creates_a_topic_once_however_many_there_are() {
 
 #[tokio::test]
 async fn a_missing_topic_is_refused_where_it_is_not_created_by_itself() {
-    let settings = BrokerSettings {
-        auto_create_topics: false,
-        ..settings()
-    };
-    let node = start_with(SimulatedDisk::new(1).mount(), settings)
-        .await
-        .unwrap();
-    let refused = node.produce("missing", batch(&["v"])).await.unwrap_err();
-    let topic = name("missing");
-    assert_eq!(
-        refused,
-        At::new(
-            &topic,
-            PartitionIndex::new(0),
-            PartitionError::UnknownTopic.into()
-        )
-    );
+    let node = node_with(|it| it.auto_create_topics = false).await;
+    let refused = refusal(&node.broker, 0).await;
+    assert_eq!(refused, at(0, PartitionError::UnknownTopic));
     node.stop().await;
 }
 
@@ -78,28 +64,8 @@ async fn a_missing_topic_is_refused_where_it_is_not_created_by_itself() {
 async fn a_partition_that_the_topic_does_not_have_is_refused_with_their_number() {
     let node = node().await;
     node.create("t", 2, &[]).await;
-    let (mut session, mut results) = node.broker.produce_session();
-    session
-        .submit(
-            &name("t"),
-            PartitionIndex::new(2),
-            batch(&["v"]),
-            Acks::Quorum,
-            7,
-        )
-        .await;
-    drop(session);
-    let mut taken = Vec::new();
-    while results.next_ready(&mut taken).await {}
-    let refused = taken.remove(0).outcome.unwrap().unwrap_err();
-    assert_eq!(
-        refused,
-        At::new(
-            &name("t"),
-            PartitionIndex::new(2),
-            PartitionError::UnknownPartition { partitions: 2 }.into()
-        )
-    );
+    let unknown = PartitionError::UnknownPartition { partitions: 2 };
+    assert_eq!(refusal(&node.broker, 2).await, at(2, unknown));
     node.stop().await;
 }
 
@@ -201,13 +167,7 @@ async fn a_retried_batch_of_an_idempotent_producer_is_written_once() {
 #[tokio::test]
 async fn what_an_idempotent_producer_sent_behind_a_refused_batch_is_refused_until_that_one_comes_again()
  {
-    let settings = BrokerSettings {
-        auto_create_topics: false,
-        ..settings()
-    };
-    let node = start_with(SimulatedDisk::new(1).mount(), settings)
-        .await
-        .unwrap();
+    let node = node_with(|it| it.auto_create_topics = false).await;
     let id = node.broker.init_producer().await.unwrap();
     let (mut session, mut results) = node.broker.produce_session();
     let mut outcomes = Vec::new();
@@ -218,23 +178,13 @@ async fn what_an_idempotent_producer_sent_behind_a_refused_batch_is_refused_unti
         }
         let batch = stamped(id, sequence);
         session
-            .submit(
-                &name("t"),
-                PartitionIndex::new(0),
-                batch,
-                Acks::Quorum,
-                sequence,
-            )
+            .submit(&name("t"), partition(0), batch, Acks::Quorum, sequence)
             .await;
         let mut taken = Vec::new();
         assert!(results.next_ready(&mut taken).await);
         outcomes.push(taken.remove(0).outcome.unwrap());
     }
-    let missing = At::new(
-        &name("t"),
-        PartitionIndex::new(0),
-        ProduceBatchError::from(PartitionError::UnknownTopic),
-    );
+    let missing = at(0, PartitionError::UnknownTopic);
     assert_eq!(outcomes[0], Err(missing.clone()));
     assert_eq!(outcomes[1], Err(missing));
     let offsets = outcomes[2..].iter().map(|one| one.as_ref().unwrap());
@@ -251,23 +201,11 @@ async fn batches_without_acknowledgement_are_written_and_not_answered() {
     let (mut session, mut results) = node.broker.produce_session();
     for value in numbered("v", 10) {
         session
-            .submit(
-                &name("t"),
-                PartitionIndex::new(0),
-                batch(&[&value]),
-                Acks::None,
-                0,
-            )
+            .submit(&name("t"), partition(0), batch(&[&value]), Acks::None, 0)
             .await;
     }
     session
-        .submit(
-            &name("t"),
-            PartitionIndex::new(0),
-            batch(&["last"]),
-            Acks::Quorum,
-            42,
-        )
+        .submit(&name("t"), partition(0), batch(&["last"]), Acks::Quorum, 42)
         .await;
     drop(session);
     let mut taken = Vec::new();
@@ -292,14 +230,11 @@ async fn the_durability_reported_is_the_topics() {
 
 #[tokio::test]
 async fn more_than_the_budget_in_flight_waits_and_is_written_all_the_same() {
-    let settings = BrokerSettings {
-        produce_bytes_in_flight_max: 1000,
-        produce_session_batches_max: 4,
-        ..settings()
-    };
-    let node = start_with(SimulatedDisk::new(1).mount(), settings)
-        .await
-        .unwrap();
+    let node = node_with(|it| {
+        it.produce_bytes_in_flight_max = 1000;
+        it.produce_session_batches_max = 4;
+    })
+    .await;
     node.create("t", 1, &[]).await;
     // The third is larger than the whole budget.
     let values: Vec<_> = (0..50)
@@ -312,26 +247,14 @@ async fn more_than_the_budget_in_flight_waits_and_is_written_all_the_same() {
 
 #[tokio::test]
 async fn a_session_given_up_half_way_gives_its_bytes_back() {
-    let settings = BrokerSettings {
-        produce_bytes_in_flight_max: 300,
-        ..settings()
-    };
-    let node = start_with(SimulatedDisk::new(1).mount(), settings)
-        .await
-        .unwrap();
+    let node = node_with(|it| it.produce_bytes_in_flight_max = 300).await;
     node.create("t", 1, &[]).await;
     for _ in 0..20 {
         let (mut session, results) = node.broker.produce_session();
         drop(results);
         let value = "x".repeat(200);
         let topic = name("t");
-        let submit = session.submit(
-            &topic,
-            PartitionIndex::new(0),
-            batch(&[&value]),
-            Acks::Quorum,
-            0,
-        );
+        let submit = session.submit(&topic, partition(0), batch(&[&value]), Acks::Quorum, 0);
         // Polled once, then dropped.
         let _ = futures_util::poll!(Box::pin(submit));
     }
@@ -345,25 +268,6 @@ async fn a_broker_that_has_stopped_refuses() {
     node.create("t", 1, &[]).await;
     let broker = Arc::clone(&node.broker);
     node.stop().await;
-    let (mut session, mut results) = broker.produce_session();
-    session
-        .submit(
-            &name("t"),
-            PartitionIndex::new(0),
-            batch(&["v"]),
-            Acks::Quorum,
-            0,
-        )
-        .await;
-    drop(session);
-    let mut taken = Vec::new();
-    while results.next_ready(&mut taken).await {}
-    assert_eq!(
-        taken[0].outcome,
-        Some(Err(At::new(
-            &name("t"),
-            PartitionIndex::new(0),
-            PartitionError::ShuttingDown.into()
-        )))
-    );
+    let refused = refusal(&broker, 0).await;
+    assert_eq!(refused, at(0, PartitionError::ShuttingDown));
 }

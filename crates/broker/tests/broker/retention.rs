@@ -1,10 +1,11 @@
 use std::time::Duration;
 
-use broker::BrokerSettings;
-use broker_fixture::{Node, batch_at, eventually, name, settings, start, start_with};
+use broker_fixture::{Node, batch_at, eventually, name, start};
 use model::batch::{BatchBuilder, Codec};
 use model::{Clock, Offset, Timestamp};
 use segment_log::disk::SimulatedDisk;
+
+use crate::{node, node_with};
 
 async fn retain(node: &Node) -> Offset {
     let applied = node.broker.apply_retention(&name("t")).await.unwrap();
@@ -54,7 +55,7 @@ async fn old_segments_go_with_their_files_and_stay_gone_after_a_restart() {
 
 #[tokio::test]
 async fn an_idle_topic_is_emptied_and_continues_at_its_offset() {
-    let node = start(SimulatedDisk::new(1).mount()).await;
+    let node = node().await;
     node.create("t", 1, &[("retention.ms", "3600000")]).await;
     fill(&node, 3).await;
     node.clock.advance(Duration::from_secs(2 * 3600));
@@ -76,7 +77,7 @@ fn what_a_setting_keeps_that_was_changed_while_a_segment_was_sealed_is_not_delet
     // No segment is sealed while the only blocking thread is busy.
     let runtime = runtime.enable_all().max_blocking_threads(1).build();
     runtime.unwrap().block_on(async {
-        let node = start(SimulatedDisk::new(1).mount()).await;
+        let node = node().await;
         node.create("t", 1, &[("retention.ms", "3600000")]).await;
         fill(&node, 3).await;
         node.clock.advance(Duration::from_secs(2 * 3600));
@@ -98,7 +99,7 @@ fn what_a_setting_keeps_that_was_changed_while_a_segment_was_sealed_is_not_delet
 
 #[tokio::test]
 async fn retention_by_size_keeps_the_newest_bytes() {
-    let node = start(SimulatedDisk::new(1).mount()).await;
+    let node = node().await;
     node.create(
         "t",
         1,
@@ -115,7 +116,7 @@ async fn retention_by_size_keeps_the_newest_bytes() {
 
 #[tokio::test]
 async fn a_compacted_topic_keeps_everything() {
-    let node = start(SimulatedDisk::new(1).mount()).await;
+    let node = node().await;
     let configs = [
         ("cleanup.policy", "compact"),
         ("retention.ms", "1"),
@@ -138,13 +139,7 @@ async fn a_compacted_topic_keeps_everything() {
 
 #[tokio::test]
 async fn retention_is_applied_in_the_background_to_a_steady_load() {
-    let settings = BrokerSettings {
-        retention_interval: Duration::from_millis(10),
-        ..settings()
-    };
-    let node = start_with(SimulatedDisk::new(1).mount(), settings)
-        .await
-        .unwrap();
+    let node = node_with(|it| it.retention_interval = Duration::from_millis(10)).await;
     node.create(
         "t",
         1,

@@ -14,13 +14,12 @@ use broker::{
     AccessChange, AccessChanged, Broker, Caller, ClientOrigin, LoginError, SaslStep,
     SecuritySettings, UserChange, UserExpectation,
 };
-use broker_fixture::{Node, settings, start_with};
+use broker_fixture::Node;
 use model::Timestamp;
 use model::access::{
     AccessRule, ClientCertificate, FindingKind, Operation, PatternType, Permission, ResourceType,
     Secret, UserName,
 };
-use segment_log::disk::SimulatedDisk;
 
 pub(crate) fn with_key(assume_closed: bool) -> SecuritySettings {
     SecuritySettings {
@@ -31,10 +30,7 @@ pub(crate) fn with_key(assume_closed: bool) -> SecuritySettings {
 }
 
 async fn start(security: SecuritySettings) -> Node {
-    let mut settings = settings();
-    settings.security = security;
-    let disk = SimulatedDisk::new(1).mount();
-    start_with(disk, settings).await.unwrap()
+    crate::node_with(|it| it.security = security).await
 }
 
 pub(crate) fn user(name: &str) -> UserName {

@@ -1,14 +1,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::{At, ChangeError, CreateTopic, PartitionError};
-use broker_fixture::{Node, batch, name, numbered, start};
+use broker_fixture::{batch, name, numbered, start};
 use metadata::{ConfigError, ConfigSource, MetadataRefusal};
 use model::{BrokerId, Offset, PartitionIndex};
 use segment_log::disk::SimulatedDisk;
 
-async fn node() -> Node {
-    start(SimulatedDisk::new(1).mount()).await
-}
+use crate::node;
 
 fn wanted(topic: &str) -> CreateTopic {
     CreateTopic {

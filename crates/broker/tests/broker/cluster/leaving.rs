@@ -1,7 +1,7 @@
 //! Brokers that drain, are decommissioned, or return on another disk.
 
-use broker::{BrokerAdminState, ChangeError, MetadataRefusal, StartError};
-use broker_fixture::{Stage, batch, eventually, name, numbered, partition};
+use broker::{BrokerAdminState, ChangeError, MetadataRefusal};
+use broker_fixture::{Stage, batch, eventually, name, numbered};
 use model::BrokerId;
 
 #[tokio::test]
@@ -165,10 +165,7 @@ async fn a_decommission_is_refused_until_the_others_can_take_the_replicas() {
 async fn refusal(stage: &mut Stage, broker: u32) -> String {
     match stage.try_start(broker).await {
         Err(error) => error.to_string(),
-        Ok(()) => {
-            let why: std::sync::Arc<StartError> = stage.broker(broker).wait_until_rejected().await;
-            why.to_string()
-        }
+        Ok(()) => stage.broker(broker).wait_until_rejected().await.to_string(),
     }
 }
 
@@ -214,7 +211,6 @@ async fn a_new_broker_gets_its_share_when_the_cluster_is_rebalanced() {
     .await;
     let again = stage.broker(1).rebalance(true).await.unwrap();
     assert!(again.moves.is_empty(), "{again:?}");
-    let _ = partition(0);
 }
 
 #[tokio::test]
