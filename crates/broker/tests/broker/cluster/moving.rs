@@ -196,7 +196,7 @@ fn under_replicated(stage: &Stage, leader: u32) -> (u64, u64) {
 
 #[tokio::test]
 async fn a_leadership_is_handed_over_on_request() {
-    let stage = Stage::of(3).await;
+    let stage = Stage::calm(3).await;
     stage.create(0, "t", 1, 2).await;
     let leader = stage.leader("t").await;
     let replicas = stage.replicas(0, "t", 0);
@@ -212,7 +212,7 @@ async fn a_leadership_is_handed_over_on_request() {
         Err(At {
             error: TransferLeadershipError::Partition(_),
             ..
-        }) | Ok(_)
+        })
     ));
     let refused = stage
         .broker(leader)
