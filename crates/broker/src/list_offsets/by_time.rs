@@ -36,7 +36,7 @@ pub(super) async fn newest(partition: Arc<LocalPartition>) -> TimestampLookup {
     looked_up.unwrap_or(Err(PartitionError::ShuttingDown.into()))
 }
 
-/// The largest timestamp of committed batches that are not wholly deleted.
+/// The largest timestamp of the committed records that are not deleted.
 fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsError> {
     let ends = *partition.group.watch().borrow();
     let log = partition.group.log();
@@ -63,7 +63,7 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
             let read = read.map_err(read_error)?;
             for mut run in read.batches {
                 while let Ok(batch) = Batch::split_off(&mut run) {
-                    largest = largest.max(Some(batch.header().max_timestamp()));
+                    largest = largest.max(largest_in_batch(&batch, ends.log_start));
                 }
             }
             if read.next_offset <= from {
@@ -73,6 +73,17 @@ fn largest(partition: &LocalPartition) -> Result<Option<Timestamp>, ListOffsetsE
         }
     }
     Ok(largest)
+}
+
+/// The header's timestamp may be that of a deleted record, so a batch that spans the log start is decoded.
+fn largest_in_batch(batch: &Batch, log_start: Offset) -> Option<Timestamp> {
+    if batch.header().base_offset() < log_start
+        && let Ok(records) = Records::of(batch, DECOMPRESSED_BYTES_MAX)
+    {
+        let kept = records.flatten().filter(|it| it.offset >= log_start);
+        return kept.map(|it| it.timestamp).max();
+    }
+    Some(batch.header().max_timestamp())
 }
 
 fn look_up(partition: &LocalPartition, wanted: Timestamp) -> TimestampLookup {

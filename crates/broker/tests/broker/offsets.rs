@@ -86,6 +86,8 @@ async fn records_that_were_deleted_are_not_found_by_time() {
         at(&node, "t", OffsetAt::Timestamp(after(40))).await,
         Ok(found(4, Some(after(40))))
     );
+    let newest = at(&node, "t", OffsetAt::LargestTimestamp).await;
+    assert_eq!(newest, Ok(found(4, Some(after(40)))));
     node.stop().await;
 }
 
