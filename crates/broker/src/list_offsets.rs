@@ -107,10 +107,11 @@ impl Broker {
                 Err(error) => Err(self.repair_on_damage(&topic, index, error).into()),
             },
             OffsetAt::Timestamp(_) | OffsetAt::LargestTimestamp => {
-                let found = match at {
-                    OffsetAt::Timestamp(wanted) => by_time::first_at(partition, wanted).await,
-                    _ => by_time::newest(partition).await,
+                let wanted = match at {
+                    OffsetAt::Timestamp(wanted) => Some(wanted),
+                    _ => None,
                 };
+                let found = by_time::first_at(self, partition, wanted).await;
                 let is_visible = |it: &FoundOffset| {
                     isolation == Isolation::ReadUncommitted || it.offset < latest
                 };

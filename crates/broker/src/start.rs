@@ -44,6 +44,9 @@ const JOIN_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Each may decompress a batch to 64 MiB.
 const SURVEYS_MAX: usize = 2;
 
+/// So may each search by time.
+const SEARCHES_MAX: usize = 4;
+
 impl StartingBroker {
     /// Opens the metadata in a data directory, or forms a cluster where there is none. The broker reaches its peers
     /// through `replication` and hears of them from `gossip`; a standalone one takes [`NoGossip`](crate::NoGossip).
@@ -63,6 +66,7 @@ impl StartingBroker {
             produce_budget: ByteBudget::new(settings.produce_bytes_in_flight_max),
             fetch_budget: FetchBudget::new(settings.fetch_bytes_in_flight_max),
             surveys: [(); 2].map(|()| Arc::new(Semaphore::new(SURVEYS_MAX))),
+            searches: Arc::new(Semaphore::new(SEARCHES_MAX)),
             producer_ids: ProducerIds::default(),
             space: gossip::ClusterSpace::default(),
             partitions: PartitionTable::new(),

@@ -13,27 +13,30 @@ use replication::process::blocking;
 use super::FoundOffset;
 use crate::fetch::read_error;
 use crate::partitions::LocalPartition;
-use crate::{ListOffsetsError, PartitionError};
+use crate::{Broker, ListOffsetsError, PartitionError};
 
 /// How much is read at a time where the first batch does not hold the record.
 const CHUNK_BYTES: usize = 1 << 20;
 
 type TimestampLookup = Result<Option<FoundOffset>, ListOffsetsError>;
 
-/// The first committed record, at or above the log start, with the timestamp `wanted` or a later one.
-pub(super) async fn first_at(partition: Arc<LocalPartition>, wanted: Timestamp) -> TimestampLookup {
-    let looked_up = blocking(move || look_up(&partition, wanted)).await;
-    looked_up.unwrap_or(Err(PartitionError::ShuttingDown.into()))
-}
-
-/// The first committed record with the largest timestamp there is.
-pub(super) async fn newest(partition: Arc<LocalPartition>) -> TimestampLookup {
-    let looked_up = blocking(move || match largest(&partition)? {
-        Some(largest) => look_up(&partition, largest),
-        None => Ok(None),
+/// The first committed record, at or above the log start, with the timestamp `wanted` or a later one. `None` stands for
+/// the largest timestamp there is.
+pub(super) async fn first_at(
+    broker: &Broker,
+    partition: Arc<LocalPartition>,
+    wanted: Option<Timestamp>,
+) -> TimestampLookup {
+    let turn = broker.searches.clone().acquire_owned().await;
+    let search = blocking(move || {
+        let _turn = turn;
+        let wanted = match wanted {
+            None => largest(&partition)?,
+            wanted => wanted,
+        };
+        wanted.map_or(Ok(None), |wanted| look_up(&partition, wanted))
     });
-    let looked_up = looked_up.await;
-    looked_up.unwrap_or(Err(PartitionError::ShuttingDown.into()))
+    search.await.map_err(|_| PartitionError::ShuttingDown)?
 }
 
 /// The largest timestamp of the committed records that are not deleted.

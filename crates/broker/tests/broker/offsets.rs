@@ -1,3 +1,5 @@
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use broker::{At, FoundOffset, ListOffsetsError, OffsetAt, OffsetQuery, PartitionError};
@@ -12,13 +14,17 @@ async fn at(
     topic: &str,
     at: OffsetAt,
 ) -> Result<Option<FoundOffset>, At<ListOffsetsError>> {
-    let query = OffsetQuery {
+    let queries = vec![query(topic, at)];
+    node.broker.list_offsets(queries).await.remove(0)
+}
+
+fn query(topic: &str, at: OffsetAt) -> OffsetQuery {
+    OffsetQuery {
         isolation: model::Isolation::default(),
         topic: name(topic),
         partition: PartitionIndex::new(0),
         at,
-    };
-    node.broker.list_offsets(vec![query]).await.remove(0)
+    }
 }
 
 fn found(offset: u64, timestamp: Option<Timestamp>) -> Option<FoundOffset> {
@@ -104,4 +110,28 @@ async fn an_unknown_topic_is_named() {
         )
     );
     node.stop().await;
+}
+
+#[test]
+fn searches_by_time_decompress_a_few_batches_at_a_time() {
+    let threads = Arc::new(AtomicUsize::new(0));
+    let started = threads.clone();
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime.on_thread_start(move || {
+        started.fetch_add(1, Ordering::Relaxed);
+    });
+    runtime.enable_all().build().unwrap().block_on(async {
+        let node = node().await;
+        let mut builder = BatchBuilder::new(Codec::Gzip);
+        builder.push(START, None, Some(&vec![0; 2 << 20]), &[]);
+        node.produce("t", builder.build().unwrap()).await.unwrap();
+        let before = threads.load(Ordering::Relaxed);
+        let queries = vec![query("t", OffsetAt::Timestamp(START)); 200];
+        for answer in node.broker.list_offsets(queries).await {
+            assert_eq!(answer, Ok(found(0, Some(START))));
+        }
+        let added = threads.load(Ordering::Relaxed) - before;
+        assert!(added < 16, "{added} blocking threads");
+        node.stop().await;
+    });
 }
