@@ -34,17 +34,19 @@ impl Broker {
         if self.is_internal(&located.topic.topic) {
             return Err(DeleteRecordsError::InternalTopic);
         }
-        let status = located.partition.serving()?;
-        let to = before.unwrap_or(status.high_watermark);
-        if to > status.high_watermark {
+        // Confirmed by a quorum: the next two answers need no entry, which a replaced leader could not commit.
+        let high_watermark = located.partition.latest().await?;
+        let to = before.unwrap_or(high_watermark);
+        if to > high_watermark {
             return Err(DeleteRecordsError::AboveHighWatermark {
                 wanted: to,
-                high_watermark: status.high_watermark,
+                high_watermark,
             });
         }
-        if to <= status.log_start {
+        let log_start = located.partition.group.status().log_start;
+        if to <= log_start {
             self.await_followers_with_rack(&located.partition).await;
-            return Ok(status.log_start);
+            return Ok(log_start);
         }
         // Seal the active segment if all its records are deleted, so that its file can be removed.
         let is_roll_worthwhile = {

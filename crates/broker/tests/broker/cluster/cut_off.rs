@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use broker::{GroupError, GroupHeartbeat, JoinGroup, MemberSettings, TopicSubscription};
+use broker::{
+    DeleteRecordsError, GroupError, GroupHeartbeat, JoinGroup, MemberSettings, TopicSubscription,
+};
 use broker_fixture::{PATIENCE, Stage, batch, eventually, eventually_some, name, partition};
 use futures_util::FutureExt;
 use model::batch::ProducerStamp;
@@ -153,4 +155,22 @@ async fn a_fetch_that_outlasts_its_leader_reports_no_stale_end() {
     let read = fetch.await.partitions.remove(0);
     let end = read.map(|read| read.high_watermark);
     assert!(end.is_err(), "{end:?}");
+}
+
+#[tokio::test]
+async fn a_leader_that_is_cut_off_does_not_judge_which_records_there_are_to_delete() {
+    let stage = Stage::of(3).await;
+    stage.create(0, "t", 1, 3).await;
+    let leader = stage.leader("t").await;
+    stage.cut_off(leader);
+    // It still believes that it leads; its successor may have records.
+    let (broker, topic) = (stage.broker(leader), name("t"));
+    for before in [None, Some(Offset::new(1))] {
+        let deleted = broker.delete_records(&topic, partition(0), before).await;
+        let error = deleted.unwrap_err().error;
+        assert!(
+            matches!(error, DeleteRecordsError::Partition(_)),
+            "{error:?}"
+        );
+    }
 }
