@@ -117,7 +117,8 @@ impl Broker {
         })
     }
 
-    /// Keeps brokers that cannot read this version out of the cluster, for good. Fails while there is one.
+    /// Keeps brokers that cannot read this version out of the cluster, for good. Fails while there is one. On a
+    /// follower, [`Broker::metadata_version`] may show it only a moment later.
     #[boxed]
     pub async fn require_format(&self, version: u8) -> Result<(), ChangeError> {
         if self.metadata_version() < version {
