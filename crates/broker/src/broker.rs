@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use boxed::boxed;
 use model::{Clock, ReplicaId};
@@ -10,7 +11,7 @@ use parking_lot::Mutex;
 use replication::{ByteBudget, Replication, StateGroup};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::cluster_gossip::ClusterGossip;
 use crate::coordinators::CoordinatorShards;
@@ -128,6 +129,20 @@ impl Broker {
     pub async fn wait_for_shutdown(&self) {
         // Cannot fail: `self` owns the sender.
         let _ = self.stop.subscribe().wait_for(|stopping| *stopping).await;
+    }
+
+    /// Runs `work`, and drops it when shutdown begins.
+    pub(crate) async fn until_shutdown<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            () = self.wait_for_shutdown() => None,
+            output = work => Some(output),
+        }
+    }
+
+    /// Sleeps. False once shutdown has begun.
+    pub(crate) async fn pause(&self, time: Duration) -> bool {
+        self.until_shutdown(sleep(time)).await.is_some()
     }
 }
 

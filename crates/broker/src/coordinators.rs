@@ -127,9 +127,8 @@ async fn run(broker: Arc<Broker>, number: usize) {
         return;
     };
     let opening = broker.open_state_group(coordinator.id, None);
-    let opened = tokio::select! {
-        opened = opening => opened,
-        () = broker.wait_for_shutdown() => return,
+    let Some(opened) = broker.until_shutdown(opening).await else {
+        return;
     };
     match opened {
         Ok(group) => {

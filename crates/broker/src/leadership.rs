@@ -49,14 +49,9 @@ type EligibleSince = HashMap<LedPartitionKey, Instant>;
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut since = EligibleSince::new();
     let mut evened = Instant::now();
-    loop {
-        // Jitter keeps brokers that restarted together from transferring at the same moment.
-        let millis = INTERVAL.as_millis() as u64;
-        let pause = Duration::from_millis(millis / 2 + random_u64() % millis.max(1));
-        tokio::select! {
-            () = tokio::time::sleep(pause) => {}
-            () = broker.wait_for_shutdown() => return,
-        }
+    // Jitter keeps brokers that restarted together from transferring at the same moment.
+    let jitter = || Duration::from_millis(random_u64() % INTERVAL.as_millis() as u64);
+    while broker.pause(INTERVAL / 2 + jitter()).await {
         if broker.leaving.load(Ordering::Acquire) || !broker.is_registered() {
             continue;
         }

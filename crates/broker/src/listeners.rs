@@ -30,11 +30,7 @@ pub(crate) fn published(state: &ClusterState, broker: BrokerId) -> BTreeMap<&str
 
 /// Publishes this broker's listeners, where they differ from those of its last start.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    tokio::select! {
-        biased;
-        () = broker.wait_for_shutdown() => {}
-        () = publish(&broker) => {}
-    }
+    broker.until_shutdown(publish(&broker)).await;
 }
 
 async fn publish(broker: &Broker) {

@@ -46,19 +46,13 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         applied.mark_unchanged();
         let is_busy = pass(&broker).await;
-        let changed = async {
-            match is_busy {
-                true => std::future::pending().await,
-                false => applied.changed().await.is_ok(),
-            }
-        };
         let pause = if is_busy {
             STEP_INTERVAL
         } else {
             IDLE_INTERVAL
         };
         tokio::select! {
-            is_there = changed => if !is_there { return },
+            changed = applied.changed(), if !is_busy => if changed.is_err() { return },
             () = tokio::time::sleep(pause) => {}
             () = broker.wait_for_shutdown() => return,
         }

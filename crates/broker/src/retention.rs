@@ -26,10 +26,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             tracing::warn!(%error, "retention is not applied");
         }
     };
-    tokio::select! {
-        () = rounds::run(interval, open, retain) => {}
-        () = broker.wait_for_shutdown() => {}
-    }
+    let rounds = rounds::run(interval, open, retain);
+    broker.until_shutdown(rounds).await;
 }
 
 impl Broker {

@@ -18,7 +18,7 @@ const FIRST_AFTER: Duration = Duration::from_secs(10 * 60);
 pub(crate) async fn run(broker: Arc<Broker>) {
     let interval = broker.settings().scrub_interval;
     let mut wait = FIRST_AFTER.min(interval);
-    while pause(&broker, wait).await {
+    while broker.pause(wait).await {
         if !round(&broker).await {
             return;
         }
@@ -66,12 +66,8 @@ async fn scrub(broker: &Broker, partition: &Arc<LocalPartition>) -> bool {
             }
             Err(_) => return false,
         }
-        if !pause(
-            broker,
-            time_for(segment.bytes, broker.settings().scrub_bytes_per_second),
-        )
-        .await
-        {
+        let time = time_for(segment.bytes, broker.settings.scrub_bytes_per_second);
+        if !broker.pause(time).await {
             return false;
         }
     }
@@ -93,12 +89,8 @@ async fn scrub_settled(broker: &Broker, partition: &LocalPartition) -> bool {
             }
             Err(_) => return false,
         }
-        if !pause(
-            broker,
-            time_for(entry.bytes, broker.settings().scrub_bytes_per_second),
-        )
-        .await
-        {
+        let time = time_for(entry.bytes, broker.settings.scrub_bytes_per_second);
+        if !broker.pause(time).await {
             return false;
         }
     }
@@ -108,14 +100,6 @@ async fn scrub_settled(broker: &Broker, partition: &LocalPartition) -> bool {
 /// How long `bytes` take at this rate.
 fn time_for(bytes: u64, bytes_per_second: u64) -> Duration {
     Duration::from_secs_f64(bytes as f64 / bytes_per_second.max(1) as f64)
-}
-
-/// Waits. False once the broker stops.
-async fn pause(broker: &Broker, time: Duration) -> bool {
-    tokio::select! {
-        () = tokio::time::sleep(time) => true,
-        () = broker.wait_for_shutdown() => false,
-    }
 }
 
 #[cfg(test)]

@@ -100,12 +100,7 @@ async fn refuse_all(
     group: &StateGroup<CoordinatorMachine>,
     queue: &mut CoordinatorQueue,
 ) {
-    loop {
-        let asked = tokio::select! {
-            asked = queue.recv() => asked,
-            () = broker.wait_for_shutdown() => None,
-        };
-        let Some(work) = asked else { return };
+    while let Some(Some(work)) = broker.until_shutdown(queue.recv()).await {
         let reason = match group.status().stopped {
             Some(reason) => ChangeError::Stopped {
                 reason: reason.to_string(),

@@ -54,11 +54,7 @@ impl RecentWork {
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut peak = 0;
     let (mut work, mut cpu) = (RecentWork::default(), cpu_time());
-    loop {
-        tokio::select! {
-            () = tokio::time::sleep(INTERVAL) => {}
-            () = broker.wait_for_shutdown() => return,
-        }
+    while broker.pause(INTERVAL).await {
         let open = broker.partitions.open().into_iter();
         let awake = open.filter(|(_, local)| local.group.runs_raft()).count();
         peak = awake.max(peak);

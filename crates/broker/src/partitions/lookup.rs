@@ -126,12 +126,7 @@ impl Broker {
     pub(crate) async fn caught_up(&self) {
         let applied = *self.metadata.applied().borrow();
         let mut reconciled = self.partitions.reconciled.subscribe();
-        let wait = async {
-            tokio::select! {
-                _ = reconciled.wait_for(|reconciled| *reconciled >= applied) => {}
-                () = self.wait_for_shutdown() => {}
-            }
-        };
+        let wait = self.until_shutdown(reconciled.wait_for(|it| *it >= applied));
         // After a timeout the caller's lookup reports that the partition is opening.
         let _ = timeout(OPENING_WAIT_MAX, wait).await;
     }

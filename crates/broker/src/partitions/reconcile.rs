@@ -58,18 +58,12 @@ impl Reconciler {
             registered.mark_unchanged();
             freed.mark_unchanged();
             let is_done = self.pass(&broker).await;
-            let retry = async {
-                match is_done {
-                    true => std::future::pending().await,
-                    false => tokio::time::sleep(RETRY_AFTER).await,
-                }
-            };
             tokio::select! {
                 changed = applied.changed() => if changed.is_err() { return },
                 _ = registered.changed() => {}
                 _ = freed.changed() => {}
                 () = broker.partitions.wake.notified() => {}
-                () = retry => {}
+                () = tokio::time::sleep(RETRY_AFTER), if !is_done => {}
                 () = broker.wait_for_shutdown() => return,
             }
         }

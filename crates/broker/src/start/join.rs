@@ -69,11 +69,7 @@ impl From<StartError> for JoinFailure {
 
 /// Joins in the background and reports a permanent rejection.
 pub(super) async fn run(broker: Arc<Broker>) {
-    let joined = tokio::select! {
-        joined = broker.join() => joined,
-        () = broker.wait_for_shutdown() => return,
-    };
-    if let Err(error) = joined {
+    if let Some(Err(error)) = broker.until_shutdown(broker.join()).await {
         tracing::error!(%error, "the cluster does not take this broker");
         *broker.joining.lock() = Some(error.to_string());
         broker.rejection.send_replace(Some(Arc::new(error)));
