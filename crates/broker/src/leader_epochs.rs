@@ -23,15 +23,11 @@ impl Broker {
         is_heard.then_some(known)
     }
 
-    /// The last known leader and epoch, with or without recent contact.
-    pub(crate) fn last_leadership(
-        &self,
-        topic: &TopicName,
-        partition: PartitionIndex,
-    ) -> Option<(BrokerId, Term)> {
+    /// The broker that leads a partition, as far as this one knows, with or without recent contact.
+    pub fn leader_of(&self, topic: &TopicName, partition: PartitionIndex) -> Option<BrokerId> {
         let own = self.partitions.find(topic, partition).ok();
-        let own = own.map(|found| found.partition);
-        self.newest_leader(topic, partition, own.as_deref())
+        let own = own.as_ref().map(|found| &*found.partition);
+        Some(self.newest_leader(topic, partition, own)?.0)
     }
 
     /// This broker and its epoch, if it leads with a valid lease.
@@ -51,7 +47,7 @@ impl Broker {
             // The fast path, taken by nearly every batch.
             return Some(led);
         }
-        let id = self.state(|state| Some(state.topic_named(topic)?.id()))?;
+        let id = self.id_of_topic(topic)?;
         let group = GroupId::Log {
             topic: id,
             partition,

@@ -166,7 +166,7 @@ async fn step_all(broker: &Broker) -> bool {
 fn moving(broker: &Broker) -> (Vec<MovingPartition>, bool) {
     let mut moving = Vec::new();
     let mut are_there_more = false;
-    for topic in broker.state(|state| state.topics().cloned().collect::<Vec<_>>()) {
+    for topic in broker.all_topics() {
         for (index, partition) in (0..).zip(topic.partitions()) {
             if !partition.is_moving() {
                 continue;

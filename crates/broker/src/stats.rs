@@ -212,7 +212,7 @@ impl Broker {
     }
 
     fn leaderless(&self) -> u64 {
-        let topics: Vec<_> = self.state(|state| state.topics().cloned().collect());
+        let topics = self.all_topics();
         let leaderless = topics.iter().map(|topic| {
             let partitions = (0..topic.partition_count()).map(PartitionIndex::new);
             let is_led = |partition: &PartitionIndex| {

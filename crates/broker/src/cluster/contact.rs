@@ -72,10 +72,6 @@ impl Broker {
         self.is_replica_reachable(replica) && self.metadata.broker_silence(replica) < Some(limit)
     }
 
-    fn current_replica(&self, broker: BrokerId) -> Option<ReplicaId> {
-        self.state(|state| Some(state.broker(broker)?.replica))
-    }
-
     fn election_timeouts(&self, count: u32) -> Duration {
         self.replication.settings().election_timeout * count
     }

@@ -25,9 +25,8 @@ pub struct FaultyPartition {
 impl Broker {
     /// The faulty partitions as far as this broker knows, by topic and partition. Wakes none.
     pub fn faulty_partitions(&self) -> Vec<FaultyPartition> {
-        let topics: Vec<_> = self.state(|state| state.topics().cloned().collect());
         let mut faulty = Vec::new();
-        for topic in &topics {
+        for topic in &self.all_topics() {
             for (index, partition) in (0..).zip(topic.partitions()) {
                 faulty.extend(self.fault_of(topic, PartitionIndex::new(index), partition));
             }
@@ -54,25 +53,23 @@ impl Broker {
         let has_leader = view.is_some();
         let in_sync = view.map(|view| view.in_sync).unwrap_or_default();
         let lacks_replicas = is_out_of_sync(partition, &in_sync);
-        let in_doubt = self.brokers_holding(replicas_in_doubt(partition));
+        let in_doubt = self.brokers_of(replicas_in_doubt(partition));
         if has_leader && !lacks_replicas && in_doubt.is_empty() {
             return None;
         }
-        let replicas = || partition.replicas.iter().copied();
-        let lagging = replicas().filter(|replica| lacks_replicas && !in_sync.contains(replica));
+        let replicas = &partition.replicas;
+        let lagging = replicas
+            .iter()
+            .filter(|replica| lacks_replicas && !in_sync.contains(replica));
         Some(FaultyPartition {
             topic: topic.name().clone(),
             partition: index,
             has_leader,
             is_lost: self.lost(topic, index, partition).is_some(),
-            replicas: self.brokers_holding(replicas()),
-            out_of_sync: self.brokers_holding(lagging),
+            replicas: self.brokers_of(replicas),
+            out_of_sync: self.brokers_of(lagging),
             in_doubt,
         })
-    }
-
-    fn brokers_holding(&self, replicas: impl Iterator<Item = ReplicaId>) -> Vec<BrokerId> {
-        replicas.filter_map(|one| self.broker_of(one)).collect()
     }
 }
 
@@ -82,8 +79,8 @@ pub(super) fn is_out_of_sync(partition: &Partition, in_sync: &[ReplicaId]) -> bo
 }
 
 /// The replicas that may have lost acknowledged records in a power cut.
-pub(super) fn replicas_in_doubt(partition: &Partition) -> impl Iterator<Item = ReplicaId> {
+pub(super) fn replicas_in_doubt(partition: &Partition) -> impl Iterator<Item = &ReplicaId> {
     let doubts = partition.doubts.iter();
     let open = doubts.filter(|doubt| doubt.state != DoubtStatus::Lost);
-    open.map(|doubt| doubt.replica)
+    open.map(|doubt| &doubt.replica)
 }

@@ -1,29 +1,20 @@
 //! Finds leaders from the local replica and from gossip.
 
-use model::{BrokerId, GroupId, PartitionIndex, ReplicaId, TopicName};
+use model::{GroupId, PartitionIndex, ReplicaId, TopicName};
 use replication::GroupStatus;
 
 use crate::Broker;
 use crate::cluster_gossip::LeaderView;
 
 impl Broker {
-    /// The broker that leads a partition, as far as this one knows.
-    pub fn leader_of(&self, topic: &TopicName, partition: PartitionIndex) -> Option<BrokerId> {
-        Some(self.last_leadership(topic, partition)?.0)
-    }
-
     /// Whether a partition has a quorum without any one of its replicas.
     pub fn tolerates_replica_loss(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
-        let replicas = self.state(|state| {
-            Some(
-                state
-                    .topic_named(topic)?
-                    .partition(partition)?
-                    .replicas
-                    .len(),
-            )
-        });
-        replicas.is_some_and(|replicas| replicas >= 3)
+        self.state(|state| {
+            let placed = state
+                .topic_named(topic)
+                .and_then(|it| it.partition(partition));
+            placed.is_some_and(|placed| placed.replicas.len() >= 3)
+        })
     }
 
     /// Whether a replica's broker is reachable. Followers without a quorum keep naming a dead leader.

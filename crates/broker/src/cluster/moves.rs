@@ -60,23 +60,19 @@ pub struct LeadershipMove {
 impl Broker {
     /// The moves that are under way, by topic and partition; only those from or to `broker`, where it is given.
     pub fn moves(&self, broker: Option<BrokerId>) -> Vec<ReplicaMove> {
-        let topics: Vec<_> = self.state(|state| state.topics().cloned().collect());
-        let moving = topics.iter().flat_map(|topic| {
-            (0..)
-                .zip(topic.partitions())
-                .filter(|(_, partition)| partition.is_moving())
-                .map(move |(index, partition)| (topic, PartitionIndex::new(index), partition))
-        });
-        let wanted = |a_move: &ReplicaMove| {
-            broker.is_none_or(|id| a_move.from.contains(&id) || a_move.to.contains(&id))
-        };
-        moving
-            .map(|(topic, index, partition)| self.describe_move(topic, index, partition))
-            .filter(wanted)
-            .collect()
+        let mut moves = Vec::new();
+        for topic in &self.all_topics() {
+            for (index, partition) in (0..).zip(topic.partitions()) {
+                if partition.is_moving() {
+                    moves.push(self.describe_move(topic, PartitionIndex::new(index), partition));
+                }
+            }
+        }
+        moves.retain(|it| broker.is_none_or(|id| it.from.contains(&id) || it.to.contains(&id)));
+        moves
     }
 
-    pub(crate) fn describe_move(
+    fn describe_move(
         &self,
         topic: &Topic,
         index: PartitionIndex,
@@ -98,24 +94,18 @@ impl Broker {
         shown
     }
 
-    pub(crate) fn planned_move(
+    pub(super) fn planned_move(
         &self,
         topic: &Topic,
         index: PartitionIndex,
         from: &[ReplicaId],
         to: &[ReplicaId],
     ) -> ReplicaMove {
-        let brokers = |replicas: &[ReplicaId]| {
-            let brokers = replicas
-                .iter()
-                .filter_map(|replica| self.broker_of(*replica));
-            brokers.collect()
-        };
         ReplicaMove {
             topic: topic.name().clone(),
             partition: index,
-            from: brokers(from),
-            to: brokers(to),
+            from: self.brokers_of(from),
+            to: self.brokers_of(to),
             state: ReplicaMoveState::Planned,
             lag: None,
             bytes: None,
@@ -157,8 +147,7 @@ impl Broker {
         let gone = coming
             .iter()
             .filter(|replica| !self.is_replica_reachable(**replica));
-        let gone: Vec<String> = gone
-            .filter_map(|replica| self.broker_of(*replica))
+        let gone: Vec<String> = (self.brokers_of(gone).iter())
             .map(|broker| format!("broker {broker} is not there to take its replica"))
             .collect();
         (!gone.is_empty()).then(|| gone.join("; "))

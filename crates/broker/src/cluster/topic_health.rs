@@ -1,7 +1,6 @@
 //! The cluster's topics and the health of their partitions, from the metadata and gossip.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use metadata::Topic;
 use model::{BrokerId, PartitionIndex, TopicId, TopicName};
@@ -70,8 +69,8 @@ impl Broker {
 
     /// Every topic, including internal ones, sorted by name. Visits every partition.
     pub fn all_topic_health(&self) -> impl Iterator<Item = TopicHealth> {
-        let topics: Vec<Arc<Topic>> = self.state(|state| state.topics().cloned().collect());
-        topics.into_iter().map(move |topic| self.health_of(&topic))
+        let topics = self.all_topics().into_iter();
+        topics.map(move |topic| self.health_of(&topic))
     }
 
     fn health_of(&self, topic: &Topic) -> TopicHealth {

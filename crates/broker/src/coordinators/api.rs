@@ -41,8 +41,7 @@ impl Broker {
 
     /// The brokers that may become coordinators: all state groups have the same voters.
     pub fn coordinator_candidates(&self) -> Vec<BrokerId> {
-        let voters = self.metadata.members().voters.into_iter();
-        voters.filter_map(|voter| self.broker_of(voter)).collect()
+        self.brokers_of(&self.metadata.members().voters)
     }
 
     fn leader_of_coordinator(&self, coordinator: &CoordinatorShard) -> Option<BrokerId> {

@@ -74,7 +74,7 @@ impl Reconciler {
         let is_registered = broker.is_registered();
         // Read before the state: commands applied in between trigger another pass.
         let applied = *broker.metadata.applied().borrow();
-        let wanted: Vec<_> = broker.state(|state| state.topics().cloned().collect());
+        let wanted = broker.all_topics();
         publish_brokers(broker);
         let here = broker.replica();
         let local: BTreeSet<_> = wanted

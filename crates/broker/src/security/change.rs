@@ -104,7 +104,7 @@ impl Broker {
         self.refresh_metadata().await;
         let others = self.other_brokers();
         let confirms = async |id: BrokerId| {
-            let replica = self.state(|state| state.broker(id).map(|known| known.replica));
+            let replica = self.current_replica(id);
             match replica.filter(|_| self.gossip.is_reachable(id)) {
                 Some(replica) => (self.metadata.await_applied_at(replica, SPREAD_WAIT_MAX)).await,
                 None => false,

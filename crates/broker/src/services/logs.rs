@@ -227,9 +227,8 @@ impl Broker {
             ))
         };
         let leader = self.leader_of(topic, *partition);
-        let to = self
-            .state(|state| Some(state.broker(leader?)?.replica))
-            .ok_or_else(|| failed("no leader is known"))?;
+        let to = leader.and_then(|leader| self.current_replica(leader));
+        let to = to.ok_or_else(|| failed("no leader is known"))?;
         let request = ServiceMessage {
             bodies,
             ..ServiceMessage::encode(FORMAT, &(log, call))

@@ -205,7 +205,6 @@ impl Broker {
     /// Waits until the registration is applied here: what was applied before it is known then, too.
     async fn wait_for_registration(&self) -> Result<(), JoinFailure> {
         let identity = &self.settings.identity;
-        let mut applied = self.metadata.applied();
         let is_known = || {
             self.state(|state| {
                 let known = state.broker(identity.broker);
@@ -214,16 +213,7 @@ impl Broker {
                 })
             })
         };
-        let seen = async {
-            loop {
-                applied.mark_unchanged();
-                if is_known() || applied.changed().await.is_err() {
-                    return;
-                }
-            }
-        };
-        let _ = tokio::time::timeout(APPLIED_WAIT_MAX, seen).await;
-        match is_known() {
+        match self.await_metadata(APPLIED_WAIT_MAX, is_known).await {
             true => Ok(()),
             false => Err(JoinFailure::Wait(
                 "the cluster's metadata has not come here yet".to_owned(),

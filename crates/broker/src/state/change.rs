@@ -1,16 +1,17 @@
 //! Proposes metadata commands.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use boxed::boxed;
 use bytes::Bytes;
 use metadata::command::RaisedFormat;
 use metadata::format::decode_answer;
-use metadata::{BrokerAdminState, ClusterState, Command, CommandReply};
+use metadata::{BrokerAdminState, ClusterState, Command, CommandReply, Topic};
 use model::{BrokerId, ReplicaId};
 use replication::ProposeError;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 
 use crate::{Broker, ChangeError};
 
@@ -145,22 +146,27 @@ impl Broker {
         if self.metadata.status().serves {
             return;
         }
-        let mut applied = self.metadata.applied();
         let shows = || {
             let mut trial = self.state(Clone::clone);
             let again = trial.apply(command);
             again.map_or(true, |outcome| outcome.effects.is_empty())
         };
-        let wait = async {
-            loop {
-                applied.mark_unchanged();
-                if shows() || applied.changed().await.is_err() {
-                    return;
-                }
-            }
-        };
-        if timeout(APPLIED_WAIT_MAX, wait).await.is_err() {
+        if !self.await_metadata(APPLIED_WAIT_MAX, shows).await {
             tracing::warn!("a change that was made does not show here yet");
+        }
+    }
+
+    /// Waits until `holds` is true of the locally applied metadata. False if it is not in time.
+    pub(crate) async fn await_metadata(&self, within: Duration, holds: impl Fn() -> bool) -> bool {
+        let (mut applied, deadline) = (self.metadata.applied(), Instant::now() + within);
+        loop {
+            applied.mark_unchanged();
+            if holds() {
+                return true;
+            }
+            if !matches!(timeout_at(deadline, applied.changed()).await, Ok(Ok(()))) {
+                return false;
+            }
         }
     }
 
@@ -172,6 +178,25 @@ impl Broker {
     /// The broker with this replica id.
     pub fn broker_of(&self, replica: ReplicaId) -> Option<BrokerId> {
         self.state(|state| state.broker_of_replica(replica).map(|broker| broker.id))
+    }
+
+    /// The brokers of these replicas, without those that are not registered.
+    pub(crate) fn brokers_of<'a>(
+        &self,
+        replicas: impl IntoIterator<Item = &'a ReplicaId>,
+    ) -> Vec<BrokerId> {
+        let replicas = replicas.into_iter();
+        replicas.filter_map(|one| self.broker_of(*one)).collect()
+    }
+
+    /// The replica id that a broker has now.
+    pub(crate) fn current_replica(&self, broker: BrokerId) -> Option<ReplicaId> {
+        self.state(|state| Some(state.broker(broker)?.replica))
+    }
+
+    /// Every topic, sorted by name, to visit without the metadata's lock.
+    pub(crate) fn all_topics(&self) -> Vec<Arc<Topic>> {
+        self.state(|state| state.topics().cloned().collect())
     }
 
     pub(crate) fn change_error(&self, error: ProposeError) -> ChangeError {

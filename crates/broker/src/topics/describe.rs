@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use metadata::{Partition, Topic};
 use model::name::QUEUE_LOGS_TOPIC;
-use model::{BrokerId, GroupId, Offset, PartitionIndex, ReplicaId, Term, TopicName};
+use model::{GroupId, Offset, PartitionIndex, ReplicaId, Term, TopicName};
 
 use super::{DoubtDetails, PartitionDetails, TopicDetails, TopicListing, TopicLookup};
 use crate::leader_epochs::hears_leader;
@@ -69,7 +69,7 @@ impl Broker {
     /// The topics of these names; `None`: all of them.
     pub fn describe_topics(&self, names: Option<&[TopicName]>) -> TopicLookup {
         let Some(names) = names else {
-            let all: Vec<_> = self.state(|state| state.topics().cloned().collect());
+            let all = self.all_topics();
             return TopicLookup {
                 topics: all.iter().map(|topic| self.describe(topic)).collect(),
                 unknown: Vec::new(),
@@ -209,12 +209,5 @@ impl Broker {
             })
         });
         doubts.collect()
-    }
-
-    fn brokers_of(&self, replicas: &[ReplicaId]) -> Vec<BrokerId> {
-        let brokers = replicas
-            .iter()
-            .filter_map(|replica| self.broker_of(*replica));
-        brokers.collect()
     }
 }
