@@ -6,7 +6,7 @@ pub(crate) mod heal;
 mod local;
 mod lookup;
 mod names;
-pub(crate) mod plan;
+mod plan;
 mod reconcile;
 mod slot;
 
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use metadata::Topic;
-use model::TopicName;
+use model::{PartitionIndex, TopicName};
 use parking_lot::RwLock;
 use tokio::sync::{Notify, watch};
 
@@ -37,8 +37,22 @@ pub(crate) struct OpenTopic {
     pub(crate) slots: Vec<Arc<PartitionSlot>>,
 }
 
+impl OpenTopic {
+    pub(crate) fn slot(&self, partition: PartitionIndex) -> Option<&Arc<PartitionSlot>> {
+        self.slots.get(usize::try_from(partition.get()).ok()?)
+    }
+
+    /// A partition, if it is open here.
+    pub(crate) fn locate(self: Arc<Self>, partition: PartitionIndex) -> Option<Located> {
+        Some(Located {
+            partition: self.slot(partition)?.open()?,
+            topic: self,
+        })
+    }
+}
+
 /// The table of topics and open partitions.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct PartitionTable {
     topics: RwLock<Arc<TopicMap>>,
     /// Whether the table has reflected this start's registration.
@@ -55,18 +69,6 @@ pub(crate) struct PartitionTable {
 }
 
 impl PartitionTable {
-    pub(crate) fn new() -> Self {
-        Self {
-            topics: RwLock::default(),
-            is_complete: AtomicBool::new(false),
-            reconciled: watch::Sender::new(0),
-            version: watch::Sender::new(0),
-            names: ReplicaNames::default(),
-            wake: Notify::new(),
-            damage_met: Notify::new(),
-        }
-    }
-
     /// The table as it is now.
     pub(crate) fn topics(&self) -> Arc<TopicMap> {
         self.topics.read().clone()

@@ -69,7 +69,7 @@ impl StartingBroker {
             searches: Arc::new(Semaphore::new(SEARCHES_MAX)),
             producer_ids: ProducerIds::default(),
             space: gossip::ClusterSpace::default(),
-            partitions: PartitionTable::new(),
+            partitions: PartitionTable::default(),
             auto_creation: tokio::sync::Mutex::default(),
             placing: PendingPlacements::default(),
             coordinators: CoordinatorShards::default(),

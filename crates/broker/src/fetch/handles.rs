@@ -40,12 +40,7 @@ impl TopicHandles {
         if self.topics.is_empty() || self.tables.has_changed().unwrap_or(true) {
             return None;
         }
-        let topic = self.topics.get(name)?.upgrade()?;
-        let slot = topic.slots.get(usize::try_from(partition.get()).ok()?)?;
-        Some(Located {
-            partition: slot.open()?,
-            topic,
-        })
+        self.topics.get(name)?.upgrade()?.locate(partition)
     }
 
     /// Looks up all partitions, in request order.

@@ -51,12 +51,10 @@ pub(crate) async fn heal_if_damaged(
         return;
     };
     let number = partition.partition;
-    let slot = usize::try_from(number.get()).ok();
-    let slot = slot.and_then(|at| topic.slots.get(at));
-    if others(broker, topic.topic.id(), number)().is_empty() {
+    let has_others = !others(broker, topic.topic.id(), number)().is_empty();
+    let Some(slot) = topic.slot(number).filter(|_| has_others) else {
         return;
-    }
-    let Some(slot) = slot else { return };
+    };
     slot.set(LocalReplicaState::Failed {
         error: PartitionError::BeingRepaired {
             leader: None,

@@ -48,10 +48,7 @@ impl PartitionTable {
         let Some(topic) = found else {
             return Err(PartitionError::UnknownTopic);
         };
-        let slot = usize::try_from(partition.get())
-            .ok()
-            .and_then(|at| topic.slots.get(at));
-        let Some(slot) = slot else {
+        let Some(slot) = topic.slot(partition) else {
             return Err(PartitionError::UnknownPartition {
                 partitions: topic.topic.partition_count(),
             });

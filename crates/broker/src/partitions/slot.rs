@@ -62,10 +62,7 @@ impl PartitionSlot {
 
     /// Whether it could not be opened.
     pub(crate) fn has_failed(&self) -> bool {
-        match self {
-            Self::Local(state) => matches!(&*state.read(), LocalReplicaState::Failed { .. }),
-            Self::Elsewhere => false,
-        }
+        matches!(self.local(), Some(LocalReplicaState::Failed { .. }))
     }
 
     /// Whether it should be opened (again).

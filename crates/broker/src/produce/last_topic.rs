@@ -32,11 +32,7 @@ impl LastTopic {
             self.topic = None;
         }
         let topic = self.topic.as_ref().filter(|it| it.topic.name() == name)?;
-        let slot = topic.slots.get(usize::try_from(partition.get()).ok()?)?;
-        Some(Located {
-            partition: slot.open()?,
-            topic: topic.clone(),
-        })
+        topic.clone().locate(partition)
     }
 
     /// The partition that a batch goes to; its topic is created where it is missing and that is allowed.

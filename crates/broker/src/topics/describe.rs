@@ -160,8 +160,7 @@ impl Broker {
         planned: PartitionDetails,
         open: Option<&OpenTopic>,
     ) -> PartitionDetails {
-        let at = usize::try_from(planned.partition.get()).ok();
-        let slot = open.and_then(|open| open.slots.get(at?));
+        let slot = open.and_then(|open| open.slot(planned.partition));
         let problem = match slot.map(|slot| slot.local()) {
             Some(Some(LocalReplicaState::Open(partition))) => {
                 return self.describe_local(planned, &partition);

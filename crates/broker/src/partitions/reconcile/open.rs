@@ -53,8 +53,8 @@ impl ToOpen {
             && founders.iter().filter(is_there).count() > founders.len() / 2
     }
 
-    /// Replicas per broker when the partition was created; sets the heartbeat interval.
-    fn gossip(&self) -> u64 {
+    /// As of the partition's creation; sets the heartbeat interval.
+    fn replicas_per_broker(&self) -> u64 {
         let placed = self.topic.topic.partition(self.partition);
         placed.map_or(0, |placed| placed.replicas_per_broker)
     }
@@ -91,7 +91,7 @@ pub(super) async fn open(broker: &Broker, wanted: &ToOpen) -> bool {
             wanted.partition,
             settings,
             wanted.start(here),
-            wanted.gossip(),
+            wanted.replicas_per_broker(),
         )
         .await
     {
@@ -129,14 +129,14 @@ async fn failed(broker: &Broker, wanted: &ToOpen, error: OpenGroupError) -> bool
     }
     if let OpenGroupError::Repairing { state } = &error {
         tracing::debug!(%topic, %partition, %state, "a partition is being repaired");
-        if matches!(wanted.slot.local(), Some(LocalReplicaState::Failed { .. })) {
+        if wanted.slot.has_failed() {
             return false;
         }
     } else {
         tracing::error!(%topic, %partition, %error, "a partition is not opened");
     }
     let is_damage = error.is_damage();
-    let passes = error.is_transient();
+    let is_transient = error.is_transient();
     let suspects = error.suspect().map(Path::to_owned).into_iter().collect();
     let error = open_error(error);
     let is_repaired = is_damage && repair(broker, &wanted.topic, partition, suspects).await;
@@ -147,12 +147,12 @@ async fn failed(broker: &Broker, wanted: &ToOpen, error: OpenGroupError) -> bool
         },
         false => error,
     };
-    let is_worth_another_try = passes || is_repaired;
+    let is_retryable = is_transient || is_repaired;
     wanted.slot.set(LocalReplicaState::Failed {
         error,
-        is_retryable: is_worth_another_try,
+        is_retryable,
     });
-    !is_worth_another_try
+    !is_retryable
 }
 
 /// Leaves the replica stopped until it may start.
