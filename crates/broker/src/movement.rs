@@ -28,6 +28,9 @@ const STEP_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The most steps of one group in one round.
 const STEPS_MAX: usize = 8;
 
+/// How many partitions' members are changed at a time.
+const MOVES_AT_A_TIME: usize = 64;
+
 /// The most completed moves per metadata command.
 const COMPLETED_AT_A_TIME: usize = 1_000;
 
@@ -136,10 +139,9 @@ async fn step_all(broker: &Broker) -> bool {
     if moving.is_empty() {
         return are_there_more;
     }
-    let at_a_time = broker.settings().parallel_moves_max.max(1);
     let completed: Vec<CompletedMove> = stream::iter(moving)
         .map(step)
-        .buffer_unordered(at_a_time)
+        .buffer_unordered(MOVES_AT_A_TIME)
         .filter_map(|completed| async move { completed })
         .collect()
         .await;

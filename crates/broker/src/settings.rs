@@ -69,8 +69,7 @@ pub struct BrokerSettings {
     /// How many bytes of batches all producers together may have in flight; more wait. Bounds:
     /// [`BrokerSettings::PRODUCE_BYTES`].
     pub produce_bytes_in_flight_max: u64,
-    /// How many batches of one session may wait for their result to be taken; more wait. Default 10,000,
-    /// bounds [`BrokerSettings::SESSION_BATCHES`].
+    /// How many batches of one session may wait for their result to be taken; more wait. Default 10,000.
     pub produce_session_batches_max: u32,
     /// `fetch.max.bytes`: the most that one fetch answers, the first batch apart. Bounds:
     /// [`BrokerSettings::FETCH_BYTES`].
@@ -89,10 +88,10 @@ pub struct BrokerSettings {
     pub scrub_interval: Duration,
     /// How fast segments are checked, in bytes per second. Bounds: [`BrokerSettings::SCRUB_RATE`].
     pub scrub_bytes_per_second: u64,
-    /// How many partitions are opened at a time. Default 16, bounds [`BrokerSettings::PARALLEL_OPENS`].
+    /// How many partitions are opened at a time. Default 16.
     pub parallel_opens_max: usize,
     /// How long a preferred replica must be in sync before it gets the leadership. Also the delay after a failed
-    /// transfer and the interval of preferred-leader balancing. Default 30 s, bounds [`BrokerSettings::INTERVAL`].
+    /// transfer and the interval of preferred-leader balancing. Default 30 s.
     pub leader_balance_after: Duration,
     /// `offsets.retention.minutes`: how long a group's offsets are kept after their last use. Bounds:
     /// [`BrokerSettings::OFFSETS_RETENTION`].
@@ -100,8 +99,6 @@ pub struct BrokerSettings {
     /// The memory for committed offsets, in equal shares for the coordinators; growth beyond it is refused. Bounds:
     /// [`BrokerSettings::OFFSETS_MEMORY`].
     pub offsets_memory_max: u64,
-    /// How many partitions' members are changed at a time. Default 64, bounds [`BrokerSettings::PARALLEL_OPENS`].
-    pub parallel_moves_max: usize,
     /// How long a broker's silent session with a queue's log, and its exclusive queues, outlive the contact with it. Default
     /// 10 s. Only tests shorten it: with different values on two brokers, a message could have two holders.
     pub queue_session_timeout: Duration,
@@ -144,8 +141,6 @@ impl BrokerSettings {
     pub const PARTITIONS: RangeInclusive<u32> = 1..=10_000;
     /// Bounds of the bytes in flight. The largest batch must fit.
     pub const PRODUCE_BYTES: RangeInclusive<u64> = model::limits::BATCH_BYTES_LIMIT..=64 << 30;
-    /// Bounds of `produce_session_batches_max`.
-    pub const SESSION_BATCHES: RangeInclusive<u32> = 1..=1_000_000;
     /// Bounds of `fetch_bytes_max`.
     pub const FETCH_BYTES: RangeInclusive<u64> = 1024..=1 << 30;
     /// Bounds of `fetch_wait_max`.
@@ -164,8 +159,6 @@ impl BrokerSettings {
         Duration::from_secs(1)..=Duration::from_secs(3660 * 24 * 60 * 60);
     /// Bounds of `scrub_bytes_per_second`.
     pub const SCRUB_RATE: RangeInclusive<u64> = 64 << 10..=64 << 30;
-    /// Bounds of `parallel_opens_max`.
-    pub const PARALLEL_OPENS: RangeInclusive<usize> = 1..=1024;
 
     /// The defaults, for a broker of this identity.
     pub fn new(identity: BrokerIdentity) -> Self {
@@ -189,7 +182,6 @@ impl BrokerSettings {
             leader_balance_after: Duration::from_secs(30),
             offsets_retention: Self::OFFSETS_RETENTION_DEFAULT,
             offsets_memory_max: Self::OFFSETS_MEMORY_DEFAULT,
-            parallel_moves_max: 64,
             queue_session_timeout: Duration::from_secs(10),
             queue_memory_max: Self::QUEUE_MEMORY_DEFAULT,
             security: SecuritySettings::default(),
