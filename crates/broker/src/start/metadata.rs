@@ -26,7 +26,7 @@ pub(super) async fn open(
     formation: Formation,
 ) -> Result<StateGroup<ClusterMachine>, StartError> {
     check_not_lost(replication).await?;
-    let opened = state_group::open(replication, gossip, formation, METADATA).await;
+    let opened = state_group::open(replication, gossip, formation, METADATA, None).await;
     opened.map_err(|reason| StartError::Metadata { reason })
 }
 

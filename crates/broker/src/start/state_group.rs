@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use metadata::members::founding_voters;
 use model::ReplicaId;
-use replication::{GroupStart, OpenGroupError, Replication, StateGroup, StateMachine};
+use replication::{
+    GroupStart, OpenGroupError, OtherReplicas, Replication, StateGroup, StateMachine,
+};
 
 use crate::cluster_gossip::ClusterGossip;
 use crate::{Broker, Formation};
@@ -36,51 +38,35 @@ impl Broker {
         founders: Option<Vec<ReplicaId>>,
     ) -> Result<StateGroup<M>, String> {
         let formation = self.settings.formation;
-        let start = match founders {
-            None => group_start(self.replica(), formation),
-            Some(founders) if founders.contains(&self.replica()) => GroupStart::Found(founders),
-            // A founder's replacement disk has another replica id, so it joins like a broker that is added later.
-            Some(_) => GroupStart::Join,
-        };
-        open_as(&self.replication, &self.gossip, formation, id, start).await
+        open(&self.replication, &self.gossip, formation, id, founders).await
     }
 }
 
-/// Opens a state group that was founded with the cluster.
-///
-/// # Errors
-/// A text, naming file and byte where it is damaged and this broker is alone.
+/// Like [`Broker::open_state_group`], also before there is a broker.
 pub(super) async fn open<M: StateMachine>(
     replication: &Arc<Replication>,
     gossip: &Arc<dyn ClusterGossip>,
     formation: Formation,
     id: StateGroupId,
+    founders: Option<Vec<ReplicaId>>,
 ) -> Result<StateGroup<M>, String> {
-    let start = group_start(replication.settings().replica, formation);
-    open_as(replication, gossip, formation, id, start).await
-}
-
-/// Like [`open`], for a group that begins as `start` says where it has no files here.
-async fn open_as<M: StateMachine>(
-    replication: &Arc<Replication>,
-    gossip: &Arc<dyn ClusterGossip>,
-    formation: Formation,
-    id: StateGroupId,
-    start: GroupStart,
-) -> Result<StateGroup<M>, String> {
+    let start = group_start(replication.settings().replica, formation, founders);
+    let gossip = gossip.clone();
+    let others: OtherReplicas = Arc::new(move || gossip.replicas());
     loop {
         let opened = replication.open_state_group(id.number, id.name, M::default(), start.clone());
         match opened.await {
             Ok(group) => return Ok(group),
             Err(OpenGroupError::Repairing { .. }) => {}
             Err(OpenGroupError::InDoubt { since, .. }) if formation != Formation::Alone => {
-                let gossip = gossip.clone();
-                let others = Arc::new(move || gossip.replicas());
-                replication.readmit_state_group(id.number, id.name, others, since);
+                replication.readmit_state_group(id.number, id.name, others.clone(), since);
             }
             Err(error) if error.is_damage() && formation != Formation::Alone => {
                 tracing::error!(group = id.name, %error, "what is kept here is damaged, and repaired from the other brokers");
-                repair(replication, gossip, id, error.suspect()).await;
+                let suspects = error.suspect().map(Path::to_owned).into_iter().collect();
+                replication
+                    .repair_state_group(id.number, id.name, others.clone(), suspects)
+                    .await;
             }
             Err(error) => return Err(error.to_string()),
         }
@@ -88,32 +74,26 @@ async fn open_as<M: StateMachine>(
     }
 }
 
-async fn repair(
-    replication: &Replication,
-    gossip: &Arc<dyn ClusterGossip>,
-    id: StateGroupId,
-    suspect: Option<&Path>,
-) {
-    let gossip = gossip.clone();
-    let others = Arc::new(move || gossip.replicas());
-    let suspects = suspect.map(Path::to_owned).into_iter().collect();
-    let begun = replication.repair_state_group(id.number, id.name, others, suspects);
-    begun.await;
-}
-
 /// How the group begins where it has no files here.
-fn group_start(replica: ReplicaId, formation: Formation) -> GroupStart {
-    match formation {
-        Formation::Alone => GroupStart::alone(replica),
-        Formation::Founded {
-            initial_brokers, ..
-        } => {
-            let voters = founding_voters(initial_brokers);
-            match voters.contains(&replica) {
-                true => GroupStart::Found(voters),
-                false => GroupStart::Join,
-            }
-        }
-        Formation::Joined { .. } => GroupStart::Join,
+fn group_start(
+    replica: ReplicaId,
+    formation: Formation,
+    founders: Option<Vec<ReplicaId>>,
+) -> GroupStart {
+    let founders = match (founders, formation) {
+        (Some(founders), _) => founders,
+        (None, Formation::Alone) => return GroupStart::alone(replica),
+        (
+            None,
+            Formation::Founded {
+                initial_brokers, ..
+            },
+        ) => founding_voters(initial_brokers),
+        (None, Formation::Joined { .. }) => Vec::new(),
+    };
+    // A founder's replacement disk has another replica id, so it joins like a broker that is added later.
+    match founders.contains(&replica) {
+        true => GroupStart::Found(founders),
+        false => GroupStart::Join,
     }
 }
