@@ -246,10 +246,7 @@ impl Broker {
             fetched_bytes: count(&traffic.fetched_bytes),
             fetched_records: count(&traffic.fetched_records),
             log_bytes: local.bytes(),
-            log_records: status
-                .high_watermark
-                .get()
-                .saturating_sub(status.log_start.get()),
+            log_records: status.high_watermark.since(status.log_start),
             replicas: 1,
             leaders: u64::from(leads),
             hibernating: u64::from(local.group.hibernates()),

@@ -19,8 +19,7 @@ use model::{BrokerId, Offset, PartitionIndex, Term, TopicId, TopicName};
 use crate::{At, PartitionError};
 
 pub use accept_loss::LossAcceptance;
-pub use create::BROKERS_WAIT_MAX;
-pub use create::TopicPlanner;
+pub use create::{BROKERS_WAIT_MAX, TopicPlanner};
 pub(crate) use placing::PendingPlacements;
 
 /// A request to create a topic.

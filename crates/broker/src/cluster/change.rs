@@ -42,23 +42,18 @@ impl Broker {
         wishes: Vec<ReassignmentRequest>,
         validate_only: bool,
     ) -> Vec<Result<ReplicaMove, ChangeError>> {
-        let mut by_topic: BTreeMap<&TopicName, Vec<usize>> = BTreeMap::new();
+        let mut by_topic: BTreeMap<&TopicName, (Vec<usize>, Vec<_>)> = BTreeMap::new();
         for (at, wish) in wishes.iter().enumerate() {
-            by_topic.entry(&wish.topic).or_default().push(at);
+            let (indexes, of_topic) = by_topic.entry(&wish.topic).or_default();
+            indexes.push(at);
+            of_topic.push(wish);
         }
-        let mut answers: Vec<Option<Result<ReplicaMove, ChangeError>>> = vec![None; wishes.len()];
-        for indexes in by_topic.values() {
-            let of_topic: Vec<&ReassignmentRequest> =
-                indexes.iter().filter_map(|at| wishes.get(*at)).collect();
+        let mut answers = BTreeMap::new();
+        for (indexes, of_topic) in by_topic.into_values() {
             let decided = self.reassign_topic(&of_topic, validate_only).await;
-            for (at, answer) in indexes.iter().zip(decided) {
-                if let Some(slot) = answers.get_mut(*at) {
-                    *slot = Some(answer);
-                }
-            }
+            answers.extend(indexes.into_iter().zip(decided));
         }
-        // Every request belongs to a topic, so every slot is filled.
-        answers.into_iter().flatten().collect()
+        answers.into_values().collect()
     }
 
     async fn reassign_topic(

@@ -163,7 +163,7 @@ impl Broker {
         } else {
             self.gossip.load(broker.id)
         };
-        let count = |of: &HashMap<ReplicaId, u64>| of.get(&broker.replica).copied();
+        let count = |of: &HashMap<ReplicaId, u64>| of.get(&broker.replica).copied().unwrap_or(0);
         BrokerOverview {
             id: broker.id,
             grpc_address: broker.grpc_address.clone(),
@@ -172,12 +172,12 @@ impl Broker {
             state: self.shown_state(broker),
             // A broker that has not reported its load has not reported its leaderships either.
             is_reachable: load.is_some() && (is_this || self.gossip.is_reachable(broker.id)),
-            leaders: count(&counts.leaders).unwrap_or(0),
-            leads_alone: count(&counts.lead_alone).unwrap_or(0),
-            replicas: count(&counts.replicas).unwrap_or(0),
+            leaders: count(&counts.leaders),
+            leads_alone: count(&counts.lead_alone),
+            replicas: count(&counts.replicas),
             disk_bytes: load.map(|load| load.disk_bytes),
-            needed_by: count(&counts.needed_by).unwrap_or(0),
-            always_needed_by: count(&counts.always_needed_by).unwrap_or(0),
+            needed_by: count(&counts.needed_by),
+            always_needed_by: count(&counts.always_needed_by),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Exchanges disk headroom and the state of the queues' memory, so that a leader admits no more than its followers can
 //! store. A broker of an earlier version reports neither, and counts as having plenty.
 
+use std::cmp::min_by_key;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -156,10 +157,7 @@ impl Broker {
             .filter_map(|replica| peers.short.get(replica));
         let left =
             known.map(|(id, it)| (*id, it.of(SpacePriority::Producing).saturating_sub(spent)));
-        left.fold(
-            own,
-            |least, next| if next.1 < least.1 { next } else { least },
-        )
+        left.fold(own, |a, b| min_by_key(a, b, |(_, bytes)| *bytes))
     }
 
     /// Reports the memory of the waiting messages here, and whether it is over its budget.

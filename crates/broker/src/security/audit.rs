@@ -27,18 +27,12 @@ pub(super) struct AuditRepeats {
     unlogged: AtomicU64,
 }
 
-impl AuditRepeats {
-    pub(super) const fn new() -> Self {
+impl Default for AuditRepeats {
+    fn default() -> Self {
         Self {
             logged_ms: AtomicI64::new(i64::MIN),
             unlogged: AtomicU64::new(0),
         }
-    }
-}
-
-impl Default for AuditRepeats {
-    fn default() -> Self {
-        Self::new()
     }
 }
 
@@ -129,7 +123,7 @@ mod tests {
 
     #[test]
     fn a_finding_is_logged_at_once_and_then_once_a_minute_with_a_count() {
-        let (log, repeats) = (AuditLog::default(), AuditRepeats::new());
+        let (log, repeats) = (AuditLog::default(), AuditRepeats::default());
         let at = |millis| log.admit(&repeats, Timestamp::from_millis(millis));
         assert_eq!(at(5), Some((1, 0)));
         assert_eq!([at(6), at(60_004)], [None, None]);
@@ -139,7 +133,7 @@ mod tests {
     #[test]
     fn different_findings_share_one_limit_and_the_next_line_counts_those_skipped() {
         let log = AuditLog::default();
-        let at = |millis| log.admit(&AuditRepeats::new(), Timestamp::from_millis(millis));
+        let at = |millis| log.admit(&AuditRepeats::default(), Timestamp::from_millis(millis));
         assert_eq!((0..100).filter_map(at).count(), 20);
         assert_eq!(at(1000), Some((1, 80)));
     }

@@ -133,10 +133,9 @@ impl BrokerSecurity {
             failure.error == LoginError::NotJoined || !self.applied.stamp().is_registered();
         if is_busy || is_stale {
             self.meters.logins_busy.increment(u64::from(is_busy));
-            let error = if is_busy {
-                LoginError::Busy
-            } else {
-                LoginError::NotJoined
+            let error = match is_busy {
+                true => LoginError::Busy,
+                false => LoginError::NotJoined,
             };
             self.audit
                 .unverified_login(origin, &error, self.clock.now());

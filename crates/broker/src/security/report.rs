@@ -115,7 +115,7 @@ impl SecurityReport {
         let network = key.host.map(network_of);
         let counter = Arc::new(FindingCounter {
             key: key.clone(),
-            audited: AuditRepeats::new(),
+            audited: AuditRepeats::default(),
             remedy: Mutex::new(remedy.to_owned()),
             question: OnceLock::new(),
             first: now,

@@ -222,9 +222,6 @@ impl ClientSession {
     }
 
     pub(super) fn charge(&self, client_id: &str, key: QuotaKey, amount: u64) -> Duration {
-        if !self.has_quotas() {
-            return Duration::ZERO;
-        }
         let mut cache = self.cache();
         if cache.client_id != client_id {
             client_id.clone_into(&mut cache.client_id);
@@ -245,9 +242,6 @@ impl ClientSession {
     }
 
     pub(super) fn rate(&self, client_id: &str, key: QuotaKey) -> Option<QuotaRate> {
-        if !self.has_quotas() {
-            return None;
-        }
         let applied = &self.security.applied;
         applied.read(|view| Some(view.state.quota(self.quota_user(), client_id, key)?.1))
     }

@@ -86,11 +86,17 @@ impl Broker {
         Ok(plan.warning)
     }
 
-    /// Waits, for a bounded time, until a new topic's partitions are open here and have known leaders.
+    /// Waits, for a bounded time, until a topic's new partitions are open here and have known leaders.
     #[boxed]
     pub async fn wait_until_led(&self, topic: &TopicName) {
         self.caught_up().await;
-        self.wait_for_leaders(topic).await;
+        let deadline = Instant::now() + LEADERS_WAIT_MAX;
+        let partitions = self.partition_count(topic).unwrap_or(0);
+        for index in (0..partitions).map(PartitionIndex::new) {
+            while self.leader_of(topic, index).is_none() && Instant::now() < deadline {
+                tokio::time::sleep(LEADERS_RETRY).await;
+            }
+        }
     }
 
     /// Plans a command that creates a topic under a new id. Until the deadline it waits for the cluster's first brokers.
@@ -111,17 +117,6 @@ impl Broker {
             };
             if !matches!(timeout_at(deadline, applied.changed()).await, Ok(Ok(()))) {
                 return Err(refused.into());
-            }
-        }
-    }
-
-    /// Waits up to `LEADERS_WAIT_MAX` until every partition has a known leader.
-    pub(crate) async fn wait_for_leaders(&self, topic: &TopicName) {
-        let deadline = Instant::now() + LEADERS_WAIT_MAX;
-        let partitions = self.partition_count(topic).unwrap_or(0);
-        for index in (0..partitions).map(PartitionIndex::new) {
-            while self.leader_of(topic, index).is_none() && Instant::now() < deadline {
-                tokio::time::sleep(LEADERS_RETRY).await;
             }
         }
     }

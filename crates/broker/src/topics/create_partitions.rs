@@ -24,8 +24,7 @@ impl Broker {
         let (plan, coming) = self.plan_partitions(name, total, placement)?;
         self.change(plan.command).await?;
         drop(coming);
-        self.caught_up().await;
-        self.wait_for_leaders(name).await;
+        self.wait_until_led(name).await;
         self.topic(name)
     }
 
