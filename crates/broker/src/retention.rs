@@ -67,7 +67,7 @@ impl Broker {
         if !status.serves || status.stopped.is_some() || !self.is_registered() {
             return Ok(status.log_start);
         }
-        // The queue engine trims its own logs, whatever their configs say.
+        // Services trim their own logs, whatever their configs say.
         if self.state(|state| state.is_internal(topic)) {
             return Ok(status.log_start);
         }

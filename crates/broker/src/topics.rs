@@ -56,7 +56,7 @@ pub struct TopicDetails {
     pub name: TopicName,
     /// This incarnation; `None` for a topic that was only checked.
     pub id: Option<TopicId>,
-    /// Whether it holds the messages of queues: clients cannot write, trim or delete it.
+    /// Whether it belongs to the queues or to another service: clients cannot write, trim or delete it.
     pub is_internal: bool,
     /// How many replicas each partition was placed on.
     pub replication_factor: u16,

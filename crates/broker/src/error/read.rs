@@ -13,7 +13,7 @@ use super::{Explain, PartitionError};
 pub enum FetchError {
     /// The partition does not serve.
     Partition(PartitionError),
-    /// The topic holds the messages of queues.
+    /// The topic belongs to the queues or to another service.
     InternalTopic,
     /// The records were deleted.
     BelowLogStart { wanted: Offset, log_start: Offset },

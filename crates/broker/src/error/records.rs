@@ -15,7 +15,7 @@ pub enum DeleteRecordsError {
         wanted: Offset,
         high_watermark: Offset,
     },
-    /// The topic holds the messages of queues.
+    /// The topic belongs to the queues or to another service.
     InternalTopic,
     /// The disk is too full to record the deletion. Sizes are in bytes.
     NoSpace { needed: u64, free: u64 },

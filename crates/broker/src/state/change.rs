@@ -46,8 +46,8 @@ impl Broker {
         Ok(answer)
     }
 
-    /// Proposes a command that another broker has encoded, and returns the encoded answer: for a broker that has no
-    /// replica id yet ([`crate::registration`]).
+    /// Proposes a command that another broker has encoded, and returns the encoded answer: test clusters register a
+    /// new broker with it ([`crate::registration`]). A real one sends the command as a peer request.
     ///
     /// # Errors
     /// [`ChangeError`], where there is no answer.

@@ -15,7 +15,7 @@ use crate::{Broker, Explain, PartitionError};
 pub struct TopicReplicas {
     pub id: TopicId,
     pub name: TopicName,
-    /// Whether it holds the queues' logs.
+    /// Whether it belongs to the queues or to another service.
     pub is_internal: bool,
     /// Sorted by partition, without those that are still being opened.
     pub replicas: Vec<ReplicaStats>,
