@@ -8,7 +8,7 @@ use super::group::{GroupProtocol, GroupRecord};
 use super::membership::unknown_member;
 use super::offsets::{COMMIT_METADATA_BYTES_MAX, OffsetAndMetadata};
 use super::pending_offsets::OffsetUpdates;
-use super::request::{CoordinatorRequest, DecisionContext};
+use super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::round::{CoordinatorRound, NamedPartition};
 use super::share::check_not_share;
 use crate::{CommitError, GroupError};
@@ -56,17 +56,14 @@ impl CoordinatorRequest for CommitOffsets {
         &self.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let mut updates = OffsetUpdates::new();
-        let results = self.collect(context.round, &mut updates, false);
+        let results = self.collect(context.round, &mut updates, false)?;
         context
             .round
             .supersede_pending(&self.group, &|of, _| updates.contains_key(of));
         context.round.update_offsets(&self.group, updates);
-        Some(results)
+        Ok(Some(results))
     }
 }
 

@@ -3,9 +3,8 @@
 use model::GroupName;
 
 use super::offsets::OffsetAndMetadata;
-use super::request::{CoordinatorRequest, DecisionContext};
+use super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::round::NamedPartition;
-use crate::GroupError;
 
 /// Requests a group's committed offsets. An unknown group has none.
 #[derive(Clone, Debug)]
@@ -27,10 +26,7 @@ impl CoordinatorRequest for FetchOffsets {
         &self.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let round = &context.round;
         let kept = round.stored(&self.group);
         let find =
@@ -43,7 +39,7 @@ impl CoordinatorRequest for FetchOffsets {
             offsets.sort_by(|(left, _), (right, _)| left.cmp(right));
             offsets
         };
-        Some(Ok(match &self.partitions {
+        Ok(Some(match &self.partitions {
             Some(partitions) => partitions
                 .iter()
                 .map(|partition| (partition.clone(), find(partition)))

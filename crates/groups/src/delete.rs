@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::GroupName;
 
 use super::PartitionId;
-use super::request::{CoordinatorRequest, DecisionContext};
+use super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::round::CoordinatorRound;
 use super::state::StoredGroup;
 use crate::GroupError;
@@ -28,16 +28,16 @@ impl CoordinatorRequest for DeleteGroup {
         &self.group
     }
 
-    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let group = self.group.clone();
-        Some(match context.round.group(&self.group) {
+        match context.round.group(&self.group) {
             None => Err(GroupError::UnknownGroup { group }),
             Some(known) if !known.is_empty() => Err(GroupError::HasMembers { group }),
             Some(_) => {
                 context.round.remove(&self.group);
-                Ok(())
+                Ok(Some(()))
             }
-        })
+        }
     }
 }
 
@@ -55,11 +55,8 @@ pub(crate) fn expire_offsets(round: &mut CoordinatorRound<'_>, retention: Durati
         if round.state.unstable(name).next().is_some() {
             continue;
         }
-        let old = old_offsets(
-            round,
-            kept,
-            name.of_transform().is_none().then_some(retention),
-        );
+        let of_offsets = name.of_transform().is_none().then_some(retention);
+        let old = old_offsets(round, kept, of_offsets);
         let group = &kept.group;
         let unused_from = group.empty_since.plus(retention.min(BLANK_GROUP_RETENTION));
         // A member that was issued its id is about to join.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use model::GroupName;
 
 use super::classic::embedded::CONSUMER_TYPE;
-use super::request::{CoordinatorRequest, DecisionContext};
+use super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::round::NamedPartition;
 use super::share::check_not_share;
 use crate::{DeleteOffsetError, GroupError};
@@ -26,17 +26,12 @@ impl CoordinatorRequest for DeleteOffsets {
         &self.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let round = &mut *context.round;
-        if let Err(error) = check_not_share(round, &self.group) {
-            return Some(Err(error));
-        }
+        check_not_share(round, &self.group)?;
         let Some(group) = round.group(&self.group) else {
             let group = self.group.clone();
-            return Some(Err(GroupError::UnknownGroup { group }));
+            return Err(GroupError::UnknownGroup { group });
         };
         // The subscriptions of other protocol types are opaque.
         let is_of_consumers = group.classic.protocol_type == CONSUMER_TYPE;
@@ -66,6 +61,6 @@ impl CoordinatorRequest for DeleteOffsets {
         let decided = self.partitions.iter().map(decide).collect();
         round.supersede_pending(&self.group, &|of, _| gone.contains(of));
         round.forget(&self.group, gone);
-        Some(Ok(decided))
+        Ok(Some(decided))
     }
 }

@@ -9,7 +9,7 @@ use super::classic::embedded::{CONSUMER_TYPE, decode_assignment};
 use super::consumer::MemberSettings;
 use super::group::{GroupProtocol, GroupRecord, GroupState};
 use super::offsets::OffsetAndMetadata;
-use super::request::{CoordinatorRequest, DecisionContext};
+use super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::round::{CoordinatorRound, NamedPartition};
 use crate::GroupError;
 
@@ -78,21 +78,17 @@ impl CoordinatorRequest for DescribeGroup {
         &self.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let name = &self.group;
         let Some(kept) = context.round.stored(name) else {
-            return Some(Err(GroupError::UnknownGroup {
-                group: name.clone(),
-            }));
+            let group = name.clone();
+            return Err(GroupError::UnknownGroup { group });
         };
         let group = &kept.group;
         let offsets = kept.offsets.iter();
         let committed =
             offsets.filter_map(|(of, one)| Some((context.round.named_partition(of)?, one.clone())));
-        Some(Ok(GroupDetails {
+        Ok(Some(GroupDetails {
             listing: listing(name, group),
             epoch: group.epoch,
             assignor: assignor(group),

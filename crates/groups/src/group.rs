@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use metadata::ClusterState;
-use model::{MemberId, Timestamp};
+use model::{GroupName, MemberId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::assign::ServerAssignor;
@@ -12,6 +12,7 @@ use super::classic::ClassicGroup;
 use super::classic::embedded::CONSUMER_TYPE;
 use super::consumer::ConsumerGroup;
 use super::mixed::downgrade_to_classic;
+use crate::GroupError;
 
 pub(crate) const MEMBERS_MAX: usize = 10_000;
 
@@ -221,4 +222,24 @@ impl GroupRecord {
         }
         None
     }
+}
+
+/// Checks that a group with this many `others` may take a member.
+pub(crate) fn check_member_count(group: &GroupName, others: usize) -> Result<(), GroupError> {
+    if others >= MEMBERS_MAX {
+        let (group, limit) = (group.clone(), MEMBERS_MAX);
+        return Err(GroupError::TooManyMembers { group, limit });
+    }
+    Ok(())
+}
+
+pub(crate) fn check_group_bytes(group: &GroupName, bytes: usize) -> Result<(), GroupError> {
+    if bytes > GROUP_BYTES_MAX {
+        return Err(GroupError::TooLarge {
+            group: group.clone(),
+            bytes,
+            limit: GROUP_BYTES_MAX,
+        });
+    }
+    Ok(())
 }

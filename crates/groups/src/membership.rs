@@ -8,9 +8,9 @@ use tokio::time::Instant;
 
 use super::assign::ServerAssignor;
 use super::consumer::{ConsumerGroup, ConsumerMember, MemberSettings};
-use super::group::{GROUP_BYTES_MAX, GroupProtocol, GroupRecord, MEMBERS_MAX};
+use super::group::{GroupProtocol, GroupRecord, check_group_bytes, check_member_count};
 use super::mixed::upgrade_to_consumer;
-use super::request::{CoordinatorRequest, DecisionContext};
+use super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::round::{CoordinatorRound, NamedPartition};
 use super::sessions::MemberSessions;
 use super::share::check_not_share;
@@ -108,28 +108,21 @@ impl CoordinatorRequest for JoinGroup {
         &self.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<MemberAssignment, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         // An earlier decision may not have been committed.
         if !self.has_joined || member(context.round, &self.group, &self.member).is_err() {
-            match self.enter_any_group(context) {
-                Err(error) => return Some(Err(error)),
-                Ok(has_news) => {
-                    self.has_joined = true;
-                    context.renew_session(&self.group, &self.member);
-                    // The target assignment is computed after all joins of this round.
-                    if has_news {
-                        return None;
-                    }
-                }
+            let has_news = self.enter_any_group(context)?;
+            self.has_joined = true;
+            context.renew_session(&self.group, &self.member);
+            // The target assignment is computed after all joins of this round.
+            if has_news {
+                return Ok(None);
             }
         }
         context
             .round
             .reconcile_member(&self.group, &self.member, &BTreeSet::new(), 0);
-        Some(current_assignment(context.round, &self.group, &self.member))
+        current_assignment(context.round, &self.group, &self.member).map(Some)
     }
 }
 
@@ -211,20 +204,8 @@ impl JoinGroup {
             count += 1;
             bytes += other.settings.subscription.bytes();
         }
-        let group = self.group.clone();
-        if count >= MEMBERS_MAX {
-            let limit = MEMBERS_MAX;
-            return Err(GroupError::TooManyMembers { group, limit });
-        }
-        if bytes > GROUP_BYTES_MAX {
-            let limit = GROUP_BYTES_MAX;
-            return Err(GroupError::TooLarge {
-                group,
-                bytes,
-                limit,
-            });
-        }
-        Ok(())
+        check_member_count(&self.group, count)?;
+        check_group_bytes(&self.group, bytes)
     }
 }
 
@@ -235,33 +216,21 @@ impl CoordinatorRequest for GroupHeartbeat {
         &self.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<MemberAssignment, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let (name, id) = (&self.group, &self.member);
-        let member = match member(context.round, name, id) {
-            Ok(member) => member,
-            Err(error) => return Some(Err(error)),
-        };
+        let member = member(context.round, name, id)?;
         if self.epoch > member.epoch {
-            let (generation, current) = (self.epoch, member.epoch);
-            return Some(Err(GroupError::StaleGeneration {
+            return Err(GroupError::StaleGeneration {
                 group: name.clone(),
                 member: id.clone(),
-                generation,
-                current,
+                generation: self.epoch,
+                current: member.epoch,
                 protocol: GroupProtocol::Consumer,
-            }));
+            });
         }
         // The held partitions matter only during reconciliation.
         let held = (!member.is_reconciled()).then(|| match &self.held {
-            Some(partitions) => {
-                let known = partitions.iter();
-                known
-                    .filter_map(|partition| context.round.partition(partition))
-                    .collect()
-            }
+            Some(named) => context.round.partitions(named).collect(),
             None => member.owned().copied().collect::<BTreeSet<_>>(),
         });
         if self.heard.is_none() {
@@ -273,16 +242,10 @@ impl CoordinatorRequest for GroupHeartbeat {
         if let Some(held) = held {
             context.round.reconcile_member(name, id, &held, self.epoch);
         }
-        let assignment = current_assignment(context.round, name, id);
-        let is_news = |assignment: &MemberAssignment| {
-            let holds_other = |held: &BTreeSet<NamedPartition>| assignment.partitions != *held;
-            assignment.epoch != self.epoch || self.held.as_ref().is_some_and(holds_other)
-        };
-        let waits = assignment
-            .as_ref()
-            .is_ok_and(|assignment| !is_news(assignment))
-            && context.round.now < self.answer_by;
-        (!waits).then_some(assignment)
+        let assignment = current_assignment(context.round, name, id)?;
+        let holds_other = (self.held.as_ref()).is_some_and(|held| *held != assignment.partitions);
+        let is_news = assignment.epoch != self.epoch || holds_other;
+        Ok((is_news || context.round.now >= self.answer_by).then_some(assignment))
     }
 
     fn ask_again_at(&self) -> Option<Instant> {
@@ -303,21 +266,17 @@ impl CoordinatorRequest for LeaveGroup {
         &self.group
     }
 
-    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
-        let checked = check_not_share(context.round, &self.group);
-        Some(checked.and_then(|()| self.leave(context)))
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
+        check_not_share(context.round, &self.group)?;
+        self.leave(context).map(Some)
     }
 }
 
 impl LeaveGroup {
     pub(crate) fn leave(&self, context: &mut DecisionContext<'_, '_>) -> Result<(), GroupError> {
         let known = context.round.group(&self.group);
-        if known
-            .and_then(|group| group.session_policy(&self.member))
-            .is_none()
-        {
-            return Err(unknown_member(&self.group, &self.member));
-        }
+        let policy = known.and_then(|group| group.session_policy(&self.member));
+        policy.ok_or_else(|| unknown_member(&self.group, &self.member))?;
         let gone = BTreeSet::from([self.member.clone()]);
         context.round.remove_members(&self.group, &gone);
         context

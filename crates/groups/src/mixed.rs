@@ -90,22 +90,12 @@ fn as_consumers(
     let mut taken = HashSet::new();
     for (id, claimed) in claims.into_iter().chain(later_claims) {
         let member = members.get_mut(id)?;
-        let partitions = claimed
-            .iter()
-            .filter_map(|partition| round.partition(partition));
-        member.assigned.extend(
-            partitions
-                .filter(|of| taken.insert(*of))
-                .map(|of| (of, epoch)),
-        );
+        let free = round.partitions(&claimed).filter(|of| taken.insert(*of));
+        member.assigned.extend(free.map(|of| (of, epoch)));
         member.target = member.assigned.keys().copied().collect();
     }
-    Some(
-        members
-            .into_iter()
-            .map(|(id, member)| (id, Arc::new(member)))
-            .collect(),
-    )
+    let members = members.into_iter();
+    Some(members.map(|(id, one)| (id, Arc::new(one))).collect())
 }
 
 /// Downgrades the group and starts a rebalance if only classic members remain.
@@ -163,10 +153,7 @@ pub(crate) fn reconcile_member(
     id: &MemberId,
     owned: &BTreeSet<NamedPartition>,
 ) {
-    let held = owned
-        .iter()
-        .filter_map(|partition| round.partition(partition))
-        .collect();
+    let held = round.partitions(owned).collect();
     // It receives partitions only after a join, so it knows of every earlier assignment.
     round.reconcile_member(name, id, &held, u32::MAX);
 }

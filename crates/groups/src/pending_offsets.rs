@@ -10,6 +10,7 @@ use std::time::Duration;
 use model::{GroupName, ProducerId, Timestamp, TransactionNumber, TransactionOutcome};
 use serde::{Deserialize, Serialize};
 
+use crate::request::GroupDecision;
 use crate::round::CoordinatorRound;
 use crate::state::{CoordinatorChange, CoordinatorState};
 use crate::{
@@ -133,11 +134,8 @@ impl CoordinatorRound<'_> {
     /// Forgets old markers. Must precede the round's requests.
     pub(crate) fn expire_ended_offsets(&mut self) {
         for (key, last) in &self.state.pending {
-            if !self.is_full()
-                && last
-                    .ended
-                    .is_some_and(|at| at.plus(ENDED_RETENTION) <= self.time)
-            {
+            let is_old = (last.ended).is_some_and(|at| at.plus(ENDED_RETENTION) <= self.time);
+            if is_old && !self.is_full() {
                 self.put_pending(key.clone(), None);
             }
         }
@@ -162,30 +160,24 @@ impl CoordinatorRequest for CommitPendingOffsets {
         &self.commit.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let (round, number) = (&mut *context.round, self.number);
         let key = (self.group().clone(), self.producer);
-        let mut offsets = match round.pending_of(&key, number) {
-            Ok(Some(offsets)) => offsets,
-            other => return Some(other.map(|_| None)),
+        let Some(mut offsets) = round.pending_of(&key, number)? else {
+            return Ok(Some(None));
         };
         let (mut updates, version) = (OffsetUpdates::new(), round.state.version);
-        let results = self.commit.collect(round, &mut updates, true);
+        let results = self.commit.collect(round, &mut updates, true)?;
         if !updates.is_empty() {
             offsets.extend(updates.into_iter().map(|(of, new)| (of, (version, new))));
-            round.put_pending(
-                key,
-                Some(PendingOffsets {
-                    number,
-                    ended: None,
-                    offsets,
-                }),
-            );
+            let pending = PendingOffsets {
+                number,
+                ended: None,
+                offsets,
+            };
+            round.put_pending(key, Some(pending));
         }
-        Some(results.map(Some))
+        Ok(Some(Some(results)))
     }
 }
 
@@ -206,12 +198,11 @@ impl CoordinatorRequest for EndPendingOffsets {
         &self.group
     }
 
-    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let (round, number) = (&mut *context.round, self.number);
         let key = (self.group.clone(), self.producer);
-        let offsets = match round.pending_of(&key, number) {
-            Ok(Some(offsets)) => offsets,
-            other => return Some(other.map(drop)),
+        let Some(offsets) = round.pending_of(&key, number)? else {
+            return Ok(Some(()));
         };
         if self.outcome == TransactionOutcome::Commit {
             round.supersede_pending(&self.group, &|of, sent| {
@@ -226,7 +217,7 @@ impl CoordinatorRequest for EndPendingOffsets {
             offsets: SentOffsets::new(),
         };
         round.put_pending(key, Some(ended));
-        Some(Ok(()))
+        Ok(Some(()))
     }
 }
 
@@ -242,14 +233,11 @@ impl CoordinatorRequest for FetchStableOffsets {
         &self.0.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let unstable = context.round.state.unstable(&self.0.group);
         let unstable = unstable
             .filter_map(|of| context.round.named_partition(of))
             .collect();
-        Some(self.0.decide(context)?.map(|offsets| (offsets, unstable)))
+        Ok(self.0.decide(context)?.map(|offsets| (offsets, unstable)))
     }
 }

@@ -8,6 +8,7 @@ use model::{GroupName, MemberId, Offset, PartitionIndex, Timestamp, TopicId, Top
 
 use super::classic::embedded::{CONSUMER_TYPE, decode_assignment};
 use super::describe::listing;
+use super::round::partition_in;
 use super::state::StoredGroup;
 use super::{GroupOverview, GroupProtocol, GroupsMachine, PartitionId};
 
@@ -82,14 +83,8 @@ fn positions(name: &GroupName, kept: &StoredGroup, cluster: &ClusterState) -> Gr
     let is_opaque = is_classic && group.classic.protocol_type != CONSUMER_TYPE;
     if is_classic && !is_opaque {
         for (id, member) in &group.classic.members {
-            for (topic, partition) in decode_assignment(&member.assignment).unwrap_or_default() {
-                let Some(found) = cluster.topic_named(&topic) else {
-                    continue;
-                };
-                let key = PartitionId {
-                    topic: found.id(),
-                    partition,
-                };
+            let assigned = decode_assignment(&member.assignment).unwrap_or_default();
+            for key in assigned.iter().filter_map(|of| partition_in(cluster, of)) {
                 by_partition.entry(key).or_default().1 = Some(id);
             }
         }

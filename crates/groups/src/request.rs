@@ -7,6 +7,9 @@ use super::round::CoordinatorRound;
 use super::sessions::MemberSessions;
 use crate::GroupError;
 
+/// A response or a refusal. `Ok(None)` parks the request.
+pub(crate) type GroupDecision<T> = Result<Option<T>, GroupError>;
+
 /// A request that a coordinator decides.
 pub trait CoordinatorRequest: Send + 'static {
     /// The response.
@@ -23,12 +26,9 @@ pub trait CoordinatorRequest: Send + 'static {
     /// The group whose changes wake this request.
     fn group(&self) -> &GroupName;
 
-    /// Returns `None` to park the request until its group changes, or until this round computes the target assignment.
+    /// A parked request is decided again when its group changes, or when this round computes the target assignment.
     /// The response is sent after the changes commit; otherwise the caller gets an error.
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<Self::Answer, GroupError>>;
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer>;
 
     /// When a parked request must be decided again at the latest.
     fn ask_again_at(&self) -> Option<Instant> {

@@ -166,14 +166,10 @@ impl<'a> CoordinatorRound<'a> {
         epoch: u32,
     ) {
         let touched = self.touch(name);
-        let GroupRecord {
-            consumer,
-            epoch: at,
-            ..
-        } = &mut touched.now;
+        let (consumer, group_epoch) = (&mut touched.now.consumer, &mut touched.now.epoch);
         let owned = touched.owned.get_or_insert_with(|| consumer.owned());
-        if consumer.reconcile_member(member, (held, epoch), *at + 1, owned) {
-            *at += 1;
+        if consumer.reconcile_member(member, (held, epoch), *group_epoch + 1, owned) {
+            *group_epoch += 1;
         }
     }
 
@@ -281,13 +277,16 @@ impl<'a> CoordinatorRound<'a> {
     }
 
     /// Resolves a topic name to its id; `None` if the topic or partition does not exist.
-    pub(crate) fn partition(&self, (topic, partition): &NamedPartition) -> Option<PartitionId> {
-        let topic = self.cluster.topic_named(topic)?;
-        topic.partition(*partition)?;
-        Some(PartitionId {
-            topic: topic.id(),
-            partition: *partition,
-        })
+    pub(crate) fn partition(&self, named: &NamedPartition) -> Option<PartitionId> {
+        partition_in(self.cluster, named)
+    }
+
+    /// The ids of those partitions that exist.
+    pub(crate) fn partitions(
+        &self,
+        named: &BTreeSet<NamedPartition>,
+    ) -> impl Iterator<Item = PartitionId> {
+        named.iter().filter_map(|one| self.partition(one))
     }
 
     /// The inverse of `partition`; `None` if the topic was deleted.
@@ -323,6 +322,14 @@ impl<'a> CoordinatorRound<'a> {
 
 /// A partition by topic name.
 pub type NamedPartition = (TopicName, PartitionIndex);
+
+/// See [`CoordinatorRound::partition`].
+pub(crate) fn partition_in(cluster: &ClusterState, named: &NamedPartition) -> Option<PartitionId> {
+    let (topic, partition) = (cluster.topic_named(&named.0)?, named.1);
+    topic.partition(partition)?;
+    let topic = topic.id();
+    Some(PartitionId { topic, partition })
+}
 
 /// Resolves a partition's topic id to its name; `None` if the topic was deleted.
 pub(crate) fn named_partition_in(

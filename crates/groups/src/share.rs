@@ -13,7 +13,7 @@ use super::assign::ServerAssignor;
 use super::consumer::{ConsumerMember, MemberSettings, TopicSubscription};
 use super::group::{GroupProtocol, GroupRecord};
 use super::membership::{JoinGroup, unknown_member};
-use super::request::{CoordinatorRequest, DecisionContext};
+use super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::round::CoordinatorRound;
 use super::{LeaveGroup, SESSION_TIMEOUT};
 use crate::GroupError;
@@ -62,15 +62,10 @@ impl CoordinatorRequest for ShareHeartbeat {
         &self.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<ShareMembership, GroupError>> {
-        let membership = self.update(context.round);
-        if membership.is_ok() {
-            context.renew_session(&self.group, &self.member);
-        }
-        Some(membership)
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
+        let membership = self.update(context.round)?;
+        context.renew_session(&self.group, &self.member);
+        Ok(Some(membership))
     }
 }
 
@@ -140,9 +135,9 @@ impl CoordinatorRequest for LeaveShareGroup {
         &self.0.group
     }
 
-    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
-        let checked = share_group(context.round, &self.0.group).map(drop);
-        Some(checked.and_then(|()| self.0.leave(context)))
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
+        share_group(context.round, &self.0.group)?;
+        self.0.leave(context).map(Some)
     }
 }
 
@@ -154,21 +149,15 @@ impl CoordinatorRequest for RequireEmptyShareGroup {
         &self.group
     }
 
-    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
-        Some(self.require(context.round))
-    }
-}
-
-impl RequireEmptyShareGroup {
-    fn require(&self, round: &mut CoordinatorRound<'_>) -> Result<(), GroupError> {
-        let group = self.group.clone();
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
+        let (round, group) = (&mut *context.round, self.group.clone());
         match share_group(round, &group)?.map(GroupRecord::is_empty) {
-            Some(true) => Ok(()),
+            Some(true) => Ok(Some(())),
             Some(false) => Err(GroupError::HasMembers { group }),
             None if self.creates => {
                 round.check_capacity(&group, 0)?;
                 round.group_mut(&group).consumer.assignor = ServerAssignor::Simple;
-                Ok(())
+                Ok(Some(()))
             }
             None => Err(GroupError::UnknownGroup { group }),
         }

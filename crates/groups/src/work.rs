@@ -61,7 +61,7 @@ impl<R: CoordinatorRequest> CoordinatorWork for PendingGroupRequest<R> {
     }
 
     fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> bool {
-        self.answer = self.request.decide(context);
+        self.answer = self.request.decide(context).transpose();
         self.answer.is_some()
     }
 

@@ -6,10 +6,12 @@ use bytes::Bytes;
 use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
-use super::super::group::{GROUP_BYTES_MAX, GroupProtocol, GroupRecord, MEMBERS_MAX};
+use super::super::group::{
+    GROUP_BYTES_MAX, GroupProtocol, GroupRecord, check_group_bytes, check_member_count,
+};
 use super::super::membership::{JoinGroup, unknown_member};
 use super::super::mixed;
-use super::super::request::{CoordinatorRequest, DecisionContext};
+use super::super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::super::sessions::MemberSessions;
 use super::super::share::check_not_share;
 use super::embedded::{CONSUMER_TYPE, ClassicSubscription};
@@ -69,45 +71,40 @@ impl CoordinatorRequest for JoinClassicGroup {
         &self.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<JoinedGeneration, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let is_first_decision = self.progress.member().is_none();
         let id = match self.progress.member() {
             Some(id) => id.clone(),
-            None => match self.enter(context) {
-                Ok(id) => id,
-                Err(error) => return Some(Err(error)),
-            },
+            None => self.enter(context)?,
         };
         self.progress.renew_session(context, &self.group, &id);
         let known = context.round.group(&self.group);
-        let Some(member) = known.and_then(|group| group.classic.members.get(&id)) else {
-            return Some(Err(unknown_member(&self.group, &id)));
-        };
-        if let Some(group) = known.filter(|group| !group.consumer.members.is_empty()) {
+        let group = known.ok_or_else(|| unknown_member(&self.group, &id))?;
+        let member = group.classic.members.get(&id);
+        let member = member.ok_or_else(|| unknown_member(&self.group, &id))?;
+        if !group.consumer.members.is_empty() {
             // The target assignment is computed after all joins of this round.
             if is_first_decision && group.consumer.is_to_aim {
-                return None;
+                return Ok(None);
             }
             let owned = member.subscription().unwrap_or_default().owned;
             mixed::reconcile_member(context.round, &self.group, &id, &owned);
-            let group = context.round.group(&self.group)?;
-            return Some(self.joined_mixed(group, id));
+            let group = context.round.group(&self.group);
+            return group.map(|group| self.joined_mixed(group, id)).transpose();
         }
         // Another rebalance began before the response was sent: join that one too.
-        if known.is_some_and(|group| group.classic.phase == ClassicPhase::Preparing)
-            && !member.has_joined
-        {
-            self.mark_joined(context, &id);
+        if group.classic.phase == ClassicPhase::Preparing && !member.has_joined {
+            let members = &mut context.round.group_mut(&self.group).classic.members;
+            if let Some(member) = members.get_mut(&id) {
+                Arc::make_mut(member).has_joined = true;
+            }
         }
         context
             .sessions
             .advance_rebalance(&self.group, context.round);
-        let group = context.round.group(&self.group)?;
-        (group.classic.phase != ClassicPhase::Preparing)
-            .then(|| Ok(joined(&group.classic, group.epoch, id)))
+        let group = context.round.group(&self.group);
+        let group = group.filter(|group| group.classic.phase != ClassicPhase::Preparing);
+        Ok(group.map(|group| joined(&group.classic, group.epoch, id)))
     }
 
     fn ask_again_at(&self) -> Option<Instant> {
@@ -160,10 +157,7 @@ impl JoinClassicGroup {
             check_instance(&self.group, group, instance, member)?;
         }
         let replaced = instance.and_then(|name| classic.instance(name)).cloned();
-        let id = match (&self.member, &replaced) {
-            (Some(member), _) => member.clone(),
-            (None, _) => self.new_member.clone(),
-        };
+        let id = self.member.as_ref().unwrap_or(&self.new_member).clone();
         let is_known = classic.members.contains_key(&id) || classic.issued.contains_key(&id);
         if self.member.is_some() && !is_known {
             return Err(unknown_member(&self.group, &id));
@@ -180,7 +174,7 @@ impl JoinClassicGroup {
         }
         round.add_bytes(own_bytes);
         let Some(subscription) = subscription else {
-            self.add_member(context, &id, replaced);
+            self.add_member(&mut round.group_mut(&self.group).classic, &id, replaced);
             return Ok(id);
         };
         let member = self.as_member(None);
@@ -234,24 +228,13 @@ impl JoinClassicGroup {
                 group: self.group.clone(),
             });
         }
-        if !is_known
-            && replaced.is_none()
-            && classic.members.len() + classic.issued.len() >= MEMBERS_MAX
-        {
-            return Err(GroupError::TooManyMembers {
-                group: self.group.clone(),
-                limit: MEMBERS_MAX,
-            });
+        if !is_known && replaced.is_none() {
+            check_member_count(&self.group, classic.members.len() + classic.issued.len())?;
         }
-        let bytes = own_bytes + classic.metadata_bytes_of_others(id);
-        if bytes > GROUP_BYTES_MAX {
-            return Err(GroupError::TooLarge {
-                group: self.group.clone(),
-                bytes,
-                limit: GROUP_BYTES_MAX,
-            });
-        }
-        Ok(())
+        check_group_bytes(
+            &self.group,
+            own_bytes + classic.metadata_bytes_of_others(id),
+        )
     }
 
     /// Builds the member, keeping its previous assignment.
@@ -290,13 +273,7 @@ impl JoinClassicGroup {
         })
     }
 
-    fn add_member(
-        &self,
-        context: &mut DecisionContext<'_, '_>,
-        id: &MemberId,
-        replaced: Option<MemberId>,
-    ) {
-        let classic = &mut context.round.group_mut(&self.group).classic;
+    fn add_member(&self, classic: &mut ClassicGroup, id: &MemberId, replaced: Option<MemberId>) {
         classic.issued.remove(id);
         classic.protocol_type.clone_from(&self.protocol_type);
         let replaced = replaced.filter(|old| old != id);
@@ -316,21 +293,11 @@ impl JoinClassicGroup {
             }
             None => true,
         };
-        let member = self.as_member(known.as_deref());
-        classic.members.insert(id.clone(), Arc::new(member));
         if is_news {
             classic.rebalance();
         }
-        self.mark_joined(context, id);
-    }
-
-    fn mark_joined(&self, context: &mut DecisionContext<'_, '_>, id: &MemberId) {
-        let classic = &mut context.round.group_mut(&self.group).classic;
-        if let Some(member) = classic.members.get_mut(id)
-            && !member.has_joined
-        {
-            Arc::make_mut(member).has_joined = true;
-        }
+        let member = self.as_member(known.as_deref());
+        classic.members.insert(id.clone(), Arc::new(member));
     }
 }
 

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
-use super::super::group::{GROUP_BYTES_MAX, GroupProtocol};
+use super::super::group::{GroupProtocol, GroupRecord, check_group_bytes};
 use super::super::membership::unknown_member;
 use super::super::mixed;
-use super::super::request::{CoordinatorRequest, DecisionContext};
+use super::super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::super::sessions::MemberSessions;
 use super::join::check_instance;
 use super::{ClassicPhase, RequestProgress};
@@ -40,12 +40,12 @@ pub struct ClassicHeartbeat {
     pub generation: u32,
 }
 
-/// Checks the member id, instance id and generation.
-fn check_member(
-    context: &DecisionContext<'_, '_>,
+/// Checks the member id, instance id and generation, and returns the group.
+fn check_member<'r>(
+    context: &'r DecisionContext<'_, '_>,
     (name, id, instance): (&GroupName, &MemberId, Option<&str>),
     generation: u32,
-) -> Result<(), GroupError> {
+) -> Result<&'r GroupRecord, GroupError> {
     let group = context.round.group(name);
     let group = group.ok_or_else(|| unknown_member(name, id))?;
     check_instance(name, group, instance, id)?;
@@ -61,13 +61,7 @@ fn check_member(
             protocol: GroupProtocol::Classic,
         });
     }
-    Ok(())
-}
-
-/// Whether the coordinator assigns.
-fn is_mixed(context: &DecisionContext<'_, '_>, name: &GroupName) -> bool {
-    let group = context.round.group(name);
-    group.is_some_and(|group| !group.consumer.members.is_empty())
+    Ok(group)
 }
 
 impl CoordinatorRequest for SyncClassicGroup {
@@ -77,11 +71,31 @@ impl CoordinatorRequest for SyncClassicGroup {
         &self.group
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<Bytes, GroupError>> {
-        self.sync(context).transpose()
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
+        let (name, id) = (&self.group, &self.member);
+        let member = (name, id, self.instance.as_deref());
+        let group = check_member(context, member, self.generation)?;
+        let is_mixed = !group.consumer.members.is_empty();
+        self.progress.renew_session(context, name, id);
+        if is_mixed {
+            return Ok(Some(mixed::assignment(context.round, name, id)));
+        }
+        let bytes = self.assignments.values().map(Bytes::len).sum();
+        context.round.check_capacity(name, bytes)?;
+        let classic = &mut context.round.group_mut(name).classic;
+        if classic.phase == ClassicPhase::Completing && classic.leader.as_ref() == Some(id) {
+            check_group_bytes(name, bytes)?;
+            classic.assign(std::mem::take(&mut self.assignments));
+            context.round.add_bytes(bytes);
+        }
+        let classic = &context.round.group_mut(name).classic;
+        match classic.phase {
+            ClassicPhase::Preparing => Err(GroupError::RebalanceInProgress {
+                group: name.clone(),
+            }),
+            ClassicPhase::Completing => Ok(None),
+            ClassicPhase::Stable => Ok(classic.members.get(id).map(|one| one.assignment.clone())),
+        }
     }
 
     fn ask_again_at(&self) -> Option<Instant> {
@@ -93,51 +107,6 @@ impl CoordinatorRequest for SyncClassicGroup {
     }
 }
 
-impl SyncClassicGroup {
-    fn sync(&mut self, context: &mut DecisionContext<'_, '_>) -> Result<Option<Bytes>, GroupError> {
-        let member = (&self.group, &self.member, self.instance.as_deref());
-        check_member(context, member, self.generation)?;
-        self.progress
-            .renew_session(context, &self.group, &self.member);
-        if is_mixed(context, &self.group) {
-            return Ok(Some(mixed::assignment(
-                context.round,
-                &self.group,
-                &self.member,
-            )));
-        }
-        let bytes = self.assignments.values().map(Bytes::len).sum();
-        context.round.check_capacity(&self.group, bytes)?;
-        let classic = &mut context.round.group_mut(&self.group).classic;
-        let leads = classic.leader.as_ref() == Some(&self.member);
-        if classic.phase == ClassicPhase::Completing && leads {
-            if bytes > GROUP_BYTES_MAX {
-                let (group, limit) = (self.group.clone(), GROUP_BYTES_MAX);
-                return Err(GroupError::TooLarge {
-                    group,
-                    bytes,
-                    limit,
-                });
-            }
-            classic.assign(std::mem::take(&mut self.assignments));
-            context.round.add_bytes(bytes);
-        }
-        let classic = &context.round.group_mut(&self.group).classic;
-        match classic.phase {
-            ClassicPhase::Preparing => Err(GroupError::RebalanceInProgress {
-                group: self.group.clone(),
-            }),
-            ClassicPhase::Completing => Ok(None),
-            ClassicPhase::Stable => {
-                let member = classic.members.get(&self.member);
-                Ok(Some(
-                    member.map(|one| one.assignment.clone()).unwrap_or_default(),
-                ))
-            }
-        }
-    }
-}
-
 impl CoordinatorRequest for ClassicHeartbeat {
     type Answer = ();
 
@@ -145,25 +114,20 @@ impl CoordinatorRequest for ClassicHeartbeat {
         &self.group
     }
 
-    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> Option<Result<(), GroupError>> {
-        let member = (&self.group, &self.member, self.instance.as_deref());
-        let checked = check_member(context, member, self.generation);
-        if checked.is_ok() {
-            context.renew_session(&self.group, &self.member);
-        }
-        let mut is_joining = || {
-            if is_mixed(context, &self.group) {
-                return mixed::must_join_again(context.round, &self.group, &self.member);
-            }
-            let group = context.round.group(&self.group);
-            group.is_some_and(|group| group.classic.phase == ClassicPhase::Preparing)
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
+        let (name, id) = (&self.group, &self.member);
+        let member = (name, id, self.instance.as_deref());
+        let group = check_member(context, member, self.generation)?;
+        let must_join = match group.consumer.members.is_empty() {
+            true => group.classic.phase == ClassicPhase::Preparing,
+            false => mixed::must_join_again(context.round, name, id),
         };
-        let is_joining = checked.is_ok() && is_joining();
-        Some(match checked {
-            Ok(()) if is_joining => Err(GroupError::RebalanceInProgress {
-                group: self.group.clone(),
+        context.renew_session(name, id);
+        match must_join {
+            true => Err(GroupError::RebalanceInProgress {
+                group: name.clone(),
             }),
-            checked => checked,
-        })
+            false => Ok(Some(())),
+        }
     }
 }

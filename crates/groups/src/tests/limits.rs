@@ -55,7 +55,7 @@ fn admit(
         metadata: 0,
         changes: decided.changes,
     }));
-    answer.transpose().map(drop)
+    answer.map(drop)
 }
 
 fn join(group: &str, id: &str) -> JoinGroup {

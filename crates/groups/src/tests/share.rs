@@ -125,11 +125,11 @@ fn a_consumer_group_refuses_share_requests_until_it_is_deleted() {
     assert_eq!(join(&mut stage, "a").err(), refusal);
     assert_eq!(require_empty(&mut stage, true).err(), refusal);
     let joined = stage.round(|context| {
-        DeleteGroup { group: group() }.decide(context);
+        DeleteGroup { group: group() }.decide(context).unwrap();
         heartbeat("a", None, Some(&["t"])).decide(context)
     });
     assert!(
-        matches!(joined, Some(Ok(_))),
+        matches!(joined, Ok(Some(_))),
         "in the round that deletes it"
     );
     assert!(stage.group().unwrap().is_share());

@@ -201,10 +201,10 @@ impl Stage {
         request: &mut R,
     ) -> Option<Result<R::Answer, GroupError>> {
         self.round(|context| {
-            let answer = request.decide(context);
+            let answer = request.decide(context).transpose();
             answer.or_else(|| {
                 aim(context.round);
-                request.decide(context)
+                request.decide(context).transpose()
             })
         })
     }

@@ -133,8 +133,13 @@ fn participants_accumulate_and_the_next_transaction_waits_for_the_markers() {
     assert_eq!(*stage.record().participants, stage.partitions(0..3));
     assert_eq!(stage.add(next, 5..6), Err(StillEnding(id())));
     let actions = [Complete(number), Add(next, stage.partitions(5..6))];
-    stage
-        .round(|context| actions.map(|it| TransactionRequest::new(id(), it, None).decide(context)));
+    stage.round(|context| {
+        actions.map(|it| {
+            TransactionRequest::new(id(), it, None)
+                .decide(context)
+                .unwrap()
+        })
+    });
     assert!(stage.record().number > number);
     assert_eq!(*stage.record().participants, stage.partitions(5..6));
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::{Participant, TransactionError};
-use crate::{CoordinatorRequest, DecisionContext, GroupError};
+use crate::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 
 /// How long a request waits for the last transaction's markers. Clients sleep before they retry.
 const ENDING_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -89,14 +89,11 @@ impl CoordinatorRequest for TransactionRequest {
         self.id.coordinator_key()
     }
 
-    fn decide(
-        &mut self,
-        context: &mut DecisionContext<'_, '_>,
-    ) -> Option<Result<Self::Answer, GroupError>> {
+    fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
         let (answer, now) = (self.perform(context.round), context.round.now);
         let waits = matches!(answer, Err(TransactionError::StillEnding(_)))
             && now < *self.parked_until.get_or_insert(now + ENDING_WAIT_MAX);
-        (!waits).then_some(Ok(answer))
+        Ok((!waits).then_some(answer))
     }
 
     /// A stale number is harmless; a stale outcome or refusal is not.
