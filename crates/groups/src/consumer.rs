@@ -37,7 +37,7 @@ pub(crate) struct ConsumerGroup {
     /// The partition count of each subscribed topic when the target assignment was computed.
     pub(crate) topics: BTreeMap<TopicId, u32>,
     /// Whether the target assignment is stale because members or topics changed.
-    pub(crate) is_to_aim: bool,
+    pub(crate) is_target_stale: bool,
     /// In `Arc`s, so that changing one member does not copy the others.
     pub(crate) members: BTreeMap<MemberId, Arc<ConsumerMember>>,
 }
@@ -45,7 +45,7 @@ pub(crate) struct ConsumerGroup {
 impl ConsumerGroup {
     /// Whether the target assignment is current and every member has reconciled to it.
     pub(crate) fn is_reconciled(&self) -> bool {
-        !self.is_to_aim && self.members.values().all(|member| member.is_reconciled())
+        !self.is_target_stale && self.members.values().all(|member| member.is_reconciled())
     }
 
     /// The current member id of a static instance.
@@ -64,7 +64,7 @@ impl ConsumerGroup {
     pub(crate) fn compute_target_assignment(&mut self, cluster: &ClusterState) {
         let subscribed = ResolvedSubscriptions::resolve(&self.members, cluster);
         self.topics = subscribed.topics(cluster);
-        self.is_to_aim = false;
+        self.is_target_stale = false;
         let wish = |(member, topics)| {
             let before = self.members.get(member);
             before.map(|known| MemberSpec {

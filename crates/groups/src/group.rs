@@ -172,12 +172,12 @@ impl GroupRecord {
         let classic = self.classic.members.get(member);
         let classic = classic.map(|one| (one.session_timeout_ms, one.instance.is_some()));
         let issued = self.classic.issued.get(member);
-        let (timeout_ms, is_instance) = consumer
+        let (timeout_ms, is_static) = consumer
             .or(classic)
             .or_else(|| issued.map(|timeout_ms| (*timeout_ms, false)))?;
         Some(SessionPolicy {
             timeout: Duration::from_millis(timeout_ms.into()),
-            is_static: is_instance,
+            is_static,
         })
     }
 

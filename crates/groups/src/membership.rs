@@ -252,7 +252,7 @@ impl CoordinatorRequest for GroupHeartbeat {
         Some(self.answer_by)
     }
 
-    fn is_lost(&self, sessions: &mut MemberSessions, now: Instant) {
+    fn on_disconnect(&self, sessions: &mut MemberSessions, now: Instant) {
         if let Some(heard) = self.heard {
             sessions.on_disconnect(&self.group, &self.member, heard, now);
         }

@@ -36,7 +36,7 @@ pub trait CoordinatorRequest: Send + 'static {
     }
 
     /// Called when the caller disconnects before the response.
-    fn is_lost(&self, _sessions: &mut MemberSessions, _now: Instant) {}
+    fn on_disconnect(&self, _sessions: &mut MemberSessions, _now: Instant) {}
 }
 
 /// The round and the sessions that a request is decided against.

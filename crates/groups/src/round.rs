@@ -132,7 +132,7 @@ impl<'a> CoordinatorRound<'a> {
 
     /// Marks the target assignment stale. It is computed at the end of this round, or in a later one.
     pub(crate) fn invalidate_target(&mut self, name: &GroupName) {
-        self.touch(name).now.consumer.is_to_aim = true;
+        self.touch(name).now.consumer.is_target_stale = true;
         self.pending_targets.insert(name.clone());
     }
 

@@ -43,7 +43,7 @@ struct MemberSession {
     /// The renewal count.
     heard: u64,
     /// A static member keeps its whole timeout when its connection breaks.
-    is_instance: bool,
+    is_static: bool,
     revocation: Option<Revocation>,
 }
 
@@ -102,11 +102,11 @@ impl MemberSessions {
         let session = self.members.entry(key).or_insert(MemberSession {
             expires,
             heard: 0,
-            is_instance: false,
+            is_static: false,
             revocation: None,
         });
         session.expires = expires;
-        session.is_instance = policy.is_static;
+        session.is_static = policy.is_static;
         session.heard += 1;
         session.heard
     }
@@ -120,8 +120,7 @@ impl MemberSessions {
         now: Instant,
     ) {
         let session = self.members.get_mut(&(group.clone(), member.clone()));
-        let is_missed =
-            |session: &&mut MemberSession| session.heard == heard && !session.is_instance;
+        let is_missed = |session: &&mut MemberSession| session.heard == heard && !session.is_static;
         if let Some(session) = session.filter(is_missed) {
             session.expires = session.expires.min(now + LOST_CONNECTION_WAIT);
         }

@@ -159,8 +159,8 @@ impl CoordinatorTenure {
             self.sessions.adopt(state, now);
             self.known_version = Some(state.version);
             let groups = state.groups.iter();
-            let to_aim = groups.filter(|(_, kept)| kept.group.consumer.is_to_aim);
-            self.pending_targets = to_aim.map(|(name, _)| name.clone()).collect();
+            let stale = groups.filter(|(_, kept)| kept.group.consumer.is_target_stale);
+            self.pending_targets = stale.map(|(name, _)| name.clone()).collect();
         }
         if now >= self.next_expiry {
             expire_offsets(&mut round, inputs.offsets_retention);

@@ -78,7 +78,7 @@ impl<R: CoordinatorRequest> CoordinatorWork for PendingGroupRequest<R> {
     }
 
     fn lose(&self, sessions: &mut MemberSessions, now: Instant) {
-        self.request.is_lost(sessions, now);
+        self.request.on_disconnect(sessions, now);
     }
 
     fn answer(self: Box<Self>) {

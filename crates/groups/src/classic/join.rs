@@ -84,7 +84,7 @@ impl CoordinatorRequest for JoinClassicGroup {
         let member = member.ok_or_else(|| unknown_member(&self.group, &id))?;
         if !group.consumer.members.is_empty() {
             // The target assignment is computed after all joins of this round.
-            if is_first_decision && group.consumer.is_to_aim {
+            if is_first_decision && group.consumer.is_target_stale {
                 return Ok(None);
             }
             let owned = member.subscription().unwrap_or_default().owned;
@@ -111,7 +111,7 @@ impl CoordinatorRequest for JoinClassicGroup {
         self.progress.ask_again_at()
     }
 
-    fn is_lost(&self, sessions: &mut MemberSessions, now: Instant) {
+    fn on_disconnect(&self, sessions: &mut MemberSessions, now: Instant) {
         self.progress.on_disconnect(sessions, &self.group, now);
     }
 }

@@ -102,7 +102,7 @@ impl CoordinatorRequest for SyncClassicGroup {
         self.progress.ask_again_at()
     }
 
-    fn is_lost(&self, sessions: &mut MemberSessions, now: Instant) {
+    fn on_disconnect(&self, sessions: &mut MemberSessions, now: Instant) {
         self.progress.on_disconnect(sessions, &self.group, now);
     }
 }

@@ -68,7 +68,7 @@ pub(crate) struct GroupChange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct ConsumerChange {
     assignor: ServerAssignor,
-    is_to_aim: bool,
+    is_target_stale: bool,
     topics: Option<BTreeMap<TopicId, u32>>,
     members: MembersChange<ConsumerMember>,
 }
@@ -89,7 +89,7 @@ impl GroupChange {
         group.empty_since = self.empty_since;
         if let Some(change) = self.consumer {
             group.consumer.assignor = change.assignor;
-            group.consumer.is_to_aim = change.is_to_aim;
+            group.consumer.is_target_stale = change.is_target_stale;
             if let Some(topics) = change.topics {
                 group.consumer.topics = topics;
             }
@@ -124,7 +124,7 @@ pub(crate) fn changes(
     let (old, new) = (&before.consumer, &after.consumer);
     let consumer = || ConsumerChange {
         assignor: new.assignor,
-        is_to_aim: new.is_to_aim,
+        is_target_stale: new.is_target_stale,
         topics: (old.topics != new.topics).then(|| new.topics.clone()),
         members: changed_members(&old.members, &new.members),
     };

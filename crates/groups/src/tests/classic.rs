@@ -280,7 +280,7 @@ fn a_leader_that_assigns_nothing_is_taken_out() {
 }
 
 #[test]
-fn one_protocol_is_spoken_at_a_time_and_an_empty_group_may_change_it() {
+fn members_that_are_no_consumers_do_not_mix_and_an_empty_group_may_change_its_protocol() {
     let mut stage = Stage::of(&[("t", 1)]);
     let (a, b) = pair(&mut stage);
     let refused = stage.join("c", settings(&["t"]));

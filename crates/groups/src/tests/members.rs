@@ -3,8 +3,7 @@ use std::time::Duration;
 
 use super::super::group::GroupState;
 use super::super::{
-    GroupHeartbeat, LeaveGroup, MemberAssignment, MemberAssignment as Told, MemberSettings,
-    TopicSubscription,
+    GroupHeartbeat, LeaveGroup, MemberAssignment, MemberSettings, TopicSubscription,
 };
 use super::stage::{Stage, group, member, named_partition, settings, topic};
 use crate::GroupError;
@@ -37,7 +36,7 @@ fn a_partition_moves_only_after_its_release_and_other_members_do_not_pause() {
     assert_eq!(assignment.epoch, first.epoch, "it was given nothing");
     assert_eq!(partitions(&stage.beat("b", &second).unwrap()), [0_u32; 0]);
     // It still holds them while it finishes.
-    let busy = Told {
+    let busy = MemberAssignment {
         partitions: first.partitions.clone(),
         epoch: assignment.epoch,
     };
@@ -57,7 +56,7 @@ fn a_heartbeat_that_comes_late_gives_up_nothing_that_was_given_since() {
     let joined = stage.join("a", settings(&["t"])).unwrap();
     stage.join("b", settings(&["t"])).unwrap();
     // `a` holds both. A heartbeat sent before that assignment arrives now.
-    let late = Told {
+    let late = MemberAssignment {
         epoch: 0,
         partitions: BTreeSet::new(),
     };
@@ -158,7 +157,7 @@ fn whose_connection_breaks_is_missed_sooner_unless_it_is_heard_of_again() {
     assert!(stage.ask(&mut again).is_none());
     let lose = |stage: &mut Stage, request: &GroupHeartbeat| {
         use super::super::request::CoordinatorRequest;
-        stage.round(|context| request.is_lost(context.sessions, context.round.now));
+        stage.round(|context| request.on_disconnect(context.sessions, context.round.now));
     };
     lose(&mut stage, &lost);
     stage.pass(Duration::from_secs(4));
@@ -390,7 +389,7 @@ fn each_partition_may_take_its_time_to_be_given_up_whatever_was_before() {
     let joined = stage.join("a", settings(&["t"])).unwrap();
     // Sends heartbeats with the held partitions for some seconds.
     let hold = |stage: &mut Stage, count: u32, seconds: u64| {
-        let held = Told {
+        let held = MemberAssignment {
             epoch: joined.epoch,
             partitions: (0..count)
                 .map(|partition| named_partition("t", partition))
@@ -399,8 +398,8 @@ fn each_partition_may_take_its_time_to_be_given_up_whatever_was_before() {
         for _ in 0..seconds / 5 {
             for (name, held) in [
                 ("a", &held),
-                ("b", &Told::default()),
-                ("c", &Told::default()),
+                ("b", &MemberAssignment::default()),
+                ("c", &MemberAssignment::default()),
             ] {
                 let _ = stage.beat(name, held);
             }

@@ -145,7 +145,7 @@ fn a_reset_may_create_an_empty_share_group() {
 }
 
 #[test]
-fn the_stored_assignors_and_owner_tags_do_not_change() {
+fn the_stored_assignors_do_not_change() {
     use ServerAssignor::{Range, Simple, Uniform};
     assert_eq!(encode(&(Uniform, Range, Simple)).unwrap()[..], [1, 0, 1, 2]);
     assert_eq!(ServerAssignor::of_name("simple"), None);

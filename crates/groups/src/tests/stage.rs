@@ -159,13 +159,13 @@ impl Stage {
         );
         for (name, kept) in &state.groups {
             let consumer = &kept.group.consumer;
-            if consumer.is_to_aim || !consumer.knows_topics(&self.cluster) {
+            if consumer.is_target_stale || !consumer.knows_topics(&self.cluster) {
                 round.invalidate_target(name);
             }
         }
         let is_full = self.is_full;
         if !is_full {
-            aim(&mut round);
+            compute_targets(&mut round);
         }
         self.sessions.expire(&mut round);
         round.expire_transactions();
@@ -175,7 +175,7 @@ impl Stage {
         };
         let answer = decide(&mut context);
         if !is_full {
-            aim(context.round);
+            compute_targets(context.round);
         }
         let changes = round.decided().changes;
         if !changes.is_empty() {
@@ -203,7 +203,7 @@ impl Stage {
         self.round(|context| {
             let answer = request.decide(context).transpose();
             answer.or_else(|| {
-                aim(context.round);
+                compute_targets(context.round);
                 request.decide(context).transpose()
             })
         })
@@ -211,7 +211,7 @@ impl Stage {
 
     /// Breaks the request's connection.
     pub(super) fn break_off<R: CoordinatorRequest>(&mut self, request: &R) {
-        request.is_lost(&mut self.sessions, self.now);
+        request.on_disconnect(&mut self.sessions, self.now);
     }
 
     /// Decides a request that must not be parked.
@@ -260,7 +260,7 @@ impl Stage {
     }
 }
 
-fn aim(round: &mut CoordinatorRound<'_>) {
+fn compute_targets(round: &mut CoordinatorRound<'_>) {
     for name in round.take_pending_targets() {
         round.compute_target_assignment(&name);
     }
