@@ -6,8 +6,8 @@ use model::MemberId;
 
 use super::super::group::GroupState;
 use super::super::{
-    ClassicHeartbeat, JoinClassicGroup, JoinProtocol, JoinedGeneration, LeaveGroup,
-    RequestProgress, SyncClassicGroup,
+    ClassicHeartbeat, JoinClassicGroup, JoinProtocol, JoinedGeneration, RequestProgress,
+    SyncClassicGroup,
 };
 use super::stage::{Stage, group, member, settings};
 use crate::GroupError;
@@ -175,11 +175,7 @@ fn a_pending_member_delays_a_rebalance_for_at_most_its_session_timeout() {
             Err(GroupError::MemberIdRequired { .. })
         ));
     }
-    let leave = LeaveGroup {
-        group: group(),
-        member: member("gone"),
-    };
-    stage.answer(leave).expect("an id may be given back");
+    stage.leave("gone").expect("an id may be given back");
     let (mut first, mut second) = (known(&a, &["range"]), known(&b, &["range"]));
     assert!(stage.ask(&mut first).is_none());
     assert!(stage.ask(&mut second).is_none());
@@ -232,11 +228,9 @@ fn who_waits_for_others_to_join_is_not_taken_for_dead() {
 #[test]
 fn a_group_is_reset_after_all_members_leave() {
     let mut stage = Stage::of(&[]);
-    let (a, b) = pair(&mut stage);
-    for joined in [a, b] {
-        let (group, member) = (group(), joined.member);
-        stage.answer(LeaveGroup { group, member }).unwrap();
-    }
+    pair(&mut stage);
+    stage.leave("a").unwrap();
+    stage.leave("b").unwrap();
     let id = stage.answer(JoinClassicGroup {
         must_know_id: true,
         ..joining("c", &["other"])
@@ -293,16 +287,9 @@ fn members_that_are_no_consumers_do_not_mix_and_an_empty_group_may_change_its_pr
         matches!(stranger, Err(GroupError::InconsistentProtocol { .. })),
         "{stranger:?}"
     );
-    let leave = |stage: &mut Stage, joined: &JoinedGeneration| {
-        stage
-            .answer(LeaveGroup {
-                group: group(),
-                member: joined.member.clone(),
-            })
-            .unwrap();
-    };
-    leave(&mut stage, &a);
-    leave(&mut stage, &b);
+    for joined in [&a, &b] {
+        stage.leave(joined.member.as_str()).unwrap();
+    }
     let response = stage.join("c", settings(&["t"])).unwrap();
     assert!(response.epoch > a.generation, "generations continue");
     let refused = stage.answer(joining("a", &["range"]));

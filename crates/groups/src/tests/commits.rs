@@ -229,12 +229,7 @@ fn a_dead_groups_offsets_are_kept_for_as_long_as_is_set_and_a_living_ones_for_ev
     stage.pass(2 * hour);
     stage.forget_the_old(hour);
     assert_eq!(committed(&mut stage, named_partition("t", 0)), Some(4));
-    stage
-        .answer(super::super::LeaveGroup {
-            group: group(),
-            member: member("a"),
-        })
-        .unwrap();
+    stage.leave("a").unwrap();
     stage.pass(hour / 2);
     stage.forget_the_old(hour);
     assert_eq!(

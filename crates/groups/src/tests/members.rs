@@ -2,10 +2,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::super::group::GroupState;
-use super::super::{
-    GroupHeartbeat, LeaveGroup, MemberAssignment, MemberSettings, TopicSubscription,
-};
-use super::stage::{Stage, group, member, named_partition, settings, topic};
+use super::super::{MemberAssignment, MemberSettings, TopicSubscription};
+use super::stage::{Stage, group, heartbeat, member, named_partition, settings, topic};
 use crate::GroupError;
 
 fn partitions(assignment: &MemberAssignment) -> Vec<u32> {
@@ -77,24 +75,12 @@ fn a_heartbeat_waits_for_news_and_not_for_ever() {
     let mut stage = Stage::of(&[("t", 2)]);
     let assignment = stage.join("a", settings(&["t"])).unwrap();
     let by = stage.now + Duration::from_secs(3);
-    let mut held = GroupHeartbeat::new(
-        group(),
-        member("a"),
-        assignment.epoch,
-        assignment.partitions.clone(),
-        by,
-    );
+    let mut held = heartbeat("a", &assignment, by);
     assert!(stage.ask(&mut held).is_none());
     stage.join("b", settings(&["t"])).unwrap();
     let news = stage.ask(&mut held).expect("there is news").unwrap();
     assert_eq!(partitions(&news), [0]);
-    let mut quiet = GroupHeartbeat::new(
-        group(),
-        member("a"),
-        news.epoch,
-        news.partitions.clone(),
-        by,
-    );
+    let mut quiet = heartbeat("a", &news, by);
     assert!(stage.ask(&mut quiet).is_none());
     stage.pass(Duration::from_secs(3));
     assert_eq!(
@@ -111,8 +97,7 @@ fn no_heartbeat_waits_so_long_that_its_member_runs_out_of_time() {
     let mut stage = Stage::of(&[("t", 2)]);
     let assignment = stage.join("a", settings(&["t"])).unwrap();
     let by = stage.now + Duration::from_secs(60);
-    let held = assignment.partitions.clone();
-    let mut patient = GroupHeartbeat::new(group(), member("a"), assignment.epoch, held, by);
+    let mut patient = heartbeat("a", &assignment, by);
     assert!(stage.ask(&mut patient).is_none());
     stage.pass(Duration::from_secs(4));
     assert_eq!(
@@ -142,33 +127,18 @@ fn whose_connection_breaks_is_missed_sooner_unless_it_is_heard_of_again() {
     let mut stage = Stage::of(&[("t", 2)]);
     let assignment = stage.join("a", settings(&["t"])).unwrap();
     let by = stage.now + Duration::from_secs(5);
-    let heartbeat = || {
-        GroupHeartbeat::new(
-            group(),
-            member("a"),
-            assignment.epoch,
-            assignment.partitions.clone(),
-            by,
-        )
-    };
-    let mut lost = heartbeat();
+    let mut lost = heartbeat("a", &assignment, by);
     assert!(stage.ask(&mut lost).is_none());
-    let mut again = heartbeat();
-    assert!(stage.ask(&mut again).is_none());
-    let lose = |stage: &mut Stage, request: &GroupHeartbeat| {
-        use super::super::request::CoordinatorRequest;
-        stage.round(|context| request.on_disconnect(context.sessions, context.round.now));
-    };
-    lose(&mut stage, &lost);
+    assert!(stage.ask(&mut heartbeat("a", &assignment, by)).is_none());
+    stage.break_off(&lost);
     stage.pass(Duration::from_secs(4));
     assert!(
         stage.beat("a", &assignment).is_ok(),
         "another connection has taken over"
     );
-    let mut last = heartbeat();
-    last.answer_by = stage.now + Duration::from_secs(5);
+    let mut last = heartbeat("a", &assignment, stage.now + Duration::from_secs(5));
     assert!(stage.ask(&mut last).is_none());
-    lose(&mut stage, &last);
+    stage.break_off(&last);
     stage.pass(Duration::from_secs(4));
     assert!(is_unknown(stage.beat("a", &assignment)));
 }
@@ -262,13 +232,9 @@ fn who_leaves_is_replaced_at_once_and_is_unknown_then() {
     let mut stage = Stage::of(&[("t", 2)]);
     stage.join("a", settings(&["t"])).unwrap();
     let other = stage.join("b", settings(&["t"])).unwrap();
-    let leave = || LeaveGroup {
-        group: group(),
-        member: member("a"),
-    };
-    stage.answer(leave()).unwrap();
+    stage.leave("a").unwrap();
     assert_eq!(partitions(&stage.beat("b", &other).unwrap()), [0, 1]);
-    assert!(is_unknown(stage.answer(leave())));
+    assert!(is_unknown(stage.leave("a")));
 }
 
 #[test]
@@ -316,11 +282,7 @@ fn who_is_killed_is_missed_soon_but_an_instance_is_waited_for_as_long_as_its_ses
         ..settings(&["t"])
     };
     let waits = |stage: &mut Stage, name: &str, assignment: &MemberAssignment| {
-        let (held, by) = (
-            assignment.partitions.clone(),
-            stage.now + Duration::from_secs(3),
-        );
-        let mut beat = GroupHeartbeat::new(group(), member(name), assignment.epoch, held, by);
+        let mut beat = heartbeat(name, assignment, stage.now + Duration::from_secs(3));
         assert!(stage.ask(&mut beat).is_none());
         beat
     };
@@ -328,14 +290,7 @@ fn who_is_killed_is_missed_soon_but_an_instance_is_waited_for_as_long_as_its_ses
     let beat = waits(&mut stage, "a", &assignment);
     stage.break_off(&beat);
     stage.pass(Duration::from_secs(9));
-    assert!(
-        stage
-            .group()
-            .unwrap()
-            .consumer
-            .members
-            .contains_key(&member("a"))
-    );
+    assert!(stage.has_member("a"));
     stage.pass(Duration::from_secs(2));
     assert!(stage.group().unwrap().is_empty(), "its session is over");
 
@@ -412,23 +367,9 @@ fn each_partition_may_take_its_time_to_be_given_up_whatever_was_before() {
     hold(&mut stage, 6, 10);
     // Three partitions are released. The one revoked later is held for half a minute.
     hold(&mut stage, 3, 30);
-    assert!(
-        stage
-            .group()
-            .unwrap()
-            .consumer
-            .members
-            .contains_key(&member("a"))
-    );
+    assert!(stage.has_member("a"));
     hold(&mut stage, 3, 40);
-    assert!(
-        !stage
-            .group()
-            .unwrap()
-            .consumer
-            .members
-            .contains_key(&member("a"))
-    );
+    assert!(!stage.has_member("a"));
 }
 
 #[test]
@@ -439,8 +380,7 @@ fn the_next_coordinator_completes_work_that_a_full_round_deferred() {
     let assignment = stage.beat("a", &first).unwrap();
     stage.beat("a", &assignment).unwrap();
     stage.is_full = true;
-    let (group, member) = (group(), member("b"));
-    stage.answer(LeaveGroup { group, member }).unwrap();
+    stage.leave("b").unwrap();
     assert_eq!(stage.group().unwrap().state(), GroupState::Reconciling);
     stage.is_full = false;
     stage.fail_over();

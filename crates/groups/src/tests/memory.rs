@@ -5,8 +5,8 @@ use std::time::Duration;
 use model::{GroupName, Offset};
 
 use super::super::delete::DeleteGroup;
-use super::super::{CommitOffsets, LeaveGroup, NewOffset};
-use super::stage::{Stage, group, member, named_partition, settings};
+use super::super::{CommitOffsets, NewOffset};
+use super::stage::{Stage, group, named_partition, settings};
 use crate::CommitError;
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
@@ -95,8 +95,7 @@ fn offsets_of_a_deleted_topic_are_released_however_many_topics_went_after_it() {
 fn a_group_without_members_and_offsets_goes_within_minutes() {
     let mut stage = Stage::of(&[("t", 1)]);
     stage.join("a", settings(&["t"])).unwrap();
-    let (group, member) = (group(), member("a"));
-    stage.answer(LeaveGroup { group, member }).unwrap();
+    stage.leave("a").unwrap();
     stage.pass(Duration::from_secs(60));
     stage.forget_the_old(WEEK);
     assert!(stage.group().is_some());

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use super::super::classic::embedded::{decode_assignment, encode_assignment};
 use super::super::describe::listing;
 use super::super::{
-    CommitOffsets, Committer, GroupProtocol, JoinClassicGroup, JoinedGeneration, LeaveGroup,
-    MemberAssignment, NamedPartition,
+    CommitOffsets, Committer, GroupProtocol, JoinClassicGroup, JoinedGeneration, MemberAssignment,
+    NamedPartition,
 };
 use super::classic::{beating, joining, syncing};
 use super::stage::{Stage, group, member, named_partition, settings};
@@ -85,16 +85,6 @@ impl Classic {
     }
 }
 
-fn leave(stage: &mut Stage, name: &str) {
-    let member = member(name);
-    stage
-        .answer(LeaveGroup {
-            group: group(),
-            member,
-        })
-        .unwrap();
-}
-
 /// A classic member with an eager assignor and one of the consumer protocol, each with its half.
 fn halves(stage: &mut Stage) -> (Classic, MemberAssignment) {
     let mut old = Classic::alone(stage);
@@ -140,7 +130,7 @@ fn once_only_classic_members_are_left_they_assign_again_and_may_commit_before() 
     let mut stage = Stage::of(&[("t", 4)]);
     let (old, new) = halves(&mut stage);
     assert!(old.joined.generation < new.epoch);
-    leave(&mut stage, "new");
+    stage.leave("new").unwrap();
     assert_eq!(
         stage.group().unwrap().protocol(),
         Some(GroupProtocol::Classic)
@@ -180,8 +170,8 @@ fn an_empty_group_stays_what_it_was() {
     ] {
         let mut stage = Stage::of(&[("t", 4)]);
         halves(&mut stage);
-        leave(&mut stage, first);
-        leave(&mut stage, last);
+        stage.leave(first).unwrap();
+        stage.leave(last).unwrap();
         let shown = listing(&group(), stage.group().unwrap());
         assert_eq!(
             (shown.members, shown.kind, &*shown.protocol_type),
@@ -194,7 +184,7 @@ fn an_empty_group_stays_what_it_was() {
 fn a_classic_member_keeps_its_partitions_while_the_only_other_member_restarts() {
     let mut stage = Stage::of(&[("t", 4)]);
     let (old, _) = halves(&mut stage);
-    leave(&mut stage, "new");
+    stage.leave("new").unwrap();
     let again = stage.join("again", settings(&["t"])).unwrap();
     let again = stage.beat("again", &again).unwrap();
     assert_eq!(again.partitions, &all() - &old.held);

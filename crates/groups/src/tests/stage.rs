@@ -20,7 +20,8 @@ use super::super::round::CoordinatorRound;
 use super::super::sessions::MemberSessions;
 use super::super::state::CoordinatorEntry;
 use super::super::{
-    GroupHeartbeat, JoinGroup, MemberAssignment, MemberSettings, NamedPartition, TopicSubscription,
+    GroupHeartbeat, JoinGroup, LeaveGroup, MemberAssignment, MemberSettings, NamedPartition,
+    TopicSubscription,
 };
 use crate::GroupError;
 
@@ -64,6 +65,12 @@ pub(super) fn settings(topics: &[&str]) -> MemberSettings {
         rebalance_timeout_ms: 60_000,
         ..MemberSettings::default()
     }
+}
+
+/// The heartbeat of a member that holds its assignment.
+pub(super) fn heartbeat(name: &str, assignment: &MemberAssignment, by: Instant) -> GroupHeartbeat {
+    let held = assignment.partitions.clone();
+    GroupHeartbeat::new(group(), member(name), assignment.epoch, held, by)
 }
 
 impl Stage {
@@ -230,20 +237,25 @@ impl Stage {
         self.answer(JoinGroup::new(group(), member(name), settings, None))
     }
 
+    pub(super) fn leave(&mut self, name: &str) -> Result<(), GroupError> {
+        let (group, member) = (group(), member(name));
+        self.answer(LeaveGroup { group, member })
+    }
+
+    pub(super) fn has_member(&self, name: &str) -> bool {
+        self.group()
+            .unwrap()
+            .members()
+            .any(|id| id.as_str() == name)
+    }
+
     /// Heartbeats without a long poll.
     pub(super) fn beat(
         &mut self,
         name: &str,
         assignment: &MemberAssignment,
     ) -> Result<MemberAssignment, GroupError> {
-        let held = assignment.partitions.clone();
-        self.answer(GroupHeartbeat::new(
-            group(),
-            member(name),
-            assignment.epoch,
-            held,
-            self.now,
-        ))
+        self.answer(heartbeat(name, assignment, self.now))
     }
 
     pub(super) fn forget_the_old(&mut self, retention: Duration) {

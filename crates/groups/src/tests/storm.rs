@@ -8,7 +8,7 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 use rand::{Rng, SeedableRng};
 
-use super::super::{GroupHeartbeat, LeaveGroup, MemberAssignment, NamedPartition};
+use super::super::{GroupHeartbeat, MemberAssignment, NamedPartition};
 use super::stage::{Stage, group, member, settings};
 use crate::GroupError;
 
@@ -47,10 +47,7 @@ impl Storm {
             (6..8, Some(name)) => drop(self.consumers.remove(&name)),
             (8..10, Some(name)) => {
                 self.consumers.remove(&name);
-                let _ = self.stage.answer(LeaveGroup {
-                    group: group(),
-                    member: member(&name),
-                });
+                let _ = self.stage.leave(&name);
             }
             (10..12, _) => self.stage.fail_over(),
             (12, _) => self.stage.grow("t", 1),
