@@ -148,10 +148,8 @@ pub async fn describe(
             .flat_map(|it| it.replicas.iter().chain(&it.removing));
         placed.extend(replicas.map(|replica| (partition, *replica)));
     }
-    let (hosts, asked) = (
-        BTreeSet::from_iter(placed.iter().map(|it| it.1)),
-        CompactionCall::Progress(topic.id()),
-    );
+    let hosts = BTreeSet::from_iter(placed.iter().map(|it| it.1));
+    let asked = CompactionCall::Progress(topic.id());
     let answers = hosts.iter().map(|to| {
         call::<BTreeMap<PartitionIndex, ReplicaProgress>>(broker, *to, &asked, PROGRESS_TIMEOUT)
     });
@@ -199,11 +197,8 @@ async fn order(
         let search = CompactionCall::Search(topic.id(), partition, key.to_vec(), from);
         let found: KeySearch = call_leader(broker, topic, partition, search).await?;
         if let Some(end) = found.undecodable {
-            return Err(CompactionError::Undecodable(
-                topic.name().clone(),
-                partition,
-                end,
-            ));
+            let name = topic.name().clone();
+            return Err(CompactionError::Undecodable(name, partition, end));
         }
         end.get_or_insert(found.high_watermark);
         (from, had_key) = (found.next, had_key || found.is_found);
@@ -236,11 +231,8 @@ async fn call_leader<R: DeserializeOwned>(
             },
         };
         if began.elapsed() >= LEADER_WAIT_MAX {
-            return Err(CompactionError::Unavailable(
-                topic.name().clone(),
-                partition,
-                reason,
-            ));
+            let name = topic.name().clone();
+            return Err(CompactionError::Unavailable(name, partition, reason));
         }
         sleep(LEADER_RETRY).await;
     }
@@ -252,14 +244,9 @@ async fn call<R: DeserializeOwned>(
     asked: &CompactionCall,
     timeout: Duration,
 ) -> Result<R, String> {
-    let queued =
-        broker
-            .replication()
-            .call_service(to, ServiceMessage::encode(FORMAT, asked), timeout);
-    let reply = async { queued.await?.await }
-        .await
-        .map_err(|error| error.to_string())?;
-    reply
-        .decode(FORMAT)
-        .unwrap_or_else(|| Err(format!("malformed response from replica {to}")))
+    let request = ServiceMessage::encode(FORMAT, asked);
+    let queued = broker.replication().call_service(to, request, timeout);
+    let reply = async { queued.await?.await }.await;
+    let answer = reply.map_err(|error| error.to_string())?.decode(FORMAT);
+    answer.unwrap_or_else(|| Err(format!("malformed response from replica {to}")))
 }

@@ -93,26 +93,19 @@ async fn answer(
 ) -> ServiceMessage {
     let answer = match call {
         CompactionCall::Search(topic, partition, key, from) => {
-            return ServiceMessage::encode(
-                FORMAT,
-                &search(broker, (topic, partition), key, from, searches).await,
-            );
+            let found = search(broker, (topic, partition), key, from, searches).await;
+            return ServiceMessage::encode(FORMAT, &found);
         }
-        CompactionCall::Clean(topic, partition, key, is_all) => ServiceMessage::encode(
-            FORMAT,
-            &clean(broker, (topic, partition), key, is_all).await,
-        ),
+        CompactionCall::Clean(topic, partition, key, is_all) => {
+            let number = clean(broker, (topic, partition), key, is_all).await;
+            ServiceMessage::encode(FORMAT, &number)
+        }
         CompactionCall::Progress(topic) => {
-            let open = broker
-                .open_partitions()
-                .into_iter()
-                .filter(|it| it.topic_id() == topic);
-            let all = open.map(|it| {
-                (
-                    it.partition.partition,
-                    ReplicaProgress::of(&it.partition.group),
-                )
-            });
+            let open = broker.open_partitions().into_iter();
+            let open = open
+                .filter(|it| it.topic_id() == topic)
+                .map(|it| it.partition);
+            let all = open.map(|it| (it.partition, ReplicaProgress::of(&it.group)));
             ServiceMessage::encode(FORMAT, &Ok::<BTreeMap<_, _>, String>(all.collect()))
         }
     };
@@ -158,11 +151,8 @@ async fn clean(
         if config.timestamp_type == TimestampType::LogAppendTime {
             batch.set_append_time(now);
         }
-        local
-            .group
-            .write_tombstone(batch)
-            .await
-            .map_err(|error| error.to_string())?;
+        let written = local.group.write_tombstone(batch).await;
+        written.map_err(|error| error.to_string())?;
     }
     if !is_all {
         // The order would keep the active segment young.
@@ -177,11 +167,8 @@ async fn clean(
         },
         ..facts.tombstone_step(&config).unwrap_or_default()
     };
-    local
-        .group
-        .order_cleaning(order)
-        .await
-        .map_err(|error| error.to_string())
+    let ordered = local.group.order_cleaning(order).await;
+    ordered.map_err(|error| error.to_string())
 }
 
 async fn search(
@@ -192,7 +179,6 @@ async fn search(
     thread: &Mutex<CleanerThread>,
 ) -> Result<KeySearch, String> {
     let (local, _) = led(broker, partition).await?;
-
     let group = local.group.clone();
     let found = thread
         .lock()
@@ -212,32 +198,25 @@ fn search_from(group: &LogGroup, key: &[u8], from: Offset) -> Result<KeySearch, 
     let ends = group.ends();
     let from = from.max(ends.log_start);
     let read = group.read_records(Isolation::ReadUncommitted, from, SEARCH_BYTES)?;
-
-    let (mut search, mut plain_bytes) = (
-        KeySearch {
-            next: read.next_offset,
-            high_watermark: ends.high_watermark,
-            ..KeySearch::default()
-        },
-        0,
-    );
+    let mut search = KeySearch {
+        next: read.next_offset,
+        high_watermark: ends.high_watermark,
+        ..KeySearch::default()
+    };
+    let mut plain_bytes = 0;
     for batch in read.batches.into_iter().flat_map(Batch::split_all) {
         let end = batch.header().end_offset();
         let Some(keyed) = KeyedBatch::of(&batch) else {
-            return Ok(KeySearch {
-                undecodable: Some(end),
-                ..search
-            });
+            search.undecodable = Some(end);
+            break;
         };
         search.is_found |= keyed
             .records()
             .any(|it| it.key == Some(key) && it.offset >= from && !it.is_tombstone);
         plain_bytes += keyed.plain_bytes();
         if plain_bytes >= SEARCH_PLAIN_BYTES {
-            return Ok(KeySearch {
-                next: end,
-                ..search
-            });
+            search.next = end;
+            break;
         }
     }
     Ok(search)

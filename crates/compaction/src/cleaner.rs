@@ -84,10 +84,8 @@ pub(crate) async fn run(broker: &Broker, wake: &Arc<Notify>) {
 
 /// The replicas that are or were compacted, and when to look again.
 pub(crate) fn cleaned_replicas(broker: &Broker) -> (Vec<Located>, Duration) {
-    let (mut replicas, interval) = (
-        broker.open_partitions(),
-        broker.settings().retention_interval,
-    );
+    let mut replicas = broker.open_partitions();
+    let interval = broker.settings().retention_interval;
     replicas.retain(|it| it.partition.group.is_cleaned());
     match replicas.is_empty() {
         true => (replicas, interval),
@@ -173,17 +171,10 @@ impl Cleaner<'_> {
         (awaited, newest): (CleaningState, CleaningOrder),
         work: &mut PendingWork,
     ) -> Result<Option<String>, SettleError> {
-        let (
-            group,
-            CleaningState {
-                order, boundary, ..
-            },
-        ) = (&replica.partition.group, awaited);
-        let headroom = self
-            .broker
-            .replication()
-            .headroom()
-            .of(SpacePriority::Producing);
+        let group = &replica.partition.group;
+        let (order, boundary) = (awaited.order, awaited.boundary);
+        let headroom = self.broker.replication().headroom();
+        let headroom = headroom.of(SpacePriority::Producing);
         let may_wait = !blocks_readers(group) && group.dirty_bytes() < headroom;
         let of_pass = if group.is_being_copied() && may_wait {
             "another replica is copying its records"
@@ -216,11 +207,8 @@ impl Cleaner<'_> {
         replica: &Located,
         order: CleaningOrder,
     ) -> Result<bool, SettleError> {
-        let (broker, local, log) = (
-            self.broker,
-            &replica.partition,
-            replica.partition.group.log(),
-        );
+        let (broker, local) = (self.broker, &replica.partition);
+        let log = local.group.log();
         let config = broker.state(|state| Some(state.topic(replica.topic_id())?.config().clone()));
         let Some((config, writer)) = config.zip(log.settled_or_empty().writer()) else {
             return Ok(false);
@@ -229,12 +217,8 @@ impl Cleaner<'_> {
             SettleError::at(log.path())(std::io::Error::other("the disk's free space is unknown"))
         })?;
         let sizes = (log.stored_bytes(), headroom.of(SpacePriority::Moving));
-        let layout = SettledLayout::new(
-            &config,
-            sizes,
-            broker.settings().producer_expiry,
-            broker.clock().now(),
-        );
+        let expiry = broker.settings().producer_expiry;
+        let layout = SettledLayout::new(&config, sizes, expiry, broker.clock().now());
         let (group, meters) = (local.group.clone(), self.meters.clone());
         let begun = self
             .thread
@@ -285,10 +269,8 @@ async fn has_deleted(
     boundary: Offset,
     work: &mut PendingWork,
 ) -> Result<bool, SettleError> {
-    let (log, marked) = (
-        group.log().clone(),
-        work.journaled.filter(|(at, _)| *at == boundary),
-    );
+    let log = group.log().clone();
+    let marked = work.journaled.filter(|(at, _)| *at == boundary);
     group.purge_settled();
     let check = blocking(move || match marked {
         Some((_, mark)) => Ok((

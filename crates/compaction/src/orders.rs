@@ -83,14 +83,9 @@ fn waits_for(member: &Follower, is_copied: bool, cause: CleaningCause) -> bool {
 
 fn compacted_config(broker: &Broker, replica: &Located) -> Option<TopicConfig> {
     broker.state(|state| {
-        let topic = state
-            .topic(replica.topic_id())
-            .filter(|it| !state.is_queue_logs(it.id()))?;
-        topic
-            .config()
-            .cleanup
-            .compact
-            .then(|| topic.config().clone())
+        let id = replica.topic_id();
+        let config = state.topic(id)?.config();
+        (config.cleanup.compact && !state.is_queue_logs(id)).then(|| config.clone())
     })
 }
 

@@ -337,10 +337,8 @@ impl CleaningPass {
         offsets: Range<Offset>,
         is_settled: bool,
     ) -> Result<(Vec<Batch>, Offset), SettleError> {
-        let (from, bytes) = (
-            offsets.start,
-            STEP_BYTES.min(self.layout.file_bytes) as usize,
-        );
+        let from = offsets.start;
+        let bytes = STEP_BYTES.min(self.layout.file_bytes) as usize;
         let mut read = match is_settled {
             true => self.files.read_from(from, offsets.end, bytes),
             false => self
@@ -354,13 +352,8 @@ impl CleaningPass {
             read.aborted.clear();
         }
         read.retain_records();
-        Ok((
-            read.batches
-                .into_iter()
-                .flat_map(Batch::split_all)
-                .collect(),
-            read.next_offset,
-        ))
+        let batches = read.batches.into_iter().flat_map(Batch::split_all);
+        Ok((batches.collect(), read.next_offset))
     }
 
     fn failure(&self, reason: String) -> SettleError {

@@ -72,12 +72,8 @@ impl SalvagedPartition {
         let is_made_up = partition.replace_lost_snapshot(replica)?;
         let mut replay = partition.replay()?;
         partition.members = replay.members();
-        let lost = partition
-            .group
-            .log
-            .losses()
-            .map(|lost| lost.offsets.clone());
-        let lost: Vec<_> = lost.collect();
+        let losses = partition.group.log.losses();
+        let lost: Vec<_> = losses.map(|lost| lost.offsets.clone()).collect();
         let start = replay.log_start();
         partition.lost_records = at_or_above(start.max(partition.settled.end), &lost);
         partition.lost_settled = at_or_above(start, &lost_settled);
@@ -112,11 +108,8 @@ impl SalvagedPartition {
 
     /// The records below this offset are in no file.
     fn deleted_below(&self) -> Offset {
-        let purged = self
-            .group
-            .log
-            .purged()
-            .map_or(Offset::ZERO, |(_, offset)| offset);
+        let (_, purged) = self.group.log.purged().unzip();
+        let purged = purged.unwrap_or(Offset::ZERO);
         if self.settled.end >= purged {
             self.settled.start.min(purged)
         } else {
@@ -256,17 +249,14 @@ impl SalvagedPartition {
             ),
             false => String::new(),
         };
-        let records = self.lost_records.iter();
-        let mut all: Vec<_> = records
-            .map(|it| of_offsets(RepairLossKind::Records, it, &remark))
-            .collect();
-        all.extend(self.lost_settled.iter().map(|it| {
-            of_offsets(
-                RepairLossKind::Records,
-                it,
-                ", less those that compaction had removed",
-            )
-        }));
+        let mut all = Vec::new();
+        for lost in &self.lost_records {
+            all.push(of_offsets(RepairLossKind::Records, lost, &remark));
+        }
+        for lost in &self.lost_settled {
+            let remark = ", less those that compaction had removed";
+            all.push(of_offsets(RepairLossKind::Records, lost, remark));
+        }
         all.extend(self.unmarked.iter().map(|(lost, end)| {
             let (producer, first) = (lost.producer.id, lost.first_offset);
             let consequence = match end {

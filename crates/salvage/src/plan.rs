@@ -151,11 +151,8 @@ impl RepairPlan {
         self.report.add_faults(&faults);
         if self.directory.hides_entries() {
             let text = "if the power was cut, records of any partition that were acknowledged in the last 100 ms";
-            self.report.lost.push(RepairLoss::new(
-                RepairLossKind::Unknown,
-                None,
-                text.to_owned(),
-            ));
+            let loss = RepairLoss::new(RepairLossKind::Unknown, None, text.to_owned());
+            self.report.lost.push(loss);
         }
         Ok(())
     }
@@ -231,22 +228,15 @@ impl RepairPlan {
                 metadata_index = machine.metadata_index().max(metadata_index);
                 let loss =
                     history.loss("consumer groups", "a group may have older offsets, or none");
-                self.add_state(
-                    history,
-                    loss.into_iter().collect(),
-                    (|| machine.snapshot(), 0),
-                );
+                self.add_state(history, Vec::from_iter(loss), (|| machine.snapshot(), 0));
             }
         }
         let loss = metadata.loss(
             "the metadata",
             "check the topics and their retention, and the users, tokens and rules, because deleted ones may be back",
         );
-        self.add_state(
-            metadata,
-            loss.into_iter().collect(),
-            (|| state.encode_snapshot(), metadata_index),
-        );
+        let stored = (|| state.encode_snapshot(), metadata_index);
+        self.add_state(metadata, Vec::from_iter(loss), stored);
         Ok(topology)
     }
 
@@ -370,24 +360,17 @@ fn queue_evidence(state: &ClusterState, partitions: &[SalvagedPartition]) -> Que
         ..QueueEvidence::default()
     };
     for partition in partitions {
-        let numbers = partition.queues.iter().map(|(number, _)| number.0);
-        evidence.last = numbers.fold(evidence.last.max(partition.last_queue), u64::max);
-        // Revision 0 stands for settings that are lost.
-        for (number, revision) in partition
-            .queues
-            .iter()
-            .filter(|(_, revision)| *revision > 0)
-        {
-            let highest = evidence.revisions.entry(*number).or_default();
-            *highest = (*revision).max(*highest);
-        }
-        if state.is_queue_logs(partition.topic) {
-            evidence.lists.extend(
-                partition
-                    .queues
-                    .iter()
-                    .map(|(number, _)| (*number, partition.number)),
-            );
+        evidence.last = evidence.last.max(partition.last_queue);
+        for &(number, revision) in &partition.queues {
+            evidence.last = evidence.last.max(number.0);
+            // Revision 0 stands for settings that are lost.
+            if revision > 0 {
+                let highest = evidence.revisions.entry(number).or_default();
+                *highest = revision.max(*highest);
+            }
+            if state.is_queue_logs(partition.topic) {
+                evidence.lists.insert(number, partition.number);
+            }
         }
     }
     evidence

@@ -182,15 +182,12 @@ impl SalvageEngine {
             ) && self.engine.counts(number).is_none()
             {
                 // The leader replaces these settings with the topology's, or deletes the queue.
-                let (revision, source, settings) = (0, MessageSource::List, Box::default());
-                operations.push((
-                    number,
-                    QueueOperation::Configure {
-                        revision,
-                        source,
-                        settings,
-                    },
-                ));
+                let configure = QueueOperation::Configure {
+                    revision: 0,
+                    source: MessageSource::List,
+                    settings: Box::default(),
+                };
+                operations.push((number, configure));
             }
             operations.extend(restored.map(|it| (number, it)));
             operations.push((number, operation));
@@ -218,13 +215,7 @@ impl SalvageEngine {
 
     /// The number of the last round that was applied to an open session.
     fn last_round(&self, session: QueueSessionId) -> u64 {
-        (0..u64::BITS).rev().fold(0, |found, bit| {
-            let higher = found | 1 << bit;
-            match self.engine.has_reached(session, higher, 0) {
-                true => higher,
-                false => found,
-            }
-        })
+        highest_where(|round| self.engine.has_reached(session, round, 0))
     }
 
     /// Ends all sessions, and removes the lists' messages whose records are at these offsets. Returns how many each
@@ -281,15 +272,11 @@ impl SalvageEngine {
             if left == 0 {
                 break;
             }
-            let (if_unused, if_empty) = (false, false);
-            copy.operate(
-                session,
-                queue,
-                QueueOperation::Delete {
-                    if_unused,
-                    if_empty,
-                },
-            );
+            let delete = QueueOperation::Delete {
+                if_unused: false,
+                if_empty: false,
+            };
+            copy.operate(session, queue, delete);
             let before = std::mem::replace(&mut left, remaining(&mut copy));
             counts.extend((before > left).then(|| (queue, before - left)));
         }
@@ -319,23 +306,13 @@ impl SalvageEngine {
                 taken.push(lease);
             }
         }
-        self.operate(
-            session,
-            queue,
-            QueueOperation::Settle(gone, Settlement::Accept),
-        );
-        self.operate(
-            session,
-            queue,
-            QueueOperation::Settle(taken, Settlement::Unsent),
-        );
+        for (runs, settlement) in [(gone, Settlement::Accept), (taken, Settlement::Unsent)] {
+            self.operate(session, queue, QueueOperation::Settle(runs, settlement));
+        }
         let dead = self.engine.dead(queue, MessageId(0), u32::MAX);
         let dead = dead.iter().flat_map(|run| lost_parts(&run.located, lost));
-        self.operate(
-            session,
-            queue,
-            QueueOperation::RemoveDead(Some(dead.collect())),
-        );
+        let remove = QueueOperation::RemoveDead(Some(dead.collect()));
+        self.operate(session, queue, remove);
     }
 
     fn end_sessions(&mut self) {
@@ -368,16 +345,13 @@ impl SalvageEngine {
 
     /// Applies an action without advancing the time.
     fn act(&mut self, action: QueueAction) {
-        let (now, log_start) = (self.engine.now(), Offset::ZERO);
-        self.engine.apply(
-            &QueueCommand {
-                is_paced: false,
-                now,
-                log_start,
-                action,
-            },
-            self.high_watermark,
-        );
+        let command = QueueCommand {
+            is_paced: false,
+            now: self.engine.now(),
+            log_start: Offset::ZERO,
+            action,
+        };
+        self.engine.apply(&command, self.high_watermark);
     }
 }
 
@@ -389,5 +363,14 @@ fn lost_parts(run: &LocatedRun, lost: &[Range<Offset>]) -> impl Iterator<Item = 
         let count = u32::try_from(lost.end.min(end).since(first)).ok()?;
         let first = MessageId(run.messages.first.0 + first.since(run.offset));
         (count > 0).then_some(MessageRun { first, count })
+    })
+}
+
+/// The highest number for which `holds` is true, or 0. It must be true for all numbers from 1 up to that one.
+pub(crate) fn highest_where(holds: impl Fn(u64) -> bool) -> u64 {
+    let bits = (0..u64::BITS).rev().map(|bit| 1_u64 << bit);
+    bits.fold(0, |found, bit| match holds(found | bit) {
+        true => found | bit,
+        false => found,
     })
 }

@@ -13,6 +13,7 @@ use topology::{
 };
 
 use crate::OfflineRepairError;
+use crate::queue_engine::highest_where;
 use crate::report::{RepairLoss, RepairLossKind};
 use crate::state_group::{HistoryStep, StateHistory};
 
@@ -134,14 +135,9 @@ impl<'a> TopologyReplay<'a> {
 
     /// The highest number that the topology has issued.
     fn issued(&self) -> u64 {
-        (0..u64::BITS).rev().fold(0, |found, bit| {
-            let higher = QueueNumber(found | 1 << bit);
-            match self.topology.queue_by_number(higher).is_some()
-                || self.topology.was_deleted(higher)
-            {
-                true => higher.0,
-                false => found,
-            }
+        highest_where(|number| {
+            let number = QueueNumber(number);
+            self.topology.queue_by_number(number).is_some() || self.topology.was_deleted(number)
         })
     }
 

@@ -121,12 +121,8 @@ pub async fn act_at_coordinator(
     action: TransactionAction,
 ) -> Result<TransactionGrant, TransactionError> {
     let coordinator = broker.coordinator_of(id.coordinator_key());
-    let answer = call(
-        broker,
-        coordinator,
-        TransactionCall::Act(id.clone(), action),
-    )
-    .await;
+    let asked = TransactionCall::Act(id.clone(), action);
+    let answer = call(broker, coordinator, asked).await;
     match answer.map_err(|failure| unavailable(id, failure.reason))? {
         Err(TransactionError::NotCoordinator(_)) => {
             Err(unavailable(id, "its coordinator is changing"))

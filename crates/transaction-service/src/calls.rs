@@ -74,10 +74,8 @@ pub(crate) async fn call<R: DeserializeOwned>(
     let to = broker
         .state(|state| Some(state.broker(to?)?.replica))
         .ok_or_else(|| CallFailure::transient("no leader is known".to_owned()))?;
-    let queued =
-        broker
-            .replication()
-            .call_service(to, ServiceMessage::encode(FORMAT, &call), CALL_TIMEOUT);
+    let request = ServiceMessage::encode(FORMAT, &call);
+    let queued = broker.replication().call_service(to, request, CALL_TIMEOUT);
     let reply = queued.await?.await?;
     // A broker whose only service is the queues replies in their format.
     reply.decode(FORMAT).ok_or_else(|| CallFailure {

@@ -59,12 +59,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                         number: record.number,
                         outcome,
                     };
-                    running.push(finish(
-                        broker,
-                        id.clone(),
-                        decision,
-                        record.participants.clone(),
-                    ));
+                    let participants = record.participants.clone();
+                    running.push(finish(broker, id.clone(), decision, participants));
                 }
             }
         });

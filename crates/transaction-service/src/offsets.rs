@@ -53,12 +53,8 @@ pub async fn add_offsets_at_coordinator(
     broker: &Broker,
     offsets: TransactionOffsets,
 ) -> Result<(), CallFailure> {
-    call(
-        broker,
-        broker.coordinator_of(&offsets.group),
-        TransactionCall::AddOffsets(offsets),
-    )
-    .await?
+    let coordinator = broker.coordinator_of(&offsets.group);
+    call(broker, coordinator, TransactionCall::AddOffsets(offsets)).await?
 }
 
 /// Fails if any offset is refused.
@@ -67,29 +63,21 @@ pub(crate) async fn add_here(
     request: TransactionOffsets,
 ) -> Result<(), CallFailure> {
     let offsets = request.offsets.into_iter().map(|(of, offset, metadata)| {
-        (
-            of,
-            NewOffset {
-                offset: Some(offset),
-                leader_epoch: None,
-                metadata,
-            },
-        )
+        let new = NewOffset {
+            offset: Some(offset),
+            leader_epoch: None,
+            metadata,
+        };
+        (of, new)
     });
     let commit = CommitOffsets {
         group: request.group,
         by: None,
         offsets: offsets.collect(),
     };
-    let (reason, is_transient) = match commit_offsets(
-        broker,
-        &request.id,
-        request.producer,
-        Enlistment::Explicit,
-        commit,
-    )
-    .await
-    {
+    let (id, producer) = (&request.id, request.producer);
+    let committed = commit_offsets(broker, id, producer, Enlistment::Explicit, commit).await;
+    let (reason, is_transient) = match committed {
         Ok(results) => match results.into_iter().find_map(Result::err) {
             Some(error) => (error.to_string(), false),
             None => return Ok(()),
