@@ -286,13 +286,15 @@ impl JoinClassicGroup {
         let known = old.or_else(|| classic.members.get(id).cloned());
         let is_leader = classic.leader.as_ref() == Some(id);
         // A restarted static member keeps its assignment, as does a member whose response was lost.
-        let is_news = match &known {
-            Some(known) => {
-                known.protocols != self.protocols
-                    || (is_leader && replaced.is_none() && classic.phase == ClassicPhase::Stable)
-            }
-            None => true,
-        };
+        let is_news = known
+            .as_ref()
+            .is_none_or(|it| it.protocols != self.protocols)
+            || match classic.phase {
+                ClassicPhase::Preparing => false,
+                // The leader assigns to the old id.
+                ClassicPhase::Completing => replaced.is_some(),
+                ClassicPhase::Stable => is_leader && replaced.is_none(),
+            };
         if is_news {
             classic.rebalance();
         }

@@ -302,18 +302,14 @@ fn members_that_are_no_consumers_do_not_mix_and_an_empty_group_may_change_its_pr
 #[test]
 fn an_instance_comes_back_without_a_rebalance_and_fences_its_last_run() {
     let mut stage = Stage::of(&[]);
-    let instance = |name: &str| JoinClassicGroup {
-        instance: Some("pod-0".to_owned()),
-        ..joining(name, &["range"])
-    };
-    let mut first = instance("a");
+    let mut first = joining_as_instance("a");
     assert!(stage.ask(&mut first).is_none());
     stage.pass(Duration::from_millis(300));
     let first = stage.ask(&mut first).unwrap().unwrap();
     stage
         .answer(syncing(&first, &[(&first.member, "one")]))
         .unwrap();
-    let next = stage.answer(instance("b")).unwrap();
+    let next = stage.answer(joining_as_instance("b")).unwrap();
     assert_eq!(next.generation, first.generation);
     assert_eq!(stage.answer(syncing(&next, &[])).unwrap(), "one");
     assert!(matches!(
@@ -331,10 +327,40 @@ fn an_instance_comes_back_without_a_rebalance_and_fences_its_last_run() {
     ));
     let fenced = JoinClassicGroup {
         member: Some(first.member),
-        ..instance("a")
+        ..joining_as_instance("a")
     };
     assert!(matches!(
         stage.answer(fenced),
         Err(GroupError::FencedInstance { .. })
     ));
+}
+
+fn joining_as_instance(name: &str) -> JoinClassicGroup {
+    JoinClassicGroup {
+        instance: Some("pod-0".to_owned()),
+        ..joining(name, &["range"])
+    }
+}
+
+#[test]
+fn an_instance_that_restarts_while_the_leader_assigns_starts_a_rebalance() {
+    let mut stage = Stage::of(&[]);
+    let mut a = joining("a", &["range"]);
+    assert!(stage.ask(&mut a).is_none());
+    assert!(stage.ask(&mut joining_as_instance("old")).is_none());
+    stage.pass(Duration::from_millis(300));
+    let a = stage.answer(a).unwrap();
+    let mut new = joining_as_instance("new");
+    assert_eq!(
+        stage.ask(&mut new),
+        None,
+        "the leader knows only its old id"
+    );
+    let refused = stage.answer(syncing(&a, &[(&member("old"), "two")]));
+    assert_eq!(
+        refused,
+        Err(GroupError::RebalanceInProgress { group: group() })
+    );
+    let a = stage.answer(known(&a, &["range"])).unwrap();
+    assert_eq!(a.members[1].0, stage.answer(new).unwrap().member);
 }
