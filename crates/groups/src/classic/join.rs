@@ -80,6 +80,7 @@ impl CoordinatorRequest for JoinClassicGroup {
         self.progress.renew_session(context, &self.group, &id);
         let known = context.round.group(&self.group);
         let group = known.ok_or_else(|| unknown_member(&self.group, &id))?;
+        check_instance(&self.group, group, self.instance.as_deref(), &id)?;
         let member = group.classic.members.get(&id);
         let member = member.ok_or_else(|| unknown_member(&self.group, &id))?;
         if !group.consumer.members.is_empty() {

@@ -364,3 +364,16 @@ fn an_instance_that_restarts_while_the_leader_assigns_starts_a_rebalance() {
     let a = stage.answer(known(&a, &["range"])).unwrap();
     assert_eq!(a.members[1].0, stage.answer(new).unwrap().member);
 }
+
+#[test]
+fn a_waiting_join_is_fenced_when_another_process_takes_its_instance() {
+    let mut stage = Stage::of(&[]);
+    let mut old = joining_as_instance("old");
+    assert!(stage.ask(&mut old).is_none());
+    assert!(stage.ask(&mut joining_as_instance("new")).is_none());
+    let refused = stage.answer(old);
+    assert!(
+        matches!(refused, Err(GroupError::FencedInstance { .. })),
+        "{refused:?}"
+    );
+}
