@@ -109,7 +109,7 @@ impl CoordinatorRequest for JoinGroup {
     }
 
     fn decide(&mut self, context: &mut DecisionContext<'_, '_>) -> GroupDecision<Self::Answer> {
-        // An earlier decision may not have been committed.
+        // The member may have been removed while the request was parked.
         if !self.has_joined || member(context.round, &self.group, &self.member).is_err() {
             let has_news = self.enter_any_group(context)?;
             self.has_joined = true;

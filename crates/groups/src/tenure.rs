@@ -207,7 +207,9 @@ impl CoordinatorTenure {
                 self.decide_request(one, &mut round);
             }
         }
-        DecidedRound(round.decided())
+        let mut outcome = round.decided();
+        self.changed = std::mem::take(&mut outcome.changed);
+        DecidedRound(outcome)
     }
 
     /// Whether the round has responses to send.
@@ -226,7 +228,6 @@ impl CoordinatorTenure {
             // An entry whose outcome was unknown was applied first.
             return Err(ChangeError::NotLeader { leader: None });
         }
-        self.changed = round.0.changed;
         self.known_version = Some(round.0.version + 1);
         Ok(())
     }
@@ -234,6 +235,13 @@ impl CoordinatorTenure {
     /// Sends the round's responses, or its error. No heartbeat was processed while it `took` to commit.
     pub fn finish_round(&mut self, outcome: &Result<(), ChangeError>, took: Duration) {
         self.sessions.extend_all(took);
+        if outcome.is_err() {
+            // A parked join takes its member for stored.
+            for name in std::mem::take(&mut self.changed) {
+                self.decided
+                    .extend(self.parked.remove(&name).unwrap_or_default());
+            }
+        }
         for work in self.decided.drain(..) {
             match outcome {
                 Ok(()) => work.answer(),

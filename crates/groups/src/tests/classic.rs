@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use metadata::ChangeError;
 use model::MemberId;
 
 use super::super::group::GroupState;
@@ -10,7 +11,7 @@ use super::super::{
     SyncClassicGroup,
 };
 use super::stage::{Stage, group, member, settings};
-use crate::GroupError;
+use crate::{CoordinatorTenure, GroupError, RoundInputs, coordinator_work};
 
 pub(super) fn joining(name: &str, protocols: &[&str]) -> JoinClassicGroup {
     let protocol = |name: &&str| JoinProtocol {
@@ -374,6 +375,36 @@ fn a_waiting_join_is_fenced_when_another_process_takes_its_instance() {
     let refused = stage.answer(old);
     assert!(
         matches!(refused, Err(GroupError::FencedInstance { .. })),
+        "{refused:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiting_join_fails_with_the_entry_that_would_have_stored_it() {
+    let mut stage = Stage::of(&[]);
+    let (a, b) = pair(&mut stage);
+    stage.answer(syncing(&a, &[])).unwrap();
+    let inputs = RoundInputs {
+        machine: &stage.machine,
+        cluster: &stage.cluster,
+        time: stage.time,
+        offsets_retention: Duration::MAX,
+        offset_bytes_max: u64::MAX,
+        is_first_release: &|_| false,
+    };
+    let (caller, mut response) = tokio::sync::oneshot::channel();
+    let mut tenure = CoordinatorTenure::begin(stage.now);
+    tenure
+        .waiting
+        .push(coordinator_work(known(&b, &["range"]), caller));
+    for outcome in [Err(ChangeError::NoQuorum), Ok(())] {
+        tenure.decide(&inputs);
+        tenure.finish_round(&outcome, Duration::ZERO);
+        tenure.start_over();
+    }
+    let refused = response.try_recv().unwrap();
+    assert!(
+        matches!(refused, Err(GroupError::Unavailable { .. })),
         "{refused:?}"
     );
 }
