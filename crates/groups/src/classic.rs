@@ -24,8 +24,8 @@ use serde::{Deserialize, Serialize};
 
 use super::group::GroupState;
 
+pub(crate) use member::ClassicMember;
 pub use member::JoinProtocol;
-pub(crate) use member::{ClassicMember, protocol_metadata_bytes};
 pub use progress::RequestProgress;
 
 /// The state of a classic group. Its generation is the group epoch.
@@ -172,16 +172,21 @@ impl ClassicGroup {
         };
     }
 
-    /// The size of all members' metadata and assignments.
+    /// The approximate encoded size.
     pub(crate) fn bytes(&self) -> usize {
-        self.members.values().map(|member| member.bytes()).sum()
+        let assignments = self.members.values().map(|one| one.assignment.len());
+        self.protocol_type.len() + self.joined_bytes(None) + assignments.sum::<usize>()
     }
 
-    /// The size of the other members' protocol metadata.
-    pub(crate) fn metadata_bytes_of_others(&self, id: &MemberId) -> usize {
-        let others = self.members.iter().filter(|(other, _)| *other != id);
-        others
-            .map(|(_, other)| protocol_metadata_bytes(&other.protocols))
+    /// The size of the pending ids and of what the members have joined with, except for `but`.
+    pub(crate) fn joined_bytes(&self, but: Option<&MemberId>) -> usize {
+        let members = self
+            .members
+            .iter()
+            .map(|(id, one)| (id, one.joined_bytes(id)));
+        let all = members.chain(self.issued.keys().map(|id| (id, id.as_str().len())));
+        all.filter(|(id, _)| Some(*id) != but)
+            .map(|(_, bytes)| bytes)
             .sum()
     }
 

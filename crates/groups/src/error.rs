@@ -82,7 +82,7 @@ pub enum GroupError {
         "the coordinator of group `{group}` holds the open or recent transactions of {limit} pairs of group and producer; try again in a few minutes"
     )]
     TooManyTransactions { group: GroupName, limit: usize },
-    /// The members' subscriptions, metadata or assignments exceed the limit, in bytes.
+    /// The members' names and subscriptions, or their assignments, exceed the limit, in bytes.
     #[error(
         "the members of group `{group}` would exchange {bytes} bytes, the limit is {limit}; subscribe to fewer topics, by a pattern for example"
     )]

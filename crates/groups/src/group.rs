@@ -16,7 +16,7 @@ use crate::GroupError;
 
 pub(crate) const MEMBERS_MAX: usize = 10_000;
 
-/// Limits a group's subscriptions, metadata and assignments: a change of the whole group is replicated in one message.
+/// Limits what a group's members join with, and their assignments: a change of the whole group is replicated in one message.
 pub(crate) const GROUP_BYTES_MAX: usize = 4 << 20;
 
 /// The approximate size of an assigned partition.
@@ -189,9 +189,9 @@ impl GroupRecord {
 
     /// The approximate encoded size.
     pub(crate) fn bytes(&self) -> usize {
-        let consumer = self.consumer.members.values().map(|member| {
+        let consumer = self.consumer.members.iter().map(|(id, member)| {
             let partitions = member.owned().count() + member.target.len();
-            member.settings.subscription.bytes() + partitions * PARTITION_BYTES
+            member.settings.bytes(id) + partitions * PARTITION_BYTES
         });
         consumer.sum::<usize>() + self.classic.bytes()
     }

@@ -129,7 +129,7 @@ impl CoordinatorRequest for JoinGroup {
 impl JoinGroup {
     fn enter_any_group(&self, context: &mut DecisionContext<'_, '_>) -> Result<bool, GroupError> {
         let (round, name) = (&mut *context.round, &self.group);
-        round.check_capacity(name, self.settings.subscription.bytes())?;
+        round.check_capacity(name, self.settings.bytes(&self.member))?;
         check_not_share(round, name)?;
         super::mixed::check_may_mix(round, name, GroupProtocol::Consumer)?;
         upgrade_to_consumer(round, name)?;
@@ -178,7 +178,7 @@ impl JoinGroup {
         member.epoch = member.epoch.max(1);
         has_news |= member.settings.subscription != self.settings.subscription;
         member.settings = self.settings.clone();
-        round.add_bytes(self.settings.subscription.bytes());
+        round.add_bytes(self.settings.bytes(&self.member));
         if has_news {
             round.invalidate_target(name);
         }
@@ -193,16 +193,14 @@ impl JoinGroup {
     }
 
     fn check_limits(&self, group: Option<&GroupRecord>) -> Result<(), GroupError> {
-        let Some(consumer) = group.map(|group| &group.consumer) else {
-            return Ok(());
-        };
+        let no_group = ConsumerGroup::default();
+        let consumer = group.map_or(&no_group, |group| &group.consumer);
         let replaced = self.replaces(consumer);
         let is_other = |id: &MemberId| *id != self.member && Some(id) != replaced;
-        let others = consumer.members.iter().filter(|(id, _)| is_other(id));
-        let (mut count, mut bytes) = (0, self.settings.subscription.bytes());
-        for (_, other) in others {
+        let (mut count, mut bytes) = (0, self.settings.bytes(&self.member));
+        for (id, other) in consumer.members.iter().filter(|(id, _)| is_other(id)) {
             count += 1;
-            bytes += other.settings.subscription.bytes();
+            bytes += other.settings.bytes(id);
         }
         check_member_count(&self.group, count)?;
         check_group_bytes(&self.group, bytes)

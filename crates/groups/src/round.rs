@@ -121,7 +121,7 @@ impl<'a> CoordinatorRound<'a> {
                 ..GroupRecord::default()
             };
             let before = known.unwrap_or_else(new);
-            *bytes += before.bytes();
+            *bytes += name.as_str().len() + before.bytes();
             TouchedGroup {
                 now: before.clone(),
                 before,
@@ -222,9 +222,8 @@ impl<'a> CoordinatorRound<'a> {
             return;
         }
         let metadata = offsets.iter().map(|(_, one)| one.metadata.len());
-        self.add_bytes(
-            metadata.sum::<usize>() + offsets.len() * size_of::<(PartitionId, OffsetAndMetadata)>(),
-        );
+        let fixed = offsets.len() * size_of::<(PartitionId, OffsetAndMetadata)>();
+        self.add_bytes(name.as_str().len() + metadata.sum::<usize>() + fixed);
         self.changes.push(CoordinatorChange::Commit {
             name: name.clone(),
             offsets,
@@ -234,7 +233,7 @@ impl<'a> CoordinatorRound<'a> {
     /// Deletes committed offsets.
     pub(crate) fn forget(&mut self, name: &GroupName, partitions: BTreeSet<PartitionId>) {
         if !partitions.is_empty() {
-            self.add_bytes(partitions.len() * size_of::<PartitionId>());
+            self.add_bytes(name.as_str().len() + partitions.len() * size_of::<PartitionId>());
             let name = name.clone();
             self.changes
                 .push(CoordinatorChange::Forget { name, partitions });
@@ -244,6 +243,7 @@ impl<'a> CoordinatorRound<'a> {
     /// Deletes a group with all that it has committed.
     pub(crate) fn remove(&mut self, name: &GroupName) {
         self.supersede_pending(name, &|_, _| true);
+        self.add_bytes(name.as_str().len());
         self.touched.insert(name.clone(), TouchedGroup::default());
         self.changes
             .push(CoordinatorChange::Remove { name: name.clone() });

@@ -137,6 +137,9 @@ impl MemberSessions {
         }
         let under_way: Vec<_> = self.rebalances.keys().cloned().collect();
         for name in under_way {
+            if round.is_full() {
+                break;
+            }
             self.advance_rebalance(&name, round);
         }
     }
@@ -166,7 +169,7 @@ impl MemberSessions {
                 if bytes >= ROUND_BYTES_MAX {
                     return true;
                 }
-                bytes += group.bytes();
+                bytes += name.as_str().len() + group.bytes();
             }
             tracing::info!(group = %name, %member, is_late, "member removed: its session expired or it did not release revoked partitions in time");
             gone.entry(name.clone()).or_default().insert(member.clone());

@@ -109,7 +109,7 @@ impl ShareHeartbeat {
             session_timeout_ms: u32::try_from(SESSION_TIMEOUT.as_millis()).unwrap_or(u32::MAX),
             ..MemberSettings::default()
         };
-        round.check_capacity(&self.group, settings.subscription.bytes())?;
+        round.check_capacity(&self.group, settings.bytes(&self.member))?;
         let epoch = round.group(&self.group).map_or(0, |group| group.epoch) + 1;
         let (name, id) = (self.group.clone(), self.member.clone());
         JoinGroup::new(name, id.clone(), settings, Some(ServerAssignor::Simple)).enter(round)?;

@@ -15,10 +15,7 @@ use super::super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::super::sessions::MemberSessions;
 use super::super::share::check_not_share;
 use super::embedded::{CONSUMER_TYPE, ClassicSubscription};
-use super::{
-    ClassicGroup, ClassicMember, ClassicPhase, JoinProtocol, RequestProgress,
-    protocol_metadata_bytes,
-};
+use super::{ClassicGroup, ClassicMember, ClassicPhase, JoinProtocol, RequestProgress};
 use crate::GroupError;
 
 /// The leader id reported when the coordinator assigns. It cannot clash: member ids end in a UUID.
@@ -143,7 +140,8 @@ impl JoinClassicGroup {
         let round = &mut *context.round;
         check_not_share(round, &self.group)?;
         let group = round.group(&self.group);
-        let own_bytes = protocol_metadata_bytes(&self.protocols);
+        let id = self.member.as_ref().unwrap_or(&self.new_member).clone();
+        let own_bytes = self.as_member(None).joined_bytes(&id) + self.protocol_type.len();
         round.check_capacity(&self.group, own_bytes)?;
         let rejoins = (group.zip(self.member.as_ref()))
             .is_some_and(|(group, member)| group.classic.members.contains_key(member));
@@ -158,12 +156,12 @@ impl JoinClassicGroup {
             check_instance(&self.group, group, instance, member)?;
         }
         let replaced = instance.and_then(|name| classic.instance(name)).cloned();
-        let id = self.member.as_ref().unwrap_or(&self.new_member).clone();
         let is_known = classic.members.contains_key(&id) || classic.issued.contains_key(&id);
         if self.member.is_some() && !is_known {
             return Err(unknown_member(&self.group, &id));
         }
         self.check_admission(classic, &id, replaced.as_ref(), is_known, own_bytes)?;
+        round.add_bytes(own_bytes);
         if !is_known && self.must_know_id && self.instance.is_none() {
             let classic = &mut round.group_mut(&self.group).classic;
             classic.issued.insert(id.clone(), self.session_timeout_ms);
@@ -173,7 +171,6 @@ impl JoinClassicGroup {
                 member: id,
             });
         }
-        round.add_bytes(own_bytes);
         let Some(subscription) = subscription else {
             self.add_member(&mut round.group_mut(&self.group).classic, &id, replaced);
             return Ok(id);
@@ -232,10 +229,7 @@ impl JoinClassicGroup {
         if !is_known && replaced.is_none() {
             check_member_count(&self.group, classic.members.len() + classic.issued.len())?;
         }
-        check_group_bytes(
-            &self.group,
-            own_bytes + classic.metadata_bytes_of_others(id),
-        )
+        check_group_bytes(&self.group, own_bytes + classic.joined_bytes(others))
     }
 
     /// Builds the member, keeping its previous assignment.

@@ -1,6 +1,7 @@
 //! One member of a classic group.
 
 use bytes::Bytes;
+use model::MemberId;
 use serde::{Deserialize, Serialize};
 
 /// An assignment protocol that a member supports, with its metadata.
@@ -37,14 +38,12 @@ impl ClassicMember {
         found.map(|one| one.metadata.clone()).unwrap_or_default()
     }
 
-    pub(crate) fn bytes(&self) -> usize {
-        protocol_metadata_bytes(&self.protocols) + self.assignment.len()
+    /// The approximate size of what it has joined with under this id.
+    pub(crate) fn joined_bytes(&self, id: &MemberId) -> usize {
+        let protocols = self.protocols.iter();
+        let protocols = protocols.map(|it| size_of_val(it).max(it.name.len() + it.metadata.len()));
+        let instance = self.instance.as_deref().unwrap_or_default();
+        let names = [id.as_str(), instance, &self.client_id, &self.client_host];
+        protocols.chain(names.map(str::len)).sum()
     }
-}
-
-pub(crate) fn protocol_metadata_bytes(protocols: &[JoinProtocol]) -> usize {
-    let sizes = protocols
-        .iter()
-        .map(|one| one.name.len() + one.metadata.len());
-    sizes.sum()
 }

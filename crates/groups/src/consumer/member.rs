@@ -24,6 +24,15 @@ pub struct MemberSettings {
     pub rebalance_timeout_ms: u32,
 }
 
+impl MemberSettings {
+    /// Their approximate encoded size, with the member's id.
+    pub(crate) fn bytes(&self, id: &MemberId) -> usize {
+        let instance = self.instance.as_deref().unwrap_or_default();
+        let names = [id.as_str(), instance, &self.client_id, &self.client_host];
+        self.subscription.bytes() + names.map(str::len).iter().sum::<usize>()
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ConsumerMember {
     pub(crate) settings: MemberSettings,

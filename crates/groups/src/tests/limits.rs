@@ -2,15 +2,17 @@
 //! slow here.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use model::{GroupName, Offset};
 
 use super::super::classic::ClassicMember;
-use super::super::delete::DeleteGroup;
-use super::super::group::GroupRecord;
+use super::super::delete::{DeleteGroup, expire_offsets};
+use super::super::group::{GROUP_BYTES_MAX, GroupRecord};
+use super::super::machine::encode;
 use super::super::request::{CoordinatorRequest, DecisionContext};
-use super::super::round::CoordinatorRound;
+use super::super::round::{CoordinatorRound, ROUND_BYTES_MAX};
 use super::super::sessions::MemberSessions;
 use super::super::state::{CoordinatorEntry, CoordinatorState, StoredGroup};
 use super::super::{CommitOffsets, JoinClassicGroup, JoinGroup, NewOffset};
@@ -120,7 +122,7 @@ fn a_coordinator_over_its_byte_limit_refuses_large_members_of_new_groups_before_
         })
     };
     let heavy = Arc::new(ClassicMember {
-        assignment: Bytes::from(vec![0_u8; 1 << 20]),
+        assignment: Bytes::from(vec![0_u8; (1 << 20) - "heavy".len()]),
         ..ClassicMember::default()
     });
     let mut mebibyte = GroupRecord::default();
@@ -141,4 +143,68 @@ fn a_coordinator_over_its_byte_limit_refuses_large_members_of_new_groups_before_
     fill(&mut state, 257, &GroupRecord::default());
     admit(&stage, &mut state, large("running", "c")).unwrap();
     admit(&stage, &mut state, large("new", "a")).unwrap();
+}
+
+#[test]
+fn all_that_a_member_sends_counts_towards_the_size_of_its_group() {
+    let (stage, mut state) = (Stage::of(&[]), CoordinatorState::default());
+    let long = || "x".repeat(GROUP_BYTES_MAX);
+    let (mut classic, mut consumer) = (vec![joining("a", &["range"]); 4], vec![join("g", "a"); 2]);
+    classic[0].client_id = long();
+    classic[1].instance = Some(long());
+    classic[2].protocol_type = long();
+    classic[3].protocols.resize(100_000, Default::default());
+    consumer[0].settings.client_id = long();
+    consumer[1].settings.instance = Some(long());
+    let mut answers = Vec::from_iter(classic.into_iter().map(|it| admit(&stage, &mut state, it)));
+    answers.extend(consumer.into_iter().map(|it| admit(&stage, &mut state, it)));
+    let is_refused = |answer| matches!(answer, Err(GroupError::TooLarge { .. }));
+    assert_eq!(
+        Vec::from_iter(answers.into_iter().map(is_refused)),
+        [true; 6]
+    );
+}
+
+#[test]
+fn timers_that_are_due_together_take_several_rounds() {
+    let (stage, hour) = (Stage::of(&[]), Duration::from_secs(3600));
+    let with_member = |session_timeout_ms: u32| {
+        let one = ClassicMember {
+            session_timeout_ms,
+            client_id: "c".repeat(1_000),
+            assignment: Bytes::from_static(b"old"),
+            has_joined: true,
+            ..ClassicMember::default()
+        };
+        let mut group = GroupRecord::default();
+        group.classic.members.insert(member("a"), Arc::new(one));
+        group
+    };
+    // Unused groups, silent members, and rebalances whose first wait ends.
+    let is_small = [
+        GroupRecord::default(),
+        with_member(0),
+        with_member(u32::MAX),
+    ]
+    .map(|group| {
+        let (mut state, mut sessions) = (CoordinatorState::default(), MemberSessions::default());
+        let kept = StoredGroup {
+            group: Arc::new(group),
+            ..StoredGroup::default()
+        };
+        let names = (0..10_000).map(|number| name(&format!("{number:0>500}")));
+        state.groups.extend(names.map(|name| (name, kept.clone())));
+        sessions.adopt(&state, stage.now);
+        let clocks = (stage.now, stage.time);
+        let mut round = CoordinatorRound::new(&state, &stage.cluster, clocks, &|_| false, u64::MAX);
+        for name in state.groups.keys() {
+            sessions.advance_rebalance(name, &mut round);
+        }
+        round.now += hour;
+        expire_offsets(&mut round, hour);
+        sessions.expire(&mut round);
+        let bytes = encode(&round.decided().changes).unwrap().len();
+        (1_000..2 * ROUND_BYTES_MAX).contains(&bytes)
+    });
+    assert_eq!(is_small, [true; 3]);
 }
