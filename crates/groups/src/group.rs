@@ -22,6 +22,9 @@ pub(crate) const GROUP_BYTES_MAX: usize = 4 << 20;
 /// The approximate size of an assigned partition.
 const PARTITION_BYTES: usize = 24;
 
+/// The approximate memory of a member and its session, beyond its encoded size.
+pub(crate) const MEMBER_BYTES: usize = 512;
+
 /// A group without its offsets. In a mixed group, classic members appear in both `consumer` and `classic`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupRecord {
@@ -194,6 +197,11 @@ impl GroupRecord {
             member.settings.bytes(id) + partitions * PARTITION_BYTES
         });
         consumer.sum::<usize>() + self.classic.bytes()
+    }
+
+    /// The approximate memory of its members and pending ids.
+    pub(crate) fn memory(&self) -> usize {
+        self.bytes() + (self.members().count() + self.classic.issued.len()) * MEMBER_BYTES
     }
 
     /// The first invariant that does not hold, named. Checked after every change in debug builds.

@@ -18,7 +18,7 @@ use crate::GroupError;
 /// How many bytes are written in one round, about. A group that is touched last may add all of its own.
 pub(crate) const ROUND_BYTES_MAX: usize = 1 << 20;
 
-/// Limits on one coordinator's groups and on their members' bytes. Small members are exempt from the byte limit.
+/// Limits on one coordinator's groups and on their members' memory.
 const GROUPS_MAX: usize = 100_000;
 const MEMBERS_BYTES_MAX: usize = 128 << 20;
 const SMALL_MEMBER_BYTES: usize = 2 << 10;
@@ -175,7 +175,6 @@ impl<'a> CoordinatorRound<'a> {
 
     /// Checks that the coordinator has capacity for this group, if new, and for `bytes` more of member data.
     pub(crate) fn check_capacity(&self, name: &GroupName, bytes: usize) -> Result<(), GroupError> {
-        let groups = &self.state.groups;
         let full = |limit, of| {
             Err(GroupError::CoordinatorFull {
                 group: name.clone(),
@@ -183,18 +182,16 @@ impl<'a> CoordinatorRound<'a> {
                 of,
             })
         };
-        if groups.len() >= GROUPS_MAX && self.group(name).is_none() {
+        if self.state.groups.len() >= GROUPS_MAX && self.group(name).is_none() {
             return full(GROUPS_MAX, "groups");
         }
-        let others = groups.iter().filter(|(other, _)| *other != name);
-        // Active groups can still rebalance when new ones are refused.
+        // Active groups can still rebalance when new ones are refused, and small members join for longest.
         let limit = match self.group(name).is_none_or(GroupRecord::is_empty) {
+            _ if bytes <= SMALL_MEMBER_BYTES => 4 * MEMBERS_BYTES_MAX,
             true => MEMBERS_BYTES_MAX,
             false => 2 * MEMBERS_BYTES_MAX,
         };
-        if bytes > SMALL_MEMBER_BYTES
-            && others.map(|(_, kept)| kept.group.bytes()).sum::<usize>() > limit
-        {
+        if bytes > 0 && self.state.member_bytes > limit {
             return full(limit, "bytes of subscriptions and assignments");
         }
         Ok(())

@@ -27,6 +27,9 @@ pub(crate) struct CoordinatorState {
     /// The sum of [`StoredGroup::offset_bytes`].
     #[serde(skip)]
     pub(crate) offset_bytes: u64,
+    /// The sum of [`GroupRecord::memory`].
+    #[serde(skip)]
+    pub(crate) member_bytes: usize,
     /// This and `pending` follow the other fields in a snapshot of version 2.
     #[serde(skip)]
     pub(crate) transactions: TransactionTable,
@@ -50,6 +53,7 @@ impl From<CoordinatorSnapshot> for CoordinatorState {
             version: stored.version,
             metadata: stored.metadata,
             offset_bytes: stored.groups.values().map(StoredGroup::offset_bytes).sum(),
+            member_bytes: stored.groups.values().map(|it| it.group.memory()).sum(),
             groups: stored.groups,
             ..Self::default()
         }
@@ -93,7 +97,9 @@ impl CoordinatorState {
         match change {
             CoordinatorChange::Group { name, group } => {
                 let kept = self.groups.entry(name).or_default();
+                self.member_bytes -= kept.group.memory();
                 group.apply(Arc::make_mut(&mut kept.group));
+                self.member_bytes += kept.group.memory();
             }
             CoordinatorChange::Commit { name, offsets } => {
                 let kept = self.groups.entry(name).or_default();
@@ -116,8 +122,9 @@ impl CoordinatorState {
             CoordinatorChange::Transaction { id, record } => self.transactions.put(id, record),
             CoordinatorChange::Pending { key, offsets } => self.put_pending(key, offsets),
             CoordinatorChange::Remove { name } => {
-                let gone = self.groups.remove(&name);
-                self.offset_bytes -= gone.map_or(0, |kept| kept.offset_bytes());
+                let gone = self.groups.remove(&name).unwrap_or_default();
+                self.offset_bytes -= gone.offset_bytes();
+                self.member_bytes -= gone.group.memory();
             }
         }
     }

@@ -9,7 +9,7 @@ use model::{GroupName, Offset};
 
 use super::super::classic::ClassicMember;
 use super::super::delete::{DeleteGroup, expire_offsets};
-use super::super::group::{GROUP_BYTES_MAX, GroupRecord};
+use super::super::group::{GROUP_BYTES_MAX, GroupRecord, MEMBER_BYTES};
 use super::super::machine::encode;
 use super::super::request::{CoordinatorRequest, DecisionContext};
 use super::super::round::{CoordinatorRound, ROUND_BYTES_MAX};
@@ -32,6 +32,7 @@ fn fill(state: &mut CoordinatorState, count: usize, group: &GroupRecord) {
     };
     let fillers = (0..count).map(|number| (name(&format!("filler-{number}")), kept.clone()));
     state.groups.extend(fillers);
+    state.member_bytes = state.groups.values().map(|it| it.group.memory()).sum();
 }
 
 /// Decides a request in a round of its own and applies the changes. A request that waits for its answer is admitted.
@@ -122,7 +123,7 @@ fn a_coordinator_over_its_byte_limit_refuses_large_members_of_new_groups_before_
         })
     };
     let heavy = Arc::new(ClassicMember {
-        assignment: Bytes::from(vec![0_u8; (1 << 20) - "heavy".len()]),
+        assignment: Bytes::from(vec![0_u8; (1 << 20) - "heavy".len() - MEMBER_BYTES]),
         ..ClassicMember::default()
     });
     let mut mebibyte = GroupRecord::default();
@@ -138,9 +139,15 @@ fn a_coordinator_over_its_byte_limit_refuses_large_members_of_new_groups_before_
     fill(&mut state, 257, &mebibyte);
     let refused = admit(&stage, &mut state, large("running", "c"));
     assert_eq!(refused, full("running", 256 << 20));
+    admit(&stage, &mut state, join_classic("small", "b", 100)).unwrap();
+
+    fill(&mut state, 512, &mebibyte);
+    let refused = admit(&stage, &mut state, join_classic("small", "c", 100));
+    assert_eq!(refused, full("small", 512 << 20));
+    admit(&stage, &mut state, commit("other")).unwrap();
 
     // The fillers lose their members.
-    fill(&mut state, 257, &GroupRecord::default());
+    fill(&mut state, 512, &GroupRecord::default());
     admit(&stage, &mut state, large("running", "c")).unwrap();
     admit(&stage, &mut state, large("new", "a")).unwrap();
 }
