@@ -22,6 +22,9 @@ const TEXT_BYTES_MAX: usize = 512;
 /// The most topics that a member may name.
 const TOPICS_MAX: usize = 10_000;
 
+/// The most partitions that a request may name: as many as a cluster may have.
+const PARTITIONS_MAX: usize = 200_000;
+
 pub(super) fn new_member() -> String {
     uuid::Uuid::new_v4().to_string()
 }
@@ -116,19 +119,25 @@ pub(crate) fn commit(request: &v1::CommitOffsetsRequest) -> Result<CommitOffsets
     })
 }
 
-/// Flattens per-topic lists into (topic, partition) pairs.
+/// Flattens per-topic lists into (topic, partition) pairs, each once: a repetition would copy an offset's metadata.
 pub(crate) fn topic_partitions(
     field: &str,
     topics: &[v1::TopicPartitions],
 ) -> Result<Vec<NamedPartition>, v1::Error> {
-    let mut partitions = Vec::new();
+    let (mut partitions, mut seen) = (Vec::new(), BTreeSet::new());
     for (index, of) in topics.iter().enumerate() {
         let topic = TopicName::new(&of.topic)?;
         for partition in &of.partitions {
             let partition = rpc::partition("partitions", *partition);
             let partition =
                 partition.map_err(|error| error.within(format_args!("{field}[{index}]")))?;
-            partitions.push((topic.clone(), partition));
+            if seen.insert((&of.topic, partition)) {
+                partitions.push((topic.clone(), partition));
+            }
+            if partitions.len() > PARTITIONS_MAX {
+                let expected = format!("at most {PARTITIONS_MAX} partitions");
+                return Err(InvalidField::new(field, partitions.len(), expected).into());
+            }
         }
     }
     Ok(partitions)

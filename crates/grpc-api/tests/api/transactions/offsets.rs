@@ -114,3 +114,25 @@ async fn a_search_through_a_long_aborted_run_is_bounded_and_resumed() {
         Some(2)
     );
 }
+
+#[tokio::test]
+async fn a_fetch_gives_each_partition_once_and_no_more_than_a_cluster_has() {
+    let stage = Stage::open().await;
+    for require_stable in [false, true] {
+        assert_eq!(fetch(&stage, &[1, 0, 1, 1], require_stable).await.len(), 2);
+    }
+    let request = v1::FetchOffsetsRequest {
+        group: "g".to_owned(),
+        partitions: vec![v1::TopicPartitions {
+            topic: "in".to_owned(),
+            partitions: (0..=200_000).collect(),
+        }],
+        require_stable: false,
+    };
+    let mut groups = GroupClient::new(stage.channel.clone());
+    let refused = groups.fetch_offsets(request).await.err();
+    assert_eq!(
+        refused.map(|it| it.code()),
+        Some(tonic::Code::InvalidArgument)
+    );
+}
