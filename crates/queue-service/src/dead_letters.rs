@@ -116,8 +116,7 @@ impl QueueService {
         for log in self.logs_of(queue)? {
             let runs = which.map(|which| -> Vec<_> {
                 let here = which.iter().filter(|(at, _)| *at == log.partition);
-                here.map(|&(_, first)| MessageRun { first, count: 1 })
-                    .collect()
+                here.map(|(_, id)| MessageRun::one(*id)).collect()
             });
             if runs.as_ref().is_none_or(|runs| !runs.is_empty()) {
                 operations.push((log, operation(runs)));

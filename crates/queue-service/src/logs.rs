@@ -57,7 +57,7 @@ pub(crate) use protocol::{LogPoint, PeekQuery};
 pub(crate) use records::record_bytes;
 pub use requests::DeadLetter;
 pub(crate) use requests::LeasedRecords;
-pub(crate) use round::split_settlement;
+pub(crate) use round::{push_run, split_settlement};
 pub(crate) use service::QueuePeerService;
 pub use stats::QueueStats;
 pub(crate) use ticket::RoundTicket;

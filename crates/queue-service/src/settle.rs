@@ -12,7 +12,7 @@ use queues::{
 use topology::{QueueDefinition, QueueStorage};
 
 use crate::freshness::REFRESH_WAIT_MAX;
-use crate::logs::{RoundTicket, split_settlement};
+use crate::logs::{RoundTicket, push_run, split_settlement};
 use crate::operate::{metadata_lags, refused};
 use crate::{QueueError, QueueService};
 
@@ -150,13 +150,9 @@ impl QueueService {
             lingers: true,
             ..SettleTicket::new(queue)
         };
-        for (partition, runs) in runs_by_partition(&[lease]) {
-            ticket.submit(
-                self,
-                partition,
-                QueueOperation::Settle(runs, Settlement::Accept),
-            );
-        }
+        let (messages, claim) = (MessageRun::one(lease.message), lease.claim);
+        let accept = QueueOperation::Settle(vec![LeaseRun { messages, claim }], Settlement::Accept);
+        ticket.submit(self, lease.partition, accept);
         ticket
     }
 
@@ -206,20 +202,8 @@ pub(crate) fn runs_by_partition(
     let mut partitions = BTreeMap::<_, Vec<LeaseRun>>::new();
     for lease in leases {
         let runs = partitions.entry(lease.partition).or_default();
-        let continues = |run: &&mut LeaseRun| {
-            let end = run.messages.first.0.checked_add(run.messages.count.into());
-            run.claim == lease.claim && end == Some(lease.message.0)
-        };
-        match runs.last_mut().filter(continues) {
-            Some(run) => run.messages.count += 1,
-            None => runs.push(LeaseRun {
-                messages: MessageRun {
-                    first: lease.message,
-                    count: 1,
-                },
-                claim: lease.claim,
-            }),
-        }
+        let (messages, claim) = (MessageRun::one(lease.message), lease.claim);
+        push_run(runs, LeaseRun { messages, claim });
     }
     partitions
 }

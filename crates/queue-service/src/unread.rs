@@ -8,7 +8,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use model::PartitionIndex;
 use model::batch::Record;
-use queues::{HandedRun, LeaseClaim, LeaseRun, MessageId, MessageRun, Settlement};
+use queues::{HandedRun, LeaseClaim, MessageId, MessageRun, Settlement};
 use topology::QueueDefinition;
 
 use crate::logs::{LeasedRecords, QueueLogId};
@@ -82,9 +82,8 @@ impl UnreadRuns {
     pub(crate) fn put_back(&mut self, deliveries: Vec<QueueDelivery>) {
         for delivery in deliveries.into_iter().rev() {
             if let LeaseClaim::Serial(serial) = delivery.lease.claim {
-                let first = delivery.lease.message;
                 self.runs.push_front(HandedRun {
-                    messages: MessageRun { first, count: 1 },
+                    messages: MessageRun::one(delivery.lease.message),
                     serial,
                     failures: delivery.failures,
                     is_redelivered: delivery.is_redelivered,
@@ -154,12 +153,8 @@ impl UnreadRuns {
 impl Drop for UnreadRuns {
     fn drop(&mut self) {
         if !self.runs.is_empty() {
-            let lease = |run: &HandedRun| LeaseRun {
-                messages: run.messages,
-                claim: LeaseClaim::Serial(run.serial),
-            };
-            let (runs, partition) = (self.runs.iter().map(lease).collect(), self.log.partition);
-            (self.service).settle_runs(&self.queue, partition, runs, Settlement::Unsent);
+            let runs = self.runs.iter().map(HandedRun::lease).collect();
+            (self.service).settle_runs(&self.queue, self.log.partition, runs, Settlement::Unsent);
         }
     }
 }
@@ -169,9 +164,9 @@ impl Drop for UnreadRuns {
 fn first_messages(runs: &VecDeque<HandedRun>, mut count: u32) -> Vec<HandedRun> {
     let mut first: Vec<HandedRun> = Vec::new();
     for mut run in runs.iter().copied() {
-        let end = |run: &HandedRun| run.messages.first.0 + u64::from(run.messages.count);
+        let ids = run.messages.ids();
         let overlaps = |earlier: &HandedRun| {
-            earlier.messages.first.0 < end(&run) && run.messages.first.0 < end(earlier)
+            earlier.messages.first.0 < ids.end && ids.start < earlier.messages.ids().end
         };
         if count == 0 || (run.serial > 1 && first.iter().any(overlaps)) {
             break;

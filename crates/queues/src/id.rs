@@ -1,6 +1,7 @@
 //! The identities of queues, sessions, consumers, messages and leases.
 
 use std::fmt;
+use std::ops::Range;
 
 use model::ReplicaId;
 use serde::{Deserialize, Serialize};
@@ -58,6 +59,26 @@ pub struct MessageRun {
     pub count: u32,
 }
 
+impl MessageRun {
+    /// A single message.
+    pub fn one(first: MessageId) -> Self {
+        Self { first, count: 1 }
+    }
+
+    /// Their ids, as far as they can exist.
+    pub fn ids(self) -> Range<u64> {
+        self.first.0..self.first.0.saturating_add(self.count.into())
+    }
+
+    /// Extends the run if `next` directly follows it, and returns whether it did.
+    pub fn try_join(&mut self, next: Self) -> bool {
+        let count = self.count.checked_add(next.count);
+        let count = count.filter(|_| self.ids().end == next.first.0);
+        self.count = count.unwrap_or(self.count);
+        count.is_some()
+    }
+}
+
 /// Proof of holding a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum LeaseClaim {
@@ -86,4 +107,12 @@ pub struct HandedRun {
     pub failures: u32,
     /// Whether a client may have seen the messages before.
     pub is_redelivered: bool,
+}
+
+impl HandedRun {
+    /// The messages with the claim that settles them.
+    pub fn lease(&self) -> LeaseRun {
+        let (messages, claim) = (self.messages, LeaseClaim::Serial(self.serial));
+        LeaseRun { messages, claim }
+    }
 }

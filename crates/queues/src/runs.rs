@@ -298,19 +298,6 @@ impl<'de, S: RunState + Deserialize<'de>> Deserialize<'de> for RunMap<S> {
     }
 }
 
-/// The ids of these messages, as far as they can exist.
-pub(crate) fn ids_of(messages: MessageRun) -> Range<u64> {
-    messages.first.0..messages.first.0.saturating_add(messages.count.into())
-}
-
-/// Extends `run` if `next` directly follows it.
-pub(crate) fn try_join(run: &mut MessageRun, next: MessageRun) -> bool {
-    let count = run.count.checked_add(next.count);
-    let count = count.filter(|_| ids_of(*run).end == next.first.0);
-    run.count = count.unwrap_or(run.count);
-    count.is_some()
-}
-
 pub(crate) fn saturate(count: u64) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }

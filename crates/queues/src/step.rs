@@ -17,7 +17,7 @@ use crate::consumers::ConsumerKey;
 use crate::message::{LeaseTrigger, PackedTtl, QueuedMessage};
 use crate::queue::EngineQueue;
 use crate::records::RecordTable;
-use crate::runs::{ALL_IDS, ids_of};
+use crate::runs::ALL_IDS;
 use crate::session::{ConsumerNotice, ConsumerNotices};
 use crate::{
     DeathReason, DropCounts, DropReason, MessageRun, OperationRefusal, OperationReply, QueueNumber,
@@ -191,7 +191,7 @@ impl QueueStep<'_> {
 /// Applies `action` to the named ids, or to all, and adds up its counts.
 fn for_dead(which: Option<&[MessageRun]>, mut action: impl FnMut(Range<u64>) -> u64) -> u64 {
     match which {
-        Some(runs) => runs.iter().map(|run| action(ids_of(*run))).sum(),
+        Some(runs) => runs.iter().map(|run| action(run.ids())).sum(),
         None => action(ALL_IDS),
     }
 }

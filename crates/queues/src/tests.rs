@@ -214,7 +214,7 @@ impl TestLog {
 
     fn dead(&self, queue: QueueNumber) -> Vec<(u64, DeathReason)> {
         let runs = self.engine.dead(queue, MessageId(0), u32::MAX).into_iter();
-        runs.flat_map(|run| each(run.located.messages).map(move |id| (id, run.reason)))
+        runs.flat_map(|run| run.located.messages.ids().map(move |id| (id, run.reason)))
             .collect()
     }
 
@@ -291,12 +291,8 @@ fn lease(first: u64, count: u32, serial: u32) -> LeaseRun {
     }
 }
 
-fn each(run: MessageRun) -> Range<u64> {
-    run.first.0..run.first.0 + u64::from(run.count)
-}
-
 fn ids(runs: &[HandedRun]) -> Vec<u64> {
-    runs.iter().flat_map(|run| each(run.messages)).collect()
+    runs.iter().flat_map(|run| run.messages.ids()).collect()
 }
 
 fn offsets(range: Range<u64>) -> Range<Offset> {

@@ -480,10 +480,9 @@ fn topic_letter(
 
 fn runs_of(ids: &BTreeSet<MessageId>) -> Vec<MessageRun> {
     let mut runs: Vec<MessageRun> = Vec::new();
-    for &first in ids {
-        match runs.last_mut() {
-            Some(last) if last.first.0 + u64::from(last.count) == first.0 => last.count += 1,
-            _ => runs.push(MessageRun { first, count: 1 }),
+    for run in ids.iter().copied().map(MessageRun::one) {
+        if !runs.last_mut().is_some_and(|last| last.try_join(run)) {
+            runs.push(run);
         }
     }
     runs

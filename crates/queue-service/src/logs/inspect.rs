@@ -45,15 +45,8 @@ impl QueueService {
         queue: QueueNumber,
         consumers: Vec<(QueueSessionId, ConsumerNumber)>,
     ) -> Result<Vec<Option<ConsumerLoad>>, QueueError> {
-        match ask_about(
-            self,
-            log,
-            Some(queue),
-            LeaderRequest::Loads(queue, consumers),
-        )
-        .await?
-        .reply
-        {
+        let request = LeaderRequest::Loads(queue, consumers);
+        match ask_about(self, log, Some(queue), request).await?.reply {
             LeaderReply::Loads(loads) => Ok(loads),
             _ => Err(malformed()),
         }
@@ -88,10 +81,9 @@ impl ServedLog {
             else {
                 continue;
             };
-            let mut located = runs.iter().flat_map(|(run, facts)| {
-                (0..u64::from(run.messages.count))
-                    .map(|index| (MessageId(run.messages.first.0 + index), *facts))
-            });
+            let mut located = runs
+                .iter()
+                .flat_map(|(run, facts)| run.messages.ids().map(|id| (MessageId(id), *facts)));
             let (mut messages, mut records) = (Vec::new(), Vec::new());
             for (record, (id, facts)) in read
                 .into_iter()

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use model::{PartitionIndex, SpacePriority};
 use queues::{
-    ActionOutcome, ConsumerNumber, HandedRun, LeaseClaim, LeaseRun, LeaseTerm, MessageTaker,
-    OperationRefusal, OperationReply, QueueNumber, QueueOperation, QueueSessionId, SessionEvent,
-    Settlement,
+    ActionOutcome, ConsumerNumber, HandedRun, LeaseTerm, MessageTaker, OperationRefusal,
+    OperationReply, QueueNumber, QueueOperation, QueueSessionId, SessionEvent, Settlement,
 };
 use tokio::time::Instant;
 use topology::QueueDefinition;
@@ -165,7 +164,7 @@ impl LinkLedger {
     /// Returns messages that no client has seen.
     pub(super) fn give_back(&mut self, queue: QueueNumber, runs: &[HandedRun]) {
         if !runs.is_empty() {
-            let runs = runs.iter().map(lease_of).collect();
+            let runs = runs.iter().map(HandedRun::lease).collect();
             let operation = QueueOperation::Settle(runs, Settlement::Unsent);
             self.submit((queue, None), operation);
         }
@@ -468,13 +467,6 @@ impl LinkLedger {
         self.linger_timer = None;
         self.has_news = false;
         session
-    }
-}
-
-pub(super) fn lease_of(run: &HandedRun) -> LeaseRun {
-    LeaseRun {
-        messages: run.messages,
-        claim: LeaseClaim::Serial(run.serial),
     }
 }
 

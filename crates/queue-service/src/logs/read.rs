@@ -254,16 +254,16 @@ impl ServedLog {
                 continue;
             };
             let messages = dead.iter().flat_map(|run| {
-                (0..u64::from(run.located.messages.count)).map(move |index| (run, index))
+                run.located
+                    .messages
+                    .ids()
+                    .zip(0..)
+                    .map(move |(id, index)| (run, MessageId(id), index))
             });
             let (mut deaths, mut records, mut absent) = (Vec::new(), Vec::new(), Vec::new());
-            for ((run, index), record) in messages.zip(read) {
-                let id = MessageId(run.located.messages.first.0 + index);
+            for ((run, id, index), record) in messages.zip(read) {
                 if matches!(record, Err(MissingRecord::Absent)) {
-                    absent.push(MessageRun {
-                        first: id,
-                        count: 1,
-                    });
+                    absent.push(MessageRun::one(id));
                     continue;
                 }
                 deaths.push((id, run.reason, run.failures, run.died_at));
@@ -409,21 +409,15 @@ fn leased(
     let mut read = read.into_iter();
     let mut covered = 0;
     'runs: for (run, located) in runs.iter().zip(located) {
-        let held = located.iter().flat_map(|held| {
-            let first = held.messages.first.0;
-            (first..first + u64::from(held.messages.count)).map(MessageId)
-        });
-        for id in held {
+        let held = located.iter().flat_map(|held| held.messages.ids());
+        for id in held.map(MessageId) {
             match read.next() {
                 Some(Ok(record)) => {
                     ids.push(id);
                     records.push(record);
                 }
                 Some(Err(missing)) => {
-                    let messages = MessageRun {
-                        first: id,
-                        count: 1,
-                    };
+                    let messages = MessageRun::one(id);
                     let list = match missing {
                         MissingRecord::Unreadable => &mut unreadable,
                         MissingRecord::Absent => &mut absent,

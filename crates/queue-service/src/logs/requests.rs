@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use topology::{AmqpMessage, ConnectionOwner};
 
 use super::call::{ask, error_of};
-use super::ledger::lease_of;
+
 use super::protocol::{
     LeaderAnswer, LeaderFault, LeaderReply, LeaderRequest, QueueCall, decode_answer, encode_head,
 };
@@ -70,7 +70,7 @@ impl QueueService {
     ) -> Result<LeasedRecords, QueueError> {
         let request = LeaderRequest::Read {
             queue,
-            runs: runs.iter().take(ITEMS_MAX).map(lease_of).collect(),
+            runs: runs.iter().take(ITEMS_MAX).map(HandedRun::lease).collect(),
             bytes_max,
         };
         let answer = ask_about(self, log, Some(queue), request).await?;

@@ -412,21 +412,14 @@ fn continues(run: &EnqueueRun, next: &EnqueueRun, counts_bytes: bool) -> bool {
 
 fn ids_of(runs: &[LeaseRun]) -> Range<u64> {
     let first = runs.iter().map(|run| run.messages.first.0).min();
-    first.unwrap_or(0)..runs.iter().map(end_of).max().unwrap_or(0)
-}
-
-fn end_of(run: &LeaseRun) -> u64 {
-    (run.messages.first.0).saturating_add(run.messages.count.into())
+    let end = runs.iter().map(|run| run.messages.ids().end).max();
+    first.unwrap_or(0)..end.unwrap_or(0)
 }
 
 /// Appends a run, or extends the last one.
-pub(super) fn push_run(runs: &mut Vec<LeaseRun>, run: LeaseRun) {
-    if let Some(last) = runs.last_mut()
-        && (last.claim, end_of(last)) == (run.claim, run.messages.first.0)
-        && let Some(count) = last.messages.count.checked_add(run.messages.count)
-    {
-        last.messages.count = count;
-    } else {
+pub(crate) fn push_run(runs: &mut Vec<LeaseRun>, run: LeaseRun) {
+    let last = runs.last_mut().filter(|last| last.claim == run.claim);
+    if !last.is_some_and(|last| last.messages.try_join(run.messages)) {
         runs.push(run);
     }
 }

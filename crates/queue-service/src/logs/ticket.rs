@@ -164,7 +164,7 @@ fn faults_within(
 ) -> Vec<(MessageRun, LeaseFault)> {
     let clipped = faults.iter().filter_map(|(run, fault)| {
         let first = run.first.0.max(ids.start);
-        let end = run.first.0.saturating_add(run.count.into()).min(ids.end);
+        let end = run.ids().end.min(ids.end);
         let count = u32::try_from(end.checked_sub(first)?).ok()?;
         let first = MessageId(first);
         (count > 0).then_some((MessageRun { first, count }, *fault))

@@ -10,7 +10,7 @@ use broker::{FetchError, FetchPermit, LocalPartition, PartitionError};
 use bytes::Bytes;
 use futures_util::future::{join_all, select_all};
 use model::{GroupName, Isolation, Offset, PartitionIndex};
-use queues::{HandedRun, LeaseClaim, LeaseRun, MessageId, MessageRun, OwnerTag, Settlement};
+use queues::{HandedRun, LeaseRun, MessageId, MessageRun, OwnerTag, Settlement};
 use tokio::time::{Instant, sleep_until, timeout};
 use topology::{QueueDefinition, share_group_isolation};
 
@@ -122,7 +122,7 @@ impl AcquiredBatches {
     fn settle_outside(&mut self, kept: &[Range<Offset>], settlement: Settlement) {
         let mut others = Vec::new();
         for run in mem::take(&mut self.runs) {
-            let (Range { mut start, end }, claim) = (offsets(&run), LeaseClaim::Serial(run.serial));
+            let (Range { mut start, end }, claim) = (offsets(&run), run.lease().claim);
             while start < end {
                 let next = kept.get(kept.partition_point(|range| range.end <= start));
                 let (is_kept, until) = match next {

@@ -9,7 +9,7 @@ use model::{Offset, ReplicaId, Timestamp};
 use super::QueueEngine;
 use crate::queue::EngineQueue;
 use crate::records::RecordShift;
-use crate::runs::{ALL_IDS, RunMap, StateRun, ids_of, try_join};
+use crate::runs::{ALL_IDS, RunMap, StateRun};
 use crate::{
     ConsumerNumber, DeadRun, DropCounts, IdleQueue, LeaseRun, LeaseTerm, LocatedRun, MessageId,
     QueueCounts, QueueNumber, QueueSessionId, SessionEvent,
@@ -128,12 +128,12 @@ impl QueueEngine {
         let Some(queue) = self.queues.get(&queue) else {
             return located;
         };
-        let held = queue.claimed(ids_of(lease.messages), lease.claim, self.now());
+        let held = queue.claimed(lease.messages.ids(), lease.claim, self.now());
         for run in held.flat_map(|run| self.records_of(queue, run.ids())) {
             let last = located.last_mut();
             let last =
                 last.filter(|last| last.offset.plus(last.messages.count.into()) == run.offset);
-            if !last.is_some_and(|last| try_join(&mut last.messages, run.messages)) {
+            if !last.is_some_and(|last| last.messages.try_join(run.messages)) {
                 located.push(run);
             }
         }

@@ -7,7 +7,7 @@ use crate::consumers::AttachedConsumer;
 use crate::message::{HeldState, LeaseHolder, QueuedMessage};
 use crate::planted::{self, QueueBug};
 use crate::ready::ReadyRun;
-use crate::runs::{StateRun, saturate, try_join};
+use crate::runs::{StateRun, saturate};
 use crate::{
     DeathReason, HandedRun, LeaseTerm, MessageTaker, OperationRefusal, OperationReply,
     QueueSessionId, Settlement,
@@ -160,7 +160,7 @@ fn push_joined(runs: &mut Vec<HandedRun>, run: HandedRun) {
     let history = |run: &HandedRun| (run.serial, run.failures, run.is_redelivered);
     let last = runs.last_mut();
     let last = last.filter(|last| history(last) == history(&run));
-    if !last.is_some_and(|last| try_join(&mut last.messages, run.messages)) {
+    if !last.is_some_and(|last| last.messages.try_join(run.messages)) {
         runs.push(run);
     }
 }

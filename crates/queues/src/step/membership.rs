@@ -3,10 +3,7 @@
 use super::{OperationResult, QueueStep, UnfinishedWork};
 use crate::consumers::ConsumerKey;
 use crate::message::LeaseTrigger;
-use crate::{
-    ConsumerTerms, LeaseClaim, LeaseRun, OperationRefusal, OperationReply, QueueSessionId,
-    Settlement,
-};
+use crate::{ConsumerTerms, OperationRefusal, OperationReply, QueueSessionId, Settlement};
 
 impl QueueStep<'_> {
     /// Detaches the session's consumers and fails the deliveries that are tied to it.
@@ -58,8 +55,7 @@ impl QueueStep<'_> {
         // No event may follow the reply to `Detach`, so this command's deliveries to the consumer go back.
         let notice = self.notices.remove(&(key, self.number));
         for run in notice.unwrap_or_default().handed {
-            let (messages, claim) = (run.messages, LeaseClaim::Serial(run.serial));
-            self.settle(&[LeaseRun { messages, claim }], Settlement::Unsent);
+            self.settle(&[run.lease()], Settlement::Unsent);
         }
         let queue = &mut *self.queue;
         queue.used_at = self.now;

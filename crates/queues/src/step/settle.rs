@@ -7,7 +7,7 @@ use super::{QueueStep, add_to};
 use crate::message::{DelayedState, HeldState, LeaseTrigger};
 use crate::planted::{self, QueueBug};
 use crate::ready::ReadyRun;
-use crate::runs::{StateRun, ids_of, try_join};
+use crate::runs::StateRun;
 use crate::{DeathReason, LeaseFault, LeaseRun, MessageRun, QueueSettings, Settlement};
 
 /// The limit of runs that one `Settle` reads to tell `Ended` from `Unknown`. Further faults are reported as `Ended`.
@@ -20,7 +20,7 @@ impl QueueStep<'_> {
         let mut faults = Vec::new();
         let mut budget = FAULT_RUNS_MAX;
         for lease in leases {
-            let mut ids = ids_of(lease.messages);
+            let mut ids = lease.messages.ids();
             if ids.end - ids.start < lease.messages.count.into() {
                 faults.push((lease.messages, LeaseFault::Unknown));
                 continue;
@@ -150,7 +150,7 @@ fn backoff(settings: &QueueSettings, failures: u32) -> Duration {
 fn push_fault(faults: &mut LeaseFaults, ids: Range<u64>, fault: LeaseFault) {
     let run = StateRun::new(ids, ()).messages();
     let last = faults.last_mut().filter(|(_, last)| *last == fault);
-    if run.count > 0 && !last.is_some_and(|(last, _)| try_join(last, run)) {
+    if run.count > 0 && !last.is_some_and(|(last, _)| last.try_join(run)) {
         faults.push((run, fault));
     }
 }

@@ -96,10 +96,7 @@ fn a_take_shrinks_so_that_one_bad_message_dies_alone() {
                 false => Settlement::Accept,
             };
             for one in taken {
-                log.settle(
-                    lease(one.messages.first.0, one.messages.count, one.serial),
-                    how,
-                );
+                log.settle(one.lease(), how);
             }
         }
         assert_eq!(log.counts().accepted_total, 199, "{attempts} attempts");

@@ -76,7 +76,7 @@ impl NaiveQueue {
     /// Checks a delivery and records it.
     pub(super) fn hand(&mut self, runs: &[HandedRun], lease: NaiveLease) {
         for run in runs {
-            for id in each(run.messages) {
+            for id in run.messages.ids() {
                 let message = self
                     .messages
                     .get_mut(&id)

@@ -232,10 +232,12 @@ impl RandomWorld {
         };
         let found = faults
             .iter()
-            .flat_map(|(run, fault)| each(*run).map(|id| (id, *fault)));
+            .flat_map(|(run, fault)| run.ids().map(|id| (id, *fault)));
         let queue = &mut self.queues[index];
-        let wanted =
-            each(lease.messages).filter_map(|id| Some((id, queue.settle(id, lease.claim, how)?)));
+        let wanted = lease
+            .messages
+            .ids()
+            .filter_map(|id| Some((id, queue.settle(id, lease.claim, how)?)));
         assert_eq!(found.collect::<Vec<_>>(), wanted.collect::<Vec<_>>());
         if index == 0 && matches!(how, Settlement::Fail(_) | Settlement::Requeue) {
             self.receive();
@@ -270,7 +272,7 @@ impl RandomWorld {
             .live_records(offsets(start..self.log.end), 8);
         let originals = from
             .iter()
-            .flat_map(|(first, count)| each(run(first.get(), *count)));
+            .flat_map(|(first, count)| run(first.get(), *count).ids());
         let originals: Vec<_> = originals.map(|offset| self.records[&offset]).collect();
         if !originals.is_empty() {
             let batch = self.write(originals);
