@@ -52,21 +52,16 @@ pub enum QueueFormatError {
 impl QueueCommand {
     /// The payload of a log entry.
     pub fn encode(&self) -> Bytes {
-        encode(
-            if self.is_paced {
-                VERSION_PACED
-            } else {
-                VERSION
-            },
-            self,
-        )
+        match self.is_paced {
+            true => encode(VERSION_PACED, self),
+            false => encode(VERSION, self),
+        }
     }
 
     /// Reads what [`Self::encode`] wrote.
     pub fn decode(bytes: &[u8]) -> Result<Self, QueueFormatError> {
-        let is_paced = is_paced(bytes);
         Ok(Self {
-            is_paced,
+            is_paced: bytes.first() == Some(&VERSION_PACED),
             ..decode(bytes)?
         })
     }
@@ -82,10 +77,6 @@ impl ActionOutcome {
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         decode(bytes).ok()
     }
-}
-
-pub(crate) fn is_paced(bytes: &[u8]) -> bool {
-    bytes.first() == Some(&VERSION_PACED)
 }
 
 pub(crate) fn encode(version: u8, value: &impl Serialize) -> Bytes {

@@ -76,6 +76,11 @@ impl EngineQueue {
         self.ready_count(high_watermark) + self.delayed.count()
     }
 
+    /// The number of a list's ready and delayed messages.
+    pub(crate) fn list_length(&self) -> u64 {
+        self.ready.count() + self.delayed.count()
+    }
+
     /// The bodies' bytes of ready and delayed messages.
     pub(crate) fn bytes(&self) -> u64 {
         self.ready.bytes().wrapping_add(self.delayed.weight())

@@ -66,6 +66,21 @@ impl TestLog {
         log
     }
 
+    /// An unchecked list of `runs` messages, each a run of its own.
+    fn scattered(runs: u32, ttl: impl Fn(u32) -> Option<Duration>) -> Self {
+        let mut log = Self::list(|_| {});
+        log.is_unchecked = true;
+        let every_other = |index| EnqueueRun {
+            first: index * 2,
+            ttl: ttl(index),
+            ..plain(1)
+        };
+        let operations = (0..runs).map(|index| (Q, Op::Enqueue(every_other(index))));
+        let batch = Some(log.batch(2 * runs));
+        log.round(A, batch, operations.collect());
+        log
+    }
+
     fn apply(&mut self, action: QueueAction) -> ActionOutcome {
         let command = QueueCommand {
             is_paced: self.is_paced,

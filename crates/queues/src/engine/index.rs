@@ -39,12 +39,7 @@ impl QueueMarks {
             is_window: queue.window.is_some(),
             is_forwarding: forwards && queue.dead.count() > 0,
             forwardable: match forwards && queue.window.is_none() {
-                true => {
-                    queue.ready.count()
-                        + queue.delayed.count()
-                        + queue.held.count()
-                        + queue.dead.count()
-                }
+                true => queue.list_length() + queue.held.count() + queue.dead.count(),
                 false => 0,
             },
             is_unused: queue.is_unused,

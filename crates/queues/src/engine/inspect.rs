@@ -19,29 +19,19 @@ impl QueueEngine {
         most: u32,
     ) -> Option<Vec<(LocatedRun, MessageFacts)>> {
         let queue = self.queues.get(&queue)?;
-        let facts = |QueuedMessage {
-                         priority, failures, ..
-                     },
-                     until| MessageFacts {
-            priority,
-            failures,
+        let facts = |message: QueuedMessage, until| MessageFacts {
+            priority: message.priority,
+            failures: message.failures,
             until,
         };
         let ids = from.id.0..ALL_IDS.end;
         let runs: Box<dyn Iterator<Item = _>> = match state {
             LivingState::Ready => {
                 let unread = queue.unread(self.position.high_watermark);
-                let unread = StateRun::new(
-                    unread.start.max(ids.start)..unread.end,
-                    QueuedMessage::default(),
-                );
-                Box::new(
-                    queue
-                        .ready
-                        .iter_from(from)
-                        .chain([unread])
-                        .map(|run| run.with(facts(run.state, None))),
-                )
+                let unread = unread.start.max(ids.start)..unread.end;
+                let unread = StateRun::new(unread, QueuedMessage::default());
+                let ready = queue.ready.iter_from(from).chain([unread]);
+                Box::new(ready.map(|run| run.with(facts(run.state, None))))
             }
             LivingState::Delayed => Box::new(
                 queue
@@ -80,10 +70,7 @@ impl QueueEngine {
     /// Grows by one with each new message. Its start differs between replicas.
     pub fn arrivals(&self, queue: QueueNumber) -> Option<u64> {
         let queue = self.queues.get(&queue)?;
-        Some(
-            queue
-                .window
-                .map_or(queue.enqueued, |_| self.position.high_watermark),
-        )
+        let end = queue.window.map(|_| self.position.high_watermark);
+        Some(end.unwrap_or(queue.enqueued))
     }
 }

@@ -112,7 +112,6 @@ pub(super) fn is_paceable(operation: &QueueOperation) -> bool {
 }
 
 fn runs_changed(queue: &EngineQueue, operation: &QueueOperation) -> u64 {
-    let length = queue.ready.count() + queue.delayed.count();
     // What the consumers get when a single active one leaves, or a limit of held messages rises.
     let credit = || {
         let consumers = queue.consumers.all().iter();
@@ -121,7 +120,7 @@ fn runs_changed(queue: &EngineQueue, operation: &QueueOperation) -> u64 {
     };
     let messages = match operation {
         QueueOperation::Delete { .. } => return queue.held.run_count(),
-        _ if queue.window.is_some() || length == 0 => return 0,
+        _ if queue.window.is_some() || queue.list_length() == 0 => return 0,
         QueueOperation::Attach(_, terms) => terms.limit.into(),
         QueueOperation::SetLimit(_, limit) => (*limit).into(),
         QueueOperation::Detach(_) if queue.settings.is_single_active => credit(),
@@ -135,7 +134,7 @@ fn runs_changed(queue: &EngineQueue, operation: &QueueOperation) -> u64 {
 
 /// About how many of a list's messages the limits of these settings would kill.
 fn excess(queue: &EngineQueue, settings: &QueueSettings) -> u64 {
-    let length = queue.ready.count() + queue.delayed.count();
+    let length = queue.list_length();
     let by_bytes = (settings.bytes_max).map(|most| most / (queue.bytes() / length.max(1)).max(1));
     let limits = settings.length_max.into_iter().chain(by_bytes);
     let kept = (limits.min()).filter(|_| settings.overflow == QueueOverflow::DropHead);
@@ -146,7 +145,7 @@ fn excess(queue: &EngineQueue, settings: &QueueSettings) -> u64 {
 fn runs_of(queue: &EngineQueue, messages: u64) -> u64 {
     // Counting the runs takes a step per page.
     if messages < TIMER_STEPS_MAX.into() {
-        return messages.min(queue.ready.count() + queue.delayed.count());
+        return messages.min(queue.list_length());
     }
     let ready: u64 = queue.ready.levels().map(RunMap::run_count).sum();
     messages.min(ready + queue.delayed.run_count())

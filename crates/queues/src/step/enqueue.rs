@@ -64,10 +64,8 @@ impl QueueStep<'_> {
         batch: &Range<u64>,
     ) -> OperationResult {
         if mark == self.queue.intake_mark || planted::has(QueueBug::IgnoreIntakeMark) {
-            let taken = match (run.count > 0)
-                .then(|| self.enqueue(run, batch))
-                .transpose()?
-            {
+            let reply = (run.count > 0).then(|| self.enqueue(run, batch));
+            let taken = match reply.transpose()? {
                 // Otherwise the others have become dead letters.
                 Some(OperationReply::Count(count))
                     if self.queue.settings.overflow != QueueOverflow::RejectAndDeadLetter =>
@@ -162,8 +160,7 @@ struct QueueExcess {
 impl QueueExcess {
     fn of(queue: &EngineQueue) -> Option<Self> {
         let over = |value: u64, limit: Option<u64>| value.saturating_sub(limit.unwrap_or(u64::MAX));
-        let length = queue.ready.count() + queue.delayed.count();
-        let messages = over(length, queue.settings.length_max);
+        let messages = over(queue.list_length(), queue.settings.length_max);
         let bytes = over(queue.bytes(), queue.settings.bytes_max);
         (messages > 0 || bytes > 0).then_some(Self { messages, bytes })
     }

@@ -2,10 +2,6 @@
 
 use super::*;
 
-fn discard(settings: &mut QueueSettings) {
-    settings.dead_letters = DeadLetterPolicy::Discard;
-}
-
 #[test]
 fn each_death_is_counted_by_its_reason_only_where_it_is_discarded() {
     let outcomes = [
@@ -72,20 +68,10 @@ fn retention_counts_a_windows_messages_in_every_state_but_not_accepted_ones() {
 }
 
 #[test]
-fn a_window_counts_the_dead_letters_beyond_its_limit() {
-    let mut log = TestLog::new();
-    log.op(configure(1, MessageSource::Window(None), |_| {}));
-    log.batch(100_007);
-    log.take(100_007);
-    log.settle(lease(0, 100_007, 1), Settlement::Reject);
-    assert_eq!(log.counts().dropped.to_string(), "7 dead_letter_limit");
-}
-
-#[test]
 fn a_take_shrinks_so_that_one_bad_message_dies_alone() {
     for attempts in [2, 3, 5, 21] {
         let mut log = TestLog::list(|settings| {
-            discard(settings);
+            settings.dead_letters = DeadLetterPolicy::Discard;
             settings.failures_max = Some(attempts);
         });
         log.enqueue(plain(200));

@@ -5,25 +5,10 @@ use crate::engine::TIMER_STEPS_MAX;
 
 const RUNS: u32 = 5 * TIMER_STEPS_MAX / 2;
 
-/// A list of `runs` messages, each a run of its own.
-fn scattered(runs: u32, ttl: impl Fn(u32) -> Option<Duration>) -> TestLog {
-    let mut log = TestLog::list(|_| {});
-    log.is_unchecked = true;
-    let every_other = |index| EnqueueRun {
-        first: index * 2,
-        ttl: ttl(index),
-        ..plain(1)
-    };
-    let operations = (0..runs).map(|index| (Q, Op::Enqueue(every_other(index))));
-    let batch = Some(log.batch(2 * runs));
-    log.round(A, batch, operations.collect());
-    log
-}
-
 /// Returns the end state of the paced action.
 fn compare(prepare: impl Fn(&mut TestLog), act: impl Fn(&mut TestLog)) -> TestLog {
     let [mut at_once, mut paced] = [(); 2].map(|()| {
-        let mut log = scattered(RUNS, |_| None);
+        let mut log = TestLog::scattered(RUNS, |_| None);
         prepare(&mut log);
         log
     });
@@ -117,7 +102,7 @@ fn the_held_messages_of_a_deleted_queue_are_released_in_steps() {
 
 #[test]
 fn only_commands_with_much_to_do_need_pacing() {
-    let mut log = scattered(LARGE_STEP_RUNS as u32 + 10, |_| None);
+    let mut log = TestLog::scattered(LARGE_STEP_RUNS as u32 + 10, |_| None);
     let is_large = |log: &TestLog, action| log.engine.paceable_runs(&action) > LARGE_STEP_RUNS;
     let round = |operation| {
         QueueAction::Round(SessionRound {
@@ -155,7 +140,7 @@ fn only_commands_with_much_to_do_need_pacing() {
 
 #[test]
 fn safe_times_never_leave_more_expired_runs_than_a_command_kills() {
-    let mut log = scattered(RUNS, |index| Some(ms(u64::from(index) + 1)));
+    let mut log = TestLog::scattered(RUNS, |index| Some(ms(u64::from(index) + 1)));
     let wanted = Timestamp::from_millis(1_000_000);
     let mut ready = Vec::new();
     while log.engine.now() < wanted {

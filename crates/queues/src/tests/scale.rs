@@ -27,17 +27,9 @@ fn the_bytes_of_lists_include_held_and_dead_messages() {
 
 #[test]
 fn a_purge_empties_a_list_at_once_and_ticks_release_its_records() {
-    let mut log = TestLog::list(|_| {});
-    log.is_unchecked = true;
     let steps = crate::engine::TIMER_STEPS_MAX;
     let count = 2 * steps + 1;
-    let every_other = |index: u32| EnqueueRun {
-        first: index * 2,
-        ..plain(1)
-    };
-    let runs = (0..count).map(|index| (Q, Op::Enqueue(every_other(index))));
-    let batch = Some(log.batch(2 * count));
-    log.round(A, batch, runs.collect());
+    let mut log = TestLog::scattered(count, |_| None);
     assert_eq!(log.op(Op::Purge), Reply::Count(count.into()));
     assert_eq!(log.states(), [0, 0, 0, 0]);
     log.is_unchecked = false;
@@ -54,17 +46,8 @@ fn a_purge_empties_a_list_at_once_and_ticks_release_its_records() {
 
 #[test]
 fn overdue_timers_take_several_commands_and_nothing_is_late_meanwhile() {
-    let mut log = TestLog::list(|settings| settings.dead_letters = DeadLetterPolicy::Discard);
-    log.is_unchecked = true;
     let steps = crate::engine::TIMER_STEPS_MAX;
-    let every_other = |first| EnqueueRun {
-        first: first * 2,
-        ttl: Some(ms(10)),
-        ..plain(1)
-    };
-    let runs = (0..3 * steps).map(|first| (Q, Op::Enqueue(every_other(first))));
-    let batch = Some(log.batch(6 * steps));
-    log.round(A, batch, runs.collect());
+    let mut log = TestLog::scattered(3 * steps, |_| Some(ms(10)));
     log.take_as(1, timed(11));
     log.tick(10);
     assert_eq!(

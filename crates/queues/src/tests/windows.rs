@@ -86,12 +86,13 @@ fn a_reset_ends_leases_and_never_repeats_a_serial() {
 }
 
 #[test]
-fn a_window_keeps_its_newest_hundred_thousand_dead_messages() {
+fn a_window_keeps_its_newest_hundred_thousand_dead_messages_and_counts_the_others() {
     let mut log = window(100_010, Some(0));
     log.take(u32::MAX);
     log.settle(lease(0, 100_010, 1), Settlement::Reject);
     let dead = log.engine.dead(Q, MessageId(0), u32::MAX);
     assert_eq!(dead[0].located.messages, run(10, 100_000));
+    assert_eq!(log.counts().dropped.to_string(), "10 dead_letter_limit");
 }
 
 #[test]
