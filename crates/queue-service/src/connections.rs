@@ -146,20 +146,6 @@ impl QueueService {
         (open.get(&number)).is_some_and(|one| one.mailbox.send(close).is_ok())
     }
 
-    /// Sends a direct reply to a connection of any broker. Returns whether that connection has taken it.
-    #[boxed]
-    pub async fn publish_reply(
-        self: &Arc<Self>,
-        to: ConnectionOwner,
-        channel: u16,
-        message: AmqpMessage,
-    ) -> bool {
-        if to.replica == self.broker.replica() {
-            return self.deliver_reply(to, channel, message);
-        }
-        self.send_reply(to, channel, message).await
-    }
-
     pub(crate) fn deliver_reply(
         &self,
         to: ConnectionOwner,

@@ -228,12 +228,7 @@ impl QueueService {
                 text,
             ));
         }
-        let log = |index| QueueLogId {
-            topic: topic.clone(),
-            id,
-            partition: PartitionIndex::new(index),
-        };
-        Ok((id, (0..count).map(log).collect()))
+        Ok((id, QueueLogId::all_of(topic, id, count)))
     }
 
     /// Creates a stream's topic, or adopts the unwritten one of a concurrent or interrupted declaration.
@@ -245,10 +240,7 @@ impl QueueService {
         let is_new = match self.create_stream_topic(topic, configs).await {
             Ok(()) => true,
             Err(ChangeError::Refused(MetadataRefusal::TopicExists { .. })) => false,
-            Err(ChangeError::Refused(refusal)) => {
-                let reason = refusal.to_string();
-                return Err(QueueError::Refused { reason });
-            }
+            Err(ChangeError::Refused(refusal)) => return Err(QueueError::refused(refusal)),
             Err(error) => return Err(QueueError::unavailable(error)),
         };
         self.adoptable_topic(topic, is_new).await

@@ -58,6 +58,11 @@ impl QueueError {
         Self::Unavailable { reason }
     }
 
+    pub(crate) fn refused(reason: impl ToString) -> Self {
+        let reason = reason.to_string();
+        Self::Refused { reason }
+    }
+
     /// Whether it can pass without any change by the client.
     pub(crate) fn is_transient(&self) -> bool {
         matches!(

@@ -15,7 +15,7 @@ use model::batch::{Record, RecordHeader};
 use topology::{AmqpMessage, IMPORT_HEADER, Publication, QueueDefinition, QueueStorage};
 
 use crate::logs::{LogPoint, QueueLogId, RoundTicket, record_bytes};
-use crate::operate::is_stream;
+use crate::operate::{deleted, is_stream};
 use crate::publish::check;
 use crate::{QueueError, QueueService};
 
@@ -77,12 +77,7 @@ impl QueueService {
         let outcome = written.await;
         // A message for a deleted queue is confirmed, but the source must keep it.
         match self.topology(|known| known.was_deleted(queue.number)) {
-            true => (
-                0,
-                Err(QueueError::Deleted {
-                    queue: queue.path().clone(),
-                }),
-            ),
+            true => (0, Err(deleted(queue))),
             false => (stored, outcome),
         }
     }
@@ -109,30 +104,25 @@ impl QueueService {
         messages: &[(AmqpMessage, Option<(u64, u32)>)],
         fitting: &mut Vec<Publication>,
     ) -> Result<(), QueueError> {
-        let settings = &queue.settings;
+        // Only a list has length limits.
+        let limits = (queue.settings.length_max, queue.settings.bytes_max);
+        let (length_max, bytes_max) = queue.topic().map_or(limits, |_| (None, None));
         let (mut length, mut bytes) = (0, 0);
-        let is_limited =
-            queue.topic().is_none() && settings.length_max.or(settings.bytes_max).is_some();
-        if is_limited {
+        if length_max.or(bytes_max).is_some() {
             let counts = self.queue_status(queue).await?.total;
             (length, bytes) = (counts.ready + counts.delayed, counts.bytes);
         }
         for (message, _) in messages {
-            if let Some(limit) = settings
-                .bytes_max
-                .filter(|max| is_limited && message.body.len() as u64 > *max)
-            {
-                let bytes = message.body.len() as u64;
-                return Err(QueueError::TooLarge { bytes, limit });
+            let size = message.body.len() as u64;
+            if let Some(limit) = bytes_max.filter(|limit| size > *limit) {
+                return Err(QueueError::TooLarge { bytes: size, limit });
             }
-            (length, bytes) = (length + 1, bytes + message.body.len() as u64);
-            if is_limited
-                && (settings.length_max.is_some_and(|max| length > max)
-                    || settings.bytes_max.is_some_and(|max| bytes > max))
+            (length, bytes) = (length + 1, bytes + size);
+            if length_max.is_some_and(|max| length > max)
+                || bytes_max.is_some_and(|max| bytes > max)
             {
-                return Err(QueueError::QueueFull {
-                    queue: queue.path().clone(),
-                });
+                let queue = queue.path().clone();
+                return Err(QueueError::QueueFull { queue });
             }
             let publication = Publication::imported(queue, message)?;
             check(&publication)?;

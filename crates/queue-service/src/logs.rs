@@ -54,7 +54,7 @@ pub(crate) use consumer::{ConsumerEvent, LinkConsumer};
 pub(crate) use link::QueueLink;
 pub use losses::SessionLosses;
 pub(crate) use protocol::{LogPoint, PeekQuery};
-pub(crate) use records::record_bytes;
+pub(crate) use records::{payload_bytes, record_bytes};
 pub use requests::DeadLetter;
 pub(crate) use requests::LeasedRecords;
 pub(crate) use round::{push_run, split_settlement};
@@ -63,6 +63,7 @@ pub use stats::QueueStats;
 pub(crate) use ticket::RoundTicket;
 
 use crate::alarms::MemoryWatch;
+use crate::operate::deleted;
 use crate::{QueueError, QueueService};
 
 /// How long an operation waits for a leader's answer.
@@ -85,6 +86,15 @@ pub(crate) struct QueueLogId {
 type QueueLogKey = (TopicId, PartitionIndex);
 
 impl QueueLogId {
+    pub(crate) fn all_of(topic: &TopicName, id: TopicId, partitions: u32) -> Vec<Self> {
+        let log = |index| Self {
+            topic: topic.clone(),
+            id,
+            partition: PartitionIndex::new(index),
+        };
+        (0..partitions).map(log).collect()
+    }
+
     fn key(&self) -> QueueLogKey {
         (self.id, self.partition)
     }
@@ -126,40 +136,20 @@ impl QueueService {
 
     /// The log of a list, or all partitions of a window or stream.
     pub(crate) fn logs_of(&self, queue: &QueueDefinition) -> Result<Vec<QueueLogId>, QueueError> {
-        let unavailable = |reason| QueueError::Unavailable { reason };
         let (topic, id) = match &queue.storage {
-            QueueStorage::List { log } => {
-                let logs = self.queue_logs().ok_or_else(|| {
-                    unavailable("this broker does not know the queue logs yet; try again".into())
-                })?;
-                return Ok(vec![QueueLogId {
-                    topic: logs.name,
-                    id: logs.id,
-                    partition: *log,
-                }]);
-            }
+            QueueStorage::List { log } => return Ok(vec![self.log_of(queue, *log)?]),
             QueueStorage::Window { topic, id, .. } | QueueStorage::Stream { topic, id, .. } => {
                 (topic, *id)
             }
         };
-        let Some(count) = self
-            .broker
-            .state(|state| Some(state.topic(id)?.partition_count()))
-        else {
+        self.broker.state(|state| match state.topic(id) {
+            Some(found) => Ok(QueueLogId::all_of(topic, id, found.partition_count())),
+            None if state.was_deleted(id) => Err(deleted(queue)),
             // A topic that is merely absent may be newer than the local metadata.
-            if !self.broker.state(|state| state.was_deleted(id)) {
-                let reason = format!("this broker does not know topic `{topic}` yet; try again");
-                return Err(unavailable(reason));
-            }
-            let queue = queue.path().clone();
-            return Err(QueueError::Deleted { queue });
-        };
-        let log = |index| QueueLogId {
-            topic: topic.clone(),
-            id,
-            partition: PartitionIndex::new(index),
-        };
-        Ok((0..count).map(log).collect())
+            None => Err(QueueError::unavailable(format!(
+                "this broker does not know topic `{topic}` yet; try again"
+            ))),
+        })
     }
 
     /// Completes the operations in flight and ends this broker's sessions, so that their messages are redelivered at
@@ -212,7 +202,5 @@ async fn changed<T>(watched: &mut watch::Receiver<T>) {
 }
 
 fn shutting_down() -> QueueError {
-    QueueError::Unavailable {
-        reason: "the broker is shutting down; try again in a moment".to_owned(),
-    }
+    QueueError::unavailable("the broker is shutting down; try again in a moment")
 }

@@ -9,7 +9,7 @@ use model::partitioner::partition_for_key;
 use model::{PartitionIndex, SpacePriority};
 use topology::{AmqpMessage, Publication, QueueDefinition, QueueStorage};
 
-use crate::logs::{QueueLogId, RoundTicket};
+use crate::logs::{QueueLogId, RoundTicket, payload_bytes};
 use crate::operate::metadata_lags;
 use crate::{QueueError, QueueService};
 
@@ -134,13 +134,10 @@ impl QueueService {
             return Ok(());
         }
         for (log, queues) in self.lists_by_log(publication)? {
-            ticket.push(
-                self.queue_link(&log)
-                    .enqueue(&queues, publication, priority)
-                    .await,
-            );
+            let link = self.queue_link(&log);
+            ticket.push(link.enqueue(&queues, publication, priority).await);
         }
-        self.write_to_topics_as(priority, publication, ticket).await;
+        self.write_to_topics(priority, publication, ticket).await;
         Ok(())
     }
 
@@ -159,15 +156,6 @@ impl QueueService {
     }
 
     pub(crate) async fn write_to_topics(
-        self: &Arc<Self>,
-        publication: &Publication,
-        ticket: &mut PublishTicket,
-    ) {
-        self.write_to_topics_as(SpacePriority::Producing, publication, ticket)
-            .await;
-    }
-
-    async fn write_to_topics_as(
         self: &Arc<Self>,
         priority: SpacePriority,
         publication: &Publication,
@@ -219,14 +207,9 @@ impl QueueService {
 }
 
 pub(crate) fn check(publication: &Publication) -> Result<(), QueueError> {
-    let length =
-        |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, |bytes| bytes.len() as u64);
-    let body = length(&publication.value);
-    let headers = publication.headers.iter();
-    let headers: u64 = headers
-        .map(|one| one.key.len() as u64 + length(&one.value))
-        .sum();
-    let whole = body + length(&publication.key) + headers;
+    let (key, value) = (&publication.key, &publication.value);
+    let body = value.as_ref().map_or(0, |body| body.len() as u64);
+    let whole = payload_bytes(key, value, &publication.headers) as u64;
     if body > MESSAGE_BYTES_MAX || whole > MESSAGE_BYTES_MAX + ENVELOPE_BYTES_MAX {
         return Err(QueueError::TooLarge {
             bytes: whole,

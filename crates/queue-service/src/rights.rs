@@ -292,16 +292,14 @@ impl QueueService {
         let Some(declarer) = declarer else {
             return Ok(());
         };
-        let refused = |denied: AccessDenied| QueueError::Refused {
-            reason: denied.to_string(),
-        };
+
         if arguments.get(DEAD_LETTER_KEY).is_none() {
             declarer
                 .check_queue(Operation::Write, target.path())
-                .map_err(refused)?;
+                .map_err(QueueError::refused)?;
         }
         declarer
             .check_queue_topic(Operation::Write, target)
-            .map_err(refused)
+            .map_err(QueueError::refused)
     }
 }

@@ -14,7 +14,7 @@ use replication::{ByteBudget, ByteShare};
 use tokio::time::{Instant, sleep, sleep_until};
 use topology::QueueDefinition;
 
-use crate::logs::{LogPoint, QueueLogId};
+use crate::logs::{LogPoint, QueueLogId, payload_bytes};
 use crate::operate::deleted;
 use crate::subscription::RETRY_INTERVAL;
 use crate::{QueueError, QueueService};
@@ -219,9 +219,6 @@ impl StreamCursor {
 }
 
 pub(crate) fn memory_of(record: &Record) -> u64 {
-    let length = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
-    let headers = record.headers.iter();
-    let headers = headers.map(|one| size_of_val(one) + one.key.len() + length(&one.value));
-    let payload = length(&record.key) + length(&record.value);
-    (size_of::<Record>() + payload + headers.sum::<usize>()) as u64
+    let payload = payload_bytes(&record.key, &record.value, &record.headers);
+    (size_of::<Record>() + size_of_val(record.headers.as_slice()) + payload) as u64
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use boxed::boxed;
+use model::SpacePriority;
 use queues::{QueueOperation, QueueOverflow, Settlement};
 use topology::{Publication, QueueDefinition};
 
@@ -54,7 +55,8 @@ impl QueueService {
         }
         let mut published = PublishTicket::default();
         for publication in publications {
-            self.write_to_topics(publication, &mut published).await;
+            self.write_to_topics(SpacePriority::Producing, publication, &mut published)
+                .await;
         }
         for (log, own) in enqueues {
             let link = self.queue_link(&log);
@@ -155,7 +157,5 @@ fn may_be_full(enqueues: &[(Queues, &Publication)]) -> bool {
 pub(crate) fn leases_ended() -> QueueError {
     let reason =
         "the transaction settles a message whose lease has ended; another consumer may have it";
-    QueueError::Refused {
-        reason: reason.to_owned(),
-    }
+    QueueError::refused(reason)
 }

@@ -165,11 +165,6 @@ impl ConsumerInbox {
         self.wake.notify_one();
     }
 
-    pub(super) fn deleted(&self) -> QueueError {
-        let queue = self.queue.path().clone();
-        QueueError::Deleted { queue }
-    }
-
     pub(super) fn take(&mut self) -> Option<Result<ConsumerEvent, QueueError>> {
         if let Some(end) = &self.end {
             return Some(Err(end.clone()));

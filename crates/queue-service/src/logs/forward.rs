@@ -392,9 +392,8 @@ impl DeadLetterForwarder<'_> {
             let found = service
                 .broker
                 .state(|state| state.topic_named(topic).cloned());
-            found.ok_or_else(|| QueueError::Refused {
-                reason: format!("the dead-letter topic `{topic}` does not exist; create it"),
-            })
+            let missing = || format!("the dead-letter topic `{topic}` does not exist; create it");
+            found.ok_or_else(|| QueueError::refused(missing()))
         };
         let found = find()?;
         let log = QueueLogId {
@@ -431,9 +430,7 @@ impl DeadLetterForwarder<'_> {
 fn no_route() -> QueueError {
     let reason = "the dead-letter exchange is missing or has no route for a letter, which `at-least-once` keeps; \
                   declare the exchange and bind a queue";
-    QueueError::Refused {
-        reason: reason.to_owned(),
-    }
+    QueueError::refused(reason)
 }
 
 /// Whether the queue's dead letters have a destination.
@@ -470,7 +467,6 @@ fn topic_letter(
         value: Some(value.into()),
     }));
     Publication {
-        queues: Vec::new(),
         key: copied.and_then(|record| record.key.clone()),
         value: copied.and_then(|record| record.value.clone()),
         headers,

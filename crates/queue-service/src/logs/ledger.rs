@@ -20,6 +20,7 @@ use super::round::{LinkRound, operation_bytes, split_settlement};
 use super::session::{AttemptTag, LinkSession, RoundAttempt};
 use super::ticket::{RoundTicket, TicketOutcome, TicketPosition};
 use crate::QueueError;
+use crate::operate::deleted;
 
 /// How long a link stays open without a consumer, an operation or a held message.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
@@ -306,7 +307,7 @@ impl LinkLedger {
                 }
                 SessionEvent::Cancelled(consumer) => {
                     if let Some(inbox) = self.consumers.get_mut(&consumer) {
-                        inbox.finish(inbox.deleted());
+                        inbox.finish(deleted(&inbox.queue));
                     }
                 }
             }
@@ -451,7 +452,7 @@ impl LinkLedger {
             let replies = vec![refused; round.operations.len()];
             round.complete(replies);
         }
-        (self.consumers.values_mut()).for_each(|inbox| inbox.finish(inbox.deleted()));
+        (self.consumers.values_mut()).for_each(|inbox| inbox.finish(deleted(&inbox.queue)));
     }
 
     /// Fails all operations and consumers. Returns the session that the leader may still have.

@@ -5,10 +5,7 @@ use std::sync::{Arc, Weak};
 
 use model::{Clock, Offset, SpacePriority};
 use parking_lot::Mutex;
-use queues::{
-    HandedRun, LeaseTerm, MessageTaker, OperationRefusal, OperationReply, QueueNumber,
-    QueueOperation,
-};
+use queues::{HandedRun, LeaseTerm, MessageTaker, OperationReply, QueueNumber, QueueOperation};
 use replication::ByteBudget;
 use replication::process::spawn_on;
 use tokio::sync::Notify;
@@ -19,6 +16,7 @@ use super::losses::SessionLossTable;
 use super::records::{LOG_BYTES_MAX, RecordMemory, check_size, record_bytes};
 use super::round::{OPERATION_BYTES, operation_bytes, split_off};
 use super::{QueueLogId, RoundTicket, driver, runtime_of, shutting_down};
+use crate::operate::refused;
 use crate::transaction::leases_ended;
 use crate::{QueueError, QueueService};
 
@@ -170,12 +168,9 @@ impl QueueLink {
             round.records.add_memory(memory);
             let mut tickets = Vec::new();
             for (queues, publication) in enqueues {
-                tickets.push(match queues.is_empty() {
-                    true => RoundTicket::finished(Ok(())),
-                    false => round.enqueue(queues, publication, now),
-                });
+                tickets.push(round.enqueue(queues, publication, now));
             }
-            let needs_batch = enqueues.iter().any(|(queues, _)| !queues.is_empty());
+            let needs_batch = !enqueues.is_empty();
             for (queue, operation) in operations {
                 tickets.push(round.push((queue.number, Some(&queue)), operation, needs_batch));
             }
@@ -208,10 +203,8 @@ impl QueueLink {
                     let size = queue.settings.take_size(count, history);
                     let surplus = split_off(&mut runs, size, |run| &mut run.messages);
                     if !surplus.is_empty() {
-                        ready += surplus
-                            .iter()
-                            .map(|run| u64::from(run.messages.count))
-                            .sum::<u64>();
+                        let counts = surplus.iter().map(|run| u64::from(run.messages.count));
+                        ready += counts.sum::<u64>();
                         self.update(|ledger| ledger.give_back(queue.number, &surplus));
                     }
                 }
@@ -290,15 +283,8 @@ impl Drop for TakeGuard<'_> {
 
 /// The error for an operation that had no effect.
 pub(super) fn refusal(queue: &QueueDefinition, reply: &OperationReply) -> QueueError {
-    let queue = queue.path().clone();
     match reply {
-        OperationReply::Refused(OperationRefusal::UnknownQueue) => QueueError::Deleted { queue },
-        OperationReply::Refused(OperationRefusal::UnknownConsumer) => QueueError::SessionLost,
-        OperationReply::Refused(OperationRefusal::ExclusiveConsumer) => {
-            QueueError::ExclusiveConsumer { queue }
-        }
-        reply => QueueError::Refused {
-            reason: format!("the log of {queue} replied {reply:?}"),
-        },
+        OperationReply::Refused(refusal) => refused(queue, *refusal),
+        reply => QueueError::refused(format!("the log of {} replied {reply:?}", queue.path())),
     }
 }

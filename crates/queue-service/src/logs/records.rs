@@ -83,7 +83,7 @@ impl RecordDraft {
 }
 
 /// The bytes of a record's key, value and headers.
-pub(super) fn payload_bytes(
+pub(crate) fn payload_bytes(
     key: &Option<Bytes>,
     value: &Option<Bytes>,
     headers: &[RecordHeader],

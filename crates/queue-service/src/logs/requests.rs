@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use boxed::boxed;
 use model::batch::Record;
 use model::{Offset, PartitionIndex, ReplicaId, Timestamp};
 use queues::{
@@ -190,12 +191,10 @@ impl QueueService {
             count,
             bytes_max: 0,
         };
-        Ok(
-            match ask_about(self, log, Some(queue), request).await?.reply {
-                LeaderReply::Offset(end) => Some(MessageId(end.get())),
-                _ => None,
-            },
-        )
+        match ask_about(self, log, Some(queue), request).await?.reply {
+            LeaderReply::Offset(end) => Ok(Some(MessageId(end.get()))),
+            _ => Ok(None),
+        }
     }
 
     /// Records from an offset on, or from the log start; empty after `wait`. Skips what cannot be decoded.
@@ -249,8 +248,9 @@ impl QueueService {
         async { queued.await?.await }.await.is_ok()
     }
 
-    /// Passes a direct reply to a connection of any broker, once. Returns whether that has accepted it.
-    pub(crate) async fn send_reply(
+    /// Sends a direct reply to a connection of any broker, once. Returns whether that connection has taken it.
+    #[boxed]
+    pub async fn publish_reply(
         self: &Arc<Self>,
         to: ConnectionOwner,
         channel: u16,
@@ -291,6 +291,5 @@ pub(super) async fn ask_about(
 }
 
 pub(super) fn malformed() -> QueueError {
-    let reason = LeaderFault::malformed().to_string();
-    QueueError::Unavailable { reason }
+    QueueError::unavailable(LeaderFault::malformed())
 }
