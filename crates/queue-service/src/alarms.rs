@@ -1,9 +1,8 @@
 //! When publishers must stop: a disk is nearly full, or the waiting messages take too much memory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use model::{PartitionIndex, ReplicaId, TopicId};
-use parking_lot::RwLock;
+use model::{PartitionIndex, TopicId};
 
 use crate::QueueService;
 use crate::machine::QueueMachine;
@@ -13,10 +12,6 @@ pub(crate) const PAUSE_HEADROOM_BYTES: u64 = 8 << 20;
 
 /// Publishers continue below this share of the memory budget, in percent.
 const RESUME_PERCENT: u64 = 90;
-
-/// The brokers that hold queue logs, as of the last scan.
-#[derive(Default)]
-pub(crate) struct QueueLogHosts(RwLock<BTreeSet<ReplicaId>>);
 
 /// Counts the memory of the messages in this broker's replicas.
 #[derive(Default)]
@@ -66,7 +61,7 @@ impl MemoryWatch {
             _ => {}
         }
         service.broker.report_queue_memory(bytes, is_full);
-        *service.queue_clients.hosts.0.write() = service.broker.state(|state| {
+        *service.hosts.write() = service.broker.state(|state| {
             let logs = state
                 .queue_logs()
                 .into_iter()
@@ -79,9 +74,7 @@ impl MemoryWatch {
 impl QueueService {
     /// Why publishers should pause, if this broker or one with a queue log is short of disk space or of memory.
     pub fn queues_blocked(&self) -> Option<String> {
-        let (broker, left) = self
-            .broker
-            .least_headroom(&self.queue_clients.hosts.0.read());
+        let (broker, left) = self.broker.least_headroom(&self.hosts.read());
         match left < PAUSE_HEADROOM_BYTES {
             true => Some(format!(
                 "low on disk: broker {broker} has {left} bytes left for new messages"

@@ -108,7 +108,7 @@ impl QueueService {
         self: &Arc<Self>,
         details: QueueConnectionDetails,
     ) -> QueueConnection {
-        let registry = &self.queue_clients.connections;
+        let registry = &self.connections;
         let connection = registry.last.fetch_add(1, Ordering::Relaxed) + 1;
         let (sender, mailbox) = mpsc::unbounded_channel();
         let registered = RegisteredConnection {
@@ -130,7 +130,7 @@ impl QueueService {
 
     /// This broker's connections, by number.
     pub fn queue_connections(&self) -> Vec<(u64, QueueConnectionDetails)> {
-        let open = self.queue_clients.connections.open.lock();
+        let open = self.connections.open.lock();
         let entries = open.iter();
         entries
             .map(|(number, one)| (*number, one.details.clone()))
@@ -142,7 +142,7 @@ impl QueueService {
         let close = QueueConnectionEvent::Close {
             reason: reason.to_owned(),
         };
-        let open = self.queue_clients.connections.open.lock();
+        let open = self.connections.open.lock();
         (open.get(&number)).is_some_and(|one| one.mailbox.send(close).is_ok())
     }
 
@@ -152,7 +152,7 @@ impl QueueService {
         channel: u16,
         message: AmqpMessage,
     ) -> bool {
-        let registry = &self.queue_clients.connections;
+        let registry = &self.connections;
         let open = registry.open.lock();
         let Some(target) = open.get(&to.connection).filter(|_| self.owns(to)) else {
             return false;
@@ -209,7 +209,7 @@ impl QueueConnection {
 
 impl Drop for QueueConnection {
     fn drop(&mut self) {
-        let registry = &self.service.queue_clients.connections;
+        let registry = &self.service.connections;
         registry.open.lock().remove(&self.owner.connection);
         if !(self.service).topology(|known| known.owned_by(self.owner).is_empty()) {
             registry.orphaned.notify_one();

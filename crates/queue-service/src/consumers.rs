@@ -73,7 +73,7 @@ impl QueueService {
         details: ConsumerDetails,
         held: HeldMessages,
     ) -> ListedConsumer {
-        let registry = &self.queue_clients.consumers;
+        let registry = &self.consumers;
         let key = (queue, registry.last.fetch_add(1, Ordering::Relaxed));
         registry.all.lock().insert(key, (details, held));
         ListedConsumer {
@@ -91,7 +91,7 @@ impl QueueService {
     ) -> (Vec<(ConsumerDetails, Option<ConsumerLoad>)>, usize) {
         let (mut found, mut by_partition) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         let (listed, total): (Vec<_>, _) = {
-            let all = self.queue_clients.consumers.all.lock();
+            let all = self.consumers.all.lock();
             let own = all.range((queue.number, 0)..=(queue.number, u64::MAX));
             (
                 own.clone().take(most).map(|(_, it)| it.clone()).collect(),
@@ -149,14 +149,8 @@ impl QueueService {
 impl ListedConsumer {
     /// Changes what is shown, not the limit.
     pub fn show_prefetch(&self, prefetch: Option<u32>) {
-        if let Some((details, _)) = self
-            .service
-            .queue_clients
-            .consumers
-            .all
-            .lock()
-            .get_mut(&self.key)
-        {
+        let mut all = self.service.consumers.all.lock();
+        if let Some((details, _)) = all.get_mut(&self.key) {
             details.prefetch = prefetch;
         }
     }
@@ -164,11 +158,6 @@ impl ListedConsumer {
 
 impl Drop for ListedConsumer {
     fn drop(&mut self) {
-        self.service
-            .queue_clients
-            .consumers
-            .all
-            .lock()
-            .remove(&self.key);
+        self.service.consumers.all.lock().remove(&self.key);
     }
 }

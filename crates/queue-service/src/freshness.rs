@@ -99,7 +99,7 @@ impl QueueService {
     /// Like [`QueueService::confirm_topology`], but of a series of publishes only the first waits for a leader.
     #[boxed]
     pub(crate) async fn confirm_topology_to_route(&self) -> Result<(), QueueError> {
-        let failed_at = &self.queue_clients.freshness.failed_at;
+        let failed_at = &self.freshness.failed_at;
         let last = *failed_at.lock();
         let is_current = match last.is_some_and(|at| at.elapsed() < FAILURE_MEMORY) {
             true => self.cut_off_reason().is_none() && self.try_catch_up().await,
@@ -122,41 +122,36 @@ impl QueueService {
         };
         let is_current = group.catch_up(ATTEMPT_WAIT_MAX).await;
         if is_current {
-            let freshness = &self.queue_clients.freshness;
-            freshness.has_caught_up.store(true, Ordering::Release);
-            freshness.is_following.store(true, Ordering::Release);
+            self.freshness.has_caught_up.store(true, Ordering::Release);
+            self.freshness.is_following.store(true, Ordering::Release);
         }
         is_current
     }
 
     /// The topology's group, once it has caught up since this start.
     pub(crate) fn caught_up_topology(&self) -> Option<&StateGroup<TopologyMachine>> {
-        let has_caught_up = &self.queue_clients.freshness.has_caught_up;
-        (self.topology_group()).filter(|_| has_caught_up.load(Ordering::Acquire))
+        (self.topology_group()).filter(|_| self.freshness.has_caught_up.load(Ordering::Acquire))
     }
 
     /// The topology's group, unless it may have fallen behind its leader.
     pub(crate) fn following_topology(&self) -> Option<&StateGroup<TopologyMachine>> {
-        let is_following = &self.queue_clients.freshness.is_following;
-        (self.topology_group()).filter(|_| is_following.load(Ordering::Acquire))
+        (self.topology_group()).filter(|_| self.freshness.is_following.load(Ordering::Acquire))
     }
 
     /// Makes publishes catch up first whenever the topology's leader has been silent. Never returns.
     pub(crate) async fn watch_topology_leader(&self) {
         let group = self.topology_opened().await;
-        let is_following = &self.queue_clients.freshness.is_following;
         loop {
             sleep(CONTACT_CHECK_INTERVAL).await;
             if !group.hears_leader() {
-                is_following.store(false, Ordering::Release);
+                self.freshness.is_following.store(false, Ordering::Release);
             }
         }
     }
 
     /// Why clients should use another broker, if this one has been without a majority of the others for a while.
     pub fn cut_off_reason(&self) -> Option<&'static str> {
-        let is_cut_off = &self.queue_clients.freshness.is_cut_off;
-        is_cut_off.load(Ordering::Acquire).then_some(
+        self.freshness.is_cut_off.load(Ordering::Acquire).then_some(
             "this broker has lost contact with a majority of the brokers; connect to another one",
         )
     }
@@ -167,7 +162,7 @@ impl QueueService {
         let group = self.topology_opened().await;
         // Leaves time for noticing the silence, and for telling the clients.
         let silence_max = self.broker.settings().queue_session_timeout * 2 / 5;
-        let is_cut_off = &self.queue_clients.freshness.is_cut_off;
+        let is_cut_off = &self.freshness.is_cut_off;
         let mut silent_since = None;
         loop {
             sleep(CONTACT_CHECK_INTERVAL).await;
@@ -180,7 +175,7 @@ impl QueueService {
                 if !is_cut_off.swap(true, Ordering::AcqRel) {
                     tracing::warn!("no majority of the brokers answers, closing AMQP connections");
                 }
-                self.queue_clients.connections.notify_cut_off();
+                self.connections.notify_cut_off();
             }
         }
     }
@@ -207,8 +202,7 @@ impl QueueService {
         };
         let is_applied = timeout(within, shows).await.is_ok();
         if !is_applied {
-            let is_following = &self.queue_clients.freshness.is_following;
-            is_following.store(false, Ordering::Release);
+            self.freshness.is_following.store(false, Ordering::Release);
         }
         is_applied
     }
@@ -217,7 +211,7 @@ impl QueueService {
     /// force at every broker.
     pub(crate) async fn spread_topology(&self) {
         let version = self.topology(Topology::version);
-        let spread = &self.queue_clients.freshness.spread;
+        let spread = &self.freshness.spread;
         if version <= spread.load(Ordering::Acquire) {
             return;
         }

@@ -50,7 +50,7 @@ async fn sweep(service: &Arc<QueueService>) {
         for owner in owners {
             let is_lost = |since: &Instant| since.elapsed() >= unreachable_max;
             let has_ended = match service.owns(owner) {
-                true => !service.queue_clients.connections.is_open(owner.connection),
+                true => !service.connections.is_open(owner.connection),
                 false => {
                     has_restarted(service, owner)
                         || unreachable.get(&owner.replica).is_some_and(is_lost)
@@ -69,7 +69,7 @@ async fn sweep(service: &Arc<QueueService>) {
                 break;
             }
         }
-        let orphaned = service.queue_clients.connections.orphaned.notified();
+        let orphaned = service.connections.orphaned.notified();
         let _ = timeout(SWEEP_INTERVAL, orphaned).await;
     }
 }

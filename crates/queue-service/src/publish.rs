@@ -198,7 +198,7 @@ impl QueueService {
         let partition = match key.or(publication.key.as_ref()) {
             Some(key) => partition_for_key(key, count),
             None => {
-                let turn = self.queue_clients.turn.fetch_add(1, Ordering::Relaxed);
+                let turn = self.turn.fetch_add(1, Ordering::Relaxed);
                 PartitionIndex::new(turn % count)
             }
         };

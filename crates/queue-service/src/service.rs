@@ -1,14 +1,17 @@
 //! The service's state, and its registration with a broker.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Weak};
 
 use broker::{Broker, StartingBroker};
+use model::ReplicaId;
+use parking_lot::RwLock;
+use replication::ByteBudget;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout_at};
 
-use crate::alarms::QueueLogHosts;
 use crate::connections::ConnectionRegistry;
 use crate::consumers::ConsumerRegistry;
 use crate::drops::DropLog;
@@ -17,7 +20,7 @@ use crate::freshness::TopologyFreshness;
 use crate::logs::{QueueLogs, QueuePeerService, run_logs};
 use crate::machine::QueueMachine;
 use crate::orphans::run_topology;
-use crate::stream::ReadAheadBudget;
+use crate::stream::READ_AHEAD_BYTES_MAX;
 
 /// The queues, exchanges and share groups as one broker serves them.
 pub struct QueueService {
@@ -26,20 +29,16 @@ pub struct QueueService {
     pub(crate) runtime: Handle,
     pub(crate) topology: TopologyGroup,
     pub(crate) queue_logs: QueueLogs,
-    pub(crate) queue_clients: QueueClients,
     pub(crate) drops: DropLog,
-}
-
-/// What a broker keeps for its own clients of queues.
-#[derive(Default)]
-pub(crate) struct QueueClients {
     pub(crate) connections: ConnectionRegistry,
     pub(crate) consumers: ConsumerRegistry,
     pub(crate) freshness: TopologyFreshness,
     /// Spreads keyless messages and takes over a topic's partitions.
     pub(crate) turn: AtomicU32,
-    pub(crate) hosts: QueueLogHosts,
-    pub(crate) read_ahead: ReadAheadBudget,
+    /// The brokers that hold queue logs, as of the last scan.
+    pub(crate) hosts: RwLock<BTreeSet<ReplicaId>>,
+    /// Memory for the read-ahead of streams. No cursor waits for it, so idle cursors can slow the others down but not stop them.
+    pub(crate) read_ahead: ByteBudget,
 }
 
 impl QueueService {
@@ -50,8 +49,13 @@ impl QueueService {
             runtime: Handle::current(),
             topology: TopologyGroup::default(),
             queue_logs: QueueLogs::default(),
-            queue_clients: QueueClients::default(),
             drops: DropLog::default(),
+            connections: ConnectionRegistry::default(),
+            consumers: ConsumerRegistry::default(),
+            freshness: TopologyFreshness::default(),
+            turn: AtomicU32::default(),
+            hosts: RwLock::default(),
+            read_ahead: ByteBudget::new(READ_AHEAD_BYTES_MAX),
         });
         let weak = Arc::downgrade(&service);
         starting.attach_to_logs::<QueueMachine>();

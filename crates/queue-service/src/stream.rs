@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use model::batch::Record;
 use model::{Offset, PartitionIndex, Timestamp};
-use replication::{ByteBudget, ByteShare};
+use replication::ByteShare;
 use tokio::time::{Instant, sleep, sleep_until};
 use topology::QueueDefinition;
 
@@ -26,7 +26,7 @@ const FETCH_BYTES: usize = 512 << 10;
 const REFETCH_BYTES: usize = 16 << 10;
 
 /// The limit for the records that all cursors of a broker keep between reads.
-const READ_AHEAD_BYTES_MAX: u64 = 64 << 20;
+pub(crate) const READ_AHEAD_BYTES_MAX: u64 = 64 << 20;
 
 /// One long poll for records.
 const POLL_WAIT: Duration = Duration::from_secs(3);
@@ -49,15 +49,6 @@ pub enum StreamStart {
     Time(Timestamp),
     /// As `Time`, counted back from now.
     Ago(Duration),
-}
-
-/// Memory for read-ahead. No cursor waits for it, so idle cursors can slow the others down but not stop them.
-pub(crate) struct ReadAheadBudget(ByteBudget);
-
-impl Default for ReadAheadBudget {
-    fn default() -> Self {
-        Self(ByteBudget::new(READ_AHEAD_BYTES_MAX))
-    }
 }
 
 /// The unread records of one fetch; at least one.
@@ -164,7 +155,7 @@ impl StreamCursor {
         if ahead.memory.is_none() && fitting < ahead.records.len() {
             // The records share buffers, so the whole fetch counts.
             let size = ahead.records.iter().map(memory_of).sum();
-            ahead.memory = self.service.queue_clients.read_ahead.0.try_take(size);
+            ahead.memory = self.service.read_ahead.try_take(size);
         }
         let partition = ahead.log.partition;
         let read = ahead.records.drain(..fitting);
@@ -208,7 +199,7 @@ impl StreamCursor {
         self.fetches.push(Box::pin(async move {
             let mut bytes_max = bytes_max.div_ceil(parts);
             // The reply may wait while another partition is read, so it counts as read-ahead.
-            let budget = &service.queue_clients.read_ahead.0;
+            let budget = &service.read_ahead;
             let share = (parts > 1).then(|| budget.try_take(bytes_max as u64));
             if matches!(share, Some(None)) {
                 bytes_max = bytes_max.min(REFETCH_BYTES.div_ceil(parts));

@@ -73,7 +73,7 @@ impl QueueService {
         deadline: Instant,
     ) -> Result<Option<QueueLogId>, QueueError> {
         let mut logs = self.logs_of(queue)?;
-        let turn = self.queue_clients.turn.fetch_add(1, Ordering::Relaxed);
+        let turn = self.turn.fetch_add(1, Ordering::Relaxed);
         let first = (turn as usize).checked_rem(logs.len());
         logs.rotate_left(first.unwrap_or(0));
         let wait_in = |log: QueueLogId| async move {
