@@ -57,15 +57,8 @@ impl QueueLink {
         queue: &Arc<QueueDefinition>,
         terms: ConsumerTerms,
     ) -> Result<LinkConsumer, QueueError> {
-        let inbox = ConsumerInbox::new(queue.clone());
-        let wake = inbox.wake.clone();
-        let (number, ticket) = self.update(|ledger| {
-            ledger.last_consumer += 1;
-            let number = ConsumerNumber(ledger.last_consumer);
-            ledger.consumers.insert(number, inbox);
-            let attach = QueueOperation::Attach(number, terms);
-            (number, ledger.submit((queue.number, Some(queue)), attach))
-        });
+        let wake = Arc::<Notify>::default();
+        let (number, ticket) = self.update(|ledger| ledger.attach(queue, terms, wake.clone()));
         let attachment = ConsumerAttachment {
             link: self.clone(),
             queue: Some(queue.clone()),
@@ -136,7 +129,7 @@ impl Drop for ConsumerAttachment {
 }
 
 impl ConsumerInbox {
-    pub(super) fn new(queue: Arc<QueueDefinition>) -> Self {
+    pub(super) fn new(queue: Arc<QueueDefinition>, wake: Arc<Notify>) -> Self {
         Self {
             queue,
             session: None,
@@ -144,7 +137,7 @@ impl ConsumerInbox {
             freed: 0,
             end: None,
             is_leaving: false,
-            wake: Arc::default(),
+            wake,
         }
     }
 

@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use model::{PartitionIndex, SpacePriority};
 use queues::{
-    ActionOutcome, ConsumerNumber, HandedRun, LeaseTerm, MessageTaker, OperationRefusal,
-    OperationReply, QueueNumber, QueueOperation, QueueSessionId, SessionEvent, Settlement,
+    ActionOutcome, ConsumerNumber, ConsumerTerms, HandedRun, LeaseTerm, MessageTaker,
+    OperationRefusal, OperationReply, QueueNumber, QueueOperation, QueueSessionId, SessionEvent,
+    Settlement,
 };
+use tokio::sync::Notify;
 use tokio::time::Instant;
 use topology::QueueDefinition;
 
@@ -52,7 +54,7 @@ pub(super) struct LinkLedger {
     linger_timer: Option<Instant>,
     session: Option<LinkSession>,
     pub(super) consumers: BTreeMap<ConsumerNumber, ConsumerInbox>,
-    pub(super) last_consumer: u64,
+    last_consumer: u64,
     /// The queues in which the session may hold messages, and when it last received one.
     pub(super) holding: BTreeMap<QueueNumber, Instant>,
     /// The driver takes these to have them decided.
@@ -182,6 +184,21 @@ impl LinkLedger {
         {
             round.operations[index].is_abandoned = true;
         }
+    }
+
+    /// Adds a consumer. Its events notify `wake`.
+    pub(super) fn attach(
+        &mut self,
+        queue: &Arc<QueueDefinition>,
+        terms: ConsumerTerms,
+        wake: Arc<Notify>,
+    ) -> (ConsumerNumber, RoundTicket) {
+        self.last_consumer += 1;
+        let number = ConsumerNumber(self.last_consumer);
+        let inbox = ConsumerInbox::new(queue.clone(), wake);
+        self.consumers.insert(number, inbox);
+        let attach = QueueOperation::Attach(number, terms);
+        (number, self.submit((queue.number, Some(queue)), attach))
     }
 
     /// Removes a consumer and returns its unread messages. `None` if it has ended already.

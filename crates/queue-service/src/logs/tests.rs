@@ -20,7 +20,6 @@ use topology::{
     QueueStorage, Topology, TopologyChange,
 };
 
-use super::consumer::ConsumerInbox;
 use super::ledger::{IDLE_MAX, LinkLedger};
 use super::protocol::{
     LeaderAnswer, LeaderFault, LeaderReply, QueueCall, decode_answer, decode_call, decode_head,
@@ -94,21 +93,15 @@ impl LinkBench {
         self.submit(QueueOperation::Take { count, taker })
     }
 
-    fn attach(&mut self, number: u64) -> ConsumerNumber {
+    fn attach(&mut self, lease: LeaseTerm) -> ConsumerNumber {
         let terms = ConsumerTerms {
             limit: 10,
             priority: 0,
             is_exclusive: false,
             is_pulling: false,
-            lease: LeaseTerm::Session,
+            lease,
         };
-        let (number, inbox) = (
-            ConsumerNumber(number),
-            ConsumerInbox::new(self.queue.clone()),
-        );
-        self.ledger.consumers.insert(number, inbox);
-        self.submit(QueueOperation::Attach(number, terms));
-        number
+        self.ledger.attach(&self.queue, terms, Arc::default()).0
     }
 
     fn next(&mut self) -> Option<RoundAttempt> {
@@ -334,11 +327,11 @@ fn after_the_deadline_settles_still_apply_and_late_takes_are_returned() {
 #[test]
 fn an_ended_session_fails_what_was_sent_and_passes_the_rest_on() {
     let mut bench = LinkBench::holding(0);
-    let attached = bench.attach(1);
+    let attached = bench.attach(LeaseTerm::Session);
     bench.drain();
     let sent = bench.publish();
     bench.next().unwrap();
-    let (unsent, attaching) = (bench.publish(), bench.attach(2));
+    let (unsent, attaching) = (bench.publish(), bench.attach(LeaseTerm::Session));
     let (session, _) = bench.ledger.poll_position().unwrap();
     bench.command(QueueAction::End(session));
     bench.drain();
@@ -393,7 +386,7 @@ fn an_unanswered_session_is_given_up_only_if_it_has_leases_or_consumers() {
     let (timeout, unheard_max) = (Duration::from_secs(10), Duration::from_secs(8));
     let later = Instant::now() + unheard_max;
     assert!(!bench.ledger.fence(timeout, later));
-    let consumer = bench.attach(1);
+    let consumer = bench.attach(LeaseTerm::Session);
     bench.drain();
     let (session, _) = bench.ledger.poll_position().unwrap();
     bench.ledger.heard(session, later);
@@ -410,7 +403,7 @@ fn an_unanswered_session_is_given_up_only_if_it_has_leases_or_consumers() {
 #[test]
 fn a_dropped_consumer_and_a_dropped_take_return_their_messages() {
     let mut bench = LinkBench::holding(0);
-    let consumer = bench.attach(1);
+    let consumer = bench.attach(LeaseTerm::Session);
     bench.publish();
     bench.drain();
     bench.publish();
@@ -471,18 +464,7 @@ fn an_answer_reads_back_and_no_cut_of_it_does() {
 fn a_lingering_acknowledgement_shares_the_next_round_and_delays_no_earlier_operation() {
     let mut bench = LinkBench::holding(2);
     let accept = |bench: &mut LinkBench, id| {
-        let messages = MessageRun {
-            first: MessageId(id),
-            count: 1,
-        };
-        let runs = vec![LeaseRun {
-            messages,
-            claim: LeaseClaim::Serial(1),
-        }];
-        let operation = QueueOperation::Settle(runs, Settlement::Accept);
-        bench
-            .ledger
-            .submit_lingering((bench.queue.number, None), operation);
+        (bench.ledger).submit_lingering((bench.queue.number, None), accept(id, 1));
     };
     let sends_both = |bench: &mut LinkBench| matches!(bench.next().unwrap().action, QueueAction::Round(it) if it.operations.len() == 2);
     accept(&mut bench, 0);
