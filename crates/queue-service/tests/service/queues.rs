@@ -17,10 +17,11 @@ use std::time::Duration;
 
 use broker_fixture::{PATIENCE, eventually};
 use bytes::Bytes;
+use model::PartitionIndex;
 use queue_service::{
     AmqpMessage, ConsumerTerms, FieldTable, FieldValue, LeaseTerm, PublishTicket, QueueCounts,
-    QueueDeclaration, QueueDefinition, QueueDelivery, QueuePath, QueueService, QueueSubscription,
-    Settlement, TakeMessages,
+    QueueDeclaration, QueueDefinition, QueueDelivery, QueuePath, QueueService, QueueStorage,
+    QueueSubscription, Settlement, TakeMessages, TopologyPolicy,
 };
 use tokio::time::timeout;
 
@@ -47,6 +48,19 @@ impl TestQueue {
             arguments: arguments.iter().fold(FieldTable::default(), add),
             share_group: None,
         };
+        Self::of(queues, declaration).await
+    }
+
+    /// A list that refuses messages beyond this length.
+    pub(crate) async fn limited(queues: &Arc<QueueService>, name: &str, length: i64) -> Self {
+        let limit = [
+            ("x-max-length", number(length)),
+            ("x-overflow", "reject-publish".into()),
+        ];
+        Self::declare(queues, name, &limit).await
+    }
+
+    pub(crate) async fn of(queues: &Arc<QueueService>, declaration: QueueDeclaration) -> Self {
         let (queue, _) = queues.declare_queue(declaration).await.expect("declared");
         let queues = queues.clone();
         Self { queues, queue }
@@ -57,6 +71,14 @@ impl TestQueue {
         let queue = queues.find_queue(self.queue.path()).await.expect("found");
         let queues = queues.clone();
         Self { queues, queue }
+    }
+
+    /// The partition of a list's log.
+    pub(crate) fn log(&self) -> PartitionIndex {
+        match self.queue.storage {
+            QueueStorage::List { log } => log,
+            _ => panic!("not a list"),
+        }
     }
 
     pub(crate) async fn send(&self, body: &str) -> PublishTicket {
@@ -83,12 +105,16 @@ impl TestQueue {
     }
 
     pub(crate) async fn subscribe(&self, limit: u32) -> QueueSubscription {
+        self.subscribe_with(limit, LeaseTerm::Session).await
+    }
+
+    pub(crate) async fn subscribe_with(&self, limit: u32, lease: LeaseTerm) -> QueueSubscription {
         let terms = ConsumerTerms {
             limit,
             priority: 0,
             is_exclusive: false,
             is_pulling: false,
-            lease: LeaseTerm::Session,
+            lease,
         };
         let subscribed = self.queues.subscribe_queue(&self.queue, terms).await;
         subscribed.expect("subscribed")
@@ -160,6 +186,18 @@ pub(crate) fn bodies(deliveries: &[QueueDelivery]) -> Vec<String> {
 
 fn text(record: &model::batch::Record) -> String {
     String::from_utf8(record.value.as_deref().expect("a body").to_vec()).expect("text")
+}
+
+/// The policy `p` for the queue `q`.
+fn policy(definition: FieldTable) -> TopologyPolicy {
+    TopologyPolicy {
+        vhost: "/".into(),
+        name: "p".into(),
+        pattern: "^q$".into(),
+        apply_to: "queues".into(),
+        priority: 0,
+        definition,
+    }
 }
 
 fn number(value: i64) -> FieldValue {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use broker::BrokerSettings;
 use broker_fixture::{PATIENCE, Stage, numbered};
 use model::name::QUEUE_LOGS_TOPIC;
-use queue_service::{LeaseTerm, QueueError, QueueStorage, Settlement};
+use queue_service::{LeaseTerm, QueueError, Settlement};
 use tokio::time::{Instant, timeout};
 
 use crate::queues::{TestQueue, bodies, receive};
@@ -17,10 +17,7 @@ async fn queue_on(stage: &Stage) -> (TestQueue, u32, [u32; 2]) {
     for via in 0..3 {
         queue.at(stage.queues(via)).await.counts().await;
     }
-    let QueueStorage::List { log } = queue.queue.storage else {
-        panic!("not a list");
-    };
-    let leader = stage.leader_of(QUEUE_LOGS_TOPIC, log.get()).await;
+    let leader = stage.leader_of(QUEUE_LOGS_TOPIC, queue.log().get()).await;
     (queue, leader, [(leader + 1) % 3, (leader + 2) % 3])
 }
 

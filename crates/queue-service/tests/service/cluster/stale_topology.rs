@@ -7,8 +7,8 @@ use bytes::Bytes;
 use model::name::QUEUE_LOGS_TOPIC;
 use model::{GroupId, GroupName};
 use queue_service::{
-    AmqpMessage, LeaseClaim, LeaseTerm, MessageId, MessageLease, QueueError, QueueStorage,
-    Settlement, TopologyChange,
+    AmqpMessage, LeaseClaim, LeaseTerm, MessageId, MessageLease, QueueError, Settlement,
+    TopologyChange,
 };
 use tokio::time::timeout;
 
@@ -81,10 +81,7 @@ async fn a_dead_letter_waits_until_its_leader_has_the_current_topology() {
     let queue = TestQueue::declare(stage.queues(0), "q", &arguments).await;
     stage.all_ready().await;
     queue.publish(&numbered("m", 1)).await;
-    let QueueStorage::List { log } = queue.queue.storage else {
-        panic!("not a list");
-    };
-    let leader = stage.leader_of(QUEUE_LOGS_TOPIC, log.get()).await;
+    let leader = stage.leader_of(QUEUE_LOGS_TOPIC, queue.log().get()).await;
     let queue = queue.at(stage.queues((leader + 1) % 3)).await;
     let held = queue.take(1, LeaseTerm::Session).await;
     // A hibernating group would not notice the lost requests.

@@ -9,13 +9,13 @@ use broker_fixture::{
 use model::GroupId;
 use model::batch::RecordHeader;
 use queue_service::{
-    ConsumerTerms, FieldTable, FieldValue, LeaseTerm, Publication, QueueDelivery, QueueService,
-    Settlement, TopologyChange, TopologyPolicy,
+    FieldTable, FieldValue, LeaseTerm, Publication, QueueDelivery, QueueService, Settlement,
+    TopologyChange,
 };
 use segment_log::disk::SimulatedDisk;
 use tokio::time::{sleep, timeout};
 
-use super::{TestQueue, bodies, number, receive};
+use super::{TestQueue, bodies, number, policy, receive};
 
 /// A queue whose messages expire at once, into the queue that their routing key names.
 async fn relay(queues: &Arc<QueueService>, name: &str, more: &[(&str, FieldValue)]) -> TestQueue {
@@ -44,11 +44,7 @@ async fn pass(relay: &TestQueue, target: &str, body: &str) {
 #[tokio::test]
 async fn letters_pass_those_that_another_target_refuses_and_each_target_keeps_its_order() {
     let node = start(SimulatedDisk::new(1).mount()).await;
-    let limited = [
-        ("x-max-length", number(1)),
-        ("x-overflow", "reject-publish".into()),
-    ];
-    let full = TestQueue::declare(&node.queues, "full", &limited).await;
+    let full = TestQueue::limited(&node.queues, "full", 1).await;
     let free = TestQueue::declare(&node.queues, "free", &[]).await;
     let relay = relay(&node.queues, "relay", &[]).await;
     let sent = numbered("m", 4);
@@ -317,20 +313,8 @@ async fn a_worker_that_fails_whatever_comes_with_a_bad_message_loses_only_that()
         }
         let queue = TestQueue::declare(&node.queues, name, &arguments).await;
         queue.publish(&numbered("m", 20)).await;
-        let terms = ConsumerTerms {
-            limit: 50,
-            priority: 0,
-            is_exclusive: false,
-            is_pulling: false,
-            lease,
-        };
         let mut subscription = match is_subscribed {
-            true => Some(
-                node.queues
-                    .subscribe_queue(&queue.queue, terms)
-                    .await
-                    .unwrap(),
-            ),
+            true => Some(queue.subscribe_with(50, lease).await),
             false => None,
         };
         let mut counts = queue.counts().await;
@@ -365,18 +349,7 @@ async fn a_last_attempt_does_not_wait_for_the_backlog_of_another_partition() {
     queue.settle(&bad, Settlement::Fail(None)).await;
     queue.publish(&numbered("m", 1000)).await;
     queue.reaches((1001, 0, 0)).await;
-    let terms = ConsumerTerms {
-        limit: 4,
-        priority: 0,
-        is_exclusive: false,
-        is_pulling: false,
-        lease: LeaseTerm::Timed(PATIENCE),
-    };
-    let mut worker = node
-        .queues
-        .subscribe_queue(&queue.queue, terms)
-        .await
-        .unwrap();
+    let mut worker = queue.subscribe_with(4, LeaseTerm::Timed(PATIENCE)).await;
     let mut before = 0;
     loop {
         let held = receive(&mut worker, 4).await;
@@ -396,14 +369,7 @@ async fn a_letter_that_a_policymaker_has_routed_reaches_no_topic_once_that_polic
     let queues = &node.queues;
     node.create("t", 1, &[]).await;
     let window = TestQueue::declare(queues, "w", &[("x-strandline-topic", "t".into())]).await;
-    let allowed = TopologyPolicy {
-        vhost: "/".into(),
-        name: "p".into(),
-        pattern: "^q$".into(),
-        apply_to: "queues".into(),
-        priority: 0,
-        definition: FieldTable::default().with("dead-letter-exchange", "".into()),
-    };
+    let allowed = policy(FieldTable::default().with("dead-letter-exchange", "".into()));
     let mut kept = allowed.clone();
     kept.keep_from_topics();
     let set = async |policy| {

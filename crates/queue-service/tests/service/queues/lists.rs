@@ -72,11 +72,7 @@ async fn a_timed_lease_ends_by_itself_but_not_because_the_wall_clock_jumps() {
 #[tokio::test]
 async fn expired_messages_are_forwarded_in_order_and_wait_for_a_full_target() {
     let node = start(SimulatedDisk::new(1).mount()).await;
-    let limited = [
-        ("x-max-length", number(3)),
-        ("x-overflow", "reject-publish".into()),
-    ];
-    let target = TestQueue::declare(&node.queues, "target", &limited).await;
+    let target = TestQueue::limited(&node.queues, "target", 3).await;
     let free = TestQueue::declare(&node.queues, "free", &[]).await;
     let expiring = |target: &str| {
         [

@@ -8,9 +8,7 @@ use broker_fixture::{
 };
 use model::clock::SimulatedClock;
 use model::name::QUEUE_LOGS_TOPIC;
-use queue_service::{
-    ConsumerTerms, FieldTable, LeaseTerm, QueueDeclaration, QueuePath, QueueStorage,
-};
+use queue_service::{FieldTable, LeaseTerm, QueueDeclaration, QueuePath};
 use segment_log::disk::SimulatedDisk;
 use tokio::time::{Instant, sleep};
 
@@ -48,11 +46,7 @@ async fn a_restart_after_an_hour_keeps_the_queues_and_they_expire_later() {
             .with("x-expires", number(5 * MINUTE)),
         ..plain.queue.declared.clone()
     };
-    let (queue, _) = node.queues.declare_queue(auto_delete).await.unwrap();
-    let auto = TestQueue {
-        queue,
-        ..plain.clone()
-    };
+    let auto = TestQueue::of(&node.queues, auto_delete).await;
     for queue in [&plain, &auto, &timed, &soon] {
         queue.publish(&numbered("m", 2)).await;
     }
@@ -93,28 +87,14 @@ async fn an_outage_costs_a_held_message_one_attempt_although_the_time_advances_i
             arguments: FieldTable::default().with("x-expires", number(5 * MINUTE)),
             ..work.queue.declared.clone()
         };
-        let (queue, _) = node.queues.declare_queue(auto_delete).await.unwrap();
-        let auto = TestQueue {
-            queue,
-            ..work.clone()
-        };
+        let auto = TestQueue::of(&node.queues, auto_delete).await;
         auto.publish(&numbered("m", 1)).await;
         if auto.queue.storage == work.queue.storage {
             break;
         }
     }
-    let terms = ConsumerTerms {
-        limit: 1,
-        priority: 0,
-        is_exclusive: false,
-        is_pulling: false,
-        lease: LeaseTerm::Timed(Duration::from_secs(60)),
-    };
-    let mut worker = node
-        .queues
-        .subscribe_queue(&work.queue, terms)
-        .await
-        .unwrap();
+    let minute = LeaseTerm::Timed(Duration::from_secs(60));
+    let mut worker = work.subscribe_with(1, minute).await;
     work.publish(&numbered("m", 1)).await;
     receive(&mut worker, 1).await;
     disk.crash();
@@ -136,10 +116,7 @@ async fn a_queue_outlasts_the_loss_of_its_quorum() {
     let arguments = [("x-expires", number(expires.as_millis() as i64))];
     let queue = TestQueue::declare(stage.queues(0), "q", &arguments).await;
     queue.publish(&numbered("m", 2)).await;
-    let QueueStorage::List { log } = queue.queue.storage else {
-        panic!("not a list");
-    };
-    let leader = stage.leader_of(QUEUE_LOGS_TOPIC, log.get()).await;
+    let leader = stage.leader_of(QUEUE_LOGS_TOPIC, queue.log().get()).await;
     let queue = queue.at(stage.queues(leader)).await;
     stage.cut_off((leader + 1) % 3);
     stage.cut_off((leader + 2) % 3);

@@ -2,12 +2,12 @@
 
 use broker_fixture::{eventually, numbered, start};
 use queue_service::{
-    FieldTable, FieldValue, Publication, QueueDeclaration, QueueError, QueuePath, QueueStorage,
-    Settlement, TopologyChange, TopologyErrorKind, TopologyPolicy,
+    FieldTable, Publication, QueueDeclaration, QueueError, QueuePath, Settlement, TopologyChange,
+    TopologyErrorKind,
 };
 use segment_log::disk::SimulatedDisk;
 
-use super::{TestQueue, number, receive};
+use super::{TestQueue, number, policy, receive};
 
 #[tokio::test]
 async fn a_publish_to_a_deleted_queue_is_confirmed_only_until_its_name_has_a_new_queue() {
@@ -56,34 +56,21 @@ async fn a_stream_adopts_only_a_topic_that_a_stream_has_created() {
 async fn an_unused_queue_with_dead_letters_is_deleted_once_their_target_is_removed() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     let queues = &node.queues;
-    let limited = [
-        ("x-max-length", number(1)),
-        ("x-overflow", "reject-publish".into()),
-    ];
-    let full = TestQueue::declare(queues, "full", &limited).await;
+    let full = TestQueue::limited(queues, "full", 1).await;
     full.publish(&numbered("filler", 1)).await;
-    let policy = TopologyChange::SetPolicy(TopologyPolicy {
-        vhost: "/".into(),
-        name: "p".into(),
-        pattern: "^q$".into(),
-        apply_to: "queues".into(),
-        priority: 0,
-        definition: FieldTable::default()
-            .with("dead-letter-exchange", FieldValue::from(""))
-            .with("dead-letter-routing-key", FieldValue::from("full")),
-    });
-    queues.change_topology(policy).await.unwrap();
+    let to_full = FieldTable::default()
+        .with("dead-letter-exchange", "".into())
+        .with("dead-letter-routing-key", "full".into());
+    let set = TopologyChange::SetPolicy(policy(to_full));
+    queues.change_topology(set).await.unwrap();
     let queue = TestQueue::declare(queues, "q", &[("x-expires", number(1000))]).await;
     let mut subscription = queue.subscribe(1).await;
     queue.publish(&numbered("m", 1)).await;
     let held = receive(&mut subscription, 1).await;
     queue.settle(&held, Settlement::Reject).await;
     subscription.cancel().await.unwrap();
-    let QueueStorage::List { log } = queue.queue.storage else {
-        panic!("not a list");
-    };
     eventually("the queue has expired", async || {
-        let probe = queues.settle_runs(&queue.queue, log, Vec::new(), Settlement::Accept);
+        let probe = queues.settle_runs(&queue.queue, queue.log(), Vec::new(), Settlement::Accept);
         matches!(probe.wait().await, Err(QueueError::Deleted { .. }))
     })
     .await;

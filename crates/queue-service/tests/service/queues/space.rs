@@ -5,7 +5,7 @@ mod ways_out;
 use broker::BrokerSettings;
 use broker_fixture::{Stage, eventually, name, numbered, settings, start, start_with};
 use model::name::QUEUE_LOGS_TOPIC;
-use queue_service::{LeaseTerm, Publication, QueueError, QueueStorage, Settlement};
+use queue_service::{LeaseTerm, Publication, QueueError, Settlement};
 use segment_log::disk::SimulatedDisk;
 
 use super::{TestQueue, bodies};
@@ -23,12 +23,9 @@ async fn old_messages_are_copied_so_that_dead_segments_can_go() {
         queue.publish(&passing).await;
         assert_eq!(queue.consume(40).await, passing);
     }
-    let QueueStorage::List { log } = queue.queue.storage else {
-        panic!("not a list");
-    };
     eventually("the log start has passed the originals", async || {
         let logs = node.broker.topic(&name(QUEUE_LOGS_TOPIC)).unwrap();
-        logs.partitions[log.get() as usize].log_start.get() > 200
+        logs.partitions[queue.log().get() as usize].log_start.get() > 200
     })
     .await;
     queue.settle(&held, Settlement::Requeue).await;

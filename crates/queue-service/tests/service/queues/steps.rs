@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use broker_fixture::{eventually, start};
-use queue_service::{
-    FieldTable, LeaseTerm, Publication, Settlement, TopologyChange, TopologyPolicy,
-};
+use queue_service::{FieldTable, LeaseTerm, Publication, Settlement, TopologyChange};
 use segment_log::disk::SimulatedDisk;
 
-use super::{TestQueue, number};
+use super::{TestQueue, number, policy};
 
 /// Each message is a run of its own, because neighbours differ in their time to live.
 async fn scatter(queue: &TestQueue, count: u64) {
@@ -22,15 +20,9 @@ async fn scatter(queue: &TestQueue, count: u64) {
 }
 
 async fn limit(queue: &TestQueue, length: i64) {
-    let policy = TopologyChange::SetPolicy(TopologyPolicy {
-        vhost: "/".into(),
-        name: "p".into(),
-        pattern: "^q$".into(),
-        apply_to: "queues".into(),
-        priority: 0,
-        definition: FieldTable::default().with("max-length", number(length)),
-    });
-    queue.queues.change_topology(policy).await.unwrap();
+    let definition = FieldTable::default().with("max-length", number(length));
+    let set = TopologyChange::SetPolicy(policy(definition));
+    queue.queues.change_topology(set).await.unwrap();
 }
 
 #[tokio::test]

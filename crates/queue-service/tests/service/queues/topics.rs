@@ -23,6 +23,17 @@ fn compressed(values: &[String]) -> Batch {
     builder.build().unwrap()
 }
 
+/// Reads this many bodies, one by one.
+async fn read(stream: &TestQueue, start: StreamStart, count: usize) -> Vec<String> {
+    let cursor = stream.queues.read_stream(&stream.queue, start).await;
+    let (mut cursor, mut bodies) = (cursor.unwrap(), Vec::new());
+    for _ in 0..count {
+        let records = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
+        bodies.push(text(&records.unwrap()[0].1));
+    }
+    bodies
+}
+
 #[tokio::test]
 async fn a_window_delivers_produced_and_published_records_and_leaves_them_in_the_topic() {
     let node = start(SimulatedDisk::new(1).mount()).await;
@@ -61,22 +72,11 @@ async fn windows_and_streams_deliver_only_committed_records() {
     producer.end(&brokers, Commit).await;
     assert_eq!(window.consume(2).await, ["plain", "committed"]);
     assert_eq!(window.counts().await.dead, 0);
-    let mut cursor = node
-        .queues
-        .read_stream(&stream.queue, StreamStart::First)
-        .await
-        .unwrap();
-    for expected in ["plain", "committed"] {
-        let records = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
-        assert_eq!(text(&records.unwrap()[0].1), expected);
-    }
-    let mut cursor = node
-        .queues
-        .read_stream(&stream.queue, StreamStart::Last)
-        .await
-        .unwrap();
-    let last = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
-    assert_eq!(text(&last.unwrap()[0].1), "committed");
+    assert_eq!(
+        read(&stream, StreamStart::First, 2).await,
+        ["plain", "committed"]
+    );
+    assert_eq!(read(&stream, StreamStart::Last, 1).await, ["committed"]);
     node.stop().await;
 }
 
@@ -106,24 +106,10 @@ async fn windows_and_streams_pass_the_records_that_compaction_has_removed() {
         .await;
     producer.end(&brokers, Abort).await;
     compact(&node.broker, topic, 1).await;
-    let mut cursor = node
-        .queues
-        .read_stream(&stream.queue, StreamStart::Last)
-        .await
-        .unwrap();
-    let last = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
-    assert_eq!(text(&last.unwrap()[0].1), "3");
+    assert_eq!(read(&stream, StreamStart::Last, 1).await, ["3"]);
     assert_eq!(window.consume(3).await, ["1", "2", "3"]);
     window.reaches((0, 0, 0)).await;
-    let mut cursor = node
-        .queues
-        .read_stream(&stream.queue, StreamStart::First)
-        .await
-        .unwrap();
-    for expected in ["1", "2", "3"] {
-        let records = timeout(PATIENCE, cursor.next(1, 1 << 20)).await.unwrap();
-        assert_eq!(text(&records.unwrap()[0].1), expected);
-    }
+    assert_eq!(read(&stream, StreamStart::First, 3).await, ["1", "2", "3"]);
     node.stop().await;
 }
 
@@ -246,18 +232,7 @@ async fn aborted_records_whose_leases_end_unread_are_no_dead_letters() {
     producer.send(&brokers, "t", &["aborted"]).await;
     producer.end(&brokers, Abort).await;
     window.reaches((3, 0, 0)).await;
-    let terms = queue_service::ConsumerTerms {
-        limit: 3,
-        priority: 0,
-        is_exclusive: false,
-        is_pulling: false,
-        lease: super::SHORT_LEASE,
-    };
-    let mut stalled = node
-        .queues
-        .subscribe_queue(&window.queue, terms)
-        .await
-        .unwrap();
+    let mut stalled = window.subscribe_with(3, super::SHORT_LEASE).await;
     stalled.next(1, 1).await.unwrap();
     window.reaches((0, 0, 3)).await;
     let dead = node

@@ -10,7 +10,7 @@ use queue_service::{
 };
 use segment_log::disk::SimulatedDisk;
 
-use super::{TestQueue, number};
+use super::TestQueue;
 
 type Acceptance = (Arc<QueueDefinition>, Vec<MessageLease>, Settlement);
 
@@ -45,11 +45,7 @@ async fn no_log_accepts_a_message_before_all_results_are_stored() {
 #[tokio::test]
 async fn a_full_queue_keeps_a_transaction_from_accepting() {
     let node = start(SimulatedDisk::new(1).mount()).await;
-    let arguments = [
-        ("x-max-length", number(1)),
-        ("x-overflow", "reject-publish".into()),
-    ];
-    let queue = TestQueue::declare(&node.queues, "q", &arguments).await;
+    let queue = TestQueue::limited(&node.queues, "q", 1).await;
     let settles = vec![hold_one(&queue).await];
     queue.publish(&numbered("filler", 1)).await;
     let results = [result_for(&queue, 1)];

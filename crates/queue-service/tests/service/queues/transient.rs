@@ -3,8 +3,7 @@
 use broker_fixture::{Node, PATIENCE, Stage, numbered, settings, start, start_with};
 use bytes::Bytes;
 use queue_service::{
-    AmqpMessage, ConnectionOwner, ConsumerTerms, FieldTable, LeaseTerm, Publication,
-    QueueDeclaration, QueuePath,
+    AmqpMessage, ConnectionOwner, FieldTable, LeaseTerm, Publication, QueueDeclaration, QueuePath,
 };
 use segment_log::disk::SimulatedDisk;
 
@@ -27,11 +26,7 @@ async fn declare(
         arguments: FieldTable::default(),
         share_group: None,
     };
-    let (queue, _) = node.queues.declare_queue(declaration).await.unwrap();
-    TestQueue {
-        queues: node.queues.clone(),
-        queue,
-    }
+    TestQueue::of(&node.queues, declaration).await
 }
 
 async fn routed(queue: &TestQueue, properties: &'static [u8], body: &str) -> Vec<Publication> {
@@ -117,18 +112,7 @@ async fn only_exclusive_queues_and_transient_messages_of_transient_queues_go_wit
 
     // Such a consumer's receipts outlive a power cut, so their ids must not be used again.
     let lease = LeaseTerm::Timed(PATIENCE);
-    let terms = ConsumerTerms {
-        limit: 100,
-        priority: 0,
-        is_exclusive: false,
-        is_pulling: false,
-        lease,
-    };
-    let _worker = node
-        .queues
-        .subscribe_queue(&transient.queue, terms)
-        .await
-        .unwrap();
+    let _worker = transient.subscribe_with(100, lease).await;
     let leased = routed(&transient, TRANSIENT, "body under a timed lease").await;
     assert!(is_synced(&node, &disk, &leased).await);
     node.stop().await;
