@@ -26,6 +26,7 @@ impl QueueService {
         if_unused: bool,
         if_empty: bool,
     ) -> Result<u64, QueueError> {
+        self.await_forwarding(&[queue.number]).await;
         let waiting = match self.check_deletable(queue, if_unused, if_empty).await {
             Err(QueueError::Deleted { .. }) => 0,
             checked => checked?,

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use queues::QueueNumber;
-use tokio::time::{Instant, timeout};
+use queues::{DeadLetterPolicy, QueueNumber};
+use tokio::time::{Instant, sleep, timeout};
 use topology::{QueueDefinition, QueuePath, TopologyChange};
 
 use crate::operate::is_stream;
@@ -18,6 +18,10 @@ pub(crate) const DROP_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A deletion does not wait longer for the count of its messages.
 const COUNT_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// Nor for its dead letters to be forwarded.
+const FORWARD_WAIT_MAX: Duration = Duration::from_secs(2);
+const FORWARD_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 #[derive(Default)]
 pub(crate) struct DropLog {
@@ -73,11 +77,29 @@ impl QueueService {
         self.drops.with_queues.load(Ordering::Relaxed)
     }
 
+    /// Waits briefly for the dead letters of these queues to be forwarded, since a deletion drops them. Returns false if
+    /// that takes too long.
+    pub(crate) async fn await_forwarding(self: &Arc<Self>, numbers: &[QueueNumber]) -> bool {
+        let forwarded = async {
+            for number in numbers {
+                while let Some(queue) = self.topology(|it| it.queue_by_number(*number).cloned())
+                    && queue.settings.dead_letters == DeadLetterPolicy::Forward
+                    && let Ok(status) = self.queue_status(&queue).await
+                    && status.total.dead > 0
+                {
+                    sleep(FORWARD_CHECK_INTERVAL).await;
+                }
+            }
+        };
+        timeout(FORWARD_WAIT_MAX, Box::pin(forwarded)).await.is_ok()
+    }
+
     /// Deletes queues that are unused, or have lost their connection or their topic, and reports their messages.
     pub(crate) async fn delete_unused_queues(
         self: &Arc<Self>,
         numbers: Vec<QueueNumber>,
     ) -> Result<(), QueueError> {
+        self.await_forwarding(&numbers).await;
         let queues: Vec<Arc<QueueDefinition>> = self.topology(|known| {
             let queues = numbers.iter().filter_map(|it| known.queue_by_number(*it));
             queues.filter(|queue| !is_stream(queue)).cloned().collect()

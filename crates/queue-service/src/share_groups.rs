@@ -135,7 +135,8 @@ impl QueueService {
         if queues.is_empty() {
             return Ok(false);
         }
-        let numbers = queues.iter().map(|queue| queue.number).collect();
+        let numbers: Vec<_> = queues.iter().map(|queue| queue.number).collect();
+        self.await_forwarding(&numbers).await;
         match self
             .change_topology(TopologyChange::DeleteQueues(numbers))
             .await

@@ -220,7 +220,8 @@ impl QueueSubscription {
             }
         };
         drop(self.unread);
-        if is_unused {
+        // The log's leader deletes a queue whose dead letters have to wait.
+        if is_unused && service.await_forwarding(&[queue.number]).await {
             return service.delete_unused_queues(vec![queue.number]).await;
         }
         for log in service.logs_of(&queue).unwrap_or_default() {

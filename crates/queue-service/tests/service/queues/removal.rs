@@ -2,12 +2,12 @@
 
 use broker_fixture::{eventually, numbered, start};
 use queue_service::{
-    FieldTable, Publication, QueueDeclaration, QueueError, QueuePath, Settlement, TopologyChange,
-    TopologyErrorKind,
+    ConnectionOwner, FieldTable, LeaseTerm, Publication, QueueDeclaration, QueueError, QueuePath,
+    Settlement, TopologyChange, TopologyErrorKind,
 };
 use segment_log::disk::SimulatedDisk;
 
-use super::{TestQueue, number, policy, receive};
+use super::{TestQueue, bodies, number, policy, receive};
 
 #[tokio::test]
 async fn a_publish_to_a_deleted_queue_is_confirmed_only_until_its_name_has_a_new_queue() {
@@ -80,5 +80,61 @@ async fn an_unused_queue_with_dead_letters_is_deleted_once_their_target_is_remov
     let remove = TopologyChange::DeletePolicy { vhost, name };
     queues.change_topology(remove).await.unwrap();
     eventually("the queue is deleted", async || !is_listed()).await;
+    node.stop().await;
+}
+
+/// An auto-delete queue whose dead letters go to `target`.
+async fn dying_into(target: &TestQueue, owner: Option<ConnectionOwner>) -> TestQueue {
+    let arguments = FieldTable::default()
+        .with("x-dead-letter-exchange", "".into())
+        .with("x-dead-letter-routing-key", "target".into());
+    let declaration = QueueDeclaration {
+        path: QueuePath::new("/", "q"),
+        is_auto_delete: true,
+        owner,
+        arguments,
+        ..target.queue.declared.clone()
+    };
+    TestQueue::of(&target.queues, declaration).await
+}
+
+#[tokio::test]
+async fn an_auto_delete_queue_outlasts_its_consumer_until_a_full_target_has_its_dead_letter() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let target = TestQueue::limited(&node.queues, "target", 1).await;
+    target.publish(&numbered("filler", 1)).await;
+    let queue = dying_into(&target, None).await;
+    let mut subscription = queue.subscribe(1).await;
+    queue.publish(&numbered("m", 1)).await;
+    let held = receive(&mut subscription, 1).await;
+    queue.settle(&held, Settlement::Reject).await;
+    subscription.cancel().await.unwrap();
+    let is_listed = || node.queues.topology(|known| known.queue("/", "q").is_ok());
+    assert!(is_listed());
+    assert_eq!(target.consume(2).await, ["filler0", "m0"]);
+    eventually("the queue is deleted", async || !is_listed()).await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn dead_letters_are_forwarded_before_a_connection_or_a_user_deletes_their_queue() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queues = &node.queues;
+    let target = TestQueue::declare(queues, "target", &[]).await;
+    // Each is forwarded by a step of its own.
+    let sent = numbered(&"x".repeat(150_000), 5);
+    for is_exclusive in [true, false] {
+        let connection = queues.open_queue_connection(Default::default());
+        let queue = dying_into(&target, is_exclusive.then(|| connection.owner())).await;
+        queue.publish(&sent).await;
+        let held = queue.take(5, LeaseTerm::Session).await;
+        queue.settle(&held, Settlement::Reject).await;
+        match is_exclusive {
+            true => connection.close().await,
+            false => assert_eq!(queues.delete_queue(&queue.queue, false, false).await, Ok(0)),
+        }
+        assert_eq!(target.counts().await.ready, 5, "{is_exclusive}");
+        assert!(bodies(&target.take(5, LeaseTerm::Session).await) == sent);
+    }
     node.stop().await;
 }
