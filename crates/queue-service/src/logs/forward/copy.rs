@@ -5,13 +5,14 @@ use std::sync::Arc;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use model::SpacePriority;
+use queues::{DeadLetterPolicy, QueueOverflow};
 use replication::process::spawn;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::task::unconstrained;
 use tokio::time::{Instant, timeout_at};
-use topology::Publication;
+use topology::{Publication, QueueDefinition};
 
-use crate::{QueueError, QueueService};
+use crate::{PublishTicket, QueueError, QueueService};
 
 /// Resolves once a target has stored or refused its copy of a letter.
 pub(super) type PendingCopy = BoxFuture<'static, Result<(), QueueError>>;
@@ -21,11 +22,39 @@ pub(super) fn queuing(
     service: Arc<QueueService>,
     copy: Publication,
 ) -> BoxFuture<'static, PendingCopy> {
-    let queuing = async move { service.publish_as(SpacePriority::Forwarding, &[copy]).await };
+    let queuing = async move {
+        let target = copy.queues.first().cloned();
+        let ticket = service.publish_as(SpacePriority::Forwarding, &[copy]).await;
+        (service, ticket, target)
+    };
     // Otherwise yielding to other tasks would pass for waiting.
     unconstrained(queuing)
-        .map(|ticket| async move { ticket.wait().await }.boxed())
+        .map(|(service, ticket, target)| stored(service, ticket, target).boxed())
         .boxed()
+}
+
+async fn stored(
+    service: Arc<QueueService>,
+    ticket: PublishTicket,
+    target: Option<Arc<QueueDefinition>>,
+) -> Result<(), QueueError> {
+    let stored = ticket.wait().await;
+    if let (Err(QueueError::QueueFull { .. }), Some(target)) = (&stored, &target)
+        && keeps_refused(&service, target).await
+    {
+        return Ok(());
+    }
+    stored
+}
+
+/// Whether a full queue has made a dead letter of what it has just refused. Each retry would then add another.
+async fn keeps_refused(service: &QueueService, queue: &QueueDefinition) -> bool {
+    // The log may have had newer settings, which only a current topology shows.
+    let revision = || service.topology(|it| Some(it.queue_by_number(queue.number)?.revision));
+    queue.settings.overflow == QueueOverflow::RejectAndDeadLetter
+        && queue.settings.dead_letters != DeadLetterPolicy::Discard
+        && service.confirm_topology().await.is_ok()
+        && revision() == Some(queue.revision)
 }
 
 /// Also returns whether the copy was queued in time. If not, it fails, or goes on waiting in a slot of `parked` until it

@@ -61,6 +61,31 @@ async fn letters_pass_those_that_another_target_refuses_and_each_target_keeps_it
 }
 
 #[tokio::test]
+async fn a_letter_that_a_full_target_makes_its_own_dead_letter_is_not_sent_again() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let limited = [
+        ("x-max-length", number(1)),
+        ("x-overflow", "reject-publish-dlx".into()),
+        ("x-strandline-dead-letters", "keep".into()),
+    ];
+    let keeping = TestQueue::declare(&node.queues, "keeping", &limited).await;
+    let discarding = TestQueue::declare(&node.queues, "discarding", &limited[..2]).await;
+    let relay = relay(&node.queues, "relay", &[]).await;
+    let sent = numbered("m", 2);
+    for target in ["keeping", "discarding"] {
+        for body in &sent {
+            pass(&relay, target, body).await;
+        }
+    }
+    relay.reaches((0, 0, 1)).await;
+    keeping.reaches((1, 0, 1)).await;
+    assert_eq!(discarding.consume(2).await, sent);
+    relay.reaches((0, 0, 0)).await;
+    assert_eq!(keeping.counts().await.dead, 1);
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn letters_pass_those_for_a_target_without_a_leader_which_gets_each_once() {
     let mut stage = Stage::calm(3).await;
     stage.create(0, "t", 1, 1).await;
