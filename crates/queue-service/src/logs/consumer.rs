@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use queues::{
-    ConsumerNumber, ConsumerTerms, HandedRun, OperationReply, QueueOperation, QueueSessionId,
+    ConsumerNumber, ConsumerTerms, HandedRun, LeaseTerm, OperationReply, QueueOperation,
+    QueueSessionId,
 };
 use tokio::sync::Notify;
 use topology::QueueDefinition;
@@ -43,6 +44,8 @@ pub(super) struct ConsumerInbox {
     /// The session in which `Attach` was sent.
     pub(super) session: Option<QueueSessionId>,
     pub(super) handed: Vec<HandedRun>,
+    /// Under timed leases, its highest limit so far.
+    timed_limit: Option<u32>,
     freed: u32,
     pub(super) end: Option<QueueError>,
     /// Whether its owner has dropped it.
@@ -103,7 +106,12 @@ impl LinkConsumer {
         let attachment = &self.attachment;
         if let Some(queue) = &attachment.queue {
             let operation = QueueOperation::SetLimit(attachment.number, limit);
-            attachment.link.submit_as_is(queue.number, operation);
+            attachment.link.update(|ledger| {
+                if let Some(inbox) = ledger.consumers.get_mut(&attachment.number) {
+                    inbox.timed_limit = inbox.timed_limit.map(|before| before.max(limit));
+                }
+                ledger.submit((queue.number, None), operation);
+            });
         }
     }
 
@@ -129,11 +137,16 @@ impl Drop for ConsumerAttachment {
 }
 
 impl ConsumerInbox {
-    pub(super) fn new(queue: Arc<QueueDefinition>, wake: Arc<Notify>) -> Self {
+    pub(super) fn new(
+        queue: Arc<QueueDefinition>,
+        terms: ConsumerTerms,
+        wake: Arc<Notify>,
+    ) -> Self {
         Self {
             queue,
             session: None,
             handed: Vec::new(),
+            timed_limit: (terms.lease != LeaseTerm::Session).then_some(terms.limit),
             freed: 0,
             end: None,
             is_leaving: false,
@@ -143,6 +156,11 @@ impl ConsumerInbox {
 
     pub(super) fn hand(&mut self, mut runs: Vec<HandedRun>) {
         self.handed.append(&mut runs);
+        if let Some(limit) = self.timed_limit {
+            // Its leases end in order, and it holds no more than its limit. So those of the older runs have ended.
+            let ended = self.handed.len().saturating_sub(limit as usize);
+            self.handed.drain(..ended);
+        }
         self.wake.notify_one();
     }
 

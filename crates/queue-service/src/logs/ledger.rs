@@ -195,7 +195,7 @@ impl LinkLedger {
     ) -> (ConsumerNumber, RoundTicket) {
         self.last_consumer += 1;
         let number = ConsumerNumber(self.last_consumer);
-        let inbox = ConsumerInbox::new(queue.clone(), wake);
+        let inbox = ConsumerInbox::new(queue.clone(), terms, wake);
         self.consumers.insert(number, inbox);
         let attach = QueueOperation::Attach(number, terms);
         (number, self.submit((queue.number, Some(queue)), attach))

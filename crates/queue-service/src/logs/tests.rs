@@ -34,6 +34,7 @@ struct LinkBench {
     ledger: LinkLedger,
     engine: QueueEngine,
     queue: Arc<QueueDefinition>,
+    now: Timestamp,
     end: Offset,
     sessions: u64,
 }
@@ -60,6 +61,7 @@ impl LinkBench {
             ledger: LinkLedger::new(PartitionIndex::new(0)),
             engine: QueueEngine::default(),
             queue: topology.queue("/", "q").unwrap().clone(),
+            now: Timestamp::default(),
             end: Offset::ZERO,
             sessions: 0,
         }
@@ -118,7 +120,7 @@ impl LinkBench {
     fn command(&mut self, action: QueueAction) -> ActionOutcome {
         let command = QueueCommand {
             is_paced: false,
-            now: Timestamp::default(),
+            now: self.now,
             log_start: Offset::ZERO,
             action,
         };
@@ -415,6 +417,21 @@ fn a_dropped_consumer_and_a_dropped_take_return_their_messages() {
     bench.drain();
     assert_eq!((bench.counts().ready, bench.counts().held), (2, 0));
     assert!(bench.ledger.consumers.is_empty());
+}
+
+#[test]
+fn the_inbox_of_a_consumer_that_does_not_read_keeps_only_what_it_can_hold() {
+    let mut bench = LinkBench::holding(0);
+    let consumer = bench.attach(LeaseTerm::Timed(Duration::from_millis(1)));
+    bench.publish();
+    bench.drain();
+    for now in 1..100 {
+        bench.now = Timestamp::from_millis(now);
+        bench.command(QueueAction::Tick);
+        bench.drain();
+    }
+    let handed = &bench.ledger.consumers[&consumer].handed;
+    assert!(handed.iter().map(|run| run.serial).eq(91..=100));
 }
 
 #[test]
