@@ -408,8 +408,10 @@ fn leased(
     let (mut unreadable, mut absent) = (Vec::new(), Vec::new());
     let mut read = read.into_iter();
     let mut covered = 0;
-    'runs: for (run, located) in runs.iter().zip(located) {
-        let held = located.iter().flat_map(|held| held.messages.ids());
+    'runs: for (index, run) in runs.iter().enumerate() {
+        // A log without an engine has located nothing.
+        let located = located.get(index).into_iter().flatten();
+        let held = located.flat_map(|held| held.messages.ids());
         for id in held.map(MessageId) {
             match read.next() {
                 Some(Ok(record)) => {
@@ -461,6 +463,17 @@ pub(super) fn keeps_moving() -> LeaderFault {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_log_that_has_lost_its_engine_covers_every_run() {
+        let messages = MessageRun::one(MessageId(7));
+        let claim = queues::LeaseClaim::Serial(1);
+        let answer = leased(&[LeaseRun { messages, claim }; 2], &[], Vec::new(), None);
+        assert!(matches!(
+            answer.reply,
+            LeaderReply::Leased { covered: 2, .. }
+        ));
+    }
 
     #[test]
     fn a_few_waiters_never_pause_and_many_look_20_000_times_a_second() {
