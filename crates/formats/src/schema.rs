@@ -14,6 +14,9 @@ use crate::{Misfit, json};
 /// The most incompatibilities that one comparison reports.
 pub(crate) const INCOMPATIBILITIES_MAX: usize = 20;
 
+/// Every decoder reads a value this deep. Avro's counts up to three levels for each, and Protobuf's stops at 100.
+const SAFE_DEPTH: usize = 64;
+
 /// A schema's format.
 #[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -132,6 +135,14 @@ impl CompiledSchema {
                 schema.encode(indexes, value, &mut out)?;
             }
         }
+        if is_deeper(value, SAFE_DEPTH)
+            && let Some(Err(misfit)) = FramedBytes::of(&out, None).map(|it| self.decode(it))
+        {
+            return Err(Misfit::new(format!(
+                "nested too deeply to be read again: {}",
+                misfit.reason
+            )));
+        }
         Ok(out)
     }
 
@@ -161,6 +172,15 @@ impl CompiledSchema {
         };
         found.truncate(INCOMPATIBILITIES_MAX);
         found
+    }
+}
+
+fn is_deeper(value: &Val, depth: usize) -> bool {
+    let goes_on = |inner| depth == 0 || is_deeper(inner, depth - 1);
+    match value {
+        Val::Arr(items) => items.iter().any(goes_on),
+        Val::Obj(fields) => fields.values().any(goes_on),
+        _ => false,
     }
 }
 

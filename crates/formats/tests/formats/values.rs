@@ -106,16 +106,29 @@ fn a_hostile_payload_is_refused() {
         (json("true"), &[b'['; 100_000], "nested more than 256"),
         (json("true"), b"NaN", "not JSON"),
     ];
-    // A worker has a larger stack than a test.
-    let thread = std::thread::Builder::new().stack_size(64 << 20);
-    std::thread::scope(|scope| {
-        let check = || {
-            for (source, payload, words) in cases {
-                assert_refused(decode(&compiled(&source), payload), words);
-            }
-        };
-        thread.spawn_scoped(scope, check).unwrap();
+    on_a_large_stack(|| {
+        for (source, payload, words) in cases {
+            assert_refused(decode(&compiled(&source), payload), words);
+        }
     });
+}
+
+#[test]
+fn a_value_is_written_only_if_it_can_be_read_again() {
+    let nested = |depth| r#"{"a":"#.repeat(depth) + "null" + &"}".repeat(depth);
+    on_a_large_stack(|| {
+        for source in [avro(r#"["null","R"]"#), protobuf("optional M a = 1;")] {
+            let schema = compiled(&source);
+            decode(&schema, &encode(&schema, &nested(80)).unwrap()).unwrap();
+            assert_refused(encode(&schema, &nested(150)), "nested too deeply");
+        }
+    });
+}
+
+/// A worker has a larger stack than a test.
+fn on_a_large_stack(check: impl FnOnce() + Send) {
+    let thread = std::thread::Builder::new().stack_size(64 << 20);
+    std::thread::scope(|scope| drop(thread.spawn_scoped(scope, check).unwrap()));
 }
 
 #[test]
