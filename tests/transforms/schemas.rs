@@ -206,6 +206,18 @@ fn neither_one_subject_nor_unread_responses_take_all_memory() {
 }
 
 #[test]
+fn an_error_quotes_little_of_a_large_request() {
+    let name = "x".repeat(900_000);
+    let body = format!(r#"{{"schema":"1","references":[{{"name":"{name}","subject":"none"}}]}}"#);
+    let answer = register(&broker(), &body);
+    assert!(
+        answer.contains("42201") && answer.len() < 64 << 10,
+        "{} bytes: {answer:.400}",
+        answer.len()
+    );
+}
+
+#[test]
 fn a_full_disk_refuses_a_schema_plainly_and_lets_a_transform_be_deleted() {
     let Some(small) = is_root().then(|| SmallFileSystem::mount(64)).flatten() else {
         return skip("the full disk", "mounting a small file system needs root");
@@ -226,19 +238,7 @@ fn a_full_disk_refuses_a_schema_plainly_and_lets_a_transform_be_deleted() {
         r#"{{"schemaType":"JSON","schema":"{{\"title\":\"{}\"}}"}}"#,
         "x".repeat(900_000)
     );
-    let (mut socket, mut answer) = (
-        TcpStream::connect(broker.registry()).unwrap(),
-        String::new(),
-    );
-    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
-    let head = "POST /subjects/s/versions HTTP/1.1\r\nHost: localhost\r\nConnection: close";
-    write!(
-        socket,
-        "{head}\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    )
-    .unwrap();
-    socket.read_to_string(&mut answer).unwrap();
+    let answer = register(&broker, &body);
     assert!(
         answer.contains("50301")
             && answer.contains("free")
@@ -291,4 +291,14 @@ fn the_catalog_takes_more_replicas() {
     eventually("a new schema", || {
         (cluster.feed("schema add t - --type avro", "\"int\"").code == 0).then_some(())
     });
+}
+
+/// Posts a version of the subject `s`, and returns the whole response.
+fn register(broker: &Broker, body: &str) -> String {
+    let mut socket = TcpStream::connect(broker.registry()).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let head = "POST /subjects/s/versions HTTP/1.1\r\nHost: localhost\r\nConnection: close";
+    let length = body.len();
+    write!(socket, "{head}\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
+    std::io::read_to_string(socket).unwrap()
 }

@@ -37,6 +37,8 @@ use crate::error::{CODE, RegistryFault, RegistryResult};
 const BODY_BYTES_MAX: usize = 4 << 20;
 /// All bodies in progress.
 const BODIES_BYTES_MAX: usize = 64 << 20;
+/// An error may quote its request, and does not count among the large responses.
+const MESSAGE_CHARS_MAX: usize = 5_000;
 const BODY_TIME_MAX: Duration = Duration::from_secs(10);
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
 const HEADERS: [(&str, &str); 4] = [
@@ -90,12 +92,9 @@ impl RegistryApi {
                 let code = code_of(&error);
                 let status = StatusCode::from_u16(if code < 1000 { code } else { code / 100 })
                     .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-                (
-                    status,
-                    json!({"error_code": code, "message": error.message})
-                        .to_string()
-                        .into_response(),
-                )
+                let message = format!("{:.MESSAGE_CHARS_MAX$}", error.message);
+                let text = json!({"error_code": code, "message": message}).to_string();
+                (status, text.into_response())
             }
         };
         metrics::counter!("strandline_registry_requests_total", "status" => status.as_str().to_owned()).increment(1);
