@@ -154,7 +154,7 @@ impl TransformService {
                 .into());
             }
             None => {
-                let source = self.source_of(caller, &spec).await?;
+                let source = self.source_of(caller, &spec)?;
                 StoredTransform {
                     lanes: if request.lanes > 0 {
                         request.lanes
@@ -188,34 +188,22 @@ impl TransformService {
         })
     }
 
-    async fn source_of(
-        &self,
-        caller: &Caller,
-        spec: &v1::TransformSpec,
-    ) -> TransformResult<InputTopic> {
-        let mut name = spec.source.clone();
-        if spec.source_is_stream {
-            let path = queue_path(spec, &name);
-            caller
-                .check_queue(Operation::Read, &path)
-                .map_err(|refusal| denied(&refusal))?;
-            let queue = self
-                .queues
-                .find_queue(&path)
-                .await
-                .map_err(failure::queue)?;
-            let is_list = || {
-                v1::Error::new(
-                    Reason::UnsupportedByQueue,
-                    format!(
-                        "{path} is no stream; bind a stream to its exchange, and transform that"
-                    ),
-                )
-            };
-            name = queue.topic().ok_or_else(is_list)?.0.to_string();
+    fn source_of(&self, caller: &Caller, spec: &v1::TransformSpec) -> TransformResult<InputTopic> {
+        if !spec.source_is_stream {
+            let name = TopicName::new(&spec.source)?;
+            check_topic(caller, Operation::Read, name.as_str())?;
+            return self.input_topic(name.as_str());
         }
-        self.check_source(caller, spec, TopicName::new(&name)?.as_str())?;
-        self.input_topic(&name)
+        let path = queue_path(spec, &spec.source);
+        let found = self.checked_queue(caller, Operation::Read, &path)?;
+        let queue = found.map_err(failure::topology)?;
+        match queue.topic() {
+            Some((name, _)) => self.input_topic(name.as_str()),
+            None => Err(v1::Error::new(
+                Reason::UnsupportedByQueue,
+                format!("{path} is no stream; bind a stream to its exchange, and transform that"),
+            )),
+        }
     }
 
     async fn create_missing(

@@ -9,7 +9,7 @@ use metadata::Topic;
 use metadata::config::SchemaValidation;
 use model::access::Operation;
 use model::{PartitionIndex, ServiceTopic, Timestamp, TimestampType, TopicName};
-use queue_service::{DEFAULT_VHOST, QueuePath, QueueRights};
+use queue_service::{DEFAULT_VHOST, QueueDefinition, QueuePath, QueueRights, TopologyError};
 use rpc::{Reason, v1};
 use workers::{DestinationLimits, RecordPart, TransformPlan};
 
@@ -71,10 +71,8 @@ impl TransformService {
         transform: &StoredTransform,
         caller: &Caller,
     ) -> TransformResult<TransformRoute> {
-        let (spec, choices) = (
-            &transform.spec,
-            TransformChoices::of(&transform.spec, transform.output_schema_id)?,
-        );
+        let spec = &transform.spec;
+        let choices = TransformChoices::of(spec, transform.output_schema_id)?;
         self.check_source(caller, spec, &transform.source.name)?;
         let source = self
             .broker
@@ -95,39 +93,26 @@ impl TransformService {
             .chain(queues)
             .chain(errors)
             .collect::<Result<Vec<_>, _>>()?;
-        let names = spec
-            .topics
-            .iter()
-            .map(|it| (it, false))
-            .chain(spec.queues.iter().map(|it| (it, true)));
+        let (mut destinations, now) = (Vec::new(), self.broker.clock().now());
+        for (name, target) in spec.topics.iter().chain(&spec.queues).zip(&targets) {
+            let mut limits = limits(name, spec.queues.contains(name), target, &source, now);
+            if limits.is_intake {
+                limits.value_bytes_max = self.refused_above(&queue_path(spec, name));
+            }
+            destinations.push(limits);
+        }
+        let catalog = &self.registry.catalog;
         let plan = TransformPlan {
             version: transform.version,
             source: transform.source.name.clone(),
             source_partitions: source.partition_count(),
-            key_ids: self
-                .registry
-                .catalog
-                .state()
-                .key_ids(&transform.source.name),
+            key_ids: catalog.state().key_ids(&transform.source.name),
             program: spec.program.clone(),
             hash_key: transform.hash_key.clone(),
             input: choices.input,
             output: choices.output,
             tombstones: choices.tombstones,
-            destinations: names
-                .zip(&targets)
-                .map(|((name, is_queue), target)| {
-                    let limits = limits(name, is_queue, target, &source, self.broker.clock().now());
-                    let value_bytes_max = limits
-                        .is_intake
-                        .then(|| self.refused_above(&queue_path(spec, name)))
-                        .flatten();
-                    DestinationLimits {
-                        value_bytes_max,
-                        ..limits
-                    }
-                })
-                .collect(),
+            destinations,
             error_bytes_max: choices.keeps_errors.then(|| match targets.last() {
                 Some(RouteTarget::Topic(errors)) => {
                     errors.config().batch_bytes_max.min(BATCH_BYTES_MAX) as usize
@@ -143,29 +128,39 @@ impl TransformService {
     }
 
     /// A stream needs the rights of its other readers.
-    pub(crate) fn check_source(
+    fn check_source(
         &self,
         caller: &Caller,
         spec: &v1::TransformSpec,
         topic: &str,
     ) -> TransformResult<()> {
-        if spec.source_is_stream {
-            let path = queue_path(spec, &spec.source);
-            let checked = caller.check_queue(Operation::Read, &path);
-            checked.map_err(|refusal| denied(&refusal))?;
-            let stream = self
-                .queues
-                .topology(|known| known.queue(&path.vhost, &path.name).cloned());
-            if let Ok(stream) = stream
-                && stream
-                    .topic()
-                    .is_some_and(|(name, _)| name.as_str() == topic)
-            {
-                let checked = caller.check_queue_topic(Operation::Read, &stream);
-                return checked.map_err(|refusal| denied(&refusal));
-            }
+        if spec.source_is_stream
+            && let path = queue_path(spec, &spec.source)
+            && let Ok(stream) = self.checked_queue(caller, Operation::Read, &path)?
+            && stream.topic().is_some_and(|(it, _)| it.as_str() == topic)
+        {
+            return Ok(());
         }
         check_topic(caller, Operation::Read, topic)
+    }
+
+    /// Fails without this right on the queue and on the topic behind it. The inner error says that it does not exist.
+    pub(crate) fn checked_queue(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+        path: &QueuePath,
+    ) -> TransformResult<Result<Arc<QueueDefinition>, TopologyError>> {
+        let refused = |refusal| denied(&refusal);
+        caller.check_queue(operation, path).map_err(refused)?;
+        let found = self
+            .queues
+            .topology(|known| known.queue(&path.vhost, &path.name).cloned());
+        if let Ok(queue) = &found {
+            let checked = caller.check_queue_topic(operation, queue);
+            checked.map_err(refused)?;
+        }
+        Ok(found)
     }
 
     fn topic_target(&self, caller: &Caller, name: &str) -> TransformResult<RouteTarget> {
@@ -199,18 +194,9 @@ impl TransformService {
     }
 
     fn queue_target(&self, caller: &Caller, path: QueuePath) -> TransformResult<RouteTarget> {
-        caller
-            .check_queue(Operation::Write, &path)
-            .map_err(|refusal| denied(&refusal))?;
-        let Ok(queue) = self
-            .queues
-            .topology(|known| known.queue(&path.vhost, &path.name).cloned())
-        else {
+        let Ok(queue) = self.checked_queue(caller, Operation::Write, &path)? else {
             return Ok(RouteTarget::MissingQueue(path));
         };
-        caller
-            .check_queue_topic(Operation::Write, &queue)
-            .map_err(|refusal| denied(&refusal))?;
         if queue.declared.owner.is_some() {
             return Err(v1::Error::new(
                 Reason::QueueLocked,
@@ -232,14 +218,10 @@ impl TransformService {
 }
 
 pub(crate) fn queue_path(spec: &v1::TransformSpec, name: &str) -> QueuePath {
-    QueuePath::new(
-        if spec.vhost.is_empty() {
-            DEFAULT_VHOST
-        } else {
-            &spec.vhost
-        },
-        name,
-    )
+    match &*spec.vhost {
+        "" => QueuePath::new(DEFAULT_VHOST, name),
+        vhost => QueuePath::new(vhost, name),
+    }
 }
 
 pub(crate) fn source_deleted(transform: &StoredTransform) -> v1::Error {
@@ -280,11 +262,9 @@ fn limits(
         _ => return limits,
     };
     let config = topic.config();
-    (limits.partitions, limits.needs_keys, limits.batch_bytes_max) = (
-        topic.partition_count(),
-        config.cleanup.compact,
-        config.batch_bytes_max.min(BATCH_BYTES_MAX) as usize,
-    );
+    limits.partitions = topic.partition_count();
+    limits.needs_keys = config.cleanup.compact;
+    limits.batch_bytes_max = config.batch_bytes_max.min(BATCH_BYTES_MAX) as usize;
     if matches!(target, RouteTarget::Topic(_)) {
         let parts = [
             (RecordPart::Key, config.key_validation),
@@ -297,15 +277,12 @@ fn limits(
             .collect();
         if config.timestamp_type == TimestampType::CreateTime {
             // Records age on their way to the leader, which would refuse a batch of borderline ones again and again.
-            let earliest = config
-                .timestamp_before_max
-                .map(|age| now.minus(age - (age / 10).min(Duration::from_secs(5))));
-            limits.timestamps = (
-                earliest.unwrap_or(limits.timestamps.0),
-                config
-                    .timestamp_after_max
-                    .map_or(limits.timestamps.1, |ahead| now.plus(ahead)),
-            );
+            if let Some(age) = config.timestamp_before_max {
+                limits.timestamps.0 = now.minus(age - (age / 10).min(Duration::from_secs(5)));
+            }
+            if let Some(ahead) = config.timestamp_after_max {
+                limits.timestamps.1 = now.plus(ahead);
+            }
         }
     }
     limits
