@@ -4,8 +4,7 @@ use broker::{Caller, LogBound};
 use futures_util::future::try_join_all;
 use model::access::Operation;
 use model::{Timestamp, TopicName};
-use registry::CatalogChange;
-use registry::CatalogState;
+use registry::{CatalogChange, CatalogState};
 use rpc::v1::TransformAction::{Delete, Pause, Reset, Resume, Retry, Unspecified};
 use rpc::{InvalidField, Reason, v1};
 
@@ -24,80 +23,54 @@ impl TransformService {
         request: v1::ControlTransformRequest,
     ) -> TransformResult<()> {
         let (catalog, name, action) = (&self.registry.catalog, &request.name, request.action());
-        check_topic(
-            caller,
-            if action == Delete {
-                Operation::Delete
-            } else {
-                Operation::Alter
-            },
-            &resource_name(name),
-        )?;
+        let operation = match action {
+            Delete => Operation::Delete,
+            _ => Operation::Alter,
+        };
+        check_topic(caller, operation, &resource_name(name))?;
         catalog.catch_up().await?;
-        let old = StoredTransform::find(&catalog.state(), name)?;
-        let mut new = old.clone();
+        let mut prepared = StoredTransform::find(&catalog.state(), name)?;
         let verb = match action {
             Unspecified => {
-                return Err(InvalidField::missing(
-                    "action",
-                    "pause, resume, reset, retry or delete",
-                )
-                .into());
+                let expected = "pause, resume, reset, retry or delete";
+                return Err(InvalidField::missing("action", expected).into());
             }
             Pause => "paused",
             Resume => "resumed",
-            Reset => self
-                .prepare_reset(caller, &mut new, bound_of(request.start)?)
-                .await
-                .map(|()| "reset")?,
-            Retry => self
-                .prepare_retry(&mut new)
-                .await
-                .map(|()| "retried the errors of")?,
+            Reset => {
+                let start = bound_of(request.start)?;
+                self.prepare_reset(caller, &mut prepared, start).await?;
+                "reset"
+            }
+            Retry => {
+                self.prepare_retry(&mut prepared).await?;
+                "retried the errors of"
+            }
             Delete => "deleted",
         };
-        catalog
-            .change(
-                caller,
-                &format!("{verb} the transform `{name}`"),
-                &mut |state| {
-                    let (current, new) = (StoredTransform::find(state, name)?, new.clone());
-                    Ok(match action {
-                        Delete => return Ok(vec![CatalogChange::Transform(name.clone(), None)]),
-                        Pause => StoredTransform {
-                            is_paused: true,
-                            ..current
-                        },
-                        Resume => StoredTransform {
-                            is_paused: false,
-                            failure: None,
-                            ..current
-                        },
-                        _ if (current.generation, current.version)
-                            != (old.generation, old.version)
-                            || (action == Reset && current.retry_end > 0) =>
-                        {
-                            return Err(v1::Error::new(
-                                Reason::Conflict,
-                                "the transform was changed meanwhile; try again",
-                            ));
-                        }
-                        Reset => StoredTransform {
-                            generation: state.end.get(),
-                            is_paused: current.is_paused,
-                            failure: None,
-                            ..new
-                        },
-                        _ => StoredTransform {
-                            errors: new.errors,
-                            retry_end: new.retry_end,
-                            ..current
-                        },
-                    }
-                    .stored())
-                },
-            )
-            .await
+        let mut plan = |state: &CatalogState| {
+            let mut new = StoredTransform::find(state, name)?;
+            let is_same = (new.generation, new.version) == (prepared.generation, prepared.version);
+            match action {
+                Delete => return Ok(vec![CatalogChange::Transform(name.clone(), None)]),
+                Pause => new.is_paused = true,
+                Resume => (new.is_paused, new.failure) = (false, None),
+                Reset if is_same && new.retry_end == 0 => {
+                    (new.source, new.errors) = (prepared.source.clone(), prepared.errors.clone());
+                    (new.generation, new.failure) = (state.end.get(), None);
+                }
+                Retry if is_same => {
+                    (new.errors, new.retry_end) = (prepared.errors.clone(), prepared.retry_end);
+                }
+                _ => {
+                    let message = "the transform was changed meanwhile; try again";
+                    return Err(v1::Error::new(Reason::Conflict, message));
+                }
+            }
+            Ok(new.stored())
+        };
+        let description = format!("{verb} the transform `{name}`");
+        catalog.change(caller, &description, &mut plan).await
     }
 
     /// It ends a retry. What was retried stays so.
@@ -109,38 +82,26 @@ impl TransformService {
     ) -> TransformResult<()> {
         transform.source = self.input_topic(&transform.source.name)?;
         self.find_starts(&mut transform.source, to).await?;
-        let name = &transform.spec.name;
+        let (catalog, name) = (&self.registry.catalog, &transform.spec.name);
         if transform.retry_end > 0 {
-            let mut end_retry = |state: &CatalogState| {
-                Ok(StoredTransform {
-                    retry_end: 0,
-                    ..StoredTransform::find(state, name)?
-                }
-                .stored())
+            let mut plan = |state: &CatalogState| {
+                let mut new = StoredTransform::find(state, name)?;
+                new.retry_end = 0;
+                Ok(new.stored())
             };
-            self.registry
-                .catalog
-                .change(
-                    caller,
-                    &format!("ended the retry of the transform `{name}`"),
-                    &mut end_retry,
-                )
-                .await?;
+            let description = format!("ended the retry of the transform `{name}`");
+            catalog.change(caller, &description, &mut plan).await?;
         }
         // A round that has begun could still commit retried errors.
         LaneProducer::take_over(&self.broker, name, 0).await?;
         let errors = transform.stable_positions(&self.broker, &[None]).await?;
-        (transform.errors.starts, transform.retry_end) =
-            (errors.iter().map(|it| it.next.get()).collect(), 0);
+        transform.errors.starts = errors.iter().map(|it| it.next.get()).collect();
         Ok(())
     }
 
     async fn prepare_retry(&self, transform: &mut StoredTransform) -> TransformResult<()> {
-        check_topic(
-            &transform.owner.caller(&self.broker)?,
-            Operation::Read,
-            &transform.errors.name,
-        )?;
+        let owner = transform.owner.caller(&self.broker)?;
+        check_topic(&owner, Operation::Read, &transform.errors.name)?;
         self.follow_error_topic(transform)?;
         let mut ends = transform.errors.clone();
         self.find_starts(&mut ends, LogBound::End).await?;

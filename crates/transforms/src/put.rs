@@ -27,22 +27,15 @@ impl TransformService {
         client: &GrpcCaller,
         mut request: v1::PutTransformRequest,
     ) -> TransformResult<v1::PutTransformResponse> {
-        let (caller, catalog, is_new) = (
-            &client.identity,
-            &self.registry.catalog,
-            request.replaces_version == 0,
-        );
+        let (caller, catalog) = (&client.identity, &self.registry.catalog);
+        let is_new = request.replaces_version == 0;
         let spec = request.spec.take().unwrap_or_default();
         check_request(&spec, &request)?;
-        check_topic(
-            caller,
-            if is_new {
-                Operation::Create
-            } else {
-                Operation::Alter
-            },
-            &resource_name(&spec.name),
-        )?;
+        let operation = match is_new {
+            true => Operation::Create,
+            false => Operation::Alter,
+        };
+        check_topic(caller, operation, &resource_name(&spec.name))?;
         catalog.catch_up().await?;
         let mut transform = self.draft(caller, spec, &request).await?;
         let route = self.route(&transform, caller)?;
@@ -90,33 +83,23 @@ impl TransformService {
             "put version {} of the transform `{}`",
             transform.version, transform.spec.name
         );
-        catalog
-            .change(caller, &description, &mut |state| {
-                check_among(StoredTransform::all(state)?, &transform)?;
-                Ok(
-                    match replaced(state, &transform.spec.name, request.replaces_version)? {
-                        None => StoredTransform {
-                            generation: state.end.get(),
-                            ..transform.clone()
-                        },
-                        Some(old) if old.generation != transform.generation => {
-                            return Err(v1::Error::new(
-                                Reason::Conflict,
-                                "the transform was reset meanwhile; try again",
-                            ));
-                        }
-                        Some(old) => StoredTransform {
-                            is_paused: old.is_paused,
-                            errors: old.errors,
-                            retry_end: old.retry_end,
-                            failure: None,
-                            ..transform.clone()
-                        },
-                    }
-                    .stored(),
-                )
-            })
-            .await?;
+        let mut plan = |state: &CatalogState| {
+            check_among(StoredTransform::all(state)?, &transform)?;
+            let mut new = transform.clone();
+            match replaced(state, &transform.spec.name, request.replaces_version)? {
+                None => new.generation = state.end.get(),
+                Some(old) if old.generation == new.generation => {
+                    (new.errors, new.retry_end) = (old.errors, old.retry_end);
+                    (new.is_paused, new.failure) = (old.is_paused, None);
+                }
+                Some(_) => {
+                    let message = "the transform was reset meanwhile; try again";
+                    return Err(v1::Error::new(Reason::Conflict, message));
+                }
+            }
+            Ok(new.stored())
+        };
+        catalog.change(caller, &description, &mut plan).await?;
         Ok(response)
     }
 
@@ -133,12 +116,9 @@ impl TransformService {
                 .await
                 .map_err(failure::queue)?;
         }
-        let old = replaced(
-            &self.registry.catalog.state(),
-            &spec.name,
-            request.replaces_version,
-        )?;
-        let old = match old {
+        let catalog = &self.registry.catalog;
+        let old = replaced(&catalog.state(), &spec.name, request.replaces_version)?;
+        let mut draft = match old {
             Some(old)
                 if (&old.spec.source, old.spec.source_is_stream)
                     == (&spec.source, spec.source_is_stream) =>
@@ -146,20 +126,15 @@ impl TransformService {
                 old
             }
             Some(_) => {
-                return Err(InvalidField::new(
-                    "source",
-                    "another one",
-                    "the same; create a new transform for another source",
-                )
-                .into());
+                let expected = "the same; create a new transform for another source";
+                return Err(InvalidField::new("source", "another one", expected).into());
             }
             None => {
                 let source = self.source_of(caller, &spec)?;
                 StoredTransform {
-                    lanes: if request.lanes > 0 {
-                        request.lanes
-                    } else {
-                        source.partitions(&self.broker).clamp(1, LANES_DEFAULT_MAX)
+                    lanes: match request.lanes {
+                        0 => source.partitions(&self.broker).clamp(1, LANES_DEFAULT_MAX),
+                        lanes => lanes,
                     },
                     source,
                     errors: InputTopic {
@@ -171,21 +146,16 @@ impl TransformService {
                 }
             }
         };
-        Ok(StoredTransform {
-            output_schema_id: match output_subject(&spec) {
-                Some(subject) => self.registry.latest_id(caller, subject).await?,
-                None => 0,
-            },
-            spec,
-            version: old.version + 1,
-            owner: TransformOwner::of(&self.broker, caller),
-            hash_key: if request.hash_key.is_empty() {
-                old.hash_key
-            } else {
-                request.hash_key.clone()
-            },
-            ..old
-        })
+        draft.output_schema_id = match output_subject(&spec) {
+            Some(subject) => self.registry.latest_id(caller, subject).await?,
+            None => 0,
+        };
+        if !request.hash_key.is_empty() {
+            draft.hash_key = request.hash_key.clone();
+        }
+        draft.version += 1;
+        draft.owner = TransformOwner::of(&self.broker, caller);
+        Ok(StoredTransform { spec, ..draft })
     }
 
     fn source_of(&self, caller: &Caller, spec: &v1::TransformSpec) -> TransformResult<InputTopic> {
@@ -232,13 +202,8 @@ impl TransformService {
                     share_group: None,
                     arguments: Default::default(),
                 };
-                change.finish_with(
-                    self.queues
-                        .declare_queue(declaration)
-                        .await
-                        .map(drop)
-                        .map_err(failure::queue),
-                )
+                let declared = self.queues.declare_queue(declaration).await;
+                change.finish_with(declared.map(drop).map_err(failure::queue))
             }
             RouteTarget::MissingTopic(name) => {
                 let wanted = like(source, name, name.as_str() == transform.errors.name);
@@ -314,22 +279,15 @@ fn like(source: &Topic, name: &TopicName, is_for_errors: bool) -> CreateTopic {
                 && name != "message.timestamp.before.max.ms"
         }
     });
+    let mut partitions = source.partition_count();
     if is_for_errors {
-        configs.extend([
-            ("max.message.bytes".to_owned(), BATCH_BYTES_MAX.to_string()),
-            (
-                "message.timestamp.type".to_owned(),
-                "LogAppendTime".to_owned(),
-            ),
-        ]);
+        partitions = 1;
+        configs.insert("max.message.bytes".into(), BATCH_BYTES_MAX.to_string());
+        configs.insert("message.timestamp.type".into(), "LogAppendTime".into());
     }
     CreateTopic {
         name: name.clone(),
-        partitions: Some(if is_for_errors {
-            1
-        } else {
-            source.partition_count()
-        }),
+        partitions: Some(partitions),
         replication_factor: Some(source.replication_factor().get()),
         placement: None,
         configs,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use broker::{Caller, NamedPartition};
 use model::Offset;
 use model::access::{Operation, QuotaKey};
+use registry::CatalogState;
 use rpc::v1;
 use workers::{InputProgress, TransformObstacle, TransformOutcome};
 
@@ -185,24 +186,17 @@ impl<'a> Lane<'a> {
             "a transform has failed, and waits to be updated or resumed"
         );
         let description = format!("stopped the transform `{}`", self.name);
-        self.service
-            .registry
-            .catalog
-            .change(owner, &description, &mut |state| {
-                let current = StoredTransform::find(state, &self.name).ok().filter(|it| {
-                    (it.generation, it.version, &it.failure)
-                        == (seen.generation, seen.version, &None)
-                });
-                Ok(current
-                    .map(|it| {
-                        StoredTransform {
-                            failure: Some(failure.clone()),
-                            ..it
-                        }
-                        .stored()
-                    })
-                    .unwrap_or_default())
-            })
-            .await
+        let mut plan = |state: &CatalogState| match StoredTransform::find(state, &self.name) {
+            Ok(mut new)
+                if (new.generation, new.version) == (seen.generation, seen.version)
+                    && new.failure.is_none() =>
+            {
+                new.failure = Some(failure.clone());
+                Ok(new.stored())
+            }
+            _ => Ok(Vec::new()),
+        };
+        let catalog = &self.service.registry.catalog;
+        catalog.change(owner, &description, &mut plan).await
     }
 }
