@@ -110,16 +110,15 @@ impl StoredTransform {
         )]
     }
 
-    pub(crate) fn should_run(&self) -> bool {
-        !self.is_paused && self.failure.is_none()
+    /// Whether this broker should run the lane.
+    pub(crate) fn runs_at(&self, broker: &Broker, lane: u32) -> bool {
+        let is_led = |log| broker.leads_log(&log);
+        !self.is_paused && self.failure.is_none() && self.source.log(lane).is_some_and(is_led)
     }
 
     pub(crate) fn group(&self) -> TransformResult<GroupName> {
-        Ok(GroupName::new(&format!(
-            "{}@{}",
-            resource_name(&self.spec.name),
-            self.generation
-        ))?)
+        let name = resource_name(&self.spec.name);
+        Ok(GroupName::new(&format!("{name}@{}", self.generation))?)
     }
 }
 

@@ -44,14 +44,9 @@ impl TransformService {
         let mut all = StoredTransform::all(&catalog.state())?;
         all.retain(|it| may_describe(caller, it));
         all.iter_mut().for_each(|it| it.spec.program.clear());
-        let described = self.describe_all(all, true).await;
-        Ok(described
-            .into_iter()
-            .map(|it| v1::TransformInfo {
-                partitions: Vec::new(),
-                ..it
-            })
-            .collect())
+        let mut described = self.describe_all(all, true).await;
+        described.iter_mut().for_each(|it| it.partitions.clear());
+        Ok(described)
     }
 
     async fn describe_all(
@@ -65,11 +60,8 @@ impl TransformService {
         let each = transforms.into_iter().map(async |mut transform| {
             let mut info = self.outline(&transform);
             let has_error_topic = self.follow_error_topic(&mut transform).is_ok();
-            let _ = timeout(
-                WAIT_MAX,
-                self.measure(&transform, has_error_topic, with_lag, &mut info),
-            )
-            .await;
+            let measuring = self.measure(&transform, has_error_topic, with_lag, &mut info);
+            let _ = timeout(WAIT_MAX, measuring).await;
             info
         });
         let (mut problems, mut described) = tokio::join!(self.problems(WAIT_MAX), join_all(each));
@@ -98,10 +90,8 @@ impl TransformService {
             }
         });
         let partitions: Vec<_> = partitions.collect();
-        let (state, problem) = match (
-            &transform.failure,
-            partitions.iter().find(|it| it.broker.is_none()),
-        ) {
+        let orphan = partitions.iter().find(|it| it.broker.is_none());
+        let (state, problem) = match (&transform.failure, orphan) {
             _ if transform.is_paused => ("paused", String::new()),
             (Some(failure), _) => ("failed", failure.reason.clone()),
             _ if partitions.is_empty() => ("stalled", source_deleted(transform).message),
@@ -156,21 +146,12 @@ impl TransformService {
             .zip(info.partitions.chunks_mut(CALLS_AT_ONCE))
             .filter(|_| with_lag)
         {
-            join_all(
-                positions
-                    .iter()
-                    .zip(shown)
-                    .map(|(position, shown)| async move {
-                        shown.offset = Some(wire_offset(position.next));
-                        shown.end = self
-                            .broker
-                            .find_in_log(&position.log, LogBound::End)
-                            .await
-                            .ok()
-                            .map(wire_offset);
-                    }),
-            )
-            .await;
+            let each = positions.iter().zip(shown).map(|(it, shown)| async move {
+                shown.offset = Some(wire_offset(it.next));
+                let end = self.broker.find_in_log(&it.log, LogBound::End).await;
+                shown.end = end.ok().map(wire_offset);
+            });
+            join_all(each).await;
         }
         info.lag = info.totals.and(
             info.partitions
@@ -182,20 +163,10 @@ impl TransformService {
     }
 
     async fn has_records(&self, InputPosition { log, next, .. }: &InputPosition) -> Option<bool> {
-        let (start, end) = tokio::try_join!(
-            self.broker.find_in_log(log, LogBound::Start),
-            self.broker.find_in_log(log, LogBound::End)
-        )
-        .ok()?;
-        Some(
-            start.max(*next) < end
-                && self
-                    .broker
-                    .find_in_log(log, LogBound::RecordFrom(start.max(*next)))
-                    .await
-                    .ok()?
-                    < end,
-        )
+        let find = |bound| self.broker.find_in_log(log, bound);
+        let (start, end) = tokio::try_join!(find(LogBound::Start), find(LogBound::End)).ok()?;
+        let from = start.max(*next);
+        Some(from < end && find(LogBound::RecordFrom(from)).await.ok()? < end)
     }
 }
 

@@ -82,10 +82,8 @@ impl Lane<'_> {
         if self.view().await?.is_none() {
             return Ok(());
         }
-        let (mut producer, mut inputs) = (
-            LaneProducer::take_over(broker, &self.name, self.index).await?,
-            LaneInputs::new(broker),
-        );
+        let mut producer = LaneProducer::take_over(broker, &self.name, self.index).await?;
+        let mut inputs = LaneInputs::new(broker);
         while let Some(view) = self.view().await? {
             inputs.follow(&view.transform, self.index).await?;
             if !inputs.has_ready() {
@@ -107,7 +105,7 @@ impl Lane<'_> {
                 continue;
             }
             match view.quota_pause() {
-                Duration::ZERO => self.work_off(&mut inputs, &mut producer).await?,
+                Duration::ZERO => self.run_rounds(&mut inputs, &mut producer).await?,
                 pause => sleep(pause.min(IDLE_CHECK_INTERVAL)).await,
             }
         }
@@ -115,7 +113,7 @@ impl Lane<'_> {
     }
 
     /// Runs one round, and more while there is a backlog. A worker then transforms one while the one before is committed.
-    async fn work_off(
+    async fn run_rounds(
         &mut self,
         inputs: &mut LaneInputs<'_>,
         producer: &mut LaneProducer<'_>,
@@ -143,20 +141,10 @@ impl Lane<'_> {
     /// `None` if the lane must end.
     async fn view(&self) -> TransformResult<Option<LaneView>> {
         let broker = &self.service.broker;
-        let is_wanted = |it: &StoredTransform| {
-            it.generation == self.generation
-                && it.should_run()
-                && it
-                    .source
-                    .log(self.index)
-                    .is_some_and(|log| broker.leads_log(&log))
-        };
-        let Some(transform) =
-            StoredTransform::find(&self.service.registry.catalog.state(), &self.name)
-                .ok()
-                .filter(is_wanted)
-        else {
-            return Ok(None);
+        let found = StoredTransform::find(&self.service.registry.catalog.state(), &self.name);
+        let transform = match found {
+            Ok(it) if it.generation == self.generation && it.runs_at(broker, self.index) => it,
+            _ => return Ok(None),
         };
         let owner = transform.owner.caller(broker)?;
         let route = self

@@ -79,10 +79,8 @@ impl TransformService {
             else {
                 return Ok(outcome);
             };
-            let (subject, origin) = (
-                schemas.subject(to, part),
-                output_subject(&transform.spec).filter(|_| part == RecordPart::Value),
-            );
+            let subject = schemas.subject(to, part);
+            let origin = output_subject(&transform.spec).filter(|_| part == RecordPart::Value);
             let origin = origin.map_or_else(|| part.subject(&transform.source.name), str::to_owned);
             let verdict = match self
                 .registry
@@ -106,12 +104,8 @@ impl TransformService {
 
 impl DestinationSchemas {
     fn subject(&self, to: usize, part: RecordPart) -> String {
-        part.subject(
-            self.topics
-                .get(to)
-                .and_then(Option::as_ref)
-                .map_or("", TopicName::as_str),
-        )
+        let topic = self.topics.get(to).and_then(Option::as_ref);
+        part.subject(topic.map_or("", TopicName::as_str))
     }
 }
 
@@ -126,12 +120,7 @@ impl SchemaDirectory for DestinationSchemas {
 
     fn is_registered(&self, to: usize, part: RecordPart, id: u32) -> Result<bool, String> {
         let verdict = self.verdicts.lock().get(&(to, part, id)).cloned();
-        verdict.unwrap_or_else(|| {
-            Ok(self
-                .readable
-                .catalog
-                .state()
-                .has_schema(&self.subject(to, part), id))
-        })
+        let catalog = &self.readable.catalog;
+        verdict.unwrap_or_else(|| Ok(catalog.state().has_schema(&self.subject(to, part), id)))
     }
 }

@@ -37,11 +37,8 @@ pub(crate) async fn run(service: Arc<TransformService>) {
 /// A lane ends by itself, between two transactions.
 async fn supervise(service: &TransformService) {
     let (catalog, mut changes) = (&service.registry.catalog, service.registry.catalog.watch());
-    let (mut transforms, mut running, mut lanes) = (
-        Vec::<StoredTransform>::new(),
-        BTreeMap::<(String, u32), Arc<Semaphore>>::new(),
-        FuturesUnordered::new(),
-    );
+    let (mut transforms, mut lanes) = (Vec::<StoredTransform>::new(), FuturesUnordered::new());
+    let mut running = BTreeMap::<(String, u32), Arc<Semaphore>>::new();
     changes.mark_changed();
     loop {
         tokio::select! {
@@ -56,13 +53,8 @@ async fn supervise(service: &TransformService) {
         service.status.retain(&transforms, &|name, index| {
             running.contains_key(&(name.to_owned(), index))
         });
-        for transform in transforms.iter().filter(|it| it.should_run()) {
-            for index in (0..transform.lanes).filter(|index| {
-                transform
-                    .source
-                    .log(*index)
-                    .is_some_and(|log| service.broker.leads_log(&log))
-            }) {
+        for transform in &transforms {
+            for index in (0..transform.lanes).filter(|it| transform.runs_at(&service.broker, *it)) {
                 let key = (transform.spec.name.clone(), index);
                 if running.contains_key(&key) {
                     continue;
@@ -82,24 +74,19 @@ async fn supervise(service: &TransformService) {
 
 /// The groups are listed first: one that exists has had its definition before the catalog is read.
 async fn sweep(service: &TransformService) -> TransformResult<()> {
-    let mut groups = service
-        .broker
-        .list_all_groups()
-        .await
-        .map_err(unavailable)?;
-    groups.retain(|it| it.group.of_transform().is_some());
-    service.registry.catalog.catch_up().await?;
-    let current = StoredTransform::all(&service.registry.catalog.state())?;
-    for former in groups.into_iter().filter(|it| {
-        !current
-            .iter()
-            .any(|known| it.group.of_transform() == Some((&known.spec.name, known.generation)))
-    }) {
-        service
-            .broker
-            .delete_group_state(former.group)
-            .await
-            .map_err(unavailable)?;
+    let (broker, catalog) = (&service.broker, &service.registry.catalog);
+    let groups = broker.list_all_groups().await.map_err(unavailable)?;
+    catalog.catch_up().await?;
+    let current = StoredTransform::all(&catalog.state())?;
+    for group in groups.into_iter().map(|it| it.group) {
+        let is_former = group.of_transform().is_some_and(|(name, generation)| {
+            let is_its = |it: &StoredTransform| it.spec.name == name && it.generation == generation;
+            !current.iter().any(is_its)
+        });
+        if is_former {
+            let deleted = broker.delete_group_state(group).await;
+            deleted.map_err(unavailable)?;
+        }
     }
     Ok(())
 }

@@ -10,7 +10,6 @@ use futures_util::{FutureExt, StreamExt};
 use model::Offset;
 use rpc::v1;
 use tokio::time::{Instant, sleep};
-
 use workers::{InputProgress, JOB_BYTES, TransformInput};
 
 use crate::TransformResult;
@@ -93,24 +92,19 @@ impl<'a> LaneInputs<'a> {
         if !new.is_empty() {
             let positions = transform.stable_positions(self.broker, &new).await?;
             self.ready.extend(new.iter().filter(|key| key.is_some()));
-            self.inputs.extend(positions.into_iter().map(|position| {
-                (
-                    position.key,
-                    LaneInput {
-                        end: position.next,
-                        position,
-                        problem: None,
-                    },
-                )
-            }));
+            for position in positions {
+                let input = LaneInput {
+                    end: position.next,
+                    position,
+                    problem: None,
+                };
+                self.inputs.insert(input.position.key, input);
+            }
         }
         if let Some(errors) = self.inputs.get_mut(&None) {
             errors.end = Offset::new(transform.retry_end);
-            if errors.position.next < errors.end
-                && errors.problem.is_none()
-                && !self.ready.contains(&None)
-            {
-                self.ready.push_back(None);
+            if errors.position.next < errors.end && errors.problem.is_none() {
+                self.make_ready(None);
             }
         }
         Ok(())

@@ -25,6 +25,7 @@ pub(super) struct LaneIntakes {
     pub(super) problem: Option<String>,
 }
 
+#[derive(Clone, Copy)]
 struct WatchedIntake {
     start: Offset,
     moved_at: Instant,
@@ -53,26 +54,17 @@ impl LaneIntakes {
                 broker.find_in_log(&log, LogBound::End)
             )
             .map_err(unavailable)?;
-            let mut new = WatchedIntake {
-                start,
-                moved_at: Instant::now(),
-                window_start: end,
-                window_bytes: 0,
-            };
-            if let Some(old) = self
-                .watched
-                .get(&log.id)
-                .filter(|old| start < old.window_start)
-            {
-                new = WatchedIntake {
+            let mut new = match self.watched.get(&log.id) {
+                Some(old) if start < old.window_start => *old,
+                _ => WatchedIntake {
                     start,
-                    moved_at: if start == old.start {
-                        old.moved_at
-                    } else {
-                        new.moved_at
-                    },
-                    ..*old
-                };
+                    moved_at: Instant::now(),
+                    window_start: end,
+                    window_bytes: 0,
+                },
+            };
+            if new.start != start {
+                (new.start, new.moved_at) = (start, Instant::now());
             }
             if new.moved_at.elapsed() > STUCK_AFTER {
                 self.problem = Some(format!(

@@ -62,36 +62,24 @@ impl<'a> LaneProducer<'a> {
         outputs: Vec<PartitionBatches>,
     ) -> TransformResult<()> {
         let outputs = outputs.into_iter().map(|it| {
-            Ok((
-                route
-                    .targets
-                    .get(it.destination)
-                    .ok_or_else(|| unavailable("malformed response from a worker"))?
-                    .log(it.partition)?,
-                it.batches,
-            ))
+            let target = route.targets.get(it.destination);
+            let target = target.ok_or_else(|| unavailable("malformed response from a worker"))?;
+            Ok((target.log(it.partition)?, it.batches))
         });
+        let outputs = outputs.collect::<TransformResult<_>>()?;
         let offsets = TransactionOffsets {
             id: self.id.clone(),
             producer: self.producer,
             group,
             offsets,
         };
-        let written = timeout(
-            TRANSACTION_TIMEOUT,
-            self.write(offsets, outputs.collect::<TransformResult<_>>()?),
-        )
-        .await;
+        let written = timeout(TRANSACTION_TIMEOUT, self.write(offsets, outputs)).await;
         let written = written.unwrap_or_else(|_| Err(unavailable("its transaction has timed out")));
         let outcome = written
             .as_ref()
             .map_or(TransactionOutcome::Abort, |()| TransactionOutcome::Commit);
-        let ended = act(
-            self.broker,
-            &self.id,
-            TransactionAction::End(self.producer, outcome, EndOrigin::Epoch),
-        )
-        .await;
+        let end = TransactionAction::End(self.producer, outcome, EndOrigin::Epoch);
+        let ended = act(self.broker, &self.id, end).await;
         self.producer = written.and(ended)?.producer;
         Ok(())
     }
@@ -116,13 +104,8 @@ impl<'a> LaneProducer<'a> {
                 "two of its destinations lead to the same topic; remove one with `strand transform update`",
             ));
         }
-        let number = act(
-            self.broker,
-            &self.id,
-            TransactionAction::Add(self.producer, participants),
-        )
-        .await?
-        .number;
+        let add = TransactionAction::Add(self.producer, participants);
+        let number = act(self.broker, &self.id, add).await?.number;
         let appends = outputs
             .into_iter()
             .map(|(log, batches)| self.append(log, batches, number));

@@ -140,17 +140,13 @@ impl<'a> Lane<'a> {
         let (read, InputProgress { next, .. }) = reads.iter().zip(&outcome.progress).next_back()?;
         let (partition, errors) = (read.input.partition, &transform.errors.name);
         let Some(TransformObstacle::Failed(stage)) = outcome.obstacle else {
-            let reason = || {
-                format!(
+            let is_too_often = outcome.has_culprit && self.service.status.count_death(&self.name);
+            return is_too_often.then(|| TransformFailure {
+                reason: format!(
                     "{DEATHS_MAX} records within a minute have exceeded a worker's time or memory; they are in `{errors}`"
-                )
-            };
-            return (outcome.has_culprit && self.service.status.count_death(&self.name)).then(
-                || TransformFailure {
-                    reason: reason(),
-                    ..Default::default()
-                },
-            );
+                ),
+                ..Default::default()
+            });
         };
         let place = partition.map_or_else(
             || format!("`{errors}`"),
