@@ -47,11 +47,17 @@ pub(crate) fn as_object(value: &Val) -> Result<&Map, Misfit> {
     }
 }
 
-pub(crate) fn as_array(value: &Val) -> Result<&[Val], Misfit> {
-    match value {
-        Val::Arr(items) => Ok(items),
-        other => Err(expected("an array", other)),
-    }
+/// Converts each element of an array.
+pub(crate) fn map_array<T>(
+    value: &Val,
+    convert: impl Fn(&Val) -> Result<T, Misfit>,
+) -> Result<Vec<T>, Misfit> {
+    let Val::Arr(items) = value else {
+        return Err(expected("an array", value));
+    };
+    let each = items.iter().enumerate();
+    each.map(|(index, item)| convert(item).map_err(|it| it.in_element(index)))
+        .collect()
 }
 
 pub(crate) fn as_bool(value: &Val) -> Result<bool, Misfit> {

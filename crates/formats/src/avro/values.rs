@@ -134,17 +134,9 @@ impl AvroSchema {
                 })?;
                 Value::Enum(index as u32, symbol.to_owned())
             }
-            Schema::Array(array) => {
-                let items = scalar::as_array(value)?.iter().enumerate();
-                Value::Array(
-                    items
-                        .map(|(index, item)| {
-                            self.to_avro(&array.items, item, spelling)
-                                .map_err(|it| it.in_element(index))
-                        })
-                        .collect::<Result<_, _>>()?,
-                )
-            }
+            Schema::Array(array) => Value::Array(scalar::map_array(value, |item| {
+                self.to_avro(&array.items, item, spelling)
+            })?),
             Schema::Map(map) => {
                 let entries = scalar::as_object(value)?.iter().map(|(name, value)| {
                     let name = scalar::as_name(name)?;

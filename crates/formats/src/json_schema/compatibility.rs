@@ -75,22 +75,9 @@ impl JsonInclusion {
         let mut closest = self.compare_keywords(reader, writer, kinds);
         let mut is_bare = writer.get("type").or(writer.get("properties")).is_none()
             && writer.list("allOf").len() < 2;
-        let conjuncts = writer
-            .target()
-            .into_iter()
-            .chain(writer.list("allOf").iter().map(|it| writer.at(it)));
-        let unions = ["anyOf", "oneOf"].map(|keyword| {
-            writer
-                .list(keyword)
-                .iter()
-                .map(|it| writer.at(it))
-                .collect()
-        });
-        for branches in conjuncts
-            .map(|it| vec![it])
-            .chain(unions)
-            .filter(|it| !it.is_empty())
-        {
+        let conjuncts = writer.conjuncts().map(|it| vec![it]);
+        let unions = ["anyOf", "oneOf"].map(|keyword| writer.children(keyword));
+        for branches in conjuncts.chain(unions).filter(|it| !it.is_empty()) {
             if closest.is_empty() {
                 break;
             }
@@ -112,11 +99,7 @@ impl JsonInclusion {
         kinds: u8,
     ) -> Vec<Misfit> {
         let mut found = self.compare_assertions(reader, writer, kinds);
-        for part in reader
-            .target()
-            .into_iter()
-            .chain(reader.list("allOf").iter().map(|it| reader.at(it)))
-        {
+        for part in reader.conjuncts() {
             found.extend(self.compare(part, writer, kinds));
         }
         for keyword in ["anyOf", "oneOf"]
@@ -168,10 +151,8 @@ impl JsonInclusion {
         writer: JsonSchemaNode<'_>,
         kind: u8,
     ) -> Vec<Misfit> {
-        let branches = reader.list(keyword).iter().map(|it| reader.at(it));
-        let candidates: Vec<_> = branches
-            .filter(|it| !are_disjoint(*it, writer, kind, 4))
-            .collect();
+        let mut candidates = reader.children(keyword);
+        candidates.retain(|it| !are_disjoint(*it, writer, kind, 4));
         match candidates[..] {
             [only] => self.compare(only, writer, kind),
             _ if !candidates
@@ -263,7 +244,7 @@ fn are_disjoint(one: JsonSchemaNode<'_>, other: JsonSchemaNode<'_>, kinds: u8, d
 /// A schema that this property's values certainly fit.
 fn property<'a>(object: JsonSchemaNode<'a>, name: &str) -> JsonSchemaNode<'a> {
     object.named("properties", name).unwrap_or_else(|| {
-        match object.names("patternProperties").is_empty() {
+        match object.entries("patternProperties").is_empty() {
             true => object.child("additionalProperties"),
             false => object.anything(),
         }

@@ -113,9 +113,8 @@ impl JsonInclusion {
         writer: JsonSchemaNode<'_>,
     ) -> Vec<Misfit> {
         let mut found = Vec::new();
-        for name in
-            BTreeSet::from_iter([reader.names("properties"), writer.names("properties")].concat())
-        {
+        let listed = [reader, writer].map(|it| it.entries("properties")).concat();
+        for name in BTreeSet::from_iter(listed.into_iter().map(|(name, _)| name)) {
             let (Some(own), Some(written)) = (schemas_of(reader, name), schemas_of(writer, name))
             else {
                 return vec![undecided("patternProperties")];
@@ -145,23 +144,16 @@ impl JsonInclusion {
             }
         }
         // The names that neither lists. Two different patterns may match the same one.
-        let unlisted =
-            |node: JsonSchemaNode<'_>, pattern| node.named("patternProperties", pattern).is_none();
-        for pattern in reader
-            .names("patternProperties")
-            .into_iter()
-            .map(Some)
-            .chain([None])
-        {
-            let own = pattern
-                .and_then(|it| reader.named("patternProperties", it))
-                .unwrap_or(reader.child("additionalProperties"));
+        let patterns = reader.entries("patternProperties").into_iter();
+        let further = (None, reader.child("additionalProperties"));
+        for (pattern, own) in patterns.map(|(it, own)| (Some(it), own)).chain([further]) {
             let others = writer
-                .names("patternProperties")
+                .entries("patternProperties")
                 .into_iter()
-                .filter(|it| pattern.is_some() || unlisted(reader, it));
-            let others = others
-                .filter_map(|it| writer.named("patternProperties", it))
+                .filter(|(it, _)| {
+                    pattern.is_some() || reader.named("patternProperties", it).is_none()
+                })
+                .map(|(_, schema)| schema)
                 .chain([writer.child("additionalProperties")]);
             let written = pattern
                 .and_then(|it| writer.named("patternProperties", it))
@@ -202,11 +194,7 @@ impl JsonInclusion {
             })
             .collect();
         for keyword in ["dependencies", "dependentRequired", "dependentSchemas"] {
-            for (name, own) in reader
-                .names(keyword)
-                .into_iter()
-                .filter_map(|name| Some((name, reader.named(keyword, name)?)))
-            {
+            for (name, own) in reader.entries(keyword) {
                 let written = writer.named(keyword, name).unwrap_or(writer);
                 let holds = match own.value.as_array() {
                     Some(names) => names.iter().all(|it| {
@@ -224,14 +212,8 @@ impl JsonInclusion {
                 }));
             }
         }
-        if !self
-            .compare(
-                reader.child("propertyNames"),
-                writer.child("propertyNames"),
-                STRING,
-            )
-            .is_empty()
-        {
+        let [own, written] = [reader, writer].map(|it| it.child("propertyNames"));
+        if !self.compare(own, written, STRING).is_empty() {
             found.push(broken(
                 "CONSTRAINT_NARROWED",
                 "the reader's `propertyNames` may refuse names of the writer",
@@ -298,15 +280,9 @@ fn bounds(node: JsonSchemaNode<'_>, keyword: &str) -> Vec<(BigDecimal, bool)> {
     let is_exclusive = exclusive
         .and_then(|it| node.get(it))
         .is_some_and(|it| *it == true);
-    let inclusive = number(node, keyword).map(|it| (it, is_exclusive));
-    inclusive
-        .into_iter()
-        .chain(
-            exclusive
-                .and_then(|it| number(node, it))
-                .map(|it| (it, true)),
-        )
-        .collect()
+    let plain = number(node, keyword).map(|it| (it, is_exclusive));
+    let strict = exclusive.and_then(|it| Some((number(node, it)?, true)));
+    plain.into_iter().chain(strict).collect()
 }
 
 fn number(node: JsonSchemaNode<'_>, keyword: &str) -> Option<BigDecimal> {
@@ -324,20 +300,15 @@ fn items(node: JsonSchemaNode<'_>) -> (&[Value], JsonSchemaNode<'_>) {
 /// All that apply to a property; `None` if a pattern cannot be read.
 fn schemas_of<'a>(object: JsonSchemaNode<'a>, name: &str) -> Option<Vec<JsonSchemaNode<'a>>> {
     let mut found = Vec::from_iter(object.named("properties", name));
-    for pattern in object.names("patternProperties") {
+    for (pattern, schema) in object.entries("patternProperties") {
         // ECMAScript's classes differ from these beyond ASCII.
         let regex = regex::Regex::new(pattern)
             .ok()
             .filter(|_| name.is_ascii() || !pattern.contains('\\'))?;
-        found.extend(
-            object
-                .named("patternProperties", pattern)
-                .filter(|_| regex.is_match(name)),
-        );
+        found.extend(regex.is_match(name).then_some(schema));
     }
-    Some(if found.is_empty() {
-        vec![object.child("additionalProperties")]
-    } else {
-        found
-    })
+    if found.is_empty() {
+        found.push(object.child("additionalProperties"));
+    }
+    Some(found)
 }

@@ -91,13 +91,21 @@ impl<'a> JsonSchemaNode<'a> {
             .map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn names(self, keyword: &str) -> Vec<&'a str> {
-        self.get(keyword)
-            .and_then(Value::as_object)
-            .into_iter()
-            .flat_map(|it| it.keys())
-            .map(String::as_str)
-            .collect()
+    /// The subschemas in a keyword's array.
+    pub(super) fn children(self, keyword: &str) -> Vec<Self> {
+        self.list(keyword).iter().map(|it| self.at(it)).collect()
+    }
+
+    /// The other schemas that all of its values fit: those of `$ref` and `allOf`.
+    pub(super) fn conjuncts(self) -> impl Iterator<Item = Self> {
+        self.target().into_iter().chain(self.children("allOf"))
+    }
+
+    /// The subschemas in a keyword's object, with their names.
+    pub(super) fn entries(self, keyword: &str) -> Vec<(&'a str, Self)> {
+        let object = self.get(keyword).and_then(Value::as_object);
+        let all = object.into_iter().flatten();
+        all.map(|(name, it)| (name.as_str(), self.at(it))).collect()
     }
 
     pub(super) fn named(self, keyword: &str, name: &str) -> Option<Self> {

@@ -179,16 +179,7 @@ fn set(message: &mut DynamicMessage, name: &str, value: &Val) -> Result<(), Misf
 
 fn to_field(kind: &Kind, is_list: bool, value: &Val) -> Result<Value, Misfit> {
     Ok(match kind {
-        _ if is_list => {
-            let items = scalar::as_array(value)?.iter().enumerate();
-            Value::List(
-                items
-                    .map(|(index, item)| {
-                        to_field(kind, false, item).map_err(|it| it.in_element(index))
-                    })
-                    .collect::<Result<_, _>>()?,
-            )
-        }
+        _ if is_list => Value::List(scalar::map_array(value, |it| to_field(kind, false, it))?),
         Kind::Bool => Value::Bool(scalar::as_bool(value)?),
         Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => {
             Value::I32(scalar::as_integer(value, "an int32")?)
