@@ -49,6 +49,15 @@ impl RecordPart {
         }
     }
 
+    /// The one of the two that it stands for.
+    #[inline]
+    pub fn of<T>(self, key: T, value: T) -> T {
+        match self {
+            Self::Key => key,
+            Self::Value => value,
+        }
+    }
+
     /// Its subject in a topic.
     pub fn subject(self, topic: &str) -> String {
         format!("{topic}-{self}")
@@ -57,10 +66,7 @@ impl RecordPart {
 
 impl fmt::Display for RecordPart {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Key => "key",
-            Self::Value => "value",
-        })
+        f.write_str(self.of("key", "value"))
     }
 }
 

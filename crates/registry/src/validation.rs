@@ -113,11 +113,7 @@ fn first_unfit(
     {
         let (subject, mut passed) = (part.subject(topic.as_str()), None);
         for (index, record) in batch.records().enumerate() {
-            let Some(bytes) = (if part == RecordPart::Key {
-                record.key
-            } else {
-                record.value
-            }) else {
+            let Some(bytes) = part.of(record.key, record.value) else {
                 continue;
             };
             let header = record.header(part.header());

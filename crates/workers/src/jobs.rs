@@ -73,11 +73,7 @@ fn validate(
             return Ok(Some(index));
         }
         for part in parts {
-            let Some(bytes) = (if *part == RecordPart::Key {
-                record.key
-            } else {
-                record.value
-            }) else {
+            let Some(bytes) = part.of(record.key, record.value) else {
                 continue;
             };
             let checked = begin(context, bytes.len()).and_then(|()| {

@@ -170,10 +170,7 @@ impl PlainRecord {
     }
 
     pub(crate) fn part(&self, part: RecordPart) -> Option<&Bytes> {
-        match part {
-            RecordPart::Key => self.key.as_ref(),
-            RecordPart::Value => self.value.as_ref(),
-        }
+        part.of(&self.key, &self.value).as_ref()
     }
 
     /// At least its size in a batch.
