@@ -192,18 +192,11 @@ impl<'a> JobContext<'a> {
             return Ok(None);
         };
         if !self.caches.schemas.contains_key(&known) {
-            let (source, record_bytes) = (
-                self.directory.source(known).map_err(Misfit::new)?,
-                self.record_bytes,
-            );
+            let source = self.directory.source(known).map_err(Misfit::new)?;
+            let record_bytes = self.record_bytes;
             self.time(None);
-            self.caches.bytes += ENTRY_BYTES
-                + source.text.len()
-                + source
-                    .references
-                    .iter()
-                    .map(|(_, text)| text.len())
-                    .sum::<usize>();
+            let references = source.references.iter().map(|(_, text)| text.len());
+            self.caches.bytes += ENTRY_BYTES + source.text.len() + references.sum::<usize>();
             self.caches
                 .schemas
                 .insert(known, CompiledSchema::new(&source).map(Rc::new));

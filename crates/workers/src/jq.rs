@@ -45,15 +45,9 @@ impl JqProgram {
     pub(crate) fn compile(text: &str) -> Result<Self, Misfit> {
         let (mut body, mut names) = (parse(text)?, Vec::new());
         if let Err(name) = rewrite::emits(&mut body, true, &mut vec!["emit"]) {
-            return Err(first(
-                text,
-                std::iter::once((
-                    name,
-                    format!(
-                        "`{name}` must be the last step, since nothing can change what is emitted"
-                    ),
-                )),
-            ));
+            let reason =
+                format!("`{name}` must be the last step, since nothing can change what is emitted");
+            return Err(first(text, [(name, reason)]));
         }
         let fields = fields::used_by(&body);
         rewrite::as_in_jq(&mut body, &mut names);
@@ -87,27 +81,20 @@ impl JqProgram {
             .chain(own.iter().cloned().map(jaq_core::native::run::<JqData>))
             .chain([paths::or_object()]);
         let arena = Arena::default();
+        let main = File {
+            code: "_program",
+            path: (),
+        };
         let modules = Loader::new(definitions)
-            .load(
-                &arena,
-                File {
-                    code: "_program",
-                    path: (),
-                },
-            )
+            .load(&arena, main)
             .map_err(|_| Misfit::new("the program does not load"))?;
         let filter = Compiler::default()
             .with_funs(natives)
             .with_global_vars(VARIABLES)
             .compile(modules)
             .map_err(|errors| {
-                first(
-                    text,
-                    errors
-                        .into_iter()
-                        .flat_map(|(_, errors)| errors)
-                        .map(|(name, kind)| (name, undefined(name, &kind))),
-                )
+                let all = errors.into_iter().flat_map(|(_, errors)| errors);
+                first(text, all.map(|(name, kind)| (name, undefined(name, &kind))))
             })?;
         Ok(Self {
             filter,
@@ -133,20 +120,13 @@ impl JqProgram {
                 .map(text_or_bytes)
         });
         let headers = self.reads_headers.then(|| {
-            let shown = record
-                .headers
-                .iter()
-                .filter(|(name, _)| !is_hidden_header(name));
-            Val::obj(
-                shown
-                    .map(|(name, value)| {
-                        (
-                            text_or_bytes(name),
-                            value.as_ref().map(text_or_bytes).unwrap_or_default(),
-                        )
-                    })
-                    .collect(),
-            )
+            let all = record.headers.iter();
+            let shown = all.filter(|(name, _)| !is_hidden_header(name));
+            let fields = shown.map(|(name, value)| {
+                let value = value.as_ref().map(text_or_bytes);
+                (text_or_bytes(name), value.unwrap_or_default())
+            });
+            Val::obj(fields.collect())
         });
         let numbers = [
             Num::from_integral(record.timestamp.as_millis()),
@@ -194,27 +174,22 @@ fn lists(names: &str, name: &str) -> bool {
 }
 
 fn parse(text: &str) -> Result<Term<&str>, Misfit> {
-    let expected = |what: &str, found: &str| match found.split_whitespace().next() {
-        Some(word) => format!("expected {what}, found `{word:.20}`"),
-        None => format!("expected {what}, found the end"),
-    };
     let tokens = Lexer::new(text).lex().map_err(|errors| {
-        first(
-            text,
-            errors
-                .into_iter()
-                .map(|(what, rest)| (rest, expected(what.as_str(), rest))),
-        )
+        let all = errors.iter();
+        first(text, all.map(|(what, rest)| expected(what.as_str(), rest)))
     })?;
     Parser::new(&tokens).parse(Parser::term).map_err(|errors| {
-        let errors = errors
-            .into_iter()
-            .map(|(what, token)| (what, Token::opt_as_str(token, text)));
-        first(
-            text,
-            errors.map(|(what, found)| (found, expected(what.as_str(), found))),
-        )
+        let all = errors.into_iter();
+        let all = all.map(|(what, token)| expected(what.as_str(), Token::opt_as_str(token, text)));
+        first(text, all)
     })
+}
+
+fn expected<'a>(what: &str, found: &'a str) -> (&'a str, String) {
+    match found.split_whitespace().next() {
+        Some(word) => (found, format!("expected {what}, found `{word:.20}`")),
+        None => (found, format!("expected {what}, found the end")),
+    }
 }
 
 fn undefined(name: &str, kind: &Undefined) -> String {
@@ -232,22 +207,14 @@ fn undefined(name: &str, kind: &Undefined) -> String {
 }
 
 /// The first of the errors, each of which is at a slice of `text`.
-fn first<'a>(text: &str, mut errors: impl Iterator<Item = (&'a str, String)>) -> Misfit {
-    let (part, reason) = errors.next().unwrap_or_default();
+fn first<'a>(text: &str, errors: impl IntoIterator<Item = (&'a str, String)>) -> Misfit {
+    let (part, reason) = errors.into_iter().next().unwrap_or_default();
     let before = text
         .get(..part.as_ptr().addr().wrapping_sub(text.as_ptr().addr()))
         .unwrap_or(text);
-    let column = before
-        .rsplit('\n')
-        .next()
-        .unwrap_or_default()
-        .chars()
-        .count();
-    Misfit::new(format!(
-        "line {}, column {}: {reason}",
-        before.split('\n').count(),
-        column + 1
-    ))
+    let line = before.split('\n').count();
+    let column = 1 + before.chars().rev().take_while(|it| *it != '\n').count();
+    Misfit::new(format!("line {line}, column {column}: {reason}"))
 }
 
 /// The text of a string, for a function.

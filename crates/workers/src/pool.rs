@@ -250,18 +250,15 @@ impl WorkerPool {
             })?);
         };
         let ((waits, mut turn), (reply, mut replied)) = (oneshot::channel(), oneshot::channel());
-        self.0.submit(
-            tenant,
-            QueuedJob {
-                job,
-                schemas,
-                history,
-                runs: 0,
-                waits: Some(waits),
-                reply,
-            },
-            program,
-        )?;
+        let queued = QueuedJob {
+            job,
+            schemas,
+            history,
+            runs: 0,
+            waits: Some(waits),
+            reply,
+        };
+        self.0.submit(tenant, queued, program)?;
         let replied = match tokio::time::timeout(WAIT_MAX, &mut replied).await {
             Ok(replied) => replied,
             Err(_) if turn.try_recv() == Err(oneshot::error::TryRecvError::Closed) => replied.await,
@@ -352,10 +349,8 @@ impl PoolShared {
     ) -> Option<QueuedJob> {
         (job.waits, job.runs) = (None, job.runs + 1);
         let is_new = slot.is_none();
-        let result = match slot.take().map_or_else(
-            || WorkerChild::start(program, &self.settings, self.nice),
-            Ok,
-        ) {
+        let start = || WorkerChild::start(program, &self.settings, self.nice);
+        let result = match slot.take().map_or_else(start, Ok) {
             Err(error) => Err(WorkerError::Unavailable(format!(
                 "cannot start {} as a worker: {error}",
                 program.display()

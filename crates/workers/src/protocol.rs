@@ -176,13 +176,9 @@ impl PlainRecord {
     /// At least its size in a batch.
     pub(crate) fn bytes(&self) -> usize {
         let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-        36 + length(&self.key)
-            + length(&self.value)
-            + self
-                .headers
-                .iter()
-                .map(|(key, value)| 10 + key.len() + length(value))
-                .sum::<usize>()
+        let headers = self.headers.iter();
+        let headers = headers.map(|(key, value)| 10 + key.len() + length(value));
+        36 + length(&self.key) + length(&self.value) + headers.sum::<usize>()
     }
 }
 
@@ -191,11 +187,8 @@ pub(crate) fn send(to: impl Write, message: &impl Serialize) -> io::Result<()> {
         .map_err(io::Error::other)?;
     // Batches are larger than the buffer, and so are not copied.
     let mut to = BufWriter::with_capacity((4 + length).min(32 << 10), to);
-    to.write_all(
-        &u32::try_from(length)
-            .map_err(io::Error::other)?
-            .to_le_bytes(),
-    )?;
+    let length = u32::try_from(length).map_err(io::Error::other)?;
+    to.write_all(&length.to_le_bytes())?;
     // It flushes.
     postcard::to_io(message, to)
         .map(drop)

@@ -181,11 +181,8 @@ impl TransformRun<'_, '_> {
             });
         }
         for (to, record) in outputs {
-            self.batches.push(
-                to,
-                self.batches.form_for(&self.job.plan.destinations[to]),
-                &record,
-            );
+            let form = self.batches.form_for(&self.job.plan.destinations[to]);
+            self.batches.push(to, form, &record);
         }
     }
 
@@ -194,18 +191,13 @@ impl TransformRun<'_, '_> {
             preview.error = Some(misfit);
             return Ok(());
         }
-        let (plan, record) = (
-            &self.job.plan,
-            errors::describe(record, stage, misfit, &self.job.plan),
-        );
+        let plan = &self.job.plan;
+        let record = errors::describe(record, stage, misfit, plan);
         let form = plan
             .error_bytes_max
-            .and_then(|limit| self.batches.form_for_error(limit, &record));
-        self.batches.push(
-            plan.destinations.len(),
-            form.ok_or(TransformObstacle::Failed(stage))?,
-            &record,
-        );
+            .and_then(|limit| self.batches.form_for_error(limit, &record))
+            .ok_or(TransformObstacle::Failed(stage))?;
+        self.batches.push(plan.destinations.len(), form, &record);
         self.progress.errors += 1;
         Ok(())
     }

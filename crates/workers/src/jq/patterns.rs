@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::rc::Rc;
 
 use formats::Val;
 use formats::json::string;
@@ -19,7 +18,7 @@ const CACHED_MAX: usize = 256;
 const COMPILED_BYTES_MAX: usize = 48 << 20;
 
 thread_local! {
-    static COMPILED: RefCell<HashMap<[Val; 2], Rc<JqPattern>>> = RefCell::default();
+    static COMPILED: RefCell<HashMap<[Val; 2], JqPattern>> = RefCell::default();
 }
 
 struct JqPattern {
@@ -63,23 +62,20 @@ fn apply(
             return Ok(function(pattern, text_of(&value)?));
         }
         let [flags, pattern] = &key;
-        let pattern = Rc::new(JqPattern::new(
-            text_of(pattern)?,
-            if *flags == Val::Null {
-                ""
-            } else {
-                text_of(flags)?
-            },
-        )?);
+        let flags = match flags {
+            Val::Null => "",
+            flags => text_of(flags)?,
+        };
+        let pattern = JqPattern::new(text_of(pattern)?, flags)?;
         if compiled.len() == CACHED_MAX {
             compiled.clear();
         }
         // Copied, because a record's strings keep its whole batch alive.
-        compiled.insert(
-            key.map(|it| text_of(&it).map(string).unwrap_or_default()),
-            pattern.clone(),
-        );
-        Ok(function(&pattern, text_of(&value)?))
+        let key = key.map(|it| text_of(&it).map(string).unwrap_or_default());
+        Ok(function(
+            compiled.entry(key).or_insert(pattern),
+            text_of(&value)?,
+        ))
     });
     bome(result)
 }
@@ -99,14 +95,11 @@ impl JqPattern {
             .ignore_whitespace(flags.contains('x'))
             .dot_matches_new_line(flags.contains('p'));
         let regex = crate::serve::compiling(|| builder.build()).map_err(|error| {
+            let error = error.to_string();
+            let reason = error.lines().last().unwrap_or_default();
+            let reason = reason.trim_start_matches("error: ");
             Error::str(format!(
-                "the pattern `{pattern}` does not compile: {}",
-                error
-                    .to_string()
-                    .lines()
-                    .last()
-                    .unwrap_or_default()
-                    .trim_start_matches("error: ")
+                "the pattern `{pattern}` does not compile: {reason}"
             ))
         })?;
         Ok(Self {

@@ -104,12 +104,9 @@ fn children<'t, 'a>(term: &'t mut Term<&'a str>) -> Vec<&'t mut Term<&'a str>> {
         Term::Arr(Some(only)) | Term::Neg(only) | Term::Label(_, only) => vec![only],
         Term::Str(_, parts) => parts
             .iter_mut()
-            .filter_map(|part| {
-                if let StrPart::Term(term) = part {
-                    Some(term)
-                } else {
-                    None
-                }
+            .filter_map(|part| match part {
+                StrPart::Term(term) => Some(term),
+                _ => None,
             })
             .collect(),
         Term::Obj(fields) => fields

@@ -71,10 +71,8 @@ impl OutputBatches {
     }
 
     pub(super) fn push(&mut self, to: usize, form: BatchForm, record: &PlainRecord) {
-        let (builders, bytes) = (
-            self.builders.entry((to, record.partition)).or_default(),
-            record.bytes(),
-        );
+        let builders = self.builders.entry((to, record.partition)).or_default();
+        let bytes = record.bytes();
         self.bytes += bytes;
         match builders.last_mut() {
             Some(last) if last.plain_bytes() + bytes <= form.safe_bytes().min(BATCH_BYTES) => {

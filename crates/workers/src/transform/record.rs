@@ -116,10 +116,8 @@ impl<'a> RecordTransformer<'a> {
         context: &mut JobContext<'_>,
     ) -> Result<(RecordOutputs, Option<u32>), RecordFailure> {
         let (value, own) = self.decode(record, context).map_err(at(Input))?;
-        let (format, witness) = (
-            self.output.as_ref().unwrap_or(&own),
-            InputWitness::of(&value),
-        );
+        let format = self.output.as_ref().unwrap_or(&own);
+        let witness = InputWitness::of(&value);
         let key = self
             .program
             .reads_key
@@ -152,14 +150,10 @@ impl<'a> RecordTransformer<'a> {
             outputs.push((to, output));
             check_limits(outputs.len(), bytes)?;
         }
-        Ok((
-            outputs,
-            if let ValueFormat::Framed(schema) = format {
-                Some(schema.id)
-            } else {
-                None
-            },
-        ))
+        match format {
+            ValueFormat::Framed(schema) => Ok((outputs, Some(schema.id))),
+            _ => Ok((outputs, None)),
+        }
     }
 
     fn decode(
@@ -258,10 +252,8 @@ impl<'a> RecordTransformer<'a> {
         batches: &OutputBatches,
     ) -> Result<u32, Misfit> {
         let limits = &self.plan.destinations[to];
-        let (name, count) = (
-            &limits.name,
-            NonZeroU32::new(limits.partitions).unwrap_or(NonZeroU32::MIN),
-        );
+        let name = &limits.name;
+        let count = NonZeroU32::new(limits.partitions).unwrap_or(NonZeroU32::MIN);
         if limits.needs_keys && output.key.is_none() {
             return Err(Misfit::new(format!(
                 "`{name}` is compacted, and takes no record without a key"
@@ -273,11 +265,8 @@ impl<'a> RecordTransformer<'a> {
                 output.timestamp
             )));
         }
-        if let Some((value, limit)) = output
-            .value
-            .as_ref()
-            .zip(limits.value_bytes_max)
-            .filter(|(value, limit)| value.len() as u64 > *limit)
+        if let (Some(value), Some(limit)) = (&output.value, limits.value_bytes_max)
+            && value.len() as u64 > limit
         {
             return Err(Misfit::new(format!(
                 "an output has {} bytes, the queue `{name}` holds {limit} in all",
@@ -294,13 +283,10 @@ impl<'a> RecordTransformer<'a> {
         // The same number respects the producer's own partitioner.
         let keeps_number =
             output.key == input.key && limits.partitions == self.plan.source_partitions;
-        Ok(output
-            .key
-            .as_ref()
-            .filter(|_| !keeps_number)
-            .map_or(input.partition % count, |key| {
-                partition_for_key(key, count).get()
-            }))
+        Ok(match &output.key {
+            Some(key) if !keeps_number => partition_for_key(key, count).get(),
+            _ => input.partition % count,
+        })
     }
 
     /// Checks that the destination's subject has the schema of a framed part. `known` spares decoding it.
