@@ -238,12 +238,10 @@ impl Catalog {
         }
     }
 
-    /// Reads and applies some records. Cancel-safe.
+    /// Reads and applies the records up to the present end. Cancel-safe: the next call goes on from there.
     async fn read(&self, reader: &mut CatalogReader) -> Result<(), String> {
-        let (number, now) = (
-            self.reads.fetch_add(1, Ordering::SeqCst) + 1,
-            self.broker.clock().now(),
-        );
+        let number = self.reads.fetch_add(1, Ordering::SeqCst) + 1;
+        let now = self.broker.clock().now();
         if !self.exists() && !self.broker.catch_up_metadata(Duration::from_secs(2)).await {
             return Err("no quorum of the brokers answers".to_owned());
         }
@@ -254,60 +252,44 @@ impl Catalog {
         if reader.read_at.is_none_or(|at| at.plus(ABSENCE_MAX) < now) {
             reader.loading = Some(CatalogState::default());
         }
-        let from = reader
+        let mut from = reader
             .loading
             .as_ref()
             .map_or_else(|| self.state().end, |it| it.end);
         // Unlike a read, this fails at a leader that has just been replaced.
-        let read = match self.broker.find_in_log(&self.log, LogBound::End).await {
-            Ok(end) if end == from => Ok(LogExcerpt {
-                batches: Vec::new(),
-                next: end,
-                end,
-            }),
-            Ok(_) => self.broker.read_log(&self.log, from, READ_BYTES).await,
-            Err(error) => Err(error),
-        };
-        let excerpt = match read {
-            Ok(excerpt) => excerpt,
-            // Both follow a loss that an operator has accepted.
-            Err(LogCallError::BelowStart(next)) => LogExcerpt {
-                batches: Vec::new(),
-                next,
-                end: next.next(),
-            },
-            Err(error) => {
-                reader
-                    .read_at
-                    .take_if(|_| matches!(error, LogCallError::AboveEnd(_)));
-                return Err(error.to_string());
+        let end = self.broker.find_in_log(&self.log, LogBound::End).await;
+        let end = end.map_err(|error| error.to_string())?;
+        while from != end {
+            let (next, changes) = match self.broker.read_log(&self.log, from, READ_BYTES).await {
+                Ok(excerpt) if excerpt.next > from => (excerpt.next, changes(excerpt, from)?),
+                Ok(_) => return Err("its leader has changed".to_owned()),
+                // Both follow a loss that an operator has accepted.
+                Err(LogCallError::BelowStart(start)) => (start, Vec::new()),
+                Err(error) => {
+                    if matches!(error, LogCallError::AboveEnd(_)) {
+                        reader.read_at = None;
+                    }
+                    return Err(error.to_string());
+                }
+            };
+            let apply = |state: &mut CatalogState| {
+                for (change, offset) in changes {
+                    state.apply(change, offset);
+                }
+                state.end = next;
+            };
+            match &mut reader.loading {
+                Some(loading) => apply(loading),
+                None => self
+                    .changed
+                    .send_modify(|()| apply(&mut self.state.write())),
             }
-        };
-        let (next, is_complete, changes) = (
-            excerpt.next,
-            excerpt.next >= excerpt.end,
-            changes(excerpt, from)?,
-        );
-        let apply = |state: &mut CatalogState| {
-            changes
-                .into_iter()
-                .for_each(|(change, offset)| state.apply(change, offset));
-            state.end = next;
-        };
-        match &mut reader.loading {
-            Some(loading) => apply(loading),
-            None if next > from => self
-                .changed
-                .send_modify(|()| apply(&mut self.state.write())),
-            None => {}
+            (from, reader.read_at) = (next.min(end), Some(now));
         }
-        reader.read_at = Some(now);
-        if is_complete {
-            reader.completed = number;
-            if let Some(mut loaded) = reader.loading.take() {
-                self.changed
-                    .send_modify(|()| std::mem::swap(&mut loaded, &mut self.state.write()));
-            }
+        (reader.completed, reader.read_at) = (number, Some(now));
+        if let Some(mut loaded) = reader.loading.take() {
+            self.changed
+                .send_modify(|()| std::mem::swap(&mut loaded, &mut self.state.write()));
         }
         Ok(())
     }
