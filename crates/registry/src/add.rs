@@ -79,15 +79,8 @@ impl SchemaRegistry {
         match draft.id {
             // Ids belong to all subjects.
             Some(_) => rights::check_cluster(caller)?,
-            None => rights::check(
-                caller,
-                if draft.is_dry_run {
-                    Operation::Read
-                } else {
-                    Operation::Write
-                },
-                subject,
-            )?,
+            None if draft.is_dry_run => rights::check(caller, Operation::Read, subject)?,
+            None => rights::check(caller, Operation::Write, subject)?,
         }
         check_subject(subject)?;
         self.complete(caller, subject, &mut draft).await?;
@@ -111,21 +104,15 @@ impl SchemaRegistry {
                 named.version = state.referenced(named, true)?.number;
             }
             // Most requests repeat a known text, and need no worker.
-            let is_same = |known: &FoundVersion| {
-                (
-                    known.schema.kind,
-                    &known.schema.text,
-                    &known.schema.references,
-                ) == (schema.kind, &schema.text, &schema.references)
+            let is_same = |it: &Arc<StoredSchema>| {
+                (it.kind, &it.text, &it.references)
+                    == (schema.kind, &schema.text, &schema.references)
             };
-            if let Some(FoundVersion { schema: known, .. }) =
-                state.versions(subject, true).rfind(is_same)
-            {
-                (schema.content, schema.serialized, schema.unreadable) = (
-                    known.content,
-                    known.serialized.clone(),
-                    known.unreadable.clone(),
-                );
+            let mut versions = state.versions(subject, true).map(|it| it.schema);
+            if let Some(known) = versions.rfind(is_same) {
+                schema.content = known.content;
+                schema.serialized.clone_from(&known.serialized);
+                schema.unreadable.clone_from(&known.unreadable);
                 return Ok(());
             }
             (
@@ -133,21 +120,14 @@ impl SchemaRegistry {
                 draft.normalizes || state.settings_in_force(subject).normalizes == Some(true),
             )
         };
-        let normalized = match self
-            .workers
-            .inspect(&caller.principal().to_string(), source)
-            .await
-        {
+        let tenant = caller.principal().to_string();
+        let normalized = match self.workers.inspect(&tenant, source).await {
             Ok(forms) => {
-                (schema.text, schema.serialized) = (
-                    if normalizes {
-                        &*forms.normalized
-                    } else {
-                        &*forms.text
-                    }
-                    .into(),
-                    forms.serialized,
-                );
+                schema.text = match normalizes {
+                    true => forms.normalized.as_str().into(),
+                    false => forms.text.into(),
+                };
+                schema.serialized = forms.serialized;
                 check_size(schema)?;
                 forms.normalized
             }
@@ -201,19 +181,15 @@ impl SchemaRegistry {
             if let Some(added) = added {
                 return Ok(added);
             }
-            let messages = self
+            let mut messages = self
                 .incompatibilities(caller, &draft.schema, &pending, level)
                 .await?;
-            if let Some(details) = messages
-                .get(..messages.len().min(4))
-                .filter(|it| !it.is_empty())
-            {
-                let more = if details.len() < messages.len() {
-                    "; and more"
-                } else {
-                    ""
-                };
-                return Err(Incompatible.said(format!("Schema being registered is incompatible with an earlier schema for subject \"{subject}\" ({}): {}{more}", level.name(), details.join("; "))));
+            if messages.len() > 4 {
+                messages.truncate(4);
+                messages.push("and more".to_owned());
+            }
+            if !messages.is_empty() {
+                return Err(Incompatible.said(format!("Schema being registered is incompatible with an earlier schema for subject \"{subject}\" ({}): {}", level.name(), messages.join("; "))));
             }
             compared.extend(pending.iter().map(|old| (old.schema.content, level)));
         }
@@ -273,19 +249,11 @@ impl SchemaDraft {
             return Ok((known, Vec::new()));
         }
         state.check_writable(subject)?;
-        match (
-            state.settings_in_force(subject).mode == Some(SubjectMode::Import),
-            self.is_import(),
-        ) {
-            (true, false) => {
-                return Err(
-                    NotPermitted.said(format!("Subject {subject} is not in read-write mode"))
-                );
-            }
-            (false, true) if !self.is_forced => {
-                return Err(NotPermitted.said(format!("Subject {subject} is not in import mode")));
-            }
-            _ => {}
+        let takes_imports = state.settings_in_force(subject).mode == Some(SubjectMode::Import);
+        if takes_imports && !self.is_import() {
+            return Err(NotPermitted.said(format!("Subject {subject} is not in read-write mode")));
+        } else if !takes_imports && self.is_import() && !self.is_forced {
+            return Err(NotPermitted.said(format!("Subject {subject} is not in import mode")));
         }
         for named in &self.schema.references {
             state.referenced(named, self.id.is_some())?;
@@ -361,17 +329,9 @@ impl SchemaDraft {
             (known.content, &known.metadata, &known.rule_set)
                 == (new.content, &new.metadata, &new.rule_set)
         };
-        let id = self
-            .id
-            .or_else(|| {
-                Some(
-                    state
-                        .with_digest(new.content)
-                        .find(|(_, it)| is_same(it))?
-                        .0,
-                )
-            })
-            .unwrap_or(state.next_id.max(1));
+        let same = state.with_digest(new.content).find(|(_, it)| is_same(it));
+        let id = self.id.or(same.map(|(id, _)| id));
+        let id = id.unwrap_or(state.next_id.max(1));
         match state.schema(id) {
             Ok(known) if is_same(&known) => Ok((id, known)),
             Ok(_) => Err(NotPermitted.said(format!(
@@ -386,6 +346,14 @@ impl SchemaDraft {
             }
             Err(_) => Ok((id, Arc::new(new))),
         }
+    }
+}
+
+/// Empty means none yet.
+pub(crate) fn guid_of(text: &str) -> RegistryResult<Uuid> {
+    match text {
+        "" => Ok(Uuid::nil()),
+        _ => text.parse().map_err(invalid_schema),
     }
 }
 
@@ -473,11 +441,6 @@ fn check_size(schema: &StoredSchema) -> RegistryResult<()> {
 }
 
 fn digest_of(value: &Value) -> Uuid {
-    Uuid::from_bytes(
-        digest(&SHA256, value.to_string().as_bytes())
-            .as_ref()
-            .first_chunk()
-            .copied()
-            .unwrap_or_default(),
-    )
+    let digest = digest(&SHA256, value.to_string().as_bytes());
+    Uuid::from_bytes(digest.as_ref().first_chunk().copied().unwrap_or_default())
 }

@@ -13,9 +13,9 @@ use rpc::v1::schema_server::Schema;
 use rpc::{ExtendedReason, InvalidField, v1};
 use workers::PlainRecord;
 
-use crate::add::{SchemaDraft, contract_text, kind_named};
+use crate::add::{SchemaDraft, contract_text, guid_of, kind_named};
 use crate::delete::DeletedVersions;
-use crate::error::{RegistryResult, invalid_schema};
+use crate::error::RegistryResult;
 use crate::records::{StoredSchema, VersionReference};
 use crate::settings::CompatibilityLevel;
 use crate::{CatalogState, ReadableSchemas, SchemaRegistry, of_worker, rights};
@@ -109,11 +109,7 @@ impl SchemaService {
             .schema
             .ok_or_else(|| InvalidField::missing("schema", "a subject and a text"))?;
         let schema = StoredSchema {
-            guid: if given.guid.is_empty() {
-                uuid::Uuid::nil()
-            } else {
-                given.guid.parse().map_err(invalid_schema)?
-            },
+            guid: guid_of(&given.guid)?,
             kind: kind_named(&given.r#type)?,
             text: given.schema.into(),
             references: given
@@ -216,26 +212,18 @@ impl SchemaService {
         } else if catalog.exists() && has_tag(RecordPart::Key, false) {
             let _ = tokio::time::timeout(KEY_LOOKUP_TIME_MAX, catalog.catch_up()).await;
         }
-        let (filter, key_ids) = (
-            Some(request.filter).filter(|it| !it.is_empty()),
-            catalog.state().key_ids(&request.topic),
-        );
+        let filter = Some(request.filter).filter(|it| !it.is_empty());
+        let key_ids = catalog.state().key_ids(&request.topic);
         if filter.is_none() && !has_tag(RecordPart::Key, true) && !has_tag(RecordPart::Value, true)
         {
             return Ok(v1::DecodeRecordsResponse {
                 records: vec![v1::DecodedRecord::default(); records.len()],
             });
         }
-        let views = self
-            .registry
-            .workers
-            .decode(
-                &caller.identity.principal().to_string(),
-                records,
-                key_ids,
-                filter,
-                self.schemas_of(caller),
-            )
+        let (tenant, schemas) = self.tenant_of(caller);
+        let workers = &self.registry.workers;
+        let views = workers
+            .decode(&tenant, records, key_ids, filter, schemas)
             .await;
         let records = views
             .map_err(|error| of_worker(error, ExtendedReason::InvalidProgram))?
@@ -264,17 +252,10 @@ impl SchemaService {
         self.registry
             .find_schema(&caller.identity, SchemaTag::Id(request.id))
             .await?;
-        let tenant = caller.identity.principal().to_string();
-        let encoded = self
-            .registry
-            .workers
-            .encode(
-                &tenant,
-                request.id,
-                request.message,
-                request.values,
-                self.schemas_of(caller),
-            )
+        let (tenant, schemas) = self.tenant_of(caller);
+        let (workers, id, message) = (&self.registry.workers, request.id, request.message);
+        let encoded = workers
+            .encode(&tenant, id, message, request.values, schemas)
             .await;
         let (values, misfit) =
             encoded.map_err(|error| of_worker(error, ExtendedReason::InvalidSchema))?;
@@ -284,11 +265,13 @@ impl SchemaService {
         })
     }
 
-    fn schemas_of(&self, caller: &GrpcCaller) -> Arc<ReadableSchemas> {
-        Arc::new(ReadableSchemas {
+    /// Whose time a caller's jobs take, and the schemas that they may use.
+    fn tenant_of(&self, caller: &GrpcCaller) -> (String, Arc<ReadableSchemas>) {
+        let schemas = ReadableSchemas {
             catalog: self.registry.catalog.clone(),
             caller: Some(caller.identity.clone()),
-        })
+        };
+        (caller.identity.principal().to_string(), Arc::new(schemas))
     }
 }
 
@@ -297,15 +280,11 @@ fn positive(number: u32) -> Option<u32> {
 }
 
 fn check_count(field: &'static str, count: usize, limit: usize) -> RegistryResult<()> {
-    match count <= limit {
-        true => Ok(()),
-        false => Err(InvalidField::new(
-            field,
-            format_args!("{count} long"),
-            format!("at most {limit}"),
-        )
-        .into()),
+    if count > limit {
+        let expected = format!("at most {limit}");
+        return Err(InvalidField::new(field, format!("{count} long"), expected).into());
     }
+    Ok(())
 }
 
 fn subject_info(state: &CatalogState, subject: &str) -> Option<v1::SubjectInfo> {

@@ -112,13 +112,9 @@ impl CatalogState {
             references: Vec::new(),
         };
         self.add_references(&schema.references, &mut source, &mut BTreeSet::new())?;
-        if source
-            .references
-            .iter()
-            .map(|(name, text)| name.len() + text.len())
-            .sum::<usize>()
-            > REFERENCES_BYTES_MAX
-        {
+        let references = source.references.iter();
+        let sizes = references.map(|(name, text)| name.len() + text.len());
+        if sizes.sum::<usize>() > REFERENCES_BYTES_MAX {
             return Err(invalid_schema(format!(
                 "its references exceed {} MiB together",
                 REFERENCES_BYTES_MAX >> 20
@@ -203,15 +199,12 @@ impl SchemaRegistry {
         number: Option<u32>,
         with_deleted: bool,
     ) -> RegistryResult<FoundVersion> {
-        if number.is_none_or(|number| {
-            self.catalog
-                .state()
-                .referrers_of(subject, number, with_deleted)
-                .is_empty()
-        }) {
-            self.catalog.catch_up().await?;
+        let catalog = &self.catalog;
+        let referrers = number.map(|it| catalog.state().referrers_of(subject, it, with_deleted));
+        if referrers.is_none_or(|it| it.is_empty()) {
+            catalog.catch_up().await?;
         }
-        let state = self.catalog.state();
+        let state = catalog.state();
         rights::check_version(caller, &state, subject, number)?;
         state.version(subject, number, with_deleted)
     }

@@ -57,10 +57,8 @@ impl SchemaDirectory for ReadableSchemas {
 
 pub(crate) fn may(caller: &Caller, operation: Operation, subject: &str) -> bool {
     let own = format!("/subjects/{subject}");
-    let (own, topic) = (
-        Resource::topic(&own),
-        topic_of(subject).map(Resource::topic),
-    );
+    let own = Resource::topic(&own);
+    let topic = topic_of(subject).map(Resource::topic);
     let allows = |operation| {
         topic.is_some_and(|it| caller.may(operation, it))
             || (caller.may(operation, own)
@@ -131,19 +129,15 @@ pub(crate) fn refusal(caller: &Caller, reason: String) -> v1::Error {
     v1::Error::new(Reason::NotAllowed, reason).with("principal", caller.principal())
 }
 
-pub(crate) fn may_read_any(caller: &Caller, state: &CatalogState, mut ids: Vec<u32>) -> bool {
+fn may_read_any(caller: &Caller, state: &CatalogState, mut ids: Vec<u32>) -> bool {
     let mut seen = BTreeSet::new();
     while let Some(id) = ids.pop() {
         for (subject, number, _) in state.uses_of(id) {
             if may(caller, Operation::Read, subject) {
                 return true;
             }
-            ids.extend(
-                state
-                    .referrers_of(subject, number, true)
-                    .into_iter()
-                    .filter(|id| seen.insert(*id)),
-            );
+            let referrers = state.referrers_of(subject, number, true);
+            ids.extend(referrers.into_iter().filter(|id| seen.insert(*id)));
         }
     }
     false

@@ -61,19 +61,13 @@ impl CatalogState {
             CatalogChange::Schema(id, new) => {
                 let old = replace(&mut self.schemas, id, new.clone().map(|it| (it, offset)))
                     .map(|(old, _)| old);
-                for (schema, is_new) in old
-                    .iter()
-                    .map(|it| (it, false))
-                    .chain(new.iter().map(|it| (it, true)))
-                {
+                for (schema, is_new) in [(&old, false), (&new, true)] {
+                    let Some(schema) = schema else { continue };
                     mark(&mut self.digests, (schema.content, id), is_new);
                     mark(&mut self.digests, (schema.guid, id), is_new);
                     for named in &schema.references {
-                        mark(
-                            &mut self.referrers,
-                            (named.subject.clone(), named.version, id),
-                            is_new,
-                        );
+                        let referrer = (named.subject.clone(), named.version, id);
+                        mark(&mut self.referrers, referrer, is_new);
                     }
                 }
                 self.next_id = self.next_id.max(id.saturating_add(1));

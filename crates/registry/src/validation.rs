@@ -128,11 +128,8 @@ fn first_unfit(
             };
             if passed.replace(tag) != Some(tag) {
                 let state = catalog.state();
-                if !state
-                    .ids_of(tag)
-                    .into_iter()
-                    .any(|id| state.has_schema(&subject, id))
-                {
+                let ids = state.ids_of(tag);
+                if !ids.iter().any(|id| state.has_schema(&subject, *id)) {
                     let reason = format!(
                         "the {part} of record {index} names the schema {tag}, which the subject `{subject}` does not have"
                     );

@@ -7,11 +7,10 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
-use uuid::Uuid;
 
 use super::failure;
 use crate::SchemaRegistry;
-use crate::add::{CONTRACT_BYTES_MAX, NUMBER_MAX, SchemaDraft, contract_text, kind_named};
+use crate::add::{CONTRACT_BYTES_MAX, NUMBER_MAX, SchemaDraft, contract_text, guid_of, kind_named};
 use crate::error::{RegistryFault, RegistryResult};
 use crate::records::{StoredSchema, VersionReference};
 
@@ -127,12 +126,7 @@ impl RestCall<'_> {
                 version: positive(it.version).unwrap_or(0),
             });
         let schema = StoredSchema {
-            guid: body
-                .guid
-                .filter(|it| !it.is_empty())
-                .map_or(Ok(Uuid::nil()), |it| {
-                    it.parse().map_err(crate::error::invalid_schema)
-                })?,
+            guid: guid_of(&body.guid.unwrap_or_default())?,
             kind: kind_named(&body.schema_type.unwrap_or_default())?,
             text: body.schema.unwrap_or_default().into(),
             references: references.collect(),

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::call::{RestCall, version};
 use super::failure;
-use crate::delete::DeletedVersions;
+use crate::delete::DeletedVersions::{All, One};
 use crate::error::{RegistryResult, no_schema};
 use crate::settings::DEFAULTS;
 
@@ -19,10 +19,8 @@ pub(super) async fn answer(
         registry, caller, ..
     } = call;
     let method = if method == "HEAD" { "GET" } else { method };
-    let answer = match (
-        method,
-        path.strip_prefix(&["contexts", "."]).unwrap_or(path),
-    ) {
+    let path = path.strip_prefix(&["contexts", "."]).unwrap_or(path);
+    let answer = match (method, path) {
         ("GET" | "POST", [""]) => json!({}),
         ("GET", ["contexts"]) => json!(["."]),
         ("GET", ["v1", "metadata", "id"]) => {
@@ -47,16 +45,7 @@ pub(super) async fn answer(
         }
         ("GET", ["subjects"]) => return call.list_subjects().await,
         ("POST", ["subjects", subject]) => call.look_up(subject).await?,
-        ("DELETE", ["subjects", subject]) => json!(
-            registry
-                .delete(
-                    caller,
-                    subject,
-                    DeletedVersions::All,
-                    call.flag("permanent")
-                )
-                .await?
-        ),
+        ("DELETE", ["subjects", subject]) => json!(call.delete(subject, All).await?),
         ("GET", ["subjects", subject, "metadata"]) => call.latest_with_metadata(subject).await?,
         ("GET", ["subjects", subject, "versions"]) => return call.list_versions(subject).await,
         ("POST", ["subjects", subject, "versions"]) => call.version_json(
@@ -67,17 +56,7 @@ pub(super) async fn answer(
             return call.get_version(subject, version(number)?, rest).await;
         }
         ("DELETE", ["subjects", subject, "versions", number]) => {
-            json!(
-                registry
-                    .delete(
-                        caller,
-                        subject,
-                        DeletedVersions::One(version(number)?),
-                        call.flag("permanent")
-                    )
-                    .await?
-                    .pop()
-            )
+            json!(call.delete(subject, One(version(number)?)).await?.pop())
         }
         ("POST", ["compatibility", "subjects", subject, "versions"]) => {
             call.check(subject, None).await?

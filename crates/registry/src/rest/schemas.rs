@@ -1,4 +1,7 @@
-//! Reading subjects, versions and schemas, and checking a new one.
+//! Reading and deleting subjects, versions and schemas, and checking a new one.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use formats::SchemaKind;
 use formats::framing::SchemaTag;
@@ -7,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::call::RestCall;
 use super::routes::not_found;
-use crate::add::SchemaDraft;
-use crate::error::{RegistryResult, no_schema};
+use crate::delete::DeletedVersions;
+use crate::error::{RegistryResult, no_schema, no_version};
 use crate::lookup::FoundVersion;
 use crate::records::StoredSchema;
 use crate::rights;
@@ -16,11 +19,8 @@ use crate::rights;
 impl RestCall<'_> {
     pub(super) async fn list_subjects(&self) -> RegistryResult<String> {
         self.registry.catalog.catch_up().await?;
-        let (state, prefix, shows) = (
-            self.registry.catalog.state(),
-            self.parameter("subjectPrefix"),
-            self.shows(),
-        );
+        let (prefix, shows) = (self.parameter("subjectPrefix"), self.shows());
+        let state = self.registry.catalog.state();
         let names = state.subjects_from(&prefix, "").filter(|name| {
             shows(state.versions(name, false).next_back().is_none()) && self.may_read(name)
         });
@@ -29,11 +29,8 @@ impl RestCall<'_> {
 
     pub(super) async fn list_schemas(&self) -> RegistryResult<String> {
         self.registry.catalog.catch_up().await?;
-        let (prefix, with_deleted, is_latest_only) = (
-            self.parameter("subjectPrefix"),
-            self.flag("deleted"),
-            self.flag("latestOnly"),
-        );
+        let prefix = self.parameter("subjectPrefix");
+        let (with_deleted, is_latest_only) = (self.flag("deleted"), self.flag("latestOnly"));
         let mut found = Vec::new();
         {
             let state = self.registry.catalog.state();
@@ -41,17 +38,10 @@ impl RestCall<'_> {
                 .subjects_from(&prefix, "")
                 .filter(|name| self.may_read(name))
             {
-                let (name, mut versions) = (
-                    std::sync::Arc::<str>::from(name),
-                    state.versions(name, with_deleted),
-                );
-                let latest = versions.next_back();
-                found.extend(
-                    versions
-                        .take_while(|_| !is_latest_only)
-                        .chain(latest)
-                        .map(|it| (name.clone(), it)),
-                );
+                let mut versions = state.versions(name, with_deleted);
+                let (name, latest) = (Arc::<str>::from(name), versions.next_back());
+                let shown = versions.take_while(|_| !is_latest_only).chain(latest);
+                found.extend(shown.map(|it| (name.clone(), it)));
             }
         }
         self.list_as(&mut found.iter(), &|(name, it)| self.version_json(name, it))
@@ -63,12 +53,9 @@ impl RestCall<'_> {
             .find_version(&self.caller, subject, None, shows(true))
             .await?;
         let state = self.registry.catalog.state();
-        self.list(
-            &mut state
-                .versions(subject, true)
-                .filter(|it| shows(it.is_deleted))
-                .map(|it| it.number.into()),
-        )
+        let versions = state.versions(subject, true);
+        let shown = versions.filter(|it| shows(it.is_deleted));
+        self.list(&mut shown.map(|it| it.number.into()))
     }
 
     pub(super) async fn get_version(
@@ -85,12 +72,9 @@ impl RestCall<'_> {
             [] => Ok(self.version_json(subject, &found).to_string()),
             ["schema"] => Ok(self.text_of(&found.schema).to_owned()),
             ["referencedby"] => {
-                self.registry.catalog.catch_up().await?;
-                let ids = self
-                    .registry
-                    .catalog
-                    .state()
-                    .referrers_of(subject, found.number, false);
+                let catalog = &self.registry.catalog;
+                catalog.catch_up().await?;
+                let ids = catalog.state().referrers_of(subject, found.number, false);
                 self.list(&mut ids.into_iter().map(Value::from))
             }
             _ => Err(not_found()),
@@ -117,7 +101,7 @@ impl RestCall<'_> {
             }
             ["schema"] => Ok(self.text_of(&schema).to_owned()),
             ["subjects"] => self.list(
-                &mut std::collections::BTreeSet::from_iter(uses.map(|(subject, ..)| subject))
+                &mut BTreeSet::from_iter(uses.map(|(subject, ..)| subject))
                     .into_iter()
                     .map(Value::from),
             ),
@@ -136,14 +120,8 @@ impl RestCall<'_> {
     }
 
     pub(super) async fn look_up(&self, subject: &str) -> RegistryResult<Value> {
-        let (mut draft, with_deleted) = (
-            SchemaDraft {
-                id: None,
-                number: None,
-                ..self.draft()?
-            },
-            self.flag("deleted"),
-        );
+        let (mut draft, with_deleted) = (self.draft()?, self.flag("deleted"));
+        (draft.id, draft.number) = (None, None);
         self.registry
             .find_version(&self.caller, subject, None, with_deleted)
             .await?;
@@ -178,6 +156,16 @@ impl RestCall<'_> {
         Err(no_schema())
     }
 
+    pub(super) async fn delete(
+        &self,
+        subject: &str,
+        which: DeletedVersions,
+    ) -> RegistryResult<Vec<u32>> {
+        self.registry
+            .delete(&self.caller, subject, which, self.flag("permanent"))
+            .await
+    }
+
     /// Against one version, or else against those that the subject's level names.
     pub(super) async fn check(
         &self,
@@ -185,10 +173,8 @@ impl RestCall<'_> {
         against: Option<Option<u32>>,
     ) -> RegistryResult<Value> {
         rights::check(&self.caller, Operation::Read, subject)?;
-        let mut draft = SchemaDraft {
-            id: None,
-            ..self.draft()?
-        };
+        let mut draft = self.draft()?;
+        draft.id = None;
         self.registry
             .complete(&self.caller, subject, &mut draft)
             .await?;
@@ -200,7 +186,7 @@ impl RestCall<'_> {
                 Some(Some(number)) => vec![
                     state
                         .version(subject, Some(number), false)
-                        .map_err(|_| crate::error::no_version(number))?,
+                        .map_err(|_| no_version(number))?,
                 ],
             };
             (versions, state.level_of(subject))
