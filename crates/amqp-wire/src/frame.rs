@@ -20,7 +20,7 @@ pub const PROTOCOL_HEADER: [u8; 8] = *b"AMQP\x00\x00\x09\x01";
 /// The id of the class `basic`, the only one whose methods have content.
 pub const BASIC_CLASS: u16 = 60;
 /// What a frame adds to its payload. `frame_max` includes it.
-pub const FRAME_OVERHEAD_BYTES: usize = FRAME_START_BYTES + 1;
+const FRAME_OVERHEAD_BYTES: usize = FRAME_START_BYTES + 1;
 
 const FRAME_START_BYTES: usize = 7;
 const FRAME_END: u8 = 206;

@@ -29,7 +29,7 @@ pub use frame::write::{
     body_frame_bytes_max, put_body_frame_start, put_content, put_content_header, put_frame_end,
     put_heartbeat, put_method,
 };
-pub use frame::{AmqpFrame, BASIC_CLASS, FRAME_OVERHEAD_BYTES, FramePayload, PROTOCOL_HEADER};
+pub use frame::{AmqpFrame, BASIC_CLASS, FramePayload, PROTOCOL_HEADER};
 pub use method::AmqpMethod;
 pub use properties::BasicProperties;
 pub use reply_code::ReplyCode;

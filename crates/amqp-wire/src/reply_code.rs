@@ -1,25 +1,17 @@
-//! The codes of `connection.close`, `channel.close` and `basic.return`.
+//! The codes that the broker sends in `connection.close`, `channel.close` and `basic.return`.
 
 use std::fmt;
 
 macro_rules! reply_codes {
     ($($(#[$doc:meta])* $variant:ident = $number:literal $name:literal,)*) => {
         /// Why a connection or channel closes, or a message returns. Displays as its name.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[repr(u16)]
         pub enum ReplyCode {
             $($(#[$doc])* $variant = $number,)*
         }
 
         impl ReplyCode {
-            /// The code with this number, if the protocol has one.
-            pub fn from_number(number: u16) -> Option<Self> {
-                match number {
-                    $($number => Some(Self::$variant),)*
-                    _ => None,
-                }
-            }
-
             /// The name that starts a reply text, such as `NOT_FOUND`.
             pub fn name(self) -> &'static str {
                 match self {
@@ -31,18 +23,10 @@ macro_rules! reply_codes {
 }
 
 reply_codes! {
-    /// An orderly close.
-    Success = 200 "REPLY_SUCCESS",
-    /// The message exceeds what the broker accepts.
-    ContentTooLarge = 311 "CONTENT_TOO_LARGE",
     /// A mandatory message reached no queue.
     NoRoute = 312 "NO_ROUTE",
-    /// An immediate message reached no consumer.
-    NoConsumers = 313 "NO_CONSUMERS",
     /// An operator or a shutdown closes the connection.
     ConnectionForced = 320 "CONNECTION_FORCED",
-    /// The virtual host's name is invalid.
-    InvalidPath = 402 "INVALID_PATH",
     /// The login failed, or the user lacks a right.
     AccessRefused = 403 "ACCESS_REFUSED",
     /// The queue or exchange does not exist.
@@ -79,7 +63,7 @@ impl ReplyCode {
 
     /// Whether this is a hard error. Soft errors close only the channel.
     pub fn closes_connection(self) -> bool {
-        matches!(self.number(), 320 | 402 | 500..)
+        matches!(self.number(), 320 | 500..)
     }
 }
 

@@ -1,9 +1,6 @@
 //! The short strings of methods: names, consumer tags, reply texts.
 
-use std::borrow::Borrow;
-use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -16,10 +13,11 @@ const INLINE_BYTES_MAX: usize = 46;
 /// UTF-8 text of at most 255 bytes. Conversions from longer text cut it at a character boundary.
 ///
 /// Cloning never allocates, nor does creating a text of up to 46 bytes. It keeps no read buffer alive.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct ShortText(ShortTextStorage);
 
-#[derive(Clone)]
+/// A text has one form: inline, padded with zeros, if it fits.
+#[derive(Clone, PartialEq, Eq)]
 enum ShortTextStorage {
     Inline(u8, [u8; INLINE_BYTES_MAX]),
     Shared(Arc<str>),
@@ -82,19 +80,6 @@ impl Deref for ShortText {
     }
 }
 
-impl Borrow<str> for ShortText {
-    fn borrow(&self) -> &str {
-        self
-    }
-}
-
-impl PartialEq for ShortText {
-    #[inline]
-    fn eq(&self, other: &Self) -> bool {
-        self.as_bytes() == other.as_bytes()
-    }
-}
-
 impl PartialEq<str> for ShortText {
     #[inline]
     fn eq(&self, other: &str) -> bool {
@@ -106,26 +91,6 @@ impl PartialEq<&str> for ShortText {
     #[inline]
     fn eq(&self, other: &&str) -> bool {
         self.as_bytes() == other.as_bytes()
-    }
-}
-
-impl Eq for ShortText {}
-
-impl Ord for ShortText {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.as_bytes().cmp(other.as_bytes())
-    }
-}
-
-impl PartialOrd for ShortText {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Hash for ShortText {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.as_str().hash(state);
     }
 }
 

@@ -1,7 +1,5 @@
 //! Short strings, reply codes and AMQPLAIN.
 
-use std::collections::{BTreeSet, HashSet};
-
 use amqp_wire::{AmqpDecodeError, ReplyCode, ShortText, parse_amqplain};
 
 use crate::golden;
@@ -11,11 +9,14 @@ fn short_text_of_every_length_behaves_as_its_str() {
     let texts: Vec<_> = (0..=255)
         .flat_map(|length| ["b".repeat(length), "é".repeat(length / 2)])
         .collect();
-    let hashed: HashSet<ShortText> = texts.iter().map(|text| text.as_str().into()).collect();
-    let ordered: BTreeSet<ShortText> = hashed.iter().cloned().collect();
-    assert!(texts.iter().all(|text| hashed.contains(text.as_str())));
-    let expected: BTreeSet<_> = texts.iter().map(String::as_str).collect();
-    assert!(ordered.iter().map(ShortText::as_str).eq(expected));
+    let pair = |text: &String| (ShortText::from(text.as_str()), text.clone());
+    let pairs: Vec<_> = texts.iter().map(pair).collect();
+    for (short, text) in &pairs {
+        assert_eq!(short.as_str(), text);
+        for (other_short, other) in &pairs {
+            assert_eq!(short == other_short, text == other);
+        }
+    }
 }
 
 #[test]
@@ -26,17 +27,31 @@ fn long_text_is_cut_at_a_character_boundary() {
 
 #[test]
 fn only_hard_errors_close_the_connection() {
-    let (hard, soft): (Vec<_>, Vec<_>) = (0..1000)
-        .filter_map(ReplyCode::from_number)
-        .partition(|code| code.closes_connection());
-    let numbers =
-        |codes: Vec<ReplyCode>| codes.into_iter().map(ReplyCode::number).collect::<Vec<_>>();
-    assert_eq!(
-        numbers(hard),
-        [320, 402, 501, 502, 503, 504, 505, 506, 530, 540, 541]
-    );
-    assert_eq!(numbers(soft), [200, 311, 312, 313, 403, 404, 405, 406]);
-    assert_eq!(ReplyCode::NotFound.to_string(), "NOT_FOUND");
+    use ReplyCode::*;
+    for soft in [
+        NoRoute,
+        AccessRefused,
+        NotFound,
+        ResourceLocked,
+        PreconditionFailed,
+    ] {
+        assert!(!soft.closes_connection(), "{soft}");
+    }
+    for hard in [
+        ConnectionForced,
+        FrameError,
+        SyntaxError,
+        CommandInvalid,
+        ChannelError,
+        UnexpectedFrame,
+        ResourceError,
+        NotAllowed,
+        NotImplemented,
+        InternalError,
+    ] {
+        assert!(hard.closes_connection(), "{hard}");
+    }
+    assert_eq!(NotFound.to_string(), "NOT_FOUND");
 }
 
 #[test]
