@@ -58,6 +58,15 @@ impl TopologyError {
         Self::new(TopologyErrorKind::Reserved, text)
     }
 
+    /// The refusal to use a queue with another owner.
+    pub fn locked(queue: &QueuePath) -> Self {
+        let text = format!(
+            "cannot obtain exclusive access to locked {queue}. It could be originally declared on another \
+             connection or the exclusive property value does not match that of the original declaration."
+        );
+        Self::new(TopologyErrorKind::Locked, text)
+    }
+
     pub(crate) fn no_vhost(vhost: &str) -> Self {
         let text = format!("vhost '{vhost}' not found");
         Self::new(TopologyErrorKind::UnknownVhost, text)

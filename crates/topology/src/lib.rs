@@ -40,6 +40,7 @@ pub use model::exchange::ExchangeKind;
 pub use path::{DEFAULT_VHOST, ExchangePath, QueuePath};
 pub use policy::TopologyPolicy;
 pub use queue::admission::QueueAdmission;
+pub use queue::arguments::parse_age;
 pub use queue::storage::{QueueStorage, WantedStorage, WindowStart};
 pub use queue::{ConnectionOwner, DeadLetterTarget, QueueDeclaration, QueueDefinition};
 pub use route::RouteStep;

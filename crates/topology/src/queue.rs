@@ -87,6 +87,18 @@ pub enum DeadLetterTarget {
 }
 
 impl QueueDeclaration {
+    /// A durable list without arguments.
+    pub(crate) fn plain(path: QueuePath) -> Self {
+        Self {
+            path,
+            is_durable: true,
+            is_auto_delete: false,
+            owner: None,
+            arguments: FieldTable::default(),
+            share_group: None,
+        }
+    }
+
     /// Checks that this declaration repeats `current`.
     pub(crate) fn check_equivalent(&self, current: &Self) -> Result<(), TopologyError> {
         let path = &self.path;
@@ -101,22 +113,14 @@ impl QueueDeclaration {
             return Ok(());
         }
         if self.owner != current.owner {
-            let text = format!(
-                "cannot obtain exclusive access to locked {path}. It could be originally declared on another \
-                 connection or the exclusive property value does not match that of the original declaration."
-            );
-            return Err(TopologyError::new(TopologyErrorKind::Locked, text));
+            return Err(TopologyError::locked(path));
         }
         // An exclusive queue ends with its connection, whatever the flag says.
         if self.owner.is_none() {
             check_same_field(path, "durable", self.is_durable, current.is_durable)?;
         }
-        check_same_field(
-            path,
-            "auto_delete",
-            self.is_auto_delete,
-            current.is_auto_delete,
-        )?;
+        let is_auto_delete = self.is_auto_delete;
+        check_same_field(path, "auto_delete", is_auto_delete, current.is_auto_delete)?;
         let (received, kind) = (QueueType::of(self)?, QueueType::of(current)?);
         check_same_field(path, "x-queue-type", received.name(), kind.name())?;
         // An application that knows only RabbitMQ's arguments can redeclare a queue that was tuned through gRPC.

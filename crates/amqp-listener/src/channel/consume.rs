@@ -9,7 +9,7 @@ use model::access::Operation;
 use queue_service::QueueRights;
 use queue_service::{ConsumerTerms, LeaseTerm, QueueDefinition, QueueStorage, TakeMessages};
 
-use super::consumer_arguments::{CONSUMER_TIMEOUT, ConsumerArguments, DAY_SECONDS, millis};
+use super::consumer_arguments::{CONSUMER_TIMEOUT, ConsumerArguments, millis};
 use super::consumers::AmqpConsumer;
 use super::feed::{AmqpDelivery, ConsumerFeed};
 use super::held::{DeliverySource, HELD_MAX};
@@ -22,7 +22,7 @@ use crate::reply_to::{REPLY_QUEUE, ReplyConsumer};
 use crate::warnings::{AmqpWarningKind, log_field};
 
 /// Longer consumer timeouts are cut to this, so that their deadlines do not overflow.
-const TIMEOUT_MAX: Duration = Duration::from_secs(366 * DAY_SECONDS);
+const TIMEOUT_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 
 /// The arguments of `basic.consume`.
 pub(super) struct ConsumeArguments<'a> {

@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use amqp_wire::{FieldTable, FieldValue};
 use model::Timestamp;
-use queue_service::{QueueDefinition, QueueStorage, StreamStart};
+use queue_service::{QueueDefinition, QueueStorage, StreamStart, parse_age};
 
 use super::feed::StreamFilter;
 use crate::fault::AmqpFault;
 
 pub(super) const CONSUMER_TIMEOUT: &str = "x-consumer-timeout";
-pub(super) const DAY_SECONDS: u64 = 24 * 3600;
 
 pub(super) struct ConsumerArguments {
     pub(super) priority: i32,
@@ -116,19 +115,6 @@ fn stream_start(value: &FieldValue) -> Option<StreamStart> {
         "first" => Some(StreamStart::First),
         "last" => Some(StreamStart::Last),
         "next" => Some(StreamStart::Next),
-        age => {
-            let (count, unit) = age.split_at_checked(age.len().checked_sub(1)?)?;
-            let seconds = match unit {
-                "Y" => 365 * DAY_SECONDS,
-                "M" => 30 * DAY_SECONDS,
-                "D" => DAY_SECONDS,
-                "h" => 3600,
-                "m" => 60,
-                "s" => 1,
-                _ => return None,
-            };
-            let seconds = u64::from(count.parse::<u32>().ok()?) * seconds;
-            Some(StreamStart::Ago(Duration::from_secs(seconds)))
-        }
+        age => parse_age(age).map(StreamStart::Ago),
     }
 }

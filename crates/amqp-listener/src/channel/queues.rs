@@ -9,7 +9,7 @@ use model::access::{Operation, QuotaKey};
 use queue_service::QueueRights;
 use queue_service::{
     BindingTarget, ExchangeBinding, QueueDeclaration, QueueDefinition, QueueError, QueuePath,
-    TopologyChange, TopologyErrorKind,
+    TopologyChange, TopologyError, TopologyErrorKind,
 };
 
 use super::consumer_arguments::{CONSUMER_TIMEOUT, millis};
@@ -169,11 +169,7 @@ impl AmqpChannel {
             found => found?,
         };
         if (queue.declared.owner).is_some_and(|owner| owner != self.client.owner) {
-            let text = format!(
-                "cannot obtain exclusive access to locked {path}. It could be originally declared on another \
-                 connection or the exclusive property value does not match that of the original declaration."
-            );
-            return Err(AmqpFault::new(ReplyCode::ResourceLocked, text));
+            return Err(TopologyError::locked(&path).into());
         }
         Ok(Ok(queue))
     }

@@ -190,7 +190,7 @@ impl KnownArgument {
                 (!values.contains(&text)).then(|| (*fault).to_owned())
             }
             (Age, Some(text)) => parse_age(text)
-                .is_none()
+                .is_none_or(|age| age.is_zero())
                 .then(|| "invalid_max_age".to_owned()),
         }
     }
@@ -246,7 +246,7 @@ pub(crate) fn policy_key(argument: &str) -> &str {
 }
 
 /// A count and a unit, such as `7D`.
-pub(crate) fn parse_age(text: &str) -> Option<Duration> {
+pub fn parse_age(text: &str) -> Option<Duration> {
     const DAY: u64 = 24 * 3600;
     let (count, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
     let seconds = match unit {
@@ -258,7 +258,7 @@ pub(crate) fn parse_age(text: &str) -> Option<Duration> {
         "s" => 1,
         _ => return None,
     };
-    let count = count.parse::<u64>().ok().filter(|count| *count > 0)?;
+    let count: u64 = count.parse().ok()?;
     Some(Duration::from_secs(count.saturating_mul(seconds)))
 }
 

@@ -45,17 +45,8 @@ impl QueueDefinition {
         exchange: &ExchangePath,
         storage: QueueStorage,
     ) -> Self {
-        let declared = QueueDeclaration {
-            path: QueuePath::new(
-                exchange.vhost.clone(),
-                format!("amq.delayed.{}", exchange.name),
-            ),
-            is_durable: true,
-            is_auto_delete: false,
-            owner: None,
-            arguments: FieldTable::default(),
-            share_group: None,
-        };
+        let name = format!("amq.delayed.{}", exchange.name);
+        let declared = QueueDeclaration::plain(QueuePath::new(exchange.vhost.clone(), name));
         Self {
             settings: QueueSettings {
                 message_ttl: Some(Duration::ZERO),
@@ -74,10 +65,7 @@ impl QueueDefinition {
     /// Sets what follows from the arguments and `policy`.
     pub(crate) fn configure(&mut self, policy: Option<&TopologyPolicy>) {
         let kind = self.queue_type();
-        let values = ArgumentsAndPolicy {
-            arguments: &self.declared.arguments,
-            policy: policy.map(|policy| &policy.definition),
-        };
+        let values = ArgumentsAndPolicy::of(&self.declared, policy);
         self.policy = policy.map(|policy| policy.name.clone());
         self.lease = values.millis("x-strandline-lease").unwrap_or(LEASE_DEFAULT);
         self.dead_letter_target = values.text("x-dead-letter-exchange").map(|name| {
@@ -114,10 +102,7 @@ impl Topology {
         let Some(queue) = queue.filter(|queue| queue.settings.failures_max.is_some()) else {
             return false;
         };
-        let values = ArgumentsAndPolicy {
-            arguments: &queue.declared.arguments,
-            policy: self.policy_of(queue).map(|policy| &policy.definition),
-        };
+        let values = ArgumentsAndPolicy::of(&queue.declared, self.policy_of(queue));
         let is_chosen = |key| match values.policy.and_then(|it| it.get(policy_key(key))) {
             Some(_) => true,
             None => values.arguments.get(key).is_some() && !values.is_default(key),
@@ -127,10 +112,7 @@ impl Topology {
 
     /// Whether a queue's dead letters wait for a route rather than being dropped.
     pub fn keeps_unroutable_letters(&self, queue: &QueueDefinition) -> bool {
-        let values = ArgumentsAndPolicy {
-            arguments: &queue.declared.arguments,
-            policy: self.policy_of(queue).map(|policy| &policy.definition),
-        };
+        let values = ArgumentsAndPolicy::of(&queue.declared, self.policy_of(queue));
         values.text("x-dead-letter-strategy").as_deref() == Some("at-least-once")
     }
 }
@@ -141,7 +123,14 @@ struct ArgumentsAndPolicy<'a> {
     policy: Option<&'a FieldTable>,
 }
 
-impl ArgumentsAndPolicy<'_> {
+impl<'a> ArgumentsAndPolicy<'a> {
+    fn of(declared: &'a QueueDeclaration, policy: Option<&'a TopologyPolicy>) -> Self {
+        Self {
+            arguments: &declared.arguments,
+            policy: policy.map(|policy| &policy.definition),
+        }
+    }
+
     fn list_settings(&self, kind: QueueType) -> QueueSettings {
         let priority_max = match kind {
             QueueType::Quorum => QUORUM_PRIORITY_MAX,

@@ -143,15 +143,10 @@ impl QueueDeclaration {
     }
 
     fn check_permanent(&self) -> Result<(), TopologyError> {
-        let property = match self {
-            Self {
-                is_auto_delete: true,
-                ..
-            } => "auto-delete",
-            Self { owner: Some(_), .. } => "exclusive-owner",
-            Self {
-                is_durable: false, ..
-            } => "non-durable",
+        let property = match (self.is_auto_delete, self.owner, self.is_durable) {
+            (true, _, _) => "auto-delete",
+            (_, Some(_), _) => "exclusive-owner",
+            (_, _, false) => "non-durable",
             _ => return Ok(()),
         };
         let text = format!("invalid property '{property}' for {}", self.path);

@@ -45,10 +45,8 @@ impl Publication {
         check_short("exchange name", &message.exchange)?;
         let properties = BasicProperties::decode(&message.properties);
         let properties = properties.map_err(|error| TopologyError::invalid(error.to_string()))?;
-        let (parsed, queues) = (
-            ParsedMessage::new(message, properties)?,
-            vec![queue.clone()],
-        );
+        let parsed = ParsedMessage::new(message, properties)?;
+        let queues = vec![queue.clone()];
         Ok(match queue.topic() {
             Some(_) => parsed.topic_record(queues, None),
             None => Self {
@@ -170,13 +168,8 @@ impl ParsedMessage<'_> {
         let mut headers = envelope_headers(message, properties);
         let (key, value) = match origin {
             Some(origin) => {
-                headers.extend(
-                    origin
-                        .headers
-                        .iter()
-                        .filter(|header| is_carried(&header.key))
-                        .cloned(),
-                );
+                let carried = origin.headers.iter().filter(|it| is_carried(&it.key));
+                headers.extend(carried.cloned());
                 (origin.key.clone(), origin.value.clone())
             }
             None => (self.partition_key(), Some(message.body.clone())),

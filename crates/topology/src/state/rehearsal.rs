@@ -5,9 +5,8 @@ use std::sync::Arc;
 use model::{PartitionIndex, TopicId};
 
 use crate::{
-    BindingTarget, ExchangeBinding, FieldTable, QueueAdmission, QueueDeclaration, QueueDefinition,
-    QueuePath, QueueStorage, Topology, TopologyChange, TopologyError, TopologyErrorKind,
-    WantedStorage,
+    BindingTarget, ExchangeBinding, QueueAdmission, QueueDeclaration, QueueDefinition, QueuePath,
+    QueueStorage, Topology, TopologyChange, TopologyError, TopologyErrorKind, WantedStorage,
 };
 
 /// The definitions that were tried so far, and copies of what they name in the real topology. They count towards the
@@ -93,11 +92,9 @@ impl TopologyRehearsal {
 
     fn copy_vhost(&mut self, real: &Topology, vhost: &Arc<str>) -> Result<(), TopologyError> {
         if let Some(settings) = real.vhost_settings(vhost) {
+            let configure = TopologyChange::ConfigureVhost(vhost.clone(), settings.clone());
             (self.planned).apply(&TopologyChange::CreateVhost(vhost.clone()))?;
-            (self.planned).apply(&TopologyChange::ConfigureVhost(
-                vhost.clone(),
-                settings.clone(),
-            ))?;
+            self.planned.apply(&configure)?;
         }
         Ok(())
     }
@@ -114,14 +111,8 @@ impl TopologyRehearsal {
             BindingTarget::Exchange(name) => exchanges.push(name),
             // Only its name matters to a binding.
             BindingTarget::Queue(name) if real.queue(vhost, name).is_ok() => {
-                self.add_queue(&QueueDeclaration {
-                    path: QueuePath::new(vhost.clone(), name.clone()),
-                    is_durable: true,
-                    is_auto_delete: false,
-                    owner: None,
-                    arguments: FieldTable::default(),
-                    share_group: None,
-                })?;
+                let path = QueuePath::new(vhost.clone(), name.clone());
+                self.add_queue(&QueueDeclaration::plain(path))?;
             }
             BindingTarget::Queue(_) => {}
         }

@@ -46,17 +46,13 @@ impl Topology {
             || self.vhosts.values().any(|host| {
                 has_settings(host) || host.exchanges.values().any(|it| it.definition.is_hashing())
             });
-        let mut out = put(
-            start(is_second),
-            &(self.version, self.last_queue, self.queue_logs),
-        );
+        let counters = (self.version, self.last_queue, self.queue_logs);
+        let mut out = put(start(is_second), &counters);
         for host in self.vhosts.values() {
             out = put(out, &TopologyItem::Vhost(host.name.clone()));
             if has_settings(host) {
-                out = put(
-                    out,
-                    &TopologyItem::VhostSettings(host.name.clone(), host.settings.clone()),
-                );
+                let item = TopologyItem::VhostSettings(host.name.clone(), host.settings.clone());
+                out = put(out, &item);
             }
             for compiled in host.policies.values() {
                 out = put(out, &TopologyItem::Policy(compiled.policy.clone()));
@@ -74,10 +70,8 @@ impl Topology {
             }
         }
         for (group, configs) in &self.share_configs {
-            out = put(
-                out,
-                &TopologyItem::ShareConfigs(group.clone(), configs.clone()),
-            );
+            let item = TopologyItem::ShareConfigs(group.clone(), configs.clone());
+            out = put(out, &item);
         }
         put(out, &TopologyItem::End).into()
     }
