@@ -20,10 +20,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use amqp_wire::{AmqpMethod, ShortText};
+use amqp_wire::{AmqpMethod, ShortText, put_content, put_method};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use queue_service::Settlement;
+use queue_service::{AmqpMessage, Settlement};
 use tokio::time::timeout;
 use uuid::Uuid;
 
@@ -82,12 +82,10 @@ impl AmqpChannel {
         // Boxed, as is every step that an idle channel does not take, to keep this future small.
         let closed = Box::pin(timeout(limit, self.close())).await;
         match (served, closed.unwrap_or(Ok(()))) {
-            (Err(first), Err(later)) if later.code.closes_connection() => {
-                Err(if first.code.closes_connection() {
-                    first
-                } else {
-                    later
-                })
+            (Err(first), Err(later))
+                if later.code.closes_connection() && !first.code.closes_connection() =>
+            {
+                Err(later)
             }
             (served, closed) => served.and(closed),
         }
@@ -109,7 +107,7 @@ impl AmqpChannel {
                     self.publishes.report(&self.client, self.number)?;
                 }
                 read = self.consumers.next(&self.client, self.number), if may_deliver => self.deliver(read)?,
-                fault = transaction::overdue(began, &self.client), if began.is_some() => return Err(fault),
+                fault = transaction::overdue(began, &self.client) => return Err(fault),
                 source = self.held.next_timeout(self.number) => return Err(self.timed_out(&*source?)),
             }
         }
@@ -171,6 +169,15 @@ impl AmqpChannel {
 
     fn send(&self, method: &AmqpMethod) {
         self.client.output.send(self.number, method);
+    }
+
+    fn send_with_content(&self, method: &AmqpMethod, message: &AmqpMessage) {
+        let (client, channel) = (&self.client, self.number);
+        client.output.append(channel, |out, _| {
+            put_method(out, channel, method);
+            let (properties, body) = (&message.properties, &message.body);
+            put_content(out, channel, properties, body, client.frame_bytes_max);
+        });
     }
 }
 

@@ -9,8 +9,7 @@ use std::time::Duration;
 use broker::{Broker, Caller, with_busy_time};
 use model::access::QuotaKey;
 use parking_lot::Mutex;
-use queue_service::QueueService;
-use queue_service::{ConnectionOwner, ExchangePath, QueuePath};
+use queue_service::{ConnectionOwner, ExchangePath, QueuePath, QueueService};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -112,17 +111,11 @@ impl AmqpClient {
     }
 
     pub(crate) fn queue_path(&self, name: &str) -> QueuePath {
-        QueuePath {
-            vhost: self.vhost.clone(),
-            name: without_line_ends(name).into(),
-        }
+        QueuePath::new(self.vhost.clone(), without_line_ends(name))
     }
 
     pub(crate) fn exchange_path(&self, name: &str) -> ExchangePath {
-        ExchangePath {
-            vhost: self.vhost.clone(),
-            name: without_line_ends(name).into(),
-        }
+        ExchangePath::new(self.vhost.clone(), without_line_ends(name))
     }
 }
 

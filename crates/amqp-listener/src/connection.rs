@@ -88,15 +88,6 @@ impl<'a, 's> AmqpConnection<'a, 's> {
         &mut self,
         on_read: &(dyn Fn() + Send + Sync),
         stopped: &mut watch::Receiver<bool>,
-    ) -> AmqpConnectionEnd {
-        let Err(end) = self.try_serve(on_read, stopped).await;
-        end
-    }
-
-    async fn try_serve(
-        &mut self,
-        on_read: &(dyn Fn() + Send + Sync),
-        stopped: &mut watch::Receiver<bool>,
     ) -> Result<Infallible, AmqpConnectionEnd> {
         // An error means the sender was dropped: stop as well.
         let mut stopped = pin!(stopped.wait_for(|stop| *stop).map(drop));

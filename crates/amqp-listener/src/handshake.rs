@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, FieldTable, FieldValue, FramePayload, PROTOCOL_HEADER, ReplyCode};
 use broker::ClientOrigin;
-use bytes::Bytes;
 use model::ClusterId;
 use model::access::Operation;
 use parking_lot::Mutex;
@@ -284,21 +283,18 @@ fn has_capability(properties: &FieldTable, name: &str) -> bool {
 }
 
 fn server_properties(cluster_name: &str, cluster: Option<ClusterId>) -> FieldTable {
-    let text = |text: &str| FieldValue::Text(Bytes::copy_from_slice(text.as_bytes()));
     let capabilities = CAPABILITIES.map(|name| (name, FieldValue::Bool(true)));
     let capabilities = FieldValue::Table(FieldTable::from_iter(capabilities));
+    let cluster = cluster.map_or(FieldValue::Void, |id| id.to_string().into());
     FieldTable::from_iter([
         ("capabilities", capabilities),
-        ("cluster_name", text(cluster_name)),
-        ("copyright", text("The Strandline authors")),
-        ("information", text("Licensed under Apache-2.0")),
-        ("platform", text("Rust")),
-        ("product", text("Strandline")),
-        (
-            "strandline_cluster_id",
-            cluster.map_or(FieldValue::Void, |id| id.to_string().into()),
-        ),
-        ("strandline_version", text(env!("CARGO_PKG_VERSION"))),
-        ("version", text(RABBITMQ_VERSION)),
+        ("cluster_name", cluster_name.into()),
+        ("copyright", "The Strandline authors".into()),
+        ("information", "Licensed under Apache-2.0".into()),
+        ("platform", "Rust".into()),
+        ("product", "Strandline".into()),
+        ("strandline_cluster_id", cluster),
+        ("strandline_version", env!("CARGO_PKG_VERSION").into()),
+        ("version", RABBITMQ_VERSION.into()),
     ])
 }

@@ -105,7 +105,7 @@ impl AmqpProtocolListener {
         let end = match opened {
             Ok(opened) => {
                 let mut connection = AmqpConnection::new(*opened, &mut input);
-                let end = connection.serve(on_activity, &mut stopped).await;
+                let Err(end) = connection.serve(on_activity, &mut stopped).await;
                 Box::pin(connection.close(end)).await
             }
             Err(end) => end,
@@ -120,21 +120,12 @@ impl AmqpProtocolListener {
             _ => None,
         };
         let (reason, kind) = (log_field(end), AmqpWarningKind::ConnectionClosed(code));
-        match (!end.is_usual())
-            .then(|| self.warnings.admit(kind))
-            .flatten()
-        {
+        let count = (!end.is_usual()).then(|| self.warnings.admit(kind));
+        match count.flatten() {
             Some(count) => {
                 tracing::warn!(%peer, reason, count, "an AMQP client's connection is closed")
             }
             None => tracing::debug!(%peer, reason, "an AMQP client's connection is closed"),
         }
-    }
-}
-
-impl std::fmt::Debug for AmqpProtocolListener {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("AmqpProtocolListener")
-            .finish_non_exhaustive()
     }
 }

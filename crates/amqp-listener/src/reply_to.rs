@@ -67,14 +67,8 @@ pub(crate) async fn send_reply(client: &AmqpClient, address: &[u8], message: Amq
 
 /// Whether [`send_reply`] would succeed.
 pub(crate) async fn has_reply_consumer(client: &AmqpClient, address: &str) -> bool {
-    // The channel drops it, because its routing key is not the address.
-    let probe = AmqpMessage {
-        exchange: Bytes::new(),
-        routing_key: Bytes::new(),
-        properties: Bytes::new(),
-        body: Bytes::new(),
-    };
-    send_reply(client, address.as_bytes(), probe).await
+    // The channel drops this message, because its routing key is not the address.
+    send_reply(client, address.as_bytes(), AmqpMessage::default()).await
 }
 
 fn parse(address: &[u8]) -> Option<(ConnectionOwner, u16)> {

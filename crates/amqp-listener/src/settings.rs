@@ -22,7 +22,7 @@ pub struct AmqpListenerSettings {
     /// Timeout for the handshake, for closing, and for receiving a message, which gets one more second per 64 KiB.
     /// Default 30 s.
     pub stall_max: Duration,
-    /// How long a delivery may stay unacknowledged, unless its queue has `x-consumer-timeout`.
+    /// How long a delivery may stay unacknowledged, unless its consumer, its queue or a policy has a timeout.
     pub consumer_timeout: Duration,
     /// How often an idle connection checks that its login and its vhost still exist. Default 5 s.
     pub check_interval: Duration,

@@ -6,8 +6,9 @@ use std::time::Duration;
 use amqp_wire::{AmqpMethod, FieldTable, ReplyCode, ShortText};
 use broker::Caller;
 use model::access::Operation;
-use queue_service::QueueRights;
-use queue_service::{ConsumerTerms, LeaseTerm, QueueDefinition, QueueStorage, TakeMessages};
+use queue_service::{
+    ConsumerTerms, LeaseTerm, QueueDefinition, QueueRights, QueueStorage, TakeMessages,
+};
 
 use super::consumer_arguments::{CONSUMER_TIMEOUT, ConsumerArguments, millis};
 use super::consumers::AmqpConsumer;
@@ -214,22 +215,12 @@ impl AmqpChannel {
     /// The timeout in the consumer's arguments, or the lower of the queue's and its policy's, or the listener's default.
     /// The queue's is that of this connection's declaration, if it has one.
     fn consumer_timeout(&self, queue: &QueueDefinition, of_consumer: Option<Duration>) -> Duration {
-        let redeclared = self
-            .client
-            .declared
-            .lock()
-            .timeouts
-            .get(&queue.number)
-            .copied();
+        let redeclared = (self.client.declared.lock().timeouts.get(&queue.number)).copied();
         let of_queue =
             redeclared.or_else(|| millis(&queue.declared.arguments.get(CONSUMER_TIMEOUT)?));
         let of_policy = self.client.queues().topology(|topology| {
-            millis(
-                &topology
-                    .policy_of(queue)?
-                    .definition
-                    .get("consumer-timeout")?,
-            )
+            let policy = topology.policy_of(queue)?;
+            millis(&policy.definition.get("consumer-timeout")?)
         });
         let chosen = of_consumer.or(of_queue.into_iter().chain(of_policy).min());
         let default = self.client.listener.settings.consumer_timeout;

@@ -68,13 +68,6 @@ impl ChannelConsumers {
         Some(self.all.remove(at))
     }
 
-    /// Removes the consumer of `source`, and not a later one with the same tag.
-    pub(super) fn remove_of(&mut self, source: &Arc<DeliverySource>) -> Option<AmqpConsumer> {
-        let is_it = |consumer: &AmqpConsumer| Arc::ptr_eq(&consumer.source, source);
-        let at = self.all.iter().position(is_it)?;
-        Some(self.all.remove(at))
-    }
-
     /// Sets one of the limits, and passes it to the queues before any later command.
     pub(super) fn set_prefetch(&mut self, count: u16, is_global: bool, held: u32) {
         match is_global {
@@ -178,11 +171,7 @@ impl AmqpConsumer {
         };
         let details = ConsumerDetails {
             channel: Some((client.owner.connection, channel)),
-            name: source
-                .consumer
-                .as_ref()
-                .map(ToString::to_string)
-                .unwrap_or_default(),
+            name: source.consumer.as_deref().unwrap_or_default().to_owned(),
             user: client.user.clone(),
             host: client.session.lock().host(),
             prefetch: None,
@@ -190,9 +179,7 @@ impl AmqpConsumer {
             since: client.broker().clock().now(),
         };
         Self {
-            listed: client
-                .queues()
-                .list_consumer(source.queue.number, details, held),
+            listed: (client.queues()).list_consumer(source.queue.number, details, held),
             source,
             limit,
             is_held_back: false,

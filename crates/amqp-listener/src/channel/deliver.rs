@@ -8,9 +8,9 @@ use amqp_wire::{
 use broker::Caller;
 use bytes::Bytes;
 use model::access::{Operation, QuotaKey};
-use queue_service::QueueRights;
 use queue_service::{
-    AmqpMessage, DirectReplyMemory, LeaseClaim, QueueDefinition, QueueError, Settlement,
+    AmqpMessage, DirectReplyMemory, LeaseClaim, QueueDefinition, QueueError, QueueRights,
+    Settlement,
 };
 use tokio::time::Instant;
 
@@ -109,7 +109,7 @@ impl AmqpChannel {
         message: &AmqpMessage,
         memory: DirectReplyMemory,
     ) -> Result<(), AmqpFault> {
-        let (client, channel) = (&self.client, self.number);
+        let client = &self.client;
         let consumer = self.reply_consumer.as_ref();
         let Some(consumer) = consumer.filter(|own| own.address == message.routing_key) else {
             return Ok(());
@@ -122,11 +122,7 @@ impl AmqpChannel {
             exchange: ShortText::default(),
             routing_key: RoutingKey::from_bytes(&message.routing_key),
         };
-        client.output.append(channel, |out, _| {
-            put_method(out, channel, &method);
-            let (properties, body) = (&message.properties, &message.body);
-            put_content(out, channel, properties, body, client.frame_bytes_max);
-        });
+        self.send_with_content(&method, message);
         client.output.keep_until_written(memory);
         client.listener.meters.delivered.increment(1);
         Ok(())
@@ -135,17 +131,16 @@ impl AmqpChannel {
     /// A deleted queue cancels its consumer. Any other error closes the connection, after which clients consume again.
     fn end_consumer(
         &mut self,
-        source: &Arc<DeliverySource>,
+        source: &DeliverySource,
         error: &QueueError,
     ) -> Result<(), AmqpFault> {
-        self.consumers.remove_of(source);
+        let consumer_tag = source.consumer.clone().unwrap_or_default();
+        self.consumers.remove(&consumer_tag);
         if !is_missing_queue(error) {
             let text = format!("cannot deliver from {}: {error}", source.queue.path());
             return Err(AmqpFault::lost_contact(text));
         }
-        if let Some(consumer_tag) = source.consumer.clone()
-            && self.client.takes_cancel
-        {
+        if self.client.takes_cancel {
             self.send(&AmqpMethod::BasicCancel {
                 consumer_tag,
                 no_wait: true,

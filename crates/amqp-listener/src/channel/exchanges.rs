@@ -5,10 +5,9 @@ use std::fmt::Display;
 use amqp_wire::{FieldTable, FieldValue, ReplyCode};
 use broker::Caller;
 use model::access::Operation;
-use queue_service::QueueRights;
 use queue_service::{
     BindingTarget, ExchangeBinding, ExchangeDefinition, ExchangeKind, ExchangePath, QueueError,
-    TopologyChange,
+    QueueRights, TopologyChange,
 };
 
 use super::AmqpChannel;
@@ -39,10 +38,7 @@ impl AmqpChannel {
         caller.check_exchange(Operation::Create, &path)?;
         let alternate = wanted.table.get("alternate-exchange");
         if let Some(name) = alternate.as_ref().and_then(FieldValue::as_str) {
-            let alternate = ExchangePath {
-                vhost: path.vhost.clone(),
-                name: name.into(),
-            };
+            let alternate = ExchangePath::new(path.vhost.clone(), name);
             caller.check_exchange(Operation::Read, &path)?;
             caller.check_exchange(Operation::Write, &alternate)?;
         }
@@ -55,11 +51,8 @@ impl AmqpChannel {
             is_internal: wanted.is_internal,
             arguments: wanted.table.clone(),
         };
-        (self.client).log_unused(
-            "exchange.declare",
-            &exchange.path,
-            &exchange.unused_arguments(),
-        );
+        let unused = exchange.unused_arguments();
+        (self.client).log_unused("exchange.declare", &exchange.path, &unused);
         let change = TopologyChange::DeclareExchange(exchange);
         self.change_topology(caller, change, audited).await
     }

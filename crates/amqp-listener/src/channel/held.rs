@@ -13,9 +13,9 @@ use amqp_wire::ShortText;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use queue_service::QueueService;
 use queue_service::{
-    LeaseFault, MessageLease, QueueDefinition, QueueError, SessionLosses, SettleTicket, Settlement,
+    LeaseFault, MessageLease, QueueDefinition, QueueError, QueueService, SessionLosses,
+    SettleTicket, Settlement,
 };
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -98,13 +98,18 @@ impl HeldDeliveries {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.unacked.len() + self.uncommitted.len() >= HELD_MAX
+        self.count() >= HELD_MAX
+    }
+
+    /// The number of deliveries that have, or after a rollback will have, to be acknowledged.
+    fn count(&self) -> usize {
+        self.unacked.len() + self.uncommitted.len()
     }
 
     /// How many deliveries count towards the channel's prefetch limit, also those of cancelled consumers.
     pub(super) fn of_consumers(&self) -> u32 {
-        let held = self.unacked.len() + self.uncommitted.len();
-        held.saturating_sub(Arc::strong_count(&self.gets) - 1) as u32
+        let gets = Arc::strong_count(&self.gets) - 1;
+        self.count().saturating_sub(gets) as u32
     }
 
     pub(super) fn next_tag(&mut self) -> u64 {
@@ -116,11 +121,8 @@ impl HeldDeliveries {
         if delivery.source.is_no_ack {
             self.unwritten.push_back(delivery);
         } else {
-            self.next_search = self
-                .next_search
-                .into_iter()
-                .chain(delivery.deadline())
-                .min();
+            let deadlines = self.next_search.into_iter().chain(delivery.deadline());
+            self.next_search = deadlines.min();
             self.unacked.insert(tag, delivery);
         }
     }
@@ -253,7 +255,7 @@ impl HeldDeliveries {
             let output = &self.client.output;
             let unwritten = self.unwritten.front().filter(|_| !output.is_closed());
             let unwritten = unwritten.map(|first| first.end);
-            let holds_any = !self.unacked.is_empty() || !self.uncommitted.is_empty();
+            let holds_any = self.count() > 0;
             let search = self.next_search;
             let is_due = async move {
                 match search {
@@ -300,7 +302,7 @@ impl HeldDeliveries {
         {
             return Some(source.clone());
         }
-        let pause = SEARCH_PAUSE * (self.unacked.len() + self.uncommitted.len()) as u32;
+        let pause = SEARCH_PAUSE * self.count() as u32;
         self.next_search = first.map(|(deadline, _)| deadline.max(now + pause));
         None
     }

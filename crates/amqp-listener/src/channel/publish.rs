@@ -1,10 +1,9 @@
 //! `basic.publish`: checks a message, routes it, and passes it to the broker without waiting for the outcome.
 
-use amqp_wire::{AmqpMethod, BasicProperties, ReplyCode, RoutingKey, put_content, put_method};
+use amqp_wire::{AmqpMethod, BasicProperties, ReplyCode, RoutingKey};
 use bytes::Bytes;
 use model::access::Operation;
-use queue_service::QueueRights;
-use queue_service::{AmqpMessage, Publication, QueueError, QueuePath};
+use queue_service::{AmqpMessage, Publication, QueueError, QueuePath, QueueRights};
 
 use super::AmqpChannel;
 use super::confirms::PublishProgress;
@@ -41,9 +40,8 @@ impl AmqpChannel {
             self.publishes.report(&self.client, self.number)?;
         }
         if is_reply(&command.message) {
-            self.client
-                .caller(METHOD)?
-                .check_vhost(Operation::Write, &self.client.vhost)?;
+            let caller = self.client.caller(METHOD)?;
+            caller.check_vhost(Operation::Write, &self.client.vhost)?;
         } else {
             self.check_target(&command.message, allowed)?;
         }
@@ -51,12 +49,8 @@ impl AmqpChannel {
         let message = &command.message;
         let mut publications = Vec::new();
         if !is_reply(message) {
-            let routed = self
-                .client
-                .queues()
-                .route(&self.client.vhost, message)
-                .await;
-            publications = match routed {
+            let routed = self.client.queues().route(&self.client.vhost, message);
+            publications = match routed.await {
                 Ok(publications) => publications,
                 Err(QueueError::Topology(error)) => return Err(error.into()),
                 Err(error) if self.transaction.is_some() => return Err(error.into()),
@@ -109,11 +103,7 @@ impl AmqpChannel {
             exchange: short_text(&message.exchange),
             routing_key: RoutingKey::from_bytes(&message.routing_key),
         };
-        client.output.append(channel, |out, _| {
-            put_method(out, channel, &method);
-            let (properties, body) = (&message.properties, &message.body);
-            put_content(out, channel, properties, body, client.frame_bytes_max);
-        });
+        self.send_with_content(&method, message);
     }
 
     /// Refuses a message that one of its topics would, before any queue has it.
@@ -177,10 +167,7 @@ impl AmqpChannel {
         }
         let caller = self.client.caller(METHOD)?;
         *allowed = Some(if exchange.is_empty() {
-            let queue = QueuePath {
-                vhost: self.client.vhost.clone(),
-                name: RoutingKey::text_of(key).into(),
-            };
+            let queue = QueuePath::new(self.client.vhost.clone(), RoutingKey::text_of(key));
             caller.check_queue(Operation::Write, &queue)?;
             AllowedTarget::Queue {
                 name: key.clone(),

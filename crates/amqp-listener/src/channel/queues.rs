@@ -6,10 +6,9 @@ use std::sync::Arc;
 use amqp_wire::{AmqpMethod, FieldTable, ReplyCode};
 use broker::Caller;
 use model::access::{Operation, QuotaKey};
-use queue_service::QueueRights;
 use queue_service::{
     BindingTarget, ExchangeBinding, QueueDeclaration, QueueDefinition, QueueError, QueuePath,
-    TopologyChange, TopologyError, TopologyErrorKind,
+    QueueRights, TopologyChange, TopologyError, TopologyErrorKind,
 };
 
 use super::consumer_arguments::{CONSUMER_TIMEOUT, millis};
@@ -85,11 +84,7 @@ impl AmqpChannel {
         let queues = self.client.queues();
         let was_watched = self.client.declared.lock().unwatch(&queue);
         let deleted = queues.delete_queue(&queue, if_unused, if_empty).await;
-        if was_watched
-            && deleted
-                .as_ref()
-                .is_err_and(|error| !is_missing_queue(error))
-        {
+        if was_watched && matches!(&deleted, Err(error) if !is_missing_queue(error)) {
             self.client.declared.lock().watch(&queue);
         }
         if !is_temporary(&queue.declared) {

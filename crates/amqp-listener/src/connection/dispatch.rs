@@ -256,11 +256,8 @@ impl AmqpConnection<'_, '_> {
     }
 
     fn log_channel_fault(&self, channel: u16, fault: &AmqpFault) {
-        let (host, user, reason) = (
-            self.origin.host,
-            log_field(&self.client.user),
-            log_field(fault),
-        );
+        let host = self.origin.host;
+        let (user, reason) = (log_field(&self.client.user), log_field(fault));
         let kind = AmqpWarningKind::ChannelClosed(fault.code.number(), fault.ids);
         match self.client.listener.warnings.admit(kind) {
             Some(count) => {
