@@ -8,8 +8,8 @@ use model::{Offset, PartitionIndex, TransactionOutcome};
 use queue_service::{QueuePath, TopologyChange, TopologyPolicy};
 
 use crate::methods::{
-    Flag, ack, cancel, consume, consume_as, declare, declare_as, declare_typed, delete, get, nack,
-    publish, purge, reject, table, text,
+    Flag, ack, cancel, consume, consume_as, declare, declare_as, declare_limited, declare_typed,
+    delete, get, nack, publish, purge, reject, table, text,
 };
 use crate::stage::Stage;
 
@@ -224,11 +224,7 @@ async fn the_timeout_of_a_redeclaration_applies_to_its_connection() {
 async fn every_return_by_the_client_counts_against_a_chosen_limit_but_a_shutdown_does_not() {
     let stage = Stage::open().await;
     let mut client = stage.client().await;
-    let limit = [
-        ("x-queue-type", text("quorum")),
-        ("x-delivery-limit", FieldValue::I32(2)),
-    ];
-    client.call(declare_as("q", &[Flag::Durable], &limit)).await;
+    client.call(declare_limited("q", 2)).await;
     client.put("q", &["poison", "sound"]).await;
     let recover = AmqpMethod::BasicRecoverAsync { requeue: true };
     for method in [Some(nack(1, true)), Some(recover), None] {

@@ -5,8 +5,8 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use amqp_wire::{AmqpMethod, BasicProperties, PROTOCOL_HEADER};
-use broker::{AccessChange, ByteBudget, RequestMemoryPool};
-use model::access::{QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate};
+use broker::{ByteBudget, RequestMemoryPool};
+use model::access::QuotaKey;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
@@ -115,13 +115,7 @@ async fn a_client_over_its_quota_is_paused() {
     for key in [QuotaKey::ProduceBytes, QuotaKey::FetchBytes] {
         let stage = Stage::open().await;
         let mut client = stage.client_of_q().await;
-        let entity = QuotaEntity {
-            user: None,
-            client_id: Some(QuotaName::Default),
-        };
-        let rate = QuotaRate::new(100_000.0);
-        let quota = QuotaChange { entity, key, rate };
-        stage.change(AccessChange::UpdateQuotas(vec![quota])).await;
+        stage.set_quota(key, 100_000.0).await;
         let body = "x".repeat(100_000);
         // The first messages may fit a burst allowance.
         let paused = async {
@@ -143,13 +137,7 @@ async fn a_client_over_its_quota_is_paused() {
 async fn a_new_connection_waits_for_the_debt_of_the_previous_one() {
     let stage = Stage::open().await;
     let mut first = stage.client_of_q().await;
-    let entity = QuotaEntity {
-        user: None,
-        client_id: Some(QuotaName::Default),
-    };
-    let (key, rate) = (QuotaKey::ProduceBytes, QuotaRate::new(10_000.0));
-    let quota = QuotaChange { entity, key, rate };
-    stage.change(AccessChange::UpdateQuotas(vec![quota])).await;
+    stage.set_quota(QuotaKey::ProduceBytes, 10_000.0).await;
     let began = Instant::now();
     first.put("q", &[&"x".repeat(25_000)]).await;
     stage.wait_for_counts("q", 1, 0).await;
@@ -165,13 +153,7 @@ async fn a_new_channel_waits_for_the_fetch_debt_of_the_previous_one() {
     let mut client = stage.client_of_q().await;
     client.put("q", &[&"x".repeat(25_000), "y"]).await;
     stage.wait_for_counts("q", 2, 0).await;
-    let entity = QuotaEntity {
-        user: None,
-        client_id: Some(QuotaName::Default),
-    };
-    let (key, rate) = (QuotaKey::FetchBytes, QuotaRate::new(10_000.0));
-    let quota = QuotaChange { entity, key, rate };
-    stage.change(AccessChange::UpdateQuotas(vec![quota])).await;
+    stage.set_quota(QuotaKey::FetchBytes, 10_000.0).await;
     let began = Instant::now();
     client.get("q", true).await.unwrap();
     client.reopen().await;

@@ -15,7 +15,7 @@ pub(crate) enum Flag {
 pub(crate) type Arguments<'a> = &'a [(&'a str, FieldValue)];
 
 pub(crate) fn text(text: &str) -> FieldValue {
-    FieldValue::Text(text.to_owned().into())
+    text.into()
 }
 
 pub(crate) fn table(entries: Arguments<'_>) -> FieldTable {
@@ -33,6 +33,24 @@ pub(crate) fn passive(queue: &str) -> AmqpMethod {
 /// A durable queue of this type.
 pub(crate) fn declare_typed(queue: &str, kind: &str) -> AmqpMethod {
     declare_as(queue, &[Flag::Durable], &[("x-queue-type", text(kind))])
+}
+
+/// A durable quorum queue with a delivery limit.
+pub(crate) fn declare_limited(queue: &str, redeliveries: i64) -> AmqpMethod {
+    let arguments = [
+        ("x-queue-type", text("quorum")),
+        ("x-delivery-limit", redeliveries.into()),
+    ];
+    declare_as(queue, &[Flag::Durable], &arguments)
+}
+
+/// A queue that is full with one message, and then rejects.
+pub(crate) fn declare_tiny(queue: &str) -> AmqpMethod {
+    let arguments = [
+        ("x-max-length", 1.into()),
+        ("x-overflow", text("reject-publish")),
+    ];
+    declare_as(queue, &[], &arguments)
 }
 
 pub(crate) fn consume(queue: &str, tag: &str) -> AmqpMethod {

@@ -28,7 +28,7 @@ async fn another_protocol_header_gets_ours() {
 }
 
 #[tokio::test]
-async fn the_greeting_names_the_capabilities_that_clients_require() {
+async fn the_greeting_names_the_version_and_the_capabilities_that_clients_require() {
     let stage = Stage::open().await;
     let start = stage.connect().await.log_in("PLAIN", GUEST).await;
     let AmqpMethod::ConnectionStart {
@@ -40,6 +40,9 @@ async fn the_greeting_names_the_capabilities_that_clients_require() {
         panic!("expected connection.start");
     };
     assert_eq!(mechanisms, "PLAIN AMQPLAIN ANONYMOUS");
+    let found = ["product", "version", "strandline_version"]
+        .map(|key| server_properties.get(key).unwrap().to_string());
+    assert_eq!(found, ["Strandline", "4.2.0", env!("CARGO_PKG_VERSION")]);
     let Some(FieldValue::Table(capabilities)) = server_properties.get("capabilities") else {
         panic!("{server_properties:?}");
     };
@@ -222,23 +225,4 @@ async fn an_operator_or_a_shutdown_forces_connections_to_close() {
     stage.stop.send_replace(true);
     assert_eq!(second.refusal().await.code, 320);
     assert_eq!(stage.counts("q").await.ready, 1);
-}
-
-#[tokio::test]
-async fn the_version_is_that_of_the_rabbitmq_whose_behaviour_applies() {
-    let stage = Stage::open().await;
-    let start = stage
-        .connect()
-        .await
-        .log_in("PLAIN", "\0guest\0guest")
-        .await;
-    let AmqpMethod::ConnectionStart {
-        server_properties, ..
-    } = start
-    else {
-        panic!("{start:?}");
-    };
-    let found = ["product", "version", "strandline_version"]
-        .map(|key| server_properties.get(key).unwrap().to_string());
-    assert_eq!(found, ["Strandline", "4.2.0", env!("CARGO_PKG_VERSION")]);
 }

@@ -3,8 +3,8 @@
 use amqp_wire::{AmqpMethod, BasicProperties, FieldValue, RoutingKey};
 
 use crate::methods::{
-    Flag, ack, bind, bind_exchange, confirm_select, declare_as, declare_exchange, declare_typed,
-    nack, publish, table, text,
+    Flag, ack, bind, bind_exchange, confirm_select, declare_exchange, declare_limited,
+    declare_tiny, declare_typed, nack, publish, table, text,
 };
 use crate::stage::Stage;
 
@@ -139,11 +139,7 @@ async fn confirms_count_from_their_selection_and_cover_many_messages_at_once() {
 async fn a_full_queue_nacks_or_without_confirms_drops() {
     let stage = Stage::open().await;
     let mut client = stage.client().await;
-    let limits = [
-        ("x-max-length", FieldValue::I32(1)),
-        ("x-overflow", text("reject-publish")),
-    ];
-    client.call(declare_as("q", &[], &limits)).await;
+    client.call(declare_tiny("q")).await;
     client.put("q", &["kept", "dropped"]).await;
     client.call(confirm_select()).await;
     client.put("q", &["refused"]).await;
@@ -172,11 +168,7 @@ async fn any_other_message_that_is_not_stored_is_nacked_or_closes_the_connection
 async fn a_connection_that_closes_for_a_full_disk_uses_up_no_attempt() {
     let stage = Stage::open().await;
     let mut client = stage.client().await;
-    let limit = [
-        ("x-queue-type", text("quorum")),
-        ("x-delivery-limit", FieldValue::I32(0)),
-    ];
-    client.call(declare_as("q", &[Flag::Durable], &limit)).await;
+    client.call(declare_limited("q", 0)).await;
     client.put("q", &["held"]).await;
     client.get("q", false).await.unwrap();
     stage.leave_free(19 << 20);

@@ -8,7 +8,8 @@ use amqp_listener::{AmqpListenerSettings, AmqpProtocolListener};
 use broker::{AccessChange, Broker, BrokerSettings, SecuritySettings, UserChange, UserExpectation};
 use broker_fixture::{StartedBroker, identity};
 use model::access::{
-    AccessRule, Grantee, Operation, PatternType, Permission, ResourceType, Secret, UserName,
+    AccessRule, Grantee, Operation, PatternType, Permission, QuotaChange, QuotaEntity, QuotaKey,
+    QuotaName, QuotaRate, ResourceType, Secret, UserName,
 };
 use model::{Clock, SystemClock};
 use queue_service::QueueService;
@@ -169,6 +170,17 @@ impl Stage {
     pub(crate) async fn change(&self, change: AccessChange) {
         let admin = self.broker.admin_caller();
         self.broker.change_access(&admin, change).await.unwrap();
+    }
+
+    /// Limits every client.
+    pub(crate) async fn set_quota(&self, key: QuotaKey, per_second: f64) {
+        let entity = QuotaEntity {
+            user: None,
+            client_id: Some(QuotaName::Default),
+        };
+        let rate = QuotaRate::new(per_second);
+        let quota = QuotaChange { entity, key, rate };
+        self.change(AccessChange::UpdateQuotas(vec![quota])).await;
     }
 
     /// Adds a user with [`PASSWORD`] and these rights.

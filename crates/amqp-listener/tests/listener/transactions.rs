@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use amqp_wire::AmqpMethod::{TxCommit, TxRollback, TxSelect};
-use amqp_wire::FieldValue;
 use broker::ByteBudget;
 
-use crate::methods::{ack, bind, confirm_select, consume, declare, declare_as, publish, text};
+use crate::methods::{ack, bind, confirm_select, consume, declare, declare_tiny, publish};
 use crate::stage::Stage;
 
 #[tokio::test]
@@ -61,11 +60,7 @@ async fn a_rollback_keeps_deliveries_unacknowledged_and_a_close_returns_the_unco
 async fn a_commit_into_a_full_queue_fails() {
     let stage = Stage::open().await;
     let mut client = stage.client().await;
-    let limits = [
-        ("x-max-length", FieldValue::I32(1)),
-        ("x-overflow", text("reject-publish")),
-    ];
-    client.call(declare_as("q", &[], &limits)).await;
+    client.call(declare_tiny("q")).await;
     client.call(TxSelect).await;
     client.put("q", &["a", "b"]).await;
     let refusal = client.refused(TxCommit).await;
