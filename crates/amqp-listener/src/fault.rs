@@ -25,6 +25,8 @@ pub(crate) struct AmqpFault {
     pub(crate) ids: Option<(u16, u16)>,
     /// Whether the other brokers do not answer, so that the close must not wait for them.
     pub(crate) is_urgent: bool,
+    /// Whether the text may quote a record, as when that fails its topic's schema.
+    is_private: bool,
 }
 
 /// Why a connection ends.
@@ -49,6 +51,7 @@ impl AmqpFault {
             text: text.to_string(),
             ids: None,
             is_urgent: false,
+            is_private: false,
         }
     }
 
@@ -74,6 +77,16 @@ impl AmqpFault {
     pub(crate) fn caused_by(mut self, ids: (u16, u16)) -> Self {
         self.ids.get_or_insert(ids);
         self
+    }
+
+    /// The text, as far as the log may show it.
+    pub(crate) fn logged_text(&self) -> &str {
+        match self.is_private {
+            true => {
+                "a queue or its topic has refused; the reason may quote a record, so only the client gets it"
+            }
+            false => &self.text,
+        }
     }
 
     pub(crate) fn to_channel_close(&self) -> AmqpMethod {
@@ -141,6 +154,7 @@ impl From<QueueError> for AmqpFault {
         };
         Self {
             is_urgent: code == ReplyCode::InternalError,
+            is_private: matches!(error, QueueError::Refused { .. }),
             ..Self::new(code, error)
         }
     }

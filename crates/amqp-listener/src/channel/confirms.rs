@@ -88,7 +88,8 @@ impl PendingPublishes {
             if let Err(error) = &outcome {
                 client.listener.meters.refused.increment(1);
                 if let Some(count) = client.listener.warnings.admit(AmqpWarningKind::NotStored) {
-                    let (user, reason) = (log_field(&client.user), log_field(error));
+                    let fault = AmqpFault::from(error.clone());
+                    let (user, reason) = (log_field(&client.user), log_field(fault.logged_text()));
                     tracing::warn!(user, reason, count, "an AMQP message is not stored");
                 }
             }

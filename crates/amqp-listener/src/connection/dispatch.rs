@@ -256,8 +256,8 @@ impl AmqpConnection<'_, '_> {
     }
 
     fn log_channel_fault(&self, channel: u16, fault: &AmqpFault) {
-        let host = self.origin.host;
-        let (user, reason) = (log_field(&self.client.user), log_field(fault));
+        let (host, user) = (self.origin.host, log_field(&self.client.user));
+        let reason = log_field(format_args!("{} - {}", fault.code, fault.logged_text()));
         let kind = AmqpWarningKind::ChannelClosed(fault.code.number(), fault.ids);
         match self.client.listener.warnings.admit(kind) {
             Some(count) => {
