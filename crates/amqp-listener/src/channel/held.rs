@@ -212,7 +212,8 @@ impl HeldDeliveries {
         self.submit();
     }
 
-    /// Returns all deliveries after the connection was lost. Those that the client may have seen count as failed.
+    /// Returns all deliveries after the connection was lost, or the channel could not close in time. Those that the client
+    /// may have seen count as failed, unless the broker has sent it away.
     pub(super) fn return_lost(&mut self) {
         self.accept_written();
         self.restore_uncommitted();
@@ -220,6 +221,7 @@ impl HeldDeliveries {
         let unacked = mem::take(&mut self.unacked).into_values();
         for delivery in unacked.chain(mem::take(&mut self.unwritten)) {
             let how = match delivery.end <= written {
+                true if self.client.is_sent_away.load(Relaxed) => Settlement::Requeue,
                 true => Settlement::Fail(None),
                 false => Settlement::Unsent,
             };

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, BasicProperties, FieldValue};
 use broker_fixture::TransactionalProducer;
+use model::access::QuotaKey;
 use model::{Offset, PartitionIndex, TransactionOutcome};
 use queue_service::{QueuePath, TopologyChange, TopologyPolicy};
 
@@ -432,4 +433,20 @@ async fn acknowledging_a_lost_lease_closes_the_channel() {
     reset.await.unwrap();
     assert_eq!(client.refused(ack(1, false)).await.code, 406);
     assert_eq!(client.get("w", true).await.unwrap().body, "a");
+}
+
+#[tokio::test]
+async fn a_shutdown_uses_up_no_attempt_on_a_channel_that_cannot_close_in_time() {
+    let stage = Stage::open_with(|settings| settings.stall_max = Duration::from_secs(6)).await;
+    let mut client = stage.client().await;
+    client.call(declare_limited("q", 0)).await;
+    client.put("q", &[&"x".repeat(100_000)]).await;
+    stage.set_quota(QuotaKey::FetchBytes, 1_000.0).await;
+    client.get("q", false).await.unwrap();
+    // It waits for the quota.
+    client.send(get("q", false)).await;
+    client.open_channel(2).await;
+    stage.stop.send_replace(true);
+    assert_eq!(client.refusal().await.code, 320);
+    stage.wait_for_counts("q", 1, 0).await;
 }
