@@ -225,12 +225,11 @@ impl AmqpHandshake<'_, '_> {
             let fault = AmqpFault::lost_contact(reason);
             return Err(fault.caused_by(method.ids()).into());
         }
-        if let Ok(caller) = login.caller.for_request("connection.open")
-            && let Err(denied) = caller.check_vhost(Operation::Read, virtual_host)
-        {
-            return Err(AmqpFault::new(ReplyCode::NotAllowed, denied)
-                .caused_by(method.ids())
-                .into());
+        let caller = login.caller.for_request("connection.open");
+        let caller = caller.map_err(|error| AmqpFault::from(error).caused_by(method.ids()))?;
+        if let Err(denied) = caller.check_vhost(Operation::Read, virtual_host) {
+            let fault = AmqpFault::new(ReplyCode::NotAllowed, denied);
+            return Err(fault.caused_by(method.ids()).into());
         }
         // With a stale topology, the connection would drop messages as unroutable.
         let fault = match queues.refresh_topology().await {

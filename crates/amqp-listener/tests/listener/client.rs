@@ -118,6 +118,11 @@ impl Client {
             heartbeat: 60,
         };
         assert_eq!(tune, expected);
+        self.answer_tune(channel_max, vhost).await;
+    }
+
+    /// The same, once `connection.tune` is read.
+    pub(crate) async fn answer_tune(&mut self, channel_max: u16, vhost: &str) {
         let (frame_max, heartbeat) = (self.frame_max, self.heartbeat);
         self.send(AmqpMethod::ConnectionTuneOk {
             channel_max,

@@ -186,3 +186,15 @@ async fn a_new_secret_is_verified() {
     client.call(update(PASSWORD)).await;
     assert_eq!(client.refused(update("wrong")).await.code, 530);
 }
+
+#[tokio::test]
+async fn a_user_that_is_deleted_during_the_handshake_opens_no_vhost() {
+    let stage = Stage::closed().await;
+    let app = stage.add_user("app", &[]).await;
+    let mut client = stage.encrypted(None).await;
+    client.log_in("PLAIN", format!("\0app\0{PASSWORD}")).await;
+    assert_eq!(client.next().await.method.name(), "connection.tune");
+    stage.change(AccessChange::DeleteUser(app)).await;
+    client.answer_tune(2047, "/").await;
+    assert_eq!(client.refusal().await.code, 320);
+}
