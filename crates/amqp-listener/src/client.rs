@@ -44,7 +44,7 @@ pub(crate) struct AmqpClient {
     pub(crate) takes_blocked: bool,
     /// The longest consumer timeout that it has used, and at least the listener's.
     pub(crate) longest_timeout: Mutex<Duration>,
-    /// One permit per consumer.
+    /// One permit per consumer, and per KiB of its arguments.
     pub(crate) consumers: Arc<Semaphore>,
     pub(crate) declared: Mutex<DeclaredQueues>,
     /// Set when the broker closes the connection for a reason of its own, such as a shutdown.

@@ -55,9 +55,13 @@ impl AmqpChannel {
             self.consume_replies(tag.clone(), wanted.is_no_ack)?;
             return Ok(tag);
         }
-        let Ok(permit) = self.client.consumers.clone().try_acquire_owned() else {
-            let text =
-                format!("the connection has {CONSUMERS_MAX} consumers; open another connection");
+        // A stream's consumer keeps its filter, which shares the bytes of all its arguments.
+        let weight = 1 + narrow(wanted.table.as_bytes().len() as u64 >> 10);
+        let Ok(permit) = self.client.consumers.clone().try_acquire_many_owned(weight) else {
+            let text = format!(
+                "a connection may have {CONSUMERS_MAX} consumers, and each KiB of their arguments counts as one; open \
+                 another connection"
+            );
             return Err(AmqpFault::new(ReplyCode::NotAllowed, text));
         };
         let queue = self.readable_queue(caller, wanted.queue).await?;

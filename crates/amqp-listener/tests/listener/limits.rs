@@ -10,7 +10,7 @@ use model::access::QuotaKey;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use crate::methods::{consume_as, declare, publish};
+use crate::methods::{consume_as, declare, declare_typed, publish};
 use crate::stage::{PATIENCE, Stage, eventually};
 
 #[tokio::test]
@@ -183,6 +183,21 @@ async fn a_connection_has_at_most_ten_thousand_consumers() {
         .refused(consume_as("q", "one more", true, false, &[]))
         .await;
     assert_eq!(refusal.code, 530);
+}
+
+#[tokio::test]
+async fn the_stream_filters_of_a_connection_are_limited_in_bytes() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    client.call(declare_typed("s", "stream")).await;
+    client.set_prefetch(1).await;
+    // Each counts as 100 consumers.
+    let filter = [("x-stream-filter", "x".repeat(99 << 10).into())];
+    let filtering = |tag: u32| consume_as("s", &tag.to_string(), false, false, &filter);
+    for tag in 0..100 {
+        client.call(filtering(tag)).await;
+    }
+    assert_eq!(client.refused(filtering(100)).await.code, 530);
 }
 
 #[tokio::test]
