@@ -98,9 +98,9 @@ impl Topology {
             _ => died_in.with(&*queue.path().name, FieldValue::Void),
         };
         // 0.1.0 passes the record header on even at a rejection, which then shows only in `x-death`.
-        let recent = queues_since_rejection(&headers);
-        let stale = died_in.iter().filter(|(name, _)| !recent.contains(name));
-        let died_in = stale.fold(died_in.clone(), |rest, (name, _)| rest.without(name));
+        let mut recent = queues_since_rejection(&headers);
+        let died_in = died_in.iter().filter(|(name, _)| recent.remove(name));
+        let died_in: FieldTable = died_in.collect();
         properties.headers = Some(headers);
         properties.expiration = None;
         message.properties = properties.encode();

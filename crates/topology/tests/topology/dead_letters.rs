@@ -1,7 +1,10 @@
 //! How a dead letter is rewritten, and where it goes.
 
+use std::time::{Duration, Instant};
+
 use bytes::Bytes;
 use model::Timestamp;
+use model::batch::RecordHeader;
 use queues::DeathReason::{self, DeliveryLimit, Expired, Overflow, Rejected};
 use topology::*;
 
@@ -252,4 +255,22 @@ fn a_rejection_that_an_older_broker_has_forwarded_is_no_cycle() {
     let routed = die(&topology, &rejected, Expired);
     assert_eq!(names(&routed), "short");
     assert_eq!(names(&die(&topology, &routed, Expired)), "work");
+}
+
+#[test]
+fn a_producers_long_list_of_deaths_takes_no_quadratic_time() {
+    let mut topology = Topology::default();
+    forwarding(&mut topology, "first", "second");
+    forwarding(&mut topology, "second", "first");
+    let mut routed = topology.route("/", &message("", "first", &[])).unwrap();
+    let names = (0..12_000).map(|number: u32| (number.to_string(), FieldValue::Void));
+    routed[0].headers.push(RecordHeader {
+        key: "amqp-deaths".into(),
+        value: Some(FieldTable::from_iter(names).as_bytes().clone()),
+    });
+    let began = Instant::now();
+    let dead = die(&topology, &routed, Expired);
+    assert!(began.elapsed() < Duration::from_secs(3));
+    assert_eq!(history(&dead), ["first expired 1"]);
+    assert_eq!(die(&topology, &dead, Expired), []);
 }
