@@ -12,3 +12,4 @@ pub mod load;
 pub mod members;
 pub mod queue_recorder;
 pub mod transactions;
+pub mod transforms;
