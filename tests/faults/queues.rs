@@ -93,6 +93,13 @@ fn kill(cluster: &mut Cluster, id: u32, progress: &dyn Fn()) {
     cluster.launch(id);
 }
 
+/// A list and a window.
+pub(crate) fn start_loads(cluster: &Cluster, chance: &mut Chance) -> [QueueLoad; 2] {
+    cluster.create_topic("images", 1, BROKERS, &[]).ok();
+    [("list", None), ("window", Some("images"))]
+        .map(|(name, topic)| QueueLoad::start(cluster, name, topic, chance.next_u64()))
+}
+
 /// Injects a fault at each queue's leader in turn. `strike` gets the cycle, the leader, and a function that waits until
 /// both queues have made progress.
 fn inject_at_leaders(
@@ -101,9 +108,7 @@ fn inject_at_leaders(
     clocks_apart: Duration,
     strike: impl Fn(&mut Cluster, u32, u32, &dyn Fn()),
 ) {
-    cluster.create_topic("images", 1, BROKERS, &[]).ok();
-    let mut loads = [("list", None), ("window", Some("images"))]
-        .map(|(name, topic)| QueueLoad::start(cluster, name, topic, chance.next_u64()));
+    let mut loads = start_loads(cluster, &mut chance);
     for cycle in 0..fault_cycles().max(2) {
         let target = &mut loads[cycle as usize % 2];
         target.await_progress();

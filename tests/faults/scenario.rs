@@ -38,10 +38,21 @@ impl<'a> Scenario<'a> {
     /// Brokers that run, and a topic on them.
     #[track_caller]
     pub(crate) fn set(fixture: &'a Fixture, config: &[&str], runtime: Handle) -> Self {
+        Self::set_with(fixture, &[], config, runtime)
+    }
+
+    /// The same, with more flags for the brokers.
+    #[track_caller]
+    pub(crate) fn set_with(
+        fixture: &'a Fixture,
+        flags: &[&str],
+        config: &[&str],
+        runtime: Handle,
+    ) -> Self {
         let chance = Chance::seeded();
         let mut locations = fixture.locations();
         let spare = locations.split_off(BROKERS as usize);
-        let mut cluster = Cluster::start_at(locations, &FLAGS);
+        let mut cluster = Cluster::start_at(locations, &[&FLAGS, flags].concat());
         for location in spare {
             cluster.add_at(location);
         }

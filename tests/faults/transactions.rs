@@ -18,9 +18,9 @@ use tokio::time::timeout;
 use crate::fault::Fault;
 use crate::fixture::Fixture;
 use crate::injection::BROKERS;
-use transport::KafkaTransport;
+pub(crate) use transport::KafkaTransport;
 
-const FLAGS: [&str; 1] = ["--retention-check-interval=1s"];
+pub(crate) const FLAGS: [&str; 1] = ["--retention-check-interval=1s"];
 
 #[test]
 fn transactions_and_last_values_survive_kills() {
@@ -40,7 +40,7 @@ fn transactions_and_last_values_survive_network_cuts() {
     inject(test, [Fault::CutOff, Fault::OneWay]);
 }
 
-fn settings() -> LoadSettings {
+pub(crate) fn settings() -> LoadSettings {
     // Unoptimised brokers on a busy machine keep no tight deadline.
     let (pause, abort_within) = match runs_shipped_binary() {
         true => (Duration::from_millis(20), Duration::from_secs(5)),
@@ -59,7 +59,7 @@ fn settings() -> LoadSettings {
     }
 }
 
-fn create_topics(cluster: &Cluster) {
+pub(crate) fn create_topics(cluster: &Cluster) {
     for (name, partitions, configs) in settings().topics() {
         let configs: Vec<_> = configs.iter().map(String::as_str).collect();
         cluster
@@ -100,6 +100,11 @@ fn inject(test: &str, faults: [Fault; 2]) {
         }
         cluster.await_all_ready();
     }
+    conclude(&runtime, load);
+}
+
+/// Checks the load's history, once the faults have ended.
+pub(crate) fn conclude(runtime: &Runtime, load: TransactionLoad<KafkaTransport>) {
     eventually("the cleaner has removed a tombstone", || {
         (load.removed().tombstones > 0).then_some(())
     });
@@ -109,9 +114,15 @@ fn inject(test: &str, faults: [Fault; 2]) {
 }
 
 /// A single victim stays down until the others have made progress.
-fn crash(fixture: &Fixture, fault: Fault, victim: u32, cluster: &mut Cluster, progress: &dyn Fn()) {
+pub(crate) fn crash(
+    fixture: &Fixture,
+    fault: Fault,
+    victim: u32,
+    cluster: &mut Cluster,
+    progress: &dyn Fn(),
+) {
     let victims = match fault {
-        Fault::KillAll | Fault::PowerCutOfAll => cluster.ids(),
+        Fault::KillAll | Fault::PowerCutOfAll => (0..BROKERS).collect(),
         _ => vec![victim],
     };
     let disks = victims.iter().filter(|_| fault.needs_disks());

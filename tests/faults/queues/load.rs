@@ -22,7 +22,7 @@ const LEASE: Duration = Duration::from_secs(2);
 /// A handler notes at this interval that it still runs.
 const STEP: Duration = Duration::from_millis(20);
 
-pub(super) struct QueueLoad {
+pub(crate) struct QueueLoad {
     calls: QueueCalls,
     topic: String,
     /// Known from the first message.
@@ -86,7 +86,7 @@ impl QueueLoad {
     }
 
     /// Waits until ten messages have been sent and handled from now on.
-    pub(super) fn await_progress(&self) {
+    pub(crate) fn await_progress(&self) {
         let first = self.recorder.history().sends.len();
         eventually("new messages are confirmed and handled", || {
             let history = self.recorder.history();
@@ -129,7 +129,7 @@ impl QueueLoad {
     }
 
     /// Stops the senders, waits until the queue is empty, and checks its history.
-    pub(super) fn drain_and_judge(self, clocks_apart: Duration) {
+    pub(crate) fn drain_and_judge(self, clocks_apart: Duration) {
         self.await_progress();
         self.senders.iter().for_each(JoinHandle::abort);
         let calls = &self.calls;

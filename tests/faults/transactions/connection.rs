@@ -9,7 +9,7 @@ use strandline_tests::transactions::Failure;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-pub(super) struct KafkaLink(TcpStream);
+pub(crate) struct KafkaLink(TcpStream);
 
 impl KafkaLink {
     /// Begins with ApiVersions, as every client does. So the broker has accepted it before any other request is sent.

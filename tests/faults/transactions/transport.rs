@@ -15,7 +15,7 @@ use tokio::task::spawn_blocking;
 use super::connection::KafkaLink;
 use crate::injection::BROKERS;
 
-pub(super) struct KafkaTransport {
+pub(crate) struct KafkaTransport {
     /// By broker id.
     addresses: Vec<String>,
     /// For `strand`.
@@ -24,7 +24,7 @@ pub(super) struct KafkaTransport {
 }
 
 impl KafkaTransport {
-    pub(super) fn to(cluster: &Cluster) -> Self {
+    pub(crate) fn to(cluster: &Cluster) -> Self {
         Self {
             addresses: (0..BROKERS).map(|id| cluster.kafka(id)).collect(),
             servers: cluster.servers(),
