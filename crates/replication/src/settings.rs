@@ -20,7 +20,8 @@ pub struct ReplicationSettings {
     pub catch_up_bytes_per_second: u64,
     /// A voter that lags by more entries is out of sync.
     pub in_sync_lag_max: u64,
-    /// A voter that has acknowledged no request sent within this time is out of sync.
+    /// A voter that has acknowledged no request sent within this time, or three heartbeat intervals if that is longer,
+    /// is out of sync.
     pub in_sync_silence_max: Duration,
     /// How long a slow follower may delay a purge before it is sent the snapshot instead, and how long one may lag
     /// without progress before it is out of sync.

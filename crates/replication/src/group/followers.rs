@@ -11,6 +11,9 @@ use super::{InstanceState, RaftGroup};
 use crate::members::Follower;
 use crate::raft::types::RaftLogId;
 
+/// A follower may be silent for at least this many heartbeat intervals.
+const SILENT_BEATS: u32 = 3;
+
 /// Each follower that lagged when last seen, its last entry, and since when it has been seen there.
 #[derive(Default)]
 pub(super) struct LaggingFollowers(Mutex<Vec<(ReplicaId, Option<LogIndex>, Instant)>>);
@@ -81,6 +84,8 @@ impl RaftGroup {
         let purged = self.shared.log.ends().purged;
         let needs_snapshot = purged.is_some_and(|it| end(matched) <= it.index.get());
         let bounds = &self.settings;
+        let silence_max =
+            (bounds.heartbeat_interval * SILENT_BEATS).max(bounds.in_sync_silence_max);
         Follower {
             replica,
             is_voter: self.leadership.borrow().members.voters.contains(&replica),
@@ -90,7 +95,7 @@ impl RaftGroup {
             is_stalled: false,
             is_in_sync: lag <= bounds.in_sync_lag_max
                 && !needs_snapshot
-                && silent_for.is_some_and(|silence| silence <= bounds.in_sync_silence_max),
+                && silent_for.is_some_and(|silence| silence <= silence_max),
         }
     }
 

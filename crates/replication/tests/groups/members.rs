@@ -10,7 +10,7 @@ use peers::RequestKind;
 use replication::{Members, ReconfigureError, Reconfigured, TransferError};
 use segment_log::LogSettings;
 
-use crate::harness::{PATIENCE, batch, read_all, small_segments, stamped, until};
+use crate::harness::{PATIENCE, batch, read_all, small_segments, stamped, until, until_some};
 use crate::trio::Cluster;
 
 pub(crate) fn voters(replicas: &[u64]) -> Members {
@@ -406,6 +406,28 @@ async fn a_voter_that_is_cut_off_is_not_in_sync() {
     cluster.network.heal();
     until(|| in_sync() == 3).await;
     cluster.same_logs().await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
+async fn a_follower_is_in_sync_between_heartbeats_however_rare_they_are() {
+    const SILENCE_MAX: Duration = Duration::from_millis(100);
+    const HEARTBEAT: Duration = Duration::from_secs(1);
+
+    let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), |settings| {
+        settings.in_sync_silence_max = SILENCE_MAX;
+        settings.heartbeat_interval = HEARTBEAT;
+        settings.election_timeout = HEARTBEAT * 4;
+    })
+    .await;
+    let group = cluster.group(cluster.leader().await);
+    let is_between = |silence| SILENCE_MAX < silence && silence < HEARTBEAT;
+    let waiting = || {
+        let mut followers = group.followers().into_iter();
+        followers.find(|one| one.silent_for.is_some_and(is_between))
+    };
+    let follower = until_some(waiting).await;
+    assert!(follower.is_in_sync, "{follower:?}");
     cluster.stop_all().await;
 }
 
