@@ -3,6 +3,7 @@
 use bytes::{Bytes, BytesMut};
 use model::ReplicaId;
 use peers::PeerRequest;
+use segment_log::CHECKPOINT_BYTES_MAX;
 
 use crate::raft::wire::SnapshotPart;
 
@@ -35,6 +36,9 @@ impl SnapshotAssembler {
         let (Some(head), [part]) = (head, &request.entries[..]) else {
             return Err("malformed snapshot part");
         };
+        if head.bytes > CHECKPOINT_BYTES_MAX as u64 {
+            return Err("the snapshot is too large to be stored");
+        }
         let first = SnapshotPart { at: 0, ..head };
         let is_deposed = |begun: &PartialSnapshot| head.vote < begun.first.vote;
         if self.begun.as_ref().is_some_and(is_deposed) {
@@ -99,6 +103,18 @@ mod tests {
 
     fn whole(taken: Result<Option<(SnapshotPart, Bytes)>, &str>) -> Option<Bytes> {
         taken.unwrap().map(|(_, bytes)| bytes)
+    }
+
+    #[test]
+    fn no_part_is_kept_of_a_snapshot_that_is_too_large_to_store() {
+        let largest = CHECKPOINT_BYTES_MAX as u64;
+        for (bytes, is_kept) in [(largest, true), (largest + 1, false)] {
+            let (mut parts, mut request) = (SnapshotAssembler::default(), part(0, 5));
+            let head = SnapshotPart::decode(&request.head).unwrap();
+            request.head = SnapshotPart { bytes, ..head }.encode();
+            assert_eq!(parts.take(ReplicaId::new(2), &request).is_ok(), is_kept);
+            assert_eq!(parts.is_empty(), !is_kept);
+        }
     }
 
     #[test]
