@@ -185,10 +185,8 @@ impl Worker {
                 reply.answer(PeerReply::of_head(head));
             }
             RequestKind::WatchCommits => {
-                group
-                    .shared
-                    .follower_reads
-                    .add_watcher(from, group.leader().1.get());
+                let reads = &group.shared.links.follower_reads;
+                reads.add_watcher(from, group.leader().1.get());
                 reply.answer(PeerReply::default());
             }
             RequestKind::Pulse => reply.refuse("a pulse is not for a group"),

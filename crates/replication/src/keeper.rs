@@ -368,11 +368,8 @@ impl Keeper {
         let Some(last) = snapshot.as_ref().and_then(|stored| stored.position.last) else {
             return;
         };
-        let before = self
-            .shared
-            .not_sent_below
-            .swap(last.index + 1, Ordering::AcqRel);
-        if before <= last.index {
+        let not_sent_below = &self.shared.links.not_sent_below;
+        if not_sent_below.swap(last.index + 1, Ordering::AcqRel) <= last.index {
             let log = self.shared.log.path().display();
             tracing::warn!(%log, upto = last.index, "slow follower blocks the log purge, sending it the snapshot");
         }

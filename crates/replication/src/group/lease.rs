@@ -124,7 +124,7 @@ impl Instances {
             .flat_map(|quiet| quiet.followers())
             .find(|one| one.contact.replica == follower)
             .and_then(|one| one.heard());
-        pulsed.max((self.shared.acknowledgements).newest(follower, vote.leader_id.term))
+        pulsed.max((self.shared.links.acknowledgements).newest(follower, vote.leader_id.term))
     }
 
     /// Send time of the newest request that a quorum has acknowledged.

@@ -169,8 +169,8 @@ impl RaftGroup {
             return None;
         }
         // A report from before a replica's removal is stale.
-        for id in missing.keys() {
-            self.shared.settled.record(ReplicaId::new(*id), term, false);
+        for id in missing.keys().copied().map(ReplicaId::new) {
+            self.shared.links.settled.record(id, term, false);
         }
         Some(Step::Change(ChangeMembers::AddNodes(missing)))
     }
@@ -182,7 +182,7 @@ impl RaftGroup {
         followers: &[Follower],
         term: u64,
     ) -> Option<(ReplicaId, u64)> {
-        let is_settled = |replica| self.shared.settled.is_settled(replica, term);
+        let is_settled = |replica| self.shared.links.settled.is_settled(replica, term);
         let lag_of = |replica: ReplicaId| {
             let known = followers.iter().find(|one| one.replica == replica);
             match known {

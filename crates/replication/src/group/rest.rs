@@ -140,10 +140,8 @@ impl Instances {
         if is_fresh(&metrics.borrow_watched()) || !self.holds_lease(quiet) {
             return;
         }
-        let _replay = self
-            .shared
-            .replay
-            .begin(quiet.last, quiet.level_within(self.lease()));
+        let level = quiet.level_within(self.lease());
+        let _replay = self.shared.links.replay.begin(quiet.last, level);
         // The keeper reports an instance that has stopped.
         let _ = raft.trigger().heartbeat().await;
         let _ = timeout(self.lease() / 4, metrics.wait_until(is_fresh)).await;

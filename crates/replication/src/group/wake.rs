@@ -101,7 +101,7 @@ impl Instances {
         let last = Some(dormant.last);
         let known = dormant.level_within(self.lease());
         *self.last_quiet.lock() = Some(dormant.clone());
-        let _replay = self.shared.replay.begin(dormant.last, known.clone());
+        let _replay = self.shared.links.replay.begin(dormant.last, known.clone());
         let started = self.start(StartRole::ResumesLeading).await;
         if let Ok(raft) = &started {
             let mut metrics = raft.data_metrics();

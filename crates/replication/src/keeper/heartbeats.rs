@@ -28,7 +28,7 @@ pub(super) async fn send(
     is_only_voter: bool,
 ) -> Infallible {
     let (began, interval) = (Instant::now(), instances.ticks.heartbeat);
-    let withheld = WithheldGuard(&instances.shared.withheld);
+    let withheld = WithheldGuard(&instances.shared.links.withheld);
     let is_partition = matches!(instances.group(), GroupId::Log { .. });
     let mut rests_from = began + interval;
     // Spreads groups with stretched intervals over the grid.

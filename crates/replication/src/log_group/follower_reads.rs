@@ -86,10 +86,8 @@ impl GroupShared {
             .is_some_and(|it| *it.leader_id == told.vote.leader_id.term)
         {
             let applied = self.applied.read().position.last;
-            self.follower_reads
-                .commits
-                .lock()
-                .record(told.committed, at, applied);
+            let commits = &self.links.follower_reads.commits;
+            commits.lock().record(told.committed, at, applied);
         }
     }
 }
@@ -102,7 +100,8 @@ impl LogGroup {
             Some(dormant) => dormant.followed().and_then(|leader| leader.heard()),
             None => {
                 let applied = shared.applied.read().position.last;
-                let told = shared.follower_reads.commits.lock().current_at(applied);
+                let commits = &shared.links.follower_reads.commits;
+                let told = commits.lock().current_at(applied);
                 told.max(group.instances.ticks.pulsed_at())
             }
         };
@@ -116,15 +115,16 @@ impl LogGroup {
         let (Some(leader), term) = self.leader() else {
             return;
         };
-        let reads = &self.group.shared.follower_reads;
-        if reads.asked_in.lock().replace(term.get()) == Some(term.get()) {
+        let asked_in = &self.group.shared.links.follower_reads.asked_in;
+        if asked_in.lock().replace(term.get()) == Some(term.get()) {
             return;
         }
-        let (reads, asked) = (reads.clone(), self.ask(leader, RequestKind::WatchCommits));
+        let links = self.group.shared.links.clone();
+        let asked = self.ask(leader, RequestKind::WatchCommits);
         process::spawn_on(self.runtime(), async move {
             // An older leader refuses for good.
             if !matches!(asked.await, Ok(_) | Err(PeerCallError::Refused { .. })) {
-                *reads.asked_in.lock() = None;
+                *links.follower_reads.asked_in.lock() = None;
             }
         });
     }

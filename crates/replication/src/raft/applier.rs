@@ -61,9 +61,8 @@ impl Applier {
     pub(crate) fn publish(&mut self) {
         self.shared.publish();
         let applied = self.shared.applied.read().position.next();
-        self.shared
-            .log
-            .release_cached(self.shared.unsent.first_below(applied));
+        let unsent = self.shared.links.unsent.first_below(applied);
+        self.shared.log.release_cached(unsent);
         if self.commands > 0 {
             let applied = &self.shared.commands().applied;
             applied.send_modify(|count| *count += mem::take(&mut self.commands));

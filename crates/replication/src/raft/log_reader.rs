@@ -15,8 +15,8 @@ use segment_log::{HeaderAt, Log, LogEnds, ReadLogError};
 use thiserror::Error;
 
 use super::entry;
+use super::network::GroupLinks;
 use super::pace::CatchUpLimiter;
-use super::replay::Replay;
 use super::shared::{GroupShared, GroupVotes, HEADERS_AT_ONCE, blocking};
 use super::types::{Payload, RaftLogEntry, RaftLogId, Types, Vote, to_raft};
 
@@ -45,7 +45,7 @@ pub(crate) struct LogReader {
     pace: Arc<CatchUpLimiter>,
     moves_in_term: Arc<AtomicU64>,
     committed: Arc<parking_lot::Mutex<Option<RaftLogId>>>,
-    replay: Arc<Replay>,
+    links: Arc<GroupLinks>,
 }
 
 /// Consecutive headers, and the log ends at the time of the read. The same last entry means the same log.
@@ -66,7 +66,7 @@ impl LogReader {
             pace: shared.pace.clone(),
             moves_in_term: shared.moves_in_term.clone(),
             committed: shared.committed.clone(),
-            replay: shared.replay.clone(),
+            links: shared.links.clone(),
         }
     }
 
@@ -251,7 +251,7 @@ impl RaftLogReader<Types> for LogReader {
         start: u64,
         end: u64,
     ) -> Result<Vec<RaftLogEntry>, io::Error> {
-        if self.replay.is_on() {
+        if self.links.replay.is_on() {
             let end = end.min(start + REPLAYED_AT_ONCE);
             return Ok(self.ids(LogIndex::new(start)..LogIndex::new(end)));
         }

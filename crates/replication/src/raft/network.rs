@@ -56,17 +56,24 @@ pub(crate) struct Withheld {
     pub(crate) commit_index: AtomicBool,
 }
 
+/// What a group shares with its links to other replicas. It does not keep the log open.
+#[derive(Default)]
+pub(crate) struct GroupLinks {
+    /// Entries below this index are no longer sent; followers that lack them get the snapshot.
+    pub(crate) not_sent_below: AtomicU64,
+    pub(crate) settled: SettledReplicas,
+    pub(crate) acknowledgements: Acknowledgements,
+    pub(crate) replay: Replay,
+    pub(crate) withheld: Withheld,
+    pub(crate) unsent: UnsentEntries,
+    pub(crate) follower_reads: FollowerReads,
+}
+
 /// Creates the clients for one group's replicas.
 pub(crate) struct Network {
     group: GroupId,
     peers: Arc<dyn Peers>,
-    not_sent_below: Arc<AtomicU64>,
-    settled: Arc<SettledReplicas>,
-    acknowledgements: Arc<Acknowledgements>,
-    replay: Arc<Replay>,
-    withheld: Arc<Withheld>,
-    unsent: Arc<UnsentEntries>,
-    follower_reads: Arc<FollowerReads>,
+    links: Arc<GroupLinks>,
 }
 
 impl Network {
@@ -74,13 +81,7 @@ impl Network {
         Self {
             group,
             peers,
-            not_sent_below: shared.not_sent_below.clone(),
-            settled: shared.settled.clone(),
-            acknowledgements: shared.acknowledgements.clone(),
-            replay: shared.replay.clone(),
-            withheld: shared.withheld.clone(),
-            unsent: shared.unsent.clone(),
-            follower_reads: shared.follower_reads.clone(),
+            links: shared.links.clone(),
         }
     }
 
@@ -90,13 +91,7 @@ impl Network {
                 group: self.group,
                 peers: self.peers.clone(),
                 to: ReplicaId::new(target),
-                not_sent_below: self.not_sent_below.clone(),
-                settled: self.settled.clone(),
-                acknowledgements: self.acknowledgements.clone(),
-                replay: self.replay.clone(),
-                withheld: self.withheld.clone(),
-                unsent: self.unsent.clone(),
-                follower_reads: self.follower_reads.clone(),
+                shared: self.links.clone(),
                 missed: AtomicU64::default(),
             },
             appends,
@@ -120,25 +115,15 @@ impl RaftNetworkFactory<Types> for Network {
 
 /// One group's link to one replica.
 pub(super) struct ReplicaLink {
-    group: GroupId,
+    pub(super) group: GroupId,
     peers: Arc<dyn Peers>,
     pub(super) to: ReplicaId,
-    not_sent_below: Arc<AtomicU64>,
-    pub(super) settled: Arc<SettledReplicas>,
-    pub(super) acknowledgements: Arc<Acknowledgements>,
-    pub(super) replay: Arc<Replay>,
-    pub(super) withheld: Arc<Withheld>,
-    pub(super) unsent: Arc<UnsentEntries>,
-    pub(super) follower_reads: Arc<FollowerReads>,
+    pub(super) shared: Arc<GroupLinks>,
     /// One past the index of the acknowledged entry that the replica was last found to lack.
     missed: AtomicU64,
 }
 
 impl ReplicaLink {
-    pub(super) fn group(&self) -> GroupId {
-        self.group
-    }
-
     /// Records that the replica lacks an entry that it acknowledged. Returns false for a repeat.
     pub(super) fn misses(&self, missing: RaftLogId) -> bool {
         let behind = missing.index + 1;
@@ -176,7 +161,7 @@ impl ReplicaLink {
 
     /// Whether an entry is due to be purged. openraft delays the purge while it is being sent.
     pub(super) fn is_due_for_purge(&self, index: u64) -> bool {
-        index < self.not_sent_below.load(Ordering::Acquire)
+        index < self.shared.not_sent_below.load(Ordering::Acquire)
     }
 
     pub(super) fn invalid_response(&self, what: &str) -> Unreachable<Types> {

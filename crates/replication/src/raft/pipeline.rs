@@ -129,14 +129,12 @@ where
     /// are sent at once.
     fn may_wait(&self, request: &AppendEntriesRequest<Types>) -> bool {
         let is_log = self.kind == RequestKind::Append && self.link.is_of_a_log();
+        let reads = &self.link.shared.follower_reads;
         is_log
             && request.entries.is_empty()
             && request.prev_log_id.is_some()
             && request.prev_log_id == self.sent
-            && !self
-                .link
-                .follower_reads
-                .is_watcher(self.link.to, request.vote.leader_id.term)
+            && !reads.is_watcher(self.link.to, request.vote.leader_id.term)
     }
 
     fn send(&mut self, request: AppendEntriesRequest<Types>) {
@@ -154,10 +152,10 @@ where
             last,
             bytes: 0,
         };
-        if self.link.replay.answers(self.link.to, last) {
+        if self.link.shared.replay.answers(self.link.to, last) {
             return self.replay(sent);
         }
-        let withheld = &self.link.withheld;
+        let withheld = &self.link.shared.withheld;
         if self.kind == RequestKind::Heartbeat && withheld.heartbeats.load(Ordering::Relaxed) {
             return self.fail("this leader has lost its quorum");
         }
@@ -194,8 +192,9 @@ where
 
     /// Answers a request as the follower did before the group hibernated or rested.
     fn replay(&mut self, sent: SentAppend) {
+        let settled = &self.link.shared.settled;
         let reply = PeerReply::of_head(wire::encode_appended(&Appended {
-            is_settled: self.link.settled.is_settled(self.link.to, sent.term),
+            is_settled: settled.is_settled(self.link.to, sent.term),
             result: Ok(sent.last),
         }));
         self.sent = sent.last;
@@ -218,7 +217,7 @@ where
         let appended = wire::decode_appended(&reply.head);
         let appended =
             appended.ok_or_else(|| self.link.invalid_response("malformed append result"))?;
-        let (to, settled) = (self.link.to, &self.link.settled);
+        let (to, settled) = (self.link.to, &self.link.shared.settled);
         settled.record(to, sent.term, appended.is_settled);
         match appended.result {
             Ok(matched) if matched == sent.last => {
@@ -246,7 +245,7 @@ where
         if self.kind != RequestKind::Heartbeat && Some(missing) > *self.acknowledged {
             return Ok(());
         }
-        let (to, group) = (self.link.to, self.link.group());
+        let (to, group) = (self.link.to, self.link.group);
         let text = format!(
             "replica {to} lacks entry {missing} of {group}, which it acknowledged: its disk has not kept what it had synced. \
              It gets nothing more until its broker is started with an empty data directory, which other replicas fill"
@@ -288,13 +287,13 @@ where
         this.bytes -= sent.bytes;
         let answer = this.answer(sent, reply);
         if let (Some(at), Ok(Ok(_) | Err(StreamAppendError::Conflict(_)))) = (sent.at, &answer) {
-            (this.link.acknowledgements).record(this.link.to, sent.term, at);
+            (this.link.shared.acknowledgements).record(this.link.to, sent.term, at);
         }
         this.ended = !matches!(answer, Ok(Ok(_)));
         if this.ended {
             *this.position = None;
         } else if this.position.is_none() && this.kind == RequestKind::Append {
-            *this.position = Some(this.link.unsent.position(this.sent));
+            *this.position = Some(this.link.shared.unsent.position(this.sent));
         }
         // The next poll, which follows at once, uses the freed capacity.
         Poll::Ready(Some(answer))

@@ -11,22 +11,19 @@ use segment_log::planted::{self, Bug};
 use segment_log::{CheckpointError, HeaderAt, Log};
 use tokio::sync::{Notify, watch};
 
-use super::acknowledgements::Acknowledgements;
 use super::apply::{Applied, FrozenState};
 use super::checkpoint::{AppliedPosition, settled_end_of};
 use super::decide;
 use super::entry;
-use super::network::Withheld;
+use super::network::GroupLinks;
 use super::pace::CatchUpLimiter;
 use super::persist::PersistFailure;
-use super::replay::Replay;
 use super::types::{RaftLogId, Vote, to_raft};
-use super::unsent::UnsentEntries;
 use super::votes::Votes;
 use super::waiting::PendingProposals;
 use crate::changes::ChangeWatches;
-use crate::group::{Newcomer, SettledReplicas};
-use crate::log_group::{FollowerReads, LocalCleaning};
+use crate::group::Newcomer;
+use crate::log_group::LocalCleaning;
 use crate::process;
 use crate::producers::Producers;
 use crate::status::GroupEnds;
@@ -103,15 +100,7 @@ pub(crate) struct GroupShared {
     /// Notified when the log fails permanently.
     pub(crate) log_failed: Arc<Notify>,
     pub(crate) newcomer: Arc<Newcomer>,
-    /// As a leader: which of the others are no newcomers.
-    pub(crate) settled: Arc<SettledReplicas>,
-    pub(crate) acknowledgements: Arc<Acknowledgements>,
-    pub(crate) replay: Arc<Replay>,
-    pub(crate) withheld: Arc<Withheld>,
-    pub(crate) follower_reads: Arc<FollowerReads>,
-    pub(crate) unsent: Arc<UnsentEntries>,
-    /// Entries below this index are no longer sent; followers that lack them get the snapshot.
-    pub(crate) not_sent_below: Arc<AtomicU64>,
+    pub(crate) links: Arc<GroupLinks>,
     pub(crate) pace: Arc<CatchUpLimiter>,
     /// The term in which this leader replicates to future voters; `u64::MAX` if there are none.
     pub(crate) moves_in_term: Arc<AtomicU64>,
@@ -191,13 +180,7 @@ impl GroupShared {
             stopping: Arc::default(),
             log_failed,
             newcomer: Arc::new(newcomer),
-            settled: Arc::default(),
-            acknowledgements: Arc::default(),
-            replay: Arc::default(),
-            withheld: Arc::default(),
-            follower_reads: Arc::default(),
-            unsent: Arc::default(),
-            not_sent_below: Arc::default(),
+            links: Arc::default(),
             pace,
             moves_in_term: Arc::new(AtomicU64::new(u64::MAX)),
             waiting: Arc::default(),

@@ -20,8 +20,8 @@ use super::harness::{id, simulated};
 async fn a_follower_that_needs_the_snapshot_pins_no_entries_despite_late_answers() {
     let store = simulated(&SimulatedDisk::new(1), Durability::Fsync);
     let shared = &store.shared;
-    let _replay = shared.replay.begin(id(1, 1), vec![ReplicaId::new(1)]);
-    shared.not_sent_below.store(5, Ordering::Release);
+    let _replay = shared.links.replay.begin(id(1, 1), vec![ReplicaId::new(1)]);
+    shared.links.not_sent_below.store(5, Ordering::Release);
     let requests =
         [vec![], vec![RaftLogEntry::new_blank(id(1, 2))]].map(|entries| AppendEntriesRequest {
             vote: Vote::new_committed(1, 0),
@@ -34,5 +34,5 @@ async fn a_follower_that_needs_the_snapshot_pins_no_entries_despite_late_answers
     let answers = client.stream_append(stream::iter(requests), RPCOption::new(Duration::ZERO));
     let answers: Vec<_> = answers.await.unwrap().map(|it| it.is_ok()).collect().await;
     assert_eq!(answers, [true, false]);
-    assert_eq!(shared.unsent.first_below(LogIndex::new(9)).get(), 9);
+    assert_eq!(shared.links.unsent.first_below(LogIndex::new(9)).get(), 9);
 }
