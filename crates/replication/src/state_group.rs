@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::{LogIndex, ReplicaId};
 use parking_lot::RwLock;
-use peers::{PeerRequest, RequestKind};
+use peers::RequestKind;
 use segment_log::LogSettings;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -120,14 +120,9 @@ impl<M: StateMachine> StateGroup<M> {
         other: ReplicaId,
         within: Duration,
     ) -> Option<(LogIndex, bool)> {
-        let request = PeerRequest {
-            group: self.group.id,
-            kind: RequestKind::AppliedIndex,
-            head: Bytes::new(),
-            entries: Vec::new(),
-        };
-        let queued = self.group.peers.call(other, request, within).await;
-        let reply = queued.ok()?.await.ok()?;
+        let instances = &self.group.instances;
+        let asked = instances.ask(other, RequestKind::AppliedIndex, Bytes::new(), within);
+        let reply = asked.await.ok()?;
         let index = LogIndex::new(u64::from_be_bytes(*reply.head.first_chunk()?));
         // Older versions send only the index.
         Some((index, reply.head.get(size_of::<u64>()) != Some(&0)))

@@ -6,11 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use boxed::boxed;
+use bytes::Bytes;
 use model::{GroupId, ReplicaId};
 use openraft::raft::Raft;
 use openraft::storage::RaftLogStorage;
 use parking_lot::{Mutex, RwLock};
-use peers::Peers;
+use peers::{PeerCallError, PeerReply, PeerRequest, Peers, RequestKind};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore};
 use tokio_util::task::TaskTracker;
@@ -195,8 +196,22 @@ impl Instances {
         &self.starter.tasks
     }
 
-    pub(crate) fn peers(&self) -> &dyn Peers {
-        &*self.starter.peers
+    /// Sends the group's replica `to` a request without entries. `timeout` counts from this call.
+    pub(crate) fn ask(
+        &self,
+        to: ReplicaId,
+        kind: RequestKind,
+        head: Bytes,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<PeerReply, PeerCallError>> + use<> {
+        let request = PeerRequest {
+            group: self.group(),
+            kind,
+            head,
+            entries: Vec::new(),
+        };
+        let called = self.starter.peers.call(to, request, timeout);
+        async { called.await?.await }
     }
 
     /// Waits until no instance is being replaced.

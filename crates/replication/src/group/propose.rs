@@ -7,7 +7,7 @@ use boxed::boxed;
 use bytes::Bytes;
 use model::ReplicaId;
 use peers::{PeerCallError, PeerRequest, RequestKind};
-use tokio::sync::oneshot;
+use tokio::sync::oneshot::{self, error::RecvError};
 
 use super::RaftGroup;
 use crate::ByteShare;
@@ -81,21 +81,15 @@ impl RaftGroup {
         let bytes = command.len() as u64 + COMMAND_ENTRY_BYTES;
         let (term, uncommitted) = self.admit_now(bytes)?;
         let space = self.reserve_command(&command, bytes)?;
-        let (answer, answered) = oneshot::channel();
-        let proposer = Proposer::Caller {
-            answer,
-            bytes: uncommitted,
-        };
         let proposal = Proposal::Command { command, space };
-        self.write(term, proposal, proposer).await;
-        command_result(answered.await)
+        command_result(self.write_and_wait(term, proposal, uncommitted).await)
     }
 }
 
-type AwaitedOutcome = Result<WriteOutcome, oneshot::error::RecvError>;
-
 /// What the outcome of an entry means for its proposer. A dropped channel means an unknown one.
-pub(crate) fn apply_result(outcome: AwaitedOutcome) -> Result<ApplyResult, ProposeError> {
+pub(crate) fn apply_result(
+    outcome: Result<WriteOutcome, RecvError>,
+) -> Result<ApplyResult, ProposeError> {
     match outcome {
         Ok(WriteOutcome::Applied(result)) => Ok(result),
         Ok(WriteOutcome::NotLeader(leader)) => Err(ProposeError::NotLeader { leader }),
@@ -104,9 +98,11 @@ pub(crate) fn apply_result(outcome: AwaitedOutcome) -> Result<ApplyResult, Propo
     }
 }
 
-/// Like [`apply_result`], of a command.
-pub(crate) fn command_result(outcome: AwaitedOutcome) -> Result<Bytes, ProposeError> {
-    match apply_result(outcome)? {
+/// The state machine's answer in a command's result.
+pub(crate) fn command_result(
+    result: Result<ApplyResult, ProposeError>,
+) -> Result<Bytes, ProposeError> {
+    match result? {
         ApplyResult::Command(answer) => Ok(answer),
         _ => Err(ProposeError::Unknown),
     }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use model::{DiskHeadroom, Offset, SpacePriority};
 use segment_log::{NoSpace, SpaceReservation};
-use tokio::sync::oneshot;
 
 use super::RaftGroup;
 use crate::group_handle::GroupHandle;
@@ -110,11 +109,7 @@ impl RaftGroup {
                 to: Offset::ZERO,
                 producers_below: Offset::ZERO,
             });
-            let unheard = Proposer::Caller {
-                answer: oneshot::channel().0,
-                bytes: None,
-            };
-            group.write(term, start, unheard).await;
+            group.write(term, start, Proposer::unheard()).await;
         });
     }
 }

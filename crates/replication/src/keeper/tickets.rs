@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, select_all};
-use peers::{PeerRequest, RequestKind};
+use peers::RequestKind;
 use tokio::time::{Instant, sleep};
 
 use crate::group::{Dormant, DormantPeer, Instances};
@@ -83,15 +83,9 @@ pub(super) async fn offer(
         leader: dormant.leader,
         last: dormant.last,
     };
-    let request = PeerRequest {
-        group: instances.group(),
-        kind,
-        head: asked.encode(),
-        entries: Vec::new(),
-    };
     let (to, timeout) = (follower.contact.replica, instances.election_timeout / 2);
-    let replied = instances.peers().call(to, request, timeout).await.ok()?;
-    let answer = Hibernated::decode(&replied.await.ok()?.head)?;
+    let reply = instances.ask(to, kind, asked.encode(), timeout).await;
+    let answer = Hibernated::decode(&reply.ok()?.head)?;
     match answer {
         Hibernated::HoldsTicket => follower.record_match(dormant.last, sent, Some(ticket)),
         Hibernated::NotYet => follower.record_match(dormant.last, sent, None),

@@ -15,7 +15,7 @@ use tokio::task::coop::unconstrained;
 use super::LogGroup;
 use crate::attached::AttachedMachine;
 use crate::error::ProposeError;
-use crate::group::{COMMAND_ENTRY_BYTES, RaftGroup, command_result};
+use crate::group::{COMMAND_ENTRY_BYTES, RaftGroup, apply_result, command_result};
 use crate::process;
 use crate::raft::proposal::{LogStartChange, Proposal};
 use crate::raft::responder::{Proposer, WriteOutcome};
@@ -29,7 +29,8 @@ impl Future for PendingCommand {
     type Output = Result<Bytes, ProposeError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.0).poll(context).map(command_result)
+        let outcome = Pin::new(&mut self.0).poll(context);
+        outcome.map(apply_result).map(command_result)
     }
 }
 
@@ -77,11 +78,7 @@ impl LogGroup {
         let (answer, answered) = oneshot::channel();
         let last = Proposal::Command { command, space };
         let proposer = Proposer::Caller { answer, bytes };
-        let unheard = || Proposer::Caller {
-            answer: oneshot::channel().0,
-            bytes: None,
-        };
-        let before = before.into_iter().map(|proposal| (proposal, unheard()));
+        let before = before.into_iter().map(|it| (it, Proposer::unheard()));
         let entries: Vec<_> = before.chain([(last, proposer)]).collect();
         let entries = match group.shared.commands().proposing.try_lock() {
             Ok(_turn) => group.instances.sole.offer(term, entries, is_transient),

@@ -13,7 +13,7 @@ use bytes::{Buf, Bytes};
 use futures_util::future::join_all;
 use model::ReplicaId;
 use parking_lot::Mutex;
-use peers::{PeerCallError, PeerReply, PeerRequest, RequestKind};
+use peers::{PeerCallError, PeerReply, RequestKind};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::LogGroup;
@@ -157,17 +157,8 @@ impl LogGroup {
         to: ReplicaId,
         kind: RequestKind,
     ) -> impl Future<Output = Result<PeerReply, PeerCallError>> + use<> {
-        let group = &self.group;
-        let request = PeerRequest {
-            group: group.id,
-            kind,
-            head: Bytes::new(),
-            entries: Vec::new(),
-        };
-        let called = group
-            .peers
-            .call(to, request, group.instances.election_timeout);
-        async { called.await?.await }
+        let instances = &self.group.instances;
+        instances.ask(to, kind, Bytes::new(), instances.election_timeout)
     }
 }
 

@@ -4,14 +4,11 @@ use boxed::boxed;
 use model::batch::TransactionMarker;
 use model::{ProducerId, SpacePriority};
 use segment_log::planted::{self, Bug};
-use tokio::sync::oneshot;
 
 use super::LogGroup;
 use crate::error::ProposeError;
-use crate::group::apply_result;
 use crate::producers::ProducerOverview;
 use crate::raft::proposal::Proposal;
-use crate::raft::responder::Proposer;
 
 impl LogGroup {
     /// Returns once the marker, or an earlier copy of it, is on a quorum's disks.
@@ -26,23 +23,15 @@ impl LogGroup {
         let size = TransactionMarker::BYTES as u64;
         let (term, bytes) = self.group.admit(size).await?;
         let space = self.log().reserve_as(SpacePriority::Consuming, size)?;
-        let (answer, answered) = oneshot::channel();
-        let proposer = Proposer::Caller { answer, bytes };
-        self.group
-            .write(term, Proposal::Marker { marker, space }, proposer)
-            .await;
-        apply_result(answered.await).map(drop)
+        let proposal = Proposal::Marker { marker, space };
+        let written = self.group.write_and_wait(term, proposal, bytes);
+        written.await.map(drop)
     }
 
     /// A producer as of the last applied entry.
     pub fn producer(&self, id: ProducerId) -> Option<ProducerOverview> {
-        self.group
-            .shared
-            .applied
-            .read()
-            .machine
-            .producers()?
-            .overview(id)
+        let applied = self.group.shared.applied.read();
+        applied.machine.producers()?.overview(id)
     }
 
     /// All producers as of the last applied entry, by id.

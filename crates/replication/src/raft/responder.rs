@@ -36,6 +36,12 @@ pub(crate) enum Proposer {
 }
 
 impl Proposer {
+    /// For an entry whose outcome no caller waits for.
+    pub(crate) fn unheard() -> Self {
+        let (answer, bytes) = (oneshot::channel().0, None);
+        Self::Caller { answer, bytes }
+    }
+
     pub(crate) fn answer(self, outcome: WriteOutcome) {
         match self {
             Self::Stream { sink, tag, bytes } => {

@@ -7,7 +7,6 @@ use model::batch::{Batch, BatchBuilder, Codec};
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
 use tokio::runtime::Handle;
-use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use super::super::tests::open_on;
@@ -19,10 +18,7 @@ use crate::raft::responder::Proposer;
 /// Proposes, and waits for no answer.
 async fn propose(group: &RaftGroup, proposal: Proposal) {
     let term = group.serving_term().unwrap();
-    let (answer, _) = oneshot::channel();
-    let bytes = None;
-    let proposer = Proposer::Caller { answer, bytes };
-    group.write(term, proposal, proposer).await;
+    group.write(term, proposal, Proposer::unheard()).await;
 }
 
 /// More than is reserved ahead for an empty log.
