@@ -281,11 +281,9 @@ impl RaftGroup {
     }
 
     fn serves_as(&self, leadership: &Leadership, is_stopped: bool) -> bool {
-        let voters = &leadership.members.voters;
-        let is_sole_voter = voters.len() == 1 && voters.contains(&self.replica);
         leadership.leader == Some(self.replica)
             && self.has_applied_own_term(leadership)
-            && (!is_stopped || is_sole_voter)
+            && (!is_stopped || leadership.members.is_only_voter(self.replica))
     }
 
     pub(crate) fn status(&self) -> GroupStatus {

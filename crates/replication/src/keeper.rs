@@ -226,7 +226,7 @@ impl Keeper {
                 pause = pause.saturating_mul(2);
             }
         }
-        let is_only_voter = (self.leadership.borrow().members.voters.iter()).eq([&self.replica]);
+        let is_only_voter = self.leadership.borrow().members.is_only_voter(self.replica);
         tokio::select! {
             never = heartbeats::send(&self.instances, raft, is_only_voter), if !is_alone => never,
             never = self.hibernate_when_idle(idle_time) => never,
@@ -364,8 +364,7 @@ impl Keeper {
 
     /// Stops sending entries that are due to be purged.
     fn stop_sending_purgeable(&self) {
-        let snapshot = self.shared.snapshot.lock();
-        let Some(last) = snapshot.as_ref().and_then(|stored| stored.position.last) else {
+        let Some(last) = self.shared.last_in_snapshot() else {
             return;
         };
         let not_sent_below = &self.shared.links.not_sent_below;

@@ -38,6 +38,10 @@ impl Members {
             learners: BTreeSet::new(),
         }
     }
+
+    pub(crate) fn is_only_voter(&self, replica: ReplicaId) -> bool {
+        self.voters.len() == 1 && self.voters.contains(&replica)
+    }
 }
 
 /// What a leader knows of another member.

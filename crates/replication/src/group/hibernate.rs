@@ -175,7 +175,7 @@ impl Instances {
             && members.get_joint_config().len() == 1
             && members.learner_ids().next().is_none()
             && members.voter_ids().any(|voter| voter == metrics.id)
-            && shared.applied.read().position.last == Some(last)
+            && shared.last_applied() == Some(last)
             && shared.log.ends().last.map(to_raft) == Some(last)
             && shared.log.failed().is_none()
             && shared.newcomer.is_settled()

@@ -122,7 +122,7 @@ impl Instances {
         let (pulses, campaigns) = (around.pulses.clone(), around.campaigns.clone());
         let open = move || open_shared(&around, opening, machine);
         let (shared, hibernates) = process::blocking_on(home, open).await.map_err(crashed)??;
-        let last = shared.applied.read().position.last;
+        let last = shared.last_applied();
         let current = match last.filter(|_| hibernates) {
             Some(last) => InstanceState::Hibernates(Arc::new(Dormant {
                 last,

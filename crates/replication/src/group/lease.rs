@@ -145,8 +145,7 @@ impl Instances {
         if leadership.leader != Some(replica) {
             return false;
         }
-        let voters = &leadership.members.voters;
-        let is_alone = voters.len() == 1 && voters.contains(&replica);
+        let is_alone = leadership.members.is_only_voter(replica);
         is_alone || self.quorum_silence().is_some_and(|silence| silence < time)
     }
 

@@ -92,7 +92,7 @@ async fn every_produced_batch_passes_through_openraft_as_one_entry() {
     let cores = Arc::new(Cores::start(NonZeroUsize::MIN).unwrap());
     let (_directory, group) = open(&cores).await;
     assert!(group.serving().await.serves);
-    let applied_here = || group.shared.applied.read().position.last;
+    let applied_here = || group.shared.last_applied();
     // What openraft itself says.
     let mut applied = group.instances.current().unwrap().watch_apply_progress();
     let before = applied.wait_until_ge(&applied_here()).await.unwrap();

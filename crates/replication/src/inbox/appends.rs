@@ -166,14 +166,13 @@ impl Appends {
         let feed = self.feed.insert(feed);
         // If the stream has ended, `answers` reports that.
         let _ = feed.requests.push(request);
-        let _space = space;
         self.unanswered.push_back(InFlightAppend {
             came,
             reply,
             vote: append.vote,
             committed: append.committed,
             has_entries: last.is_some(),
-            _space,
+            _space: space,
             _counted: counted,
         });
     }
@@ -223,8 +222,7 @@ impl Appends {
             return Err(failed.to_string());
         }
         if entries.is_empty() {
-            let local = SharedLogView(&self.shared);
-            check::junction(append, &entries, &local).map_err(refused)?;
+            check::junction(append, &entries, &*self.shared).map_err(refused)?;
             return Ok((entries, 0));
         }
         let follows = self.newest.filter(|newest| {
@@ -243,8 +241,7 @@ impl Appends {
         }
         // The appends in flight determine this one's position.
         self.answer_all().await;
-        let local = SharedLogView(&self.shared);
-        let known = match check::junction(append, &entries, &local).map_err(refused)? {
+        let known = match check::junction(append, &entries, &*self.shared).map_err(refused)? {
             Junction::Gap => {
                 entries.clear();
                 0
@@ -370,16 +367,12 @@ async fn offset_at(log: &Log, index: LogIndex) -> std::io::Result<Offset> {
     .await
 }
 
-/// The local log as the checks see it.
-struct SharedLogView<'a>(&'a GroupShared);
-
-impl LocalLog for SharedLogView<'_> {
+impl LocalLog for GroupShared {
     fn term_at(&self, index: LogIndex) -> Option<Term> {
-        self.0.log.term_at(index)
+        self.log.term_at(index)
     }
 
     fn committed(&self) -> Option<RaftLogId> {
-        let applied = self.0.applied.read().position.last;
-        applied.max(*self.0.committed.lock())
+        self.last_committed()
     }
 }

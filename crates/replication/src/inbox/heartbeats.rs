@@ -43,7 +43,7 @@ pub(super) fn answer_repeat(
     let is_taken = request.entries.is_empty()
         && vote.leader_id.voted_for == from.get()
         // The reply may confirm a read. Raft acts on no newer vote before it has begun to save it.
-        && shared.saved_vote.lock().is_none_or(|saved| saved == vote)
+        && shared.keeps_vote(vote)
         && shared.newcomer.is_settled()
         && shared.log.failed().is_none()
         && instances.ticks.takes_repeat(position);

@@ -47,12 +47,9 @@ fn rest(instances: &Instances, asked: &Hibernate) -> Hibernated {
     let shared = &instances.shared;
     let position = FollowerPosition::level(asked.vote(), asked.last);
     let takes = |ticket| instances.ticks.takes_ticket(position, ticket);
-    let is_held = shared.applied.read().position.last == Some(asked.last)
+    let is_held = shared.last_applied() == Some(asked.last)
         && shared.newcomer.is_settled()
-        && shared
-            .saved_vote
-            .lock()
-            .is_none_or(|saved| saved == position.vote)
+        && shared.keeps_vote(position.vote)
         && (instances.pulses.contact(asked.leader).accept(asked.ticket)).is_some_and(takes);
     match is_held {
         true => Hibernated::HoldsTicket,

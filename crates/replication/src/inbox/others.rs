@@ -90,8 +90,8 @@ pub(super) async fn snapshot(
     if *last.leader_id > vote.leader_id.term || !restored.is_ok_and(|restored| restored.is_ok()) {
         return reply.refuse("malformed snapshot");
     }
-    let applied = group.shared.applied.read().position.last;
-    let committed = applied.max(*group.shared.committed.lock());
+    let applied = group.shared.last_applied();
+    let committed = group.shared.last_committed();
     // openraft asserts it, also in a release build.
     if committed.is_some_and(|here| last > here && last.index <= here.index) {
         return reply.refuse("the snapshot contradicts what is committed here");
@@ -126,7 +126,7 @@ pub(super) async fn snapshot(
     let follows = installed
         .as_ref()
         .is_ok_and(|response| response.vote <= vote);
-    let is_applied = || group.shared.applied.read().position.last >= Some(last);
+    let is_applied = || group.shared.last_applied() >= Some(last);
     if follows && !is_applied() {
         let wait = raft.wait(Some(patience));
         if wait.metrics(|_| is_applied(), "snapshot").await.is_err() {

@@ -85,7 +85,7 @@ impl GroupShared {
             .committed
             .is_some_and(|it| *it.leader_id == told.vote.leader_id.term)
         {
-            let applied = self.applied.read().position.last;
+            let applied = self.last_applied();
             let commits = &self.links.follower_reads.commits;
             commits.lock().record(told.committed, at, applied);
         }
@@ -99,7 +99,7 @@ impl LogGroup {
         let current_at = match group.instances.dormant() {
             Some(dormant) => dormant.followed().and_then(|leader| leader.heard()),
             None => {
-                let applied = shared.applied.read().position.last;
+                let applied = shared.last_applied();
                 let commits = &shared.links.follower_reads.commits;
                 let told = commits.lock().current_at(applied);
                 told.max(group.instances.ticks.pulsed_at())

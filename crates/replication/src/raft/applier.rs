@@ -77,7 +77,7 @@ impl Applier {
         if !self.shared.bases_moved() && last == self.bases.last {
             return;
         }
-        let applied = self.shared.applied.read().position.last;
+        let applied = self.shared.last_applied();
         let next = applied.map_or(0, |applied| applied.index + 1);
         let bases = self.shared.log.segment_bases().into_iter();
         self.bases.ahead = bases.filter(|base| base.get() >= next.max(1)).collect();

@@ -278,6 +278,25 @@ impl GroupShared {
         self.applied.read().machine.keeps_log_from().is_none()
     }
 
+    pub(crate) fn last_applied(&self) -> Option<RaftLogId> {
+        self.applied.read().position.last
+    }
+
+    /// The last entry known to be committed.
+    pub(crate) fn last_committed(&self) -> Option<RaftLogId> {
+        self.last_applied().max(*self.committed.lock())
+    }
+
+    /// The last entry that the snapshot covers.
+    pub(crate) fn last_in_snapshot(&self) -> Option<RaftLogId> {
+        self.snapshot.lock().as_ref()?.position.last
+    }
+
+    /// Whether Raft has begun to save no other vote.
+    pub(crate) fn keeps_vote(&self, vote: Vote) -> bool {
+        self.saved_vote.lock().is_none_or(|saved| saved == vote)
+    }
+
     /// The term of the last applied entry.
     pub(crate) fn applied_term(&self) -> u64 {
         self.term.load(Ordering::Acquire)

@@ -86,7 +86,7 @@ impl GroupShared {
             }
             self.keep_snapshot(newer)?;
         }
-        let last = self.snapshot.lock().as_ref().and_then(|s| s.position.last);
+        let last = self.last_in_snapshot();
         let purged = self.log.ends().purged.map(|purged| purged.index.get());
         Ok(last.filter(|last| purged < Some(last.index)))
     }
@@ -94,7 +94,7 @@ impl GroupShared {
     fn newer_snapshot(&self) -> Result<Option<StoredSnapshot>, CheckpointError> {
         let log_start = self.applied.read().machine.keeps_log_from();
         let keeps_from = log_start.map(|start| start.max(self.log.settled_end()));
-        let snapshot = self.snapshot.lock().as_ref().and_then(|s| s.position.last);
+        let snapshot = self.last_in_snapshot();
         let above = snapshot.map_or(0, |last| last.index + 1);
         let segments = self.log.segments();
         let unneeded = segments.iter().rev().filter(|segment| {
@@ -119,7 +119,7 @@ impl GroupShared {
     /// Stores a snapshot, unless there is a newer one: it never goes backwards.
     fn keep_snapshot(&self, snapshot: StoredSnapshot) -> Result<(), CheckpointError> {
         let _storing = self.storing_snapshot.lock();
-        let newest = self.snapshot.lock().as_ref().and_then(|s| s.position.last);
+        let newest = self.last_in_snapshot();
         if newest.is_some() && newest >= snapshot.position.last {
             return Ok(());
         }
