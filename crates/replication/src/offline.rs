@@ -1,7 +1,6 @@
 //! The stored states, votes and entries of groups, for the offline repair of a sole replica. No I/O.
 
 use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -9,7 +8,6 @@ use bytes::{BufMut, Bytes, BytesMut};
 use model::batch::Batch;
 use model::batch::control::{self, ControlKind};
 use model::{LogId, LogIndex, Offset, PartitionIndex, ReplicaId, Term, Timestamp, TopicId};
-use openraft::EmptyNode;
 use segment_log::journal::Values;
 
 use crate::attached::{self, AttachedMachine};
@@ -214,7 +212,7 @@ impl PartitionReplay {
 
     /// The bytes of a checkpoint of the current state.
     pub fn checkpoint(&self) -> Bytes {
-        Bytes::clone(&self.applied.freeze())
+        self.applied.encode()
     }
 }
 
@@ -242,7 +240,5 @@ fn replicas(members: &Membership) -> Vec<ReplicaId> {
 }
 
 fn voters(replicas: &[ReplicaId]) -> Membership {
-    let ids: BTreeSet<u64> = replicas.iter().map(|replica| replica.get()).collect();
-    let nodes: BTreeMap<_, _> = ids.iter().map(|id| (*id, EmptyNode {})).collect();
-    Membership::new(vec![ids], nodes).unwrap_or_default()
+    membership::of_voters(replicas).unwrap_or_default()
 }

@@ -154,7 +154,7 @@ mod tests {
     use segment_log::disk::SimulatedDisk;
 
     use super::*;
-    use crate::raft::types::CommittedTerm;
+    use crate::raft::types::raft_id;
 
     const GROUP: &str = "partitions/t/0";
 
@@ -171,8 +171,7 @@ mod tests {
 
     #[allow(clippy::unnecessary_wraps)]
     fn id(term: u64, index: u64) -> Option<RaftLogId> {
-        let leader_id = CommittedTerm::new(term);
-        Some(RaftLogId { leader_id, index })
+        Some(raft_id(term, index))
     }
 
     #[test]

@@ -1,12 +1,10 @@
 //! Opens a group's files, or bootstraps a new group. Everything here blocks.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::sync::Arc;
 
 use model::batch::control::{self, ControlKind};
 use model::{GroupId, LogIndex, Offset, ReplicaId, Term, Timestamp};
-use openraft::EmptyNode;
 use segment_log::{Log, NoSpace, OpenLogError, ReadLogError};
 
 use super::resume::resume;
@@ -18,7 +16,7 @@ use crate::raft::membership;
 use crate::raft::persist::PersistFailure;
 use crate::raft::recover::{recover, stopped_by};
 use crate::raft::shared::{GroupShared, GroupVotes};
-use crate::raft::types::{Membership, Vote};
+use crate::raft::types::Vote;
 use crate::recovery::doubt::is_sole_voter;
 
 /// Opens the log and recovers its state. Also returns whether the group may start hibernating, as led by its sole
@@ -200,11 +198,7 @@ fn unreadable(error: ReadLogError, log: &Log) -> OpenGroupError {
 /// Writes the initial membership entry. It must be byte-identical on every replica, because no leader replicates it.
 fn found(around: &GroupContext, log: &Log, voters: &[ReplicaId]) -> Result<(), OpenGroupError> {
     let failed = |reason: String| OpenGroupError::Raft { reason };
-    let ids: BTreeSet<u64> = voters.iter().map(|voter| voter.get()).collect();
-    let nodes = ids.iter().map(|id| (*id, EmptyNode {}));
-    let nodes: BTreeMap<_, _> = nodes.collect();
-    let members = Membership::new(vec![ids], nodes).map_err(|error| failed(error.to_string()))?;
-    let members = membership::encode(&members);
+    let members = membership::encode(&membership::of_voters(voters).map_err(failed)?);
     let never = Timestamp::from_millis(0);
     let mut first = control::encode(ControlKind::Membership, &members, never);
     first.stamp(Offset::ZERO, Term::ZERO);

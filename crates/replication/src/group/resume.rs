@@ -1,15 +1,12 @@
 //! Resumes a group that this replica led as sole member in the broker's last run, if its log has lost nothing but
 //! transient entries. That needs no election and no Raft instance: its [writer](crate::sole) opens at once.
 
-use std::io;
-
 use model::{LogIndex, ReplicaId};
 use segment_log::Log;
 
 use crate::raft::apply::{Applied, FrozenState};
-use crate::raft::entry::from_header;
+use crate::raft::entry::for_each_from;
 use crate::raft::persist::PersistFailure;
-use crate::raft::shared::HEADERS_AT_ONCE;
 use crate::raft::types::Vote;
 use crate::recovery::doubt::is_sole_voter;
 
@@ -35,21 +32,13 @@ pub(super) fn resume(
     }
     let bases = log.segment_bases().into_iter();
     let bases: Vec<_> = bases.filter(|base| *base > next).collect();
-    let mut range = next..ends.end_index;
-    while range.start < range.end {
-        let headers = log.read_headers(range.clone(), HEADERS_AT_ONCE)?;
-        if headers.is_empty() {
-            let reason = format!("entry {} cannot be read", range.start);
-            return Err(io::Error::other(reason).into());
+    for_each_from(log, next, |entry| {
+        let index = LogIndex::new(entry.log_id.index);
+        if bases.contains(&index) {
+            checkpoints.push((index, applied.freeze()));
         }
-        for header in headers {
-            range.start = header.index.next();
-            if bases.contains(&header.index) {
-                checkpoints.push((header.index, applied.freeze()));
-            }
-            applied.apply(&from_header(header)?)?;
-        }
-    }
+        applied.apply(&entry).map(drop)
+    })?;
     let members = applied.position.membership.membership();
     let is_uniform = members.get_joint_config().len() == 1;
     Ok(is_uniform && members.nodes().map(|(id, _)| *id).eq([replica.get()]))

@@ -165,11 +165,11 @@ impl LogGroup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::types::CommittedTerm;
+    use crate::raft::types::raft_id;
 
     #[test]
     fn a_follower_is_as_current_as_the_last_commit_index_that_it_has_applied() {
-        let id = |index| Some(RaftLogId::new(CommittedTerm::new(1), index));
+        let id = |index| Some(raft_id(1, index));
         let (mut commits, start) = (LeaderCommits::default(), Instant::now());
         let at = |second| start + Duration::from_secs(second);
         // Always one entry behind.

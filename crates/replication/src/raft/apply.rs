@@ -145,7 +145,6 @@ impl Applied {
     }
 
     /// The state in bytes: a checkpoint or snapshot.
-    #[cfg(feature = "testing")]
     pub(crate) fn encode(&self) -> Bytes {
         Bytes::clone(&self.freeze())
     }

@@ -14,7 +14,7 @@ use model::{LogIndex, Offset, Term};
 use segment_log::SettledEnd;
 
 use super::membership;
-use super::types::{CommittedTerm, RaftLogId, SnapshotMeta, StoredMembership};
+use super::types::{RaftLogId, SnapshotMeta, StoredMembership, raft_id};
 
 const VERSION: u8 = 1;
 const VERSION_SETTLED: u8 = 2;
@@ -94,35 +94,25 @@ pub(super) fn put_id(bytes: &mut BytesMut, id: Option<RaftLogId>) {
 pub(super) fn get_id(bytes: &mut impl Buf) -> Option<Option<RaftLogId>> {
     match bytes.try_get_u8().ok()? {
         0 => Some(None),
-        1 => Some(Some(openraft::LogId {
-            leader_id: CommittedTerm::new(bytes.try_get_u64().ok()?),
-            index: bytes.try_get_u64().ok()?,
-        })),
+        1 => {
+            let term = bytes.try_get_u64().ok()?;
+            Some(Some(raft_id(term, bytes.try_get_u64().ok()?)))
+        }
         _ => None,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
-
-    use openraft::EmptyNode;
-
-    use super::super::types::Membership;
     use super::*;
 
     #[test]
     fn a_position_reads_back_and_no_cut_of_it_panics() {
-        let id = |term, index| openraft::LogId {
-            leader_id: CommittedTerm::new(term),
-            index,
-        };
-        let nodes = BTreeMap::from([(7, EmptyNode {})]);
-        let members = Membership::new(vec![BTreeSet::from([7])], nodes).unwrap();
+        let members = membership::of_voters(&[model::ReplicaId::new(7)]).unwrap();
         let position = AppliedPosition {
-            last: Some(id(3, 9)),
+            last: Some(raft_id(3, 9)),
             high_watermark: Offset::new(5),
-            membership: StoredMembership::new(Some(id(0, 0)), members),
+            membership: StoredMembership::new(Some(raft_id(0, 0)), members),
         };
         let mut bytes = BytesMut::new();
         position.encode(&mut bytes);

@@ -7,11 +7,13 @@ use model::LogIndex;
 use model::batch::control::{self, ControlKind};
 use model::batch::{Batch, BatchHeader, TransactionMarker};
 use openraft::entry::RaftPayload;
-use segment_log::HeaderAt;
+use segment_log::{HeaderAt, Log};
 
 use super::membership;
 use super::payload::Whole;
+use super::persist::PersistFailure;
 use super::proposal::{Proposal, Stored};
+use super::shared::HEADERS_AT_ONCE;
 use super::types::{Payload, RaftLogEntry, RaftLogId, to_raft};
 
 /// An entry of which the header was read, and the payload if it is a control batch.
@@ -24,6 +26,25 @@ pub(crate) fn from_header(at: HeaderAt) -> io::Result<RaftLogEntry> {
         Some(batch) => control_payload(&batch)?,
     };
     entry(at.index, &at.header, payload)
+}
+
+/// Visits the entries from `first` to the log's end, as [`from_header`] makes them. Blocks.
+pub(crate) fn for_each_from(
+    log: &Log,
+    first: LogIndex,
+    mut visit: impl FnMut(RaftLogEntry) -> io::Result<()>,
+) -> Result<(), PersistFailure> {
+    let ends = log.ends();
+    let mut next = first.max(ends.first_index);
+    while next < ends.end_index {
+        let headers = log.read_headers(next..ends.end_index, HEADERS_AT_ONCE)?;
+        let unreadable = || io::Error::other(format!("entry {next} cannot be read"));
+        next = headers.last().ok_or_else(unreadable)?.index.next();
+        for header in headers {
+            visit(from_header(header)?)?;
+        }
+    }
+    Ok(())
 }
 
 /// Like [`from_header`], of a batch in memory.

@@ -1,11 +1,19 @@
 //! A group's members in bytes: `u8 configs, each: u16 voters, u64 each; u16 nodes, u64 each`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use model::ReplicaId;
 use openraft::EmptyNode;
 
 use super::types::Membership;
+
+/// A membership without learners. Fails without voters.
+pub(crate) fn of_voters(voters: &[ReplicaId]) -> Result<Membership, String> {
+    let ids: BTreeSet<u64> = voters.iter().map(|voter| voter.get()).collect();
+    let nodes: BTreeMap<_, _> = ids.iter().map(|id| (*id, EmptyNode {})).collect();
+    Membership::new(vec![ids], nodes).map_err(|error| error.to_string())
+}
 
 pub(crate) fn encode(membership: &Membership) -> Bytes {
     let mut bytes = BytesMut::new();
@@ -25,7 +33,7 @@ pub(crate) fn decode(bytes: &mut impl Buf) -> Option<Membership> {
         configs.push(get_ids(bytes)?);
     }
     let nodes = get_ids(bytes)?.into_iter().map(|id| (id, EmptyNode {}));
-    let nodes: std::collections::BTreeMap<u64, EmptyNode> = nodes.collect();
+    let nodes: BTreeMap<u64, EmptyNode> = nodes.collect();
     if configs.is_empty() && nodes.is_empty() {
         return Some(Membership::default());
     }
@@ -51,8 +59,7 @@ mod tests {
     fn a_membership_reads_back_and_no_cut_of_it_panics() {
         let joint = vec![BTreeSet::from([0, 1]), BTreeSet::from([1, 2])];
         let nodes = (0..4).map(|id| (id, EmptyNode {}));
-        let membership =
-            Membership::new(joint, nodes.collect::<std::collections::BTreeMap<_, _>>()).unwrap();
+        let membership = Membership::new(joint, nodes.collect::<BTreeMap<_, _>>()).unwrap();
         let bytes = encode(&membership);
         assert_eq!(decode(&mut &bytes[..]), Some(membership));
         assert!((0..bytes.len()).all(|cut| decode(&mut &bytes[..cut]).is_none()));

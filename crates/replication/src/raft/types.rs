@@ -49,12 +49,13 @@ impl RaftTypeConfig for Types {
     type ErrorSource = BoxedErrorSource;
 }
 
+pub(crate) fn raft_id(term: u64, index: u64) -> RaftLogId {
+    RaftLogId::new(CommittedTerm::new(term), index)
+}
+
 /// openraft's form of a log id.
 pub(crate) fn to_raft(id: LogId) -> RaftLogId {
-    openraft::LogId {
-        leader_id: CommittedTerm::new(id.term.get()),
-        index: id.index.get(),
-    }
+    raft_id(id.term.get(), id.index.get())
 }
 
 /// The model's form of a log id.

@@ -43,19 +43,12 @@ impl SendPosition {
 
 #[cfg(test)]
 mod tests {
-    use model::{LogId, Term};
-
     use super::*;
-    use crate::raft::types::to_raft;
+    use crate::raft::types::raft_id;
 
     #[test]
     fn the_slowest_follower_keeps_its_entries_while_it_has_a_position() {
-        let id = |index| {
-            Some(to_raft(LogId {
-                term: Term::ZERO,
-                index: LogIndex::new(index),
-            }))
-        };
+        let id = |index| Some(raft_id(0, index));
         let unsent = UnsentEntries::default();
         let kept_from = || unsent.first_below(LogIndex::new(9)).get();
         let (slow, _fast) = (unsent.position(id(2)), unsent.position(id(20)));

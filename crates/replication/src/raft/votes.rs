@@ -19,7 +19,7 @@ use segment_log::planted::{self, Bug};
 use segment_log::{JournalError, KeyedJournal};
 use tokio::sync::watch;
 
-use super::types::{CommittedTerm, RaftLogId, Vote};
+use super::types::{RaftLogId, Vote, raft_id};
 
 /// The journal's name in the data directory.
 pub(crate) const FILE: &str = "votes";
@@ -190,10 +190,10 @@ fn decode(mut bytes: &[u8]) -> Option<Row> {
     };
     let committed = match bytes.remaining() {
         0 => None,
-        _ => Some(openraft::LogId {
-            leader_id: CommittedTerm::new(bytes.try_get_u64().ok()?),
-            index: bytes.try_get_u64().ok()?,
-        }),
+        _ => Some(raft_id(
+            bytes.try_get_u64().ok()?,
+            bytes.try_get_u64().ok()?,
+        )),
     };
     Some(Row { vote, committed }).filter(|_| bytes.is_empty())
 }
@@ -204,11 +204,7 @@ mod tests {
 
     #[test]
     fn a_row_reads_back_and_no_cut_of_it_panics_or_is_taken_for_another_vote() {
-        let id = openraft::LogId {
-            leader_id: CommittedTerm::new(3),
-            index: 77,
-        };
-        for committed in [None, Some(id)] {
+        for committed in [None, Some(raft_id(3, 77))] {
             let vote = Vote::new_committed(4, 2);
             let bytes = encode(Row { vote, committed });
             assert_eq!(decode(&bytes), Some(Row { vote, committed }));
@@ -244,10 +240,7 @@ mod tests {
     fn a_vote_is_raised_and_never_lowered_and_what_was_committed_is_kept() {
         let disk = Arc::new(segment_log::disk::SimulatedDisk::new(1)).mount();
         let votes = Votes::open(disk).unwrap();
-        let committed = Some(openraft::LogId {
-            leader_id: CommittedTerm::new(3),
-            index: 77,
-        });
+        let committed = Some(raft_id(3, 77));
         votes.save(b"p", Vote::new(4, 1), committed).unwrap();
         for (term, expected) in [(4, Vote::new(4, 1)), (3, Vote::new(4, 1))] {
             votes.raise(b"p", Vote::new_committed(term, 2)).unwrap();

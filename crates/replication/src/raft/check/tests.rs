@@ -3,17 +3,10 @@
 use model::batch::{BatchBuilder, Codec};
 use model::{LogIndex, Timestamp};
 
-use super::super::types::{CommittedTerm, Vote};
+use super::super::types::{Vote, raft_id as id};
 use super::*;
 
 const LEADER: u64 = 7;
-
-fn id(term: u64, index: u64) -> RaftLogId {
-    openraft::LogId {
-        leader_id: CommittedTerm::new(term),
-        index,
-    }
-}
 
 fn records(offset: u64, term: u64) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None);

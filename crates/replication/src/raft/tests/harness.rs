@@ -1,12 +1,11 @@
 //! One group's store and state machine, without Raft.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
 use model::batch::{Batch, BatchBuilder, Codec};
 use model::clock::SimulatedClock;
-use model::{Durability, LogIndex, Timestamp};
+use model::{Durability, LogIndex, ReplicaId, Timestamp};
 use openraft::storage::{IOFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::type_config::TypeConfigExt;
 use segment_log::disk::{Disk, SimulatedDisk};
@@ -18,12 +17,14 @@ use super::super::apply::Applied;
 use super::super::entry;
 use super::super::log_store::LogStore;
 use super::super::machine::Machine;
+use super::super::membership;
 use super::super::pace::CatchUpLimiter;
 use super::super::proposal::Proposal;
 use super::super::recover::recover;
 use super::super::shared::{GroupShared, GroupVotes};
 use super::super::state_machine::GroupStateMachine;
-use super::super::types::{CommittedTerm, Membership, Payload, RaftLogEntry, RaftLogId, Types};
+pub(crate) use super::super::types::raft_id as id;
+use super::super::types::{Payload, RaftLogEntry, Types};
 use super::super::votes::Votes;
 use crate::group::Newcomer;
 
@@ -82,13 +83,6 @@ pub(crate) fn simulated(disk: &SimulatedDisk, durability: Durability) -> Store {
     open(disk.mount(), 0, settings)
 }
 
-pub(crate) fn id(term: u64, index: u64) -> RaftLogId {
-    openraft::LogId {
-        leader_id: CommittedTerm::new(term),
-        index,
-    }
-}
-
 fn records(text: &str) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.push(Timestamp::from_millis(1), None, Some(text.as_bytes()), &[]);
@@ -123,8 +117,7 @@ impl Store {
 
     /// Appends a change of members.
     pub(crate) async fn append_members(&mut self, term: u64, index: u64) {
-        let node = (0, openraft::EmptyNode {});
-        let members = Membership::new(vec![BTreeSet::from([0])], BTreeMap::from([node]));
+        let members = membership::of_voters(&[ReplicaId::new(0)]);
         let entry = openraft::Entry {
             log_id: id(term, index),
             payload: Payload::Membership(members.unwrap()),

@@ -4,14 +4,7 @@ use model::batch::{BatchBuilder, Codec};
 use model::{Offset, Timestamp};
 
 use super::*;
-use crate::raft::types::CommittedTerm;
-
-fn id(term: u64, index: u64) -> RaftLogId {
-    openraft::LogId {
-        leader_id: CommittedTerm::new(term),
-        index,
-    }
-}
+use crate::raft::types::raft_id as id;
 
 fn batch(offset: u64, text: &str) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None);

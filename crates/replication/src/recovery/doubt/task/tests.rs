@@ -6,7 +6,7 @@ use tokio::runtime::Handle;
 
 use super::*;
 use crate::group::tests::surroundings;
-use crate::raft::types::{CommittedTerm, RaftLogId};
+use crate::raft::types::raft_id;
 
 #[tokio::test]
 async fn once_a_doubt_has_ended_nothing_passes_for_committed_that_was_so_before() {
@@ -46,12 +46,8 @@ async fn end_doubt_of(leader: Option<u64>, expected: Vote) {
     let what = replica();
     let (votes, directory) = (what.context.votes.clone(), what.context.directory.clone());
     let key = what.key.clone();
-    let committed = RaftLogId {
-        leader_id: CommittedTerm::new(3),
-        index: 77,
-    };
     let vote = Vote::new_committed(3, 1);
-    votes.save(&key, vote, Some(committed)).unwrap();
+    votes.save(&key, vote, Some(raft_id(3, 77))).unwrap();
     let following = LogCopier {
         log: directory
             .open_log(&what.path, what.settings.clone())
