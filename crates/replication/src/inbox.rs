@@ -12,7 +12,6 @@ use std::pin::pin;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use futures_util::FutureExt;
 use model::ReplicaId;
 use openraft::rt::MpscReceiver;
 use parking_lot::Mutex;
@@ -73,10 +72,8 @@ impl Inbox {
                 appends: Appends::new(group.instances.clone()),
                 parts: SnapshotAssembler::default(),
             };
-            group
-                .instances
-                .tasks()
-                .spawn(worker.run(group.instances.clone(), delivered));
+            let run = worker.run(group.instances.clone(), delivered);
+            group.instances.tasks().spawn(run);
         }
         queue
     }
@@ -194,7 +191,10 @@ impl Worker {
                 reply.refuse("a service request is not for a group")
             }
             RequestKind::Vote | RequestKind::PreVote => {
-                process::spawn(others::vote(group, from, request, reply).map(|()| drop(counted)));
+                process::spawn(async move {
+                    reply.settle(others::vote(&group, from, request).await);
+                    drop(counted);
+                });
             }
             // It must not overtake them, and waiting for the disk here would hold heartbeats up.
             RequestKind::Snapshot if self.appends.is_writing() => {
@@ -202,13 +202,17 @@ impl Worker {
             }
             RequestKind::Snapshot => match self.parts.take(from, &request) {
                 Ok(Some(snapshot)) => {
-                    process::spawn(others::snapshot(group, from, snapshot, reply));
+                    process::spawn(async move {
+                        reply.settle(others::snapshot(&group, from, snapshot).await);
+                    });
                 }
                 Ok(None) => reply.answer(PeerReply::of_head(Bytes::new())),
                 Err(reason) => reply.refuse(reason),
             },
             RequestKind::TransferLeader => {
-                process::spawn(others::transfer(group, from, request, reply));
+                process::spawn(async move {
+                    reply.settle(others::transfer(&group, from, request).await);
+                });
             }
             RequestKind::ReadEntries => {
                 process::spawn(serve::answer(group, from, request, reply));

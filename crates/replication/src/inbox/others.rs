@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use model::{GroupId, Offset, ReplicaId, SpacePriority};
-use openraft::errors::{Infallible, RaftError};
 use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
 use tokio::time::timeout;
 
@@ -13,131 +12,113 @@ use crate::group::RaftGroup;
 use crate::process;
 use crate::raft::checkpoint::{AppliedPosition, settled_end_of};
 use crate::raft::network::snapshot_timeout;
-use crate::raft::types::{RaftSnapshot, Types, Vote, commit_request};
+use crate::raft::types::{RaftSnapshot, Vote, commit_request};
 use crate::raft::wire::{self, SnapshotPart};
 use crate::recovery::settled::SettledCopier;
 use crate::state_group::forward;
 
 /// Handles a vote or pre-vote request.
 pub(super) async fn vote(
-    group: Arc<RaftGroup>,
+    group: &RaftGroup,
     from: ReplicaId,
     request: PeerRequest,
-    reply: ReplySlot,
-) {
+) -> Result<PeerReply, String> {
     let asked = wire::decode_vote_request(&request.head);
-    let Some(ask) = asked.filter(|ask| ask.vote.leader_id.voted_for == from.get()) else {
-        return reply.refuse("malformed vote request, or not the sender's");
-    };
+    let ask = asked.filter(|ask| ask.vote.leader_id.voted_for == from.get());
+    let ask = ask.ok_or("malformed vote request, or not the sender's")?;
     if ask.vote.committed {
-        return reply.refuse("a candidate cannot ask under the vote of a leader");
+        return Err("a candidate cannot ask under the vote of a leader".into());
     }
     // A replica with an empty log cannot be a voter, unless it has lost its data.
     if group.shared.log.ends().last.is_none() {
-        return reply.refuse("this replica holds nothing of the group yet and does not vote");
+        return Err("this replica holds nothing of the group yet and does not vote".into());
     }
     if group.shared.newcomer.is_new() {
-        return reply.refuse("this replica is still catching up with the group and does not vote");
+        return Err("this replica is still catching up with the group and does not vote".into());
     }
     if group.instances.sole.is_open() {
-        return reply.refuse("this replica is the group's only member");
+        return Err("this replica is the group's only member".into());
     }
     let dormant = group.instances.dormant();
     if !ask.leadership_transfer && dormant.is_some_and(|now| group.instances.holds_lease(&now)) {
-        return reply.refuse("the group hibernates, and its leader's lease has not expired");
+        return Err("the group hibernates, and its leader's lease has not expired".into());
     }
     // First, or a pulse could renew the lease after this check.
     group.instances.ticks.end_ticket();
     let (leader, _) = group.leader();
     if !ask.leadership_transfer && leader.is_some_and(|it| group.instances.holds_repeated_lease(it))
     {
-        return reply.refuse("its leader's lease has not expired");
+        return Err("its leader's lease has not expired".into());
     }
-    let raft = match group.instances.awake().await {
-        Ok(raft) => raft,
-        Err(error) => return reply.refuse(error.to_string()),
-    };
+    let raft = group.instances.awake().await.map_err(text)?;
     group.instances.release_lost_leader(&raft).await;
     let response = match request.kind {
         RequestKind::PreVote => raft.pre_vote(ask).await,
         _ => raft.vote(ask).await,
     };
-    give(reply, response, |response| {
-        wire::encode_vote_response(&response)
-    });
+    let response = response.map_err(text)?;
+    Ok(PeerReply::of_head(wire::encode_vote_response(&response)))
 }
 
 /// Installs a leader's snapshot, sent because the entries that this replica needs are purged.
 pub(super) async fn snapshot(
-    group: Arc<RaftGroup>,
+    group: &RaftGroup,
     from: ReplicaId,
     (head, bytes): (SnapshotPart, Bytes),
-    reply: ReplySlot,
-) {
+) -> Result<PeerReply, String> {
     let vote = head.vote;
     if !is_leader(&vote, from) || crc32fast::hash(&bytes) != head.checksum {
-        return reply.refuse("the snapshot was damaged on its way, or is not the sender's");
+        return Err("the snapshot was damaged on its way, or is not the sender's".into());
     }
     let mut state = &bytes[..];
     let position = AppliedPosition::decode(&mut state);
     let Some((position, last)) = position.and_then(|p| p.last.map(|last| (p, last))) else {
-        return reply.refuse("malformed snapshot position");
+        return Err("malformed snapshot position".into());
     };
     // The state of a cluster may be large.
     let state = bytes.slice(bytes.len() - state.len()..);
     let mut blank = group.shared.applied.read().machine.blank();
     let restored = process::blocking(move || blank.restore(&state)).await;
     if *last.leader_id > vote.leader_id.term || !restored.is_ok_and(|restored| restored.is_ok()) {
-        return reply.refuse("malformed snapshot");
+        return Err("malformed snapshot".into());
     }
     let applied = group.shared.last_applied();
     let committed = group.shared.last_committed();
     // openraft asserts it, also in a release build.
     if committed.is_some_and(|here| last > here && last.index <= here.index) {
-        return reply.refuse("the snapshot contradicts what is committed here");
+        return Err("the snapshot contradicts what is committed here".into());
     }
-    if applied < Some(last) && !has_settled(&group, from, &bytes) {
-        return reply.refuse("the settled records below the snapshot are being copied");
+    if applied < Some(last) && !has_settled(group, from, &bytes) {
+        return Err("the settled records below the snapshot are being copied".into());
     }
     // The snapshot replaces entries that the leader has deleted.
-    let space = match (group.shared.log).reserve_as(SpacePriority::Freeing, bytes.len() as u64) {
-        Ok(space) => space,
-        Err(full) => return reply.refuse(full.to_string()),
-    };
+    let space = (group.shared.log).reserve_as(SpacePriority::Freeing, bytes.len() as u64);
+    let space = space.map_err(text)?;
     let snapshot = RaftSnapshot {
         meta: position.meta(),
         snapshot: bytes.clone(),
     };
-    let raft = match group.instances.awake().await {
-        Ok(raft) => raft,
-        Err(error) => return reply.refuse(error.to_string()),
-    };
+    let raft = group.instances.awake().await.map_err(text)?;
     // If the log holds the snapshot's last entry, this commits it and nothing is installed: installing would set
     // openraft's cursor back behind later entries.
     let commit = raft.append_entries(commit_request(vote, last));
     let patience = snapshot_timeout(head.bytes);
     if timeout(patience, commit).await.is_err() {
-        return reply.refuse("the entries that the snapshot covers are still being written");
+        return Err("the entries that the snapshot covers are still being written".into());
     }
     let installed = raft.install_full_snapshot(vote, snapshot).await;
     drop(space);
+    let response = installed.map_err(text)?;
     // openraft responds at once to a snapshot that is committed here, even if it is still being applied or stored. The
     // leader could then promote a replica that fails to store it.
-    let follows = installed
-        .as_ref()
-        .is_ok_and(|response| response.vote <= vote);
     let is_applied = || group.shared.last_applied() >= Some(last);
-    if follows && !is_applied() {
+    if response.vote <= vote && !is_applied() {
         let wait = raft.wait(Some(patience));
         if wait.metrics(|_| is_applied(), "snapshot").await.is_err() {
-            return reply
-                .refuse("the snapshot is still being installed, or the replica has stopped");
+            return Err("the snapshot is still being installed, or the replica has stopped".into());
         }
     }
-    match installed {
-        Ok(response) => reply.answer(PeerReply::of_head(wire::encode_installed(&response))),
-        Err(error) => reply.refuse(error.to_string()),
-    }
+    Ok(PeerReply::of_head(wire::encode_installed(&response)))
 }
 
 /// Whether the settled records that a snapshot relies on are here; otherwise has them copied. Installing it first would
@@ -158,28 +139,21 @@ fn has_settled(group: &RaftGroup, leader: ReplicaId, snapshot: &[u8]) -> bool {
 
 /// Handles a leadership transfer to this or another replica.
 pub(super) async fn transfer(
-    group: Arc<RaftGroup>,
+    group: &RaftGroup,
     from: ReplicaId,
     request: PeerRequest,
-    reply: ReplySlot,
-) {
+) -> Result<PeerReply, String> {
     let asked = wire::decode_transfer(&request.head);
-    let Some(ask) = asked.filter(|ask| is_leader(ask.from_leader(), from)) else {
-        return reply.refuse("malformed leadership transfer, or not the sender's");
-    };
+    let ask = asked.filter(|ask| is_leader(ask.from_leader(), from));
+    let ask = ask.ok_or("malformed leadership transfer, or not the sender's")?;
     if group.shared.newcomer.is_new() {
-        return reply.refuse("this replica is still catching up with the group and cannot lead it");
+        return Err("this replica is still catching up with the group and cannot lead it".into());
     }
-    let raft = match group.instances.awake().await {
-        Ok(raft) => raft,
-        Err(error) => return reply.refuse(error.to_string()),
-    };
-    match raft.handle_transfer_leader(ask).await {
-        Ok(response) => reply.answer(PeerReply::of_head(wire::encode_transfer_response(
-            &response,
-        ))),
-        Err(error) => reply.refuse(error.to_string()),
-    }
+    let raft = group.instances.awake().await.map_err(text)?;
+    let response = raft.handle_transfer_leader(ask).await.map_err(text)?;
+    Ok(PeerReply::of_head(wire::encode_transfer_response(
+        &response,
+    )))
 }
 
 /// Handles a state group command. One in `entries` was forwarded by a member, and only a leader accepts it. One in the
@@ -215,13 +189,6 @@ fn is_leader(vote: &Vote, from: ReplicaId) -> bool {
     vote.committed && vote.leader_id.voted_for == from.get()
 }
 
-fn give<R>(
-    reply: ReplySlot,
-    response: Result<R, RaftError<Types, Infallible>>,
-    encode: impl FnOnce(R) -> Bytes,
-) {
-    match response {
-        Ok(response) => reply.answer(PeerReply::of_head(encode(response))),
-        Err(error) => reply.refuse(error.to_string()),
-    }
+fn text(error: impl ToString) -> String {
+    error.to_string()
 }
