@@ -109,27 +109,13 @@ pub(crate) trait GroupOccupant: Send + Sync {
     /// Stops the group. Pending proposals complete with an unknown outcome.
     fn stop(&self) -> BoxFuture<'_, ()>;
 
-    /// The state of the repair, if this is a repair task.
-    fn repairing(&self) -> Option<String> {
-        None
-    }
-
-    /// The state of the doubt, if this is a readmission task.
-    fn in_doubt(&self) -> Option<InDoubt> {
+    /// What opening the group returns meanwhile, if this is a recovery task.
+    fn recovering(&self) -> Option<OpenGroupError> {
         None
     }
 
     /// Accepts the loss for doubts that arose up to this run.
     fn accept_loss(&self, _upto: u64) {}
-}
-
-/// A replica that may have lost acknowledged entries.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct InDoubt {
-    /// The run of the data directory in which the doubt arose.
-    pub(crate) since: u64,
-    /// What blocks readmission.
-    pub(crate) state: String,
 }
 
 impl RaftGroup {

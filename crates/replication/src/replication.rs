@@ -7,8 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use boxed::boxed;
-use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::join_all;
 use model::{Clock, GroupId, PartitionIndex, TopicId};
 use parking_lot::{Mutex, RwLock};
 use peers::{Inboxes, Peers};
@@ -20,7 +19,7 @@ use crate::attached::{self, AttachedFactory, AttachedMachine};
 use crate::cores::Cores;
 use crate::error::{OpenGroupError, OpenReplicationError, RemoveGroupError};
 use crate::group::{
-    GroupContext, GroupOccupant, InDoubt, OpenGroupSpec, RaftGroup, forget_newcomer, mark_newcomer,
+    GroupContext, GroupOccupant, OpenGroupSpec, RaftGroup, forget_newcomer, mark_newcomer,
 };
 use crate::keeper::CAMPAIGNS_MAX;
 use crate::log_group::LogGroup;
@@ -168,16 +167,11 @@ impl Replication {
         partition: PartitionIndex,
     ) -> Result<(), RemoveGroupError> {
         let (path, key) = (log_path(topic, partition), log_key(topic, partition));
-        let open = {
-            let mut groups = self.groups.lock();
-            match groups.open.insert(path.clone(), None) {
-                Some(None) => return Err(RemoveGroupError::Busy { path }),
-                Some(open) => open,
-                None => None,
-            }
-        };
-        if let Some(group) = open {
-            group.stop().await;
+        let open = self.groups.lock().open.insert(path.clone(), None);
+        match open {
+            Some(None) => return Err(RemoveGroupError::Busy { path }),
+            Some(Some(group)) => group.stop().await,
+            None => {}
         }
         let around = self.around.clone();
         let directory = path.clone();
@@ -192,7 +186,13 @@ impl Replication {
     /// Stops a group if it is open, and keeps its files.
     #[boxed]
     pub async fn close_log_group(&self, topic: TopicId, partition: PartitionIndex) {
-        self.close_group(&log_path(topic, partition)).await;
+        let path = log_path(topic, partition);
+        let open = (self.groups.lock().open.get_mut(&path)).and_then(Option::take);
+        // An empty slot belongs to a concurrent open or removal.
+        if let Some(group) = open {
+            group.stop().await;
+            self.groups.lock().open.remove(&path);
+        }
     }
 
     /// Claims a group's slot and returns its occupant. `None` if another caller has claimed it, or after shutdown.
@@ -204,21 +204,6 @@ impl Replication {
         match groups.open.insert(path.to_owned(), None) {
             Some(None) => None,
             open => Some(open.flatten()),
-        }
-    }
-
-    async fn close_group(&self, path: &Path) {
-        let open = {
-            let mut groups = self.groups.lock();
-            match groups.open.get_mut(path) {
-                Some(open) => open.take(),
-                None => return,
-            }
-        };
-        // An empty slot belongs to a concurrent open or removal.
-        if let Some(group) = open {
-            group.stop().await;
-            self.groups.lock().open.remove(path);
         }
     }
 
@@ -234,15 +219,7 @@ impl Replication {
         others: OtherReplicas,
         suspects: Vec<PathBuf>,
     ) {
-        let what = RecoveringReplica {
-            context: self.around.clone(),
-            home: self.next_home(),
-            group: GroupId::Log { topic, partition },
-            path: log_path(topic, partition),
-            key: log_key(topic, partition),
-            settings,
-            others,
-        };
+        let what = self.recovering_log(topic, partition, settings, others);
         self.repair_group(what, suspects).await;
     }
 
@@ -296,15 +273,7 @@ impl Replication {
         others: OtherReplicas,
         (since, accepted): (u64, u64),
     ) {
-        let what = RecoveringReplica {
-            context: self.around.clone(),
-            home: self.next_home(),
-            group: GroupId::Log { topic, partition },
-            path: log_path(topic, partition),
-            key: log_key(topic, partition),
-            settings,
-            others,
-        };
+        let what = self.recovering_log(topic, partition, settings, others);
         self.readmit_group(what, DoubtTask::new(since, accepted));
     }
 
@@ -313,6 +282,24 @@ impl Replication {
     pub fn readmit_state_group(&self, id: u16, name: &str, others: OtherReplicas, since: u64) {
         let what = self.recovering_state(id, name, others);
         self.readmit_group(what, DoubtTask::new(since, 0));
+    }
+
+    fn recovering_log(
+        &self,
+        topic: TopicId,
+        partition: PartitionIndex,
+        settings: LogSettings,
+        others: OtherReplicas,
+    ) -> RecoveringReplica {
+        RecoveringReplica {
+            context: self.around.clone(),
+            home: self.next_home(),
+            group: GroupId::Log { topic, partition },
+            path: log_path(topic, partition),
+            key: log_key(topic, partition),
+            settings,
+            others,
+        }
     }
 
     fn recovering_state(&self, id: u16, name: &str, others: OtherReplicas) -> RecoveringReplica {
@@ -437,17 +424,9 @@ impl Replication {
         Ok(around)
     }
 
-    /// Boxed instead of `async`, so that openraft's code is compiled once in this crate and not in every caller's.
-    fn open_group(
-        &self,
-        around: GroupContext,
-        opening: OpenGroupSpec,
-        machine: Machine,
-    ) -> BoxFuture<'_, Result<Arc<RaftGroup>, OpenGroupError>> {
-        self.open_and_register(around, opening, machine).boxed()
-    }
-
-    async fn open_and_register(
+    /// Boxed, so that openraft's code is compiled once in this crate and not in every caller's.
+    #[boxed]
+    async fn open_group(
         &self,
         around: GroupContext,
         opening: OpenGroupSpec,
@@ -460,19 +439,11 @@ impl Replication {
                 let reason = "the broker is shutting down".into();
                 return Err(OpenGroupError::Stopped { reason });
             }
-            match groups.open.get(&path) {
-                None => groups.open.insert(path.clone(), None),
-                Some(open) => {
-                    let open = open.as_ref();
-                    if let Some(state) = open.and_then(|open| open.repairing()) {
-                        return Err(OpenGroupError::Repairing { state });
-                    }
-                    if let Some(InDoubt { since, state }) = open.and_then(|open| open.in_doubt()) {
-                        return Err(OpenGroupError::InDoubt { since, state });
-                    }
-                    return Err(OpenGroupError::AlreadyOpen { path });
-                }
-            };
+            if let Some(open) = groups.open.get(&path) {
+                let recovering = open.as_ref().and_then(|open| open.recovering());
+                return Err(recovering.unwrap_or(OpenGroupError::AlreadyOpen { path }));
+            }
+            groups.open.insert(path.clone(), None);
         }
         let opened = RaftGroup::open(around, self.next_home(), opening, machine).await;
         let mut groups = self.groups.lock();

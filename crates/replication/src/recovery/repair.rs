@@ -23,9 +23,3 @@ pub(crate) mod wire;
 
 pub use client::OtherReplicas;
 pub(crate) use task::RepairTask;
-
-/// For fuzzing: counts the message kinds that the bytes decode as.
-#[cfg(feature = "testing")]
-pub(crate) fn count_round_trips(bytes: &[u8]) -> usize {
-    wire::count_round_trips(bytes)
-}

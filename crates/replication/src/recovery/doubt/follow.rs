@@ -84,12 +84,9 @@ impl LogCopier {
                 if next >= standing.end {
                     return Ok(());
                 }
-                match self.copy_some(from, next, standing).await {
-                    Ok(()) => {}
-                    Err(why) => {
-                        reason = why;
-                        break;
-                    }
+                if let Err(why) = self.copy_some(from, next, standing).await {
+                    reason = why;
+                    break;
                 }
             }
         }

@@ -1,16 +1,18 @@
 //! The task that waits until a replica in doubt may start.
 
+use std::mem;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use model::{Durability, Term};
+use parking_lot::Mutex;
 use segment_log::{Log, LogSettings};
 use tokio::sync::watch;
 
 use super::follow::{CopiedLeader, LogCopier};
 use super::inbox::DoubtInbox;
-use crate::error::is_damage;
-use crate::group::{GroupOccupant, InDoubt};
+use crate::error::{OpenGroupError, is_damage};
+use crate::group::GroupOccupant;
 use crate::process;
 use crate::raft::shared::blocking;
 use crate::raft::types::{Vote, to_term};
@@ -19,7 +21,8 @@ use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
 /// Occupies a group's slot while its replica is in doubt.
 pub(crate) struct DoubtTask {
-    state: watch::Sender<InDoubt>,
+    /// The run of the data directory in which the doubt arose, and what blocks readmission.
+    state: Mutex<(u64, String)>,
     /// Loss is accepted for doubts that arose up to this run.
     accepted: watch::Sender<u64>,
     task: RecoveryTask,
@@ -35,12 +38,8 @@ pub(crate) enum DoubtEnded {
 
 impl DoubtTask {
     pub(crate) fn new(since: u64, accepted: u64) -> Arc<Self> {
-        let state = InDoubt {
-            since,
-            state: "its log is being checked".to_owned(),
-        };
         Arc::new(Self {
-            state: watch::Sender::new(state),
+            state: Mutex::new((since, "its log is being checked".to_owned())),
             accepted: watch::Sender::new(accepted),
             task: RecoveryTask::new("a wait for readmission"),
         })
@@ -151,16 +150,9 @@ impl DoubtTask {
     }
 
     fn report(&self, what: &RecoveringReplica, since: Option<u64>, state: String) {
-        let is_news = self.state.send_if_modified(|known| {
-            let now = InDoubt {
-                since: since.unwrap_or(known.since),
-                state: state.clone(),
-            };
-            let is_news = *known != now;
-            *known = now;
-            is_news
-        });
-        if is_news {
+        let mut known = self.state.lock();
+        let now = (since.unwrap_or(known.0), state.clone());
+        if mem::replace(&mut *known, now) != *known {
             tracing::warn!(log = %what.path.display(), %state, "the replica is in doubt and waits");
         }
     }
@@ -191,8 +183,9 @@ impl GroupOccupant for DoubtTask {
         Box::pin(self.task.stop())
     }
 
-    fn in_doubt(&self) -> Option<InDoubt> {
-        Some(self.state.borrow().clone())
+    fn recovering(&self) -> Option<OpenGroupError> {
+        let (since, state) = self.state.lock().clone();
+        Some(OpenGroupError::InDoubt { since, state })
     }
 
     fn accept_loss(&self, upto: u64) {

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use model::batch::Batch;
 use model::{LogId, LogIndex, ReplicaId};
 use segment_log::{LogRepair, MissingRange, RepairError};
 
@@ -24,22 +25,15 @@ pub(super) struct RepairPass {
     pub(super) pace: Arc<CatchUpLimiter>,
 }
 
-#[derive(Debug)]
-pub(super) enum RepairPassOutcome {
-    Whole,
-    /// Entries are still missing, for this reason.
-    Waiting(String),
-}
-
 impl RepairPass {
-    /// Repeats until the log is complete or there is no progress.
-    pub(super) async fn run(&self) -> Result<RepairPassOutcome, String> {
+    /// Repeats until the log is complete. Without progress it returns why entries are still missing.
+    pub(super) async fn run(&self) -> Result<(), String> {
         loop {
             let (is_whole, missing) = self
                 .with(|repair| (repair.is_whole(), repair.missing()))
                 .await?;
             if is_whole {
-                return Ok(RepairPassOutcome::Whole);
+                return Ok(());
             }
             if self.reach_nothing().await? {
                 continue;
@@ -65,7 +59,7 @@ impl RepairPass {
             if !self.take_any_snapshot(missed).await? {
                 let reasons = [reason, why];
                 let known: Vec<_> = reasons.into_iter().filter(|r| !r.is_empty()).collect();
-                return Ok(RepairPassOutcome::Waiting(known.join("; ")));
+                return Err(known.join("; "));
             }
         }
     }
@@ -134,11 +128,8 @@ impl RepairPass {
                 if next == range.first && self.contradicts(replica, next).await? {
                     return Ok(Copied::Some(1));
                 }
-                let bytes = entries
-                    .batches
-                    .iter()
-                    .map(|batch| batch.total_bytes() as u64);
-                self.pace.take(bytes.sum()).await;
+                let bytes: usize = entries.batches.iter().map(Batch::total_bytes).sum();
+                self.pace.take(bytes as u64).await;
                 let first = entries.first;
                 let filled = self
                     .with(move |repair| repair.fill(first, &entries.batches))
@@ -176,8 +167,7 @@ impl RepairPass {
         let Ok(copied) = self.others.entries(replica, before, first).await else {
             return Ok(false);
         };
-        let copy = copied.batches.into_iter().next();
-        let Some(copy) = copy.filter(|_| copied.first == before) else {
+        let Some(copy) = copied.batches.into_iter().next() else {
             return Ok(false);
         };
         let distrusted = self.with(move |repair| {

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use segment_log::{LogRepair, RepairError};
-use tokio::sync::watch;
 
 use super::inbox::RepairInbox;
-use super::pass::{RepairPass, RepairPassOutcome};
+use super::pass::RepairPass;
+use crate::error::OpenGroupError;
 use crate::group::GroupOccupant;
 use crate::process;
 use crate::raft::shared::GroupVotes;
@@ -18,7 +18,7 @@ use crate::recovery::{RETRY_INTERVAL, RecoveringReplica};
 
 /// Occupies a group's slot while its log is repaired.
 pub(crate) struct RepairTask {
-    state: watch::Sender<String>,
+    state: Mutex<String>,
     repair: UnderRepair,
     task: RecoveryTask,
 }
@@ -29,7 +29,7 @@ pub(super) type UnderRepair = Arc<Mutex<Option<LogRepair>>>;
 impl RepairTask {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Self {
-            state: watch::Sender::new("its log is being scanned".to_owned()),
+            state: Mutex::new("its log is being scanned".to_owned()),
             repair: UnderRepair::default(),
             task: RecoveryTask::new("a repair"),
         })
@@ -65,7 +65,7 @@ impl RepairTask {
             };
             let reason = match process::blocking(open).await {
                 Ok(Ok(state)) => {
-                    self.state.send_replace(state);
+                    *self.state.lock() = state;
                     break;
                 }
                 Ok(Err(error)) => error.to_string(),
@@ -88,27 +88,17 @@ impl RepairTask {
             },
             pace: what.context.pace.clone(),
         };
-        loop {
-            match pass.run().await {
-                Ok(RepairPassOutcome::Whole) => break,
-                Ok(RepairPassOutcome::Waiting(reason)) | Err(reason) => {
-                    let missing = pass.with(|repair| missing(repair)).await;
-                    let missing = missing.unwrap_or_default();
-                    self.report(&log, format!("{missing}; no replica has it: {reason}"));
-                }
-            }
+        while let Err(reason) = pass.run().await {
+            let missing = pass.with(|repair| missing(repair)).await;
+            let missing = missing.unwrap_or_default();
+            self.report(&log, format!("{missing}; no replica has it: {reason}"));
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
         tracing::info!(log = %log.display(), "repaired");
     }
 
     fn report(&self, log: &std::path::Path, state: String) {
-        let is_news = self.state.send_if_modified(|known| {
-            let is_news = *known != state;
-            known.clone_from(&state);
-            is_news
-        });
-        if is_news {
+        if std::mem::replace(&mut *self.state.lock(), state.clone()) != state {
             tracing::error!(log = %log.display(), %state, "repair blocked, retrying");
         }
     }
@@ -154,7 +144,8 @@ impl GroupOccupant for RepairTask {
         Box::pin(self.task.stop())
     }
 
-    fn repairing(&self) -> Option<String> {
-        Some(self.state.borrow().clone())
+    fn recovering(&self) -> Option<OpenGroupError> {
+        let state = self.state.lock().clone();
+        Some(OpenGroupError::Repairing { state })
     }
 }

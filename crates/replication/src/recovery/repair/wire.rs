@@ -315,7 +315,7 @@ fn version(bytes: &mut &[u8]) -> Option<()> {
 
 /// Counts the message kinds that the bytes decode as, and asserts their round trips.
 #[cfg(feature = "testing")]
-pub(super) fn count_round_trips(bytes: &[u8]) -> usize {
+pub(crate) fn count_round_trips(bytes: &[u8]) -> usize {
     let reply = PeerReply::of_head(Bytes::copy_from_slice(bytes));
     let again = [
         RecoveryRequest::decode(bytes).map(|ask| ask.encode()),
