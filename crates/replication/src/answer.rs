@@ -4,7 +4,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::{Offset, ProducerId, ReplicaId, Term};
 use thiserror::Error;
 
-use crate::producers::{OPEN_TRANSACTIONS_MAX, Verdict, producer_id};
+use crate::producers::{OPEN_TRANSACTIONS_MAX, Verdict};
 
 /// The outcome of a produced batch.
 #[allow(missing_docs)]
@@ -141,7 +141,7 @@ pub(crate) fn decode(mut payload: &[u8]) -> Option<ProduceOutcome> {
             actual: Offset::new(payload.try_get_u64().ok()?),
         }));
     }
-    let producer = producer_id(number);
+    let producer = ProducerId::new(number);
     let (expected, found) = (payload.try_get_i32().ok()?, payload.try_get_i32().ok()?);
     Some(ProduceOutcome::Refused(match kind {
         2 => ProduceRefusal::OutOfOrderSequence {

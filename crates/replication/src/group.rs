@@ -284,7 +284,6 @@ impl RaftGroup {
             log_start: ends.log_start,
             log_end: self.shared.log.ends().end_offset,
             in_sync: self.in_sync(),
-            is_learner: leadership.members.learners.contains(&self.replica),
             elections: leadership.elections,
             voters: leadership.members.voters.into_iter().collect(),
             stopped,

@@ -9,7 +9,6 @@ mod simulated;
 
 use std::cell::Cell;
 use std::collections::hash_map::RandomState;
-use std::future::Future;
 use std::hash::BuildHasher;
 use std::time::Duration;
 
@@ -50,8 +49,7 @@ where
 
 /// The CPU time of all threads so far. `None` without Linux's `/proc`, and in a simulated process.
 pub fn cpu_time() -> Option<Duration> {
-    #[cfg(feature = "testing")]
-    if simulated::current().is_some() {
+    if is_simulated() {
         return None;
     }
     let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
@@ -100,7 +98,7 @@ pub fn is_simulated() -> bool {
 }
 
 /// Like [`blocking`], on another runtime.
-pub async fn blocking_on<T, F>(home: &Handle, act: F) -> Result<T, JoinError>
+pub(crate) async fn blocking_on<T, F>(home: &Handle, act: F) -> Result<T, JoinError>
 where
     T: Send + 'static,
     F: FnOnce() -> T + Send + 'static,

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Buf, BufMut, BytesMut};
 use model::batch::{BatchHeader, ProducerStamp};
-use model::{Offset, ProducerId, TransactionNumber};
+use model::{Offset, TransactionNumber};
 
 use crate::answer::ProduceRefusal;
 pub(crate) use transactions::OPEN_TRANSACTIONS_MAX;
@@ -256,11 +256,6 @@ fn sequence_after(last: i32) -> i32 {
 
 fn sequences_between(first: i32, end: i32) -> i32 {
     end.wrapping_sub(first) & i32::MAX
-}
-
-/// A producer id as the answer formats hold it.
-pub(crate) fn producer_id(number: u64) -> ProducerId {
-    ProducerId::new(number)
 }
 
 #[cfg(test)]

@@ -46,8 +46,6 @@ pub struct GroupStatus {
     pub voters: Vec<ReplicaId>,
     /// The voters that are not lagging; known to the leader only, else empty.
     pub in_sync: Vec<ReplicaId>,
-    /// Whether this replica receives the log without voting.
-    pub is_learner: bool,
     /// How many elections this replica has seen decided since it was opened.
     pub elections: u64,
     /// Why the group has stopped, if it has.

@@ -42,6 +42,7 @@ use crate::sole::SoleWriter;
 /// openraft's handle of a group.
 pub(crate) type Instance = Raft<Types, GroupStateMachine>;
 
+#[derive(Clone)]
 pub(crate) enum InstanceState {
     Runs(Arc<Instance>),
     Hibernates(Arc<Dormant>),
@@ -161,10 +162,7 @@ impl Instances {
     }
 
     pub(crate) fn state(&self) -> InstanceState {
-        match &*self.current.read() {
-            InstanceState::Runs(raft) => InstanceState::Runs(raft.clone()),
-            InstanceState::Hibernates(dormant) => InstanceState::Hibernates(dormant.clone()),
-        }
+        self.current.read().clone()
     }
 
     /// The running instance; `None` while the group hibernates. To start one then, see [`Instances::awake`].

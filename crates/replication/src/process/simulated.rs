@@ -1,7 +1,6 @@
 //! A simulated process that shares a thread with others and can be paused or killed.
 
 use std::cell::RefCell;
-use std::future::Future;
 use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;

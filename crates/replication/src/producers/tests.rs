@@ -1,5 +1,5 @@
 use model::batch::{Batch, BatchBuilder, Codec};
-use model::{Term, Timestamp};
+use model::{ProducerId, Term, Timestamp};
 
 use super::*;
 

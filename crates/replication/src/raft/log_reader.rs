@@ -92,9 +92,7 @@ impl LogReader {
         let near = self.near.insert(HeaderCache { headers, ends });
         Ok(near.get(&range).unwrap_or_default().to_vec())
     }
-}
 
-impl LogReader {
     /// Id-only entries from the term table. openraft needs no more of old segments at startup, so they need not be read
     /// or intact.
     fn ids(&self, range: Range<LogIndex>) -> Vec<RaftLogEntry> {

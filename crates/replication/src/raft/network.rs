@@ -1,6 +1,5 @@
 //! openraft's network interface on top of the peer transport.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;

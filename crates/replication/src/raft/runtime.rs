@@ -1,7 +1,6 @@
 //! openraft's runtime: tokio, with tasks routed through [`core_tasks`], and blocking calls and randomness through [`process`].
 
 use std::convert::Infallible;
-use std::future::Future;
 use std::io;
 use std::time::Duration;
 

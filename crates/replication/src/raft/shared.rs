@@ -8,7 +8,7 @@ use bytes::Bytes;
 use model::{Clock, LogIndex, Offset, SpaceDebt};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use segment_log::planted::{self, Bug};
-use segment_log::{CheckpointError, HeaderAt, Log};
+use segment_log::{CheckpointError, Log};
 use tokio::sync::{Notify, watch};
 
 use super::apply::{Applied, FrozenState};
@@ -214,7 +214,8 @@ impl GroupShared {
             adjoins(from, behind, ends.end_offset)?;
         }
         let mut range = from.max(ends.first_index)..ends.end_index;
-        let mut changes = Changes::default();
+        // A leader proposes a change of members only after the previous one is committed.
+        let (mut newest_change, mut committed_change) = (None, None);
         while range.start < range.end {
             let headers = self.log.read_headers(range.clone(), HEADERS_AT_ONCE)?;
             let Some(last) = headers.last() else { break };
@@ -224,12 +225,14 @@ impl GroupShared {
             }
             for header in &headers {
                 decide::record(&mut tail, header)?;
-                changes.record(header)?;
+                if let Some(id) = entry::change_of_members(header)? {
+                    committed_change = newest_change.replace(id);
+                }
             }
         }
         *self.tail.lock() = tail;
         let mut committed = self.committed.lock();
-        *committed = (*committed).max(changes.settled);
+        *committed = (*committed).max(committed_change);
         Ok(())
     }
 
@@ -360,28 +363,9 @@ fn adjoins(next: LogIndex, behind: Offset, found: Offset) -> io::Result<()> {
     }
 }
 
-/// The membership changes in a log range. A leader proposes one only after the previous one is committed.
-#[derive(Default)]
-struct Changes {
-    settled: Option<RaftLogId>,
-    newest: Option<RaftLogId>,
-}
-
-impl Changes {
-    fn record(&mut self, at: &HeaderAt) -> io::Result<()> {
-        if let Some(id) = entry::change_of_members(at)? {
-            self.settled = self.newest.replace(id);
-        }
-        Ok(())
-    }
-}
-
 /// Runs `act` on a blocking thread.
 pub(crate) async fn blocking<T: Send + 'static>(
     act: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    match process::blocking(act).await {
-        Ok(outcome) => outcome,
-        Err(error) => Err(io::Error::other(error)),
-    }
+    process::blocking(act).await.map_err(io::Error::other)?
 }

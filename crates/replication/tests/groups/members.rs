@@ -214,7 +214,7 @@ async fn a_learner_gets_everything_and_says_that_it_is_one() {
     reconfigure(&cluster, &wanted).await;
     cluster.produce(batch("value", 1)).await;
     cluster.caught_up(1).await;
-    until(|| cluster.group(1).status().is_learner).await;
+    until(|| cluster.group(1).members() == wanted).await;
     let status = cluster.group(0).status();
     assert_eq!(status.voters, [ReplicaId::new(0)]);
     assert_eq!(status.in_sync, [ReplicaId::new(0)]);
