@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use model::{LogIndex, ReplicaId};
 
-/// How a replica starts a group for which it has no files. Ignored if it has any.
+/// How a replica starts a group for which it has no files. One that has files keeps its members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupStart {
-    /// Bootstraps the group with these voters. All must pass the same list; the first stands for election at once.
+    /// Bootstraps the group with these voters. All must pass the same list; the first stands for election at once,
+    /// also after a restart.
     Found(Vec<ReplicaId>),
     /// Joins an existing group and waits for its leader to replicate.
     Join,

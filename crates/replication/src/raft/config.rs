@@ -30,13 +30,13 @@ impl Configs {
     pub(crate) fn new(settings: &ReplicationSettings) -> Result<Self, String> {
         let follows = config(settings).validate();
         let follows = follows.map_err(|error| error.to_string())?;
-        let leads_on = Config {
+        let resumes_leading = Config {
             enable_leader_restore: Some(true),
             ..follows.clone()
         };
         Ok(Self {
             follows: Arc::new(follows),
-            resumes_leading: Arc::new(leads_on),
+            resumes_leading: Arc::new(resumes_leading),
         })
     }
 }

@@ -32,7 +32,7 @@ pub(crate) enum Proposal {
     LogStart(LogStartChange),
     /// An order to compact.
     Clean(CleaningOrder),
-    /// A state group's command.
+    /// A command to a state group, or to a partition's attached machine.
     Command {
         /// What the state machine gets.
         command: Bytes,

@@ -25,7 +25,7 @@
 //!
 //! **A sole voter** starts at once with what it holds: no other replica acknowledged what it lost. Its own log decides
 //! whether it is the sole voter. That is reliable because a membership change is acknowledged only after it is synced,
-//! whatever the partition's durability ([`membership entries`](crate::raft::log_store)). A replica that never saved a
+//! whatever the partition's durability ([`membership entries`](crate::raft::append)). A replica that never saved a
 //! vote is not in doubt either: it never acknowledged anything.
 //!
 //! **If no quorum is left** without the replicas in doubt, an operator accepts the loss. Such a replica first tries

@@ -32,46 +32,46 @@ pub(super) struct CopiedLeader {
 impl LogCopier {
     /// Finds the confirmed leader, then copies and syncs its log. An error is a readable reason; the caller retries.
     pub(super) async fn run(&self) -> Result<CopiedLeader, String> {
-        let (leader, standing) = self.others.leader_summary().await?;
-        let Some((term, _)) = standing.rank() else {
+        let (leader, summary) = self.others.leader_summary().await?;
+        let Some((term, _)) = summary.rank() else {
             return Err(format!("malformed log summary from leader {leader}"));
         };
-        self.take_over(leader, &standing).await?;
+        self.take_over(leader, &summary).await?;
         Ok(CopiedLeader { leader, term })
     }
 
     /// Copies the most up-to-date log of any replica, if it is ahead of the local one. Minimizes an accepted loss when
     /// no leader can be confirmed. Errors as in [`Self::run`].
     pub(super) async fn run_unconfirmed(&self) -> Result<(), String> {
-        let Some((replica, holdings)) = self.others.best_summary().await else {
+        let Some((replica, summary)) = self.others.best_summary().await else {
             return Ok(());
         };
         let log = self.log.clone();
         let own = blocking(move || ReplicaLogSummary::of(&log).map_err(io::Error::other)).await;
         let own = own.map_err(|error| error.to_string())?;
-        match holdings.rank() > own.rank() {
-            true => self.take_over(replica, &holdings).await,
+        match summary.rank() > own.rank() {
+            true => self.take_over(replica, &summary).await,
             false => Ok(()),
         }
     }
 
-    async fn take_over(&self, of: ReplicaId, standing: &ReplicaLogSummary) -> Result<(), String> {
-        if common(&self.log, standing) == Common::Deleted
-            && let Some(end) = standing.snapshot.as_deref().and_then(settled_end_of)
+    async fn take_over(&self, of: ReplicaId, summary: &ReplicaLogSummary) -> Result<(), String> {
+        if common(&self.log, summary) == Common::Deleted
+            && let Some(end) = summary.snapshot.as_deref().and_then(settled_end_of)
         {
             let files = self.log.settled_or_empty().clone();
             SettledCopier::new(files, &self.others, &self.pace)
                 .extend_to(end)
                 .await?;
         }
-        let (log, leaders) = (self.log.clone(), standing.clone());
+        let (log, leaders) = (self.log.clone(), summary.clone());
         let cut = blocking(move || cut_to_common(&log, &leaders)).await;
         cut.map_err(|error| error.to_string())?;
-        self.copy(of, standing).await
+        self.copy(of, summary).await
     }
 
     /// Copies the missing entries from `first`, falling back to the other replicas.
-    async fn copy(&self, first: ReplicaId, standing: &ReplicaLogSummary) -> Result<(), String> {
+    async fn copy(&self, first: ReplicaId, summary: &ReplicaLogSummary) -> Result<(), String> {
         let others = (self.others.replicas)().into_iter();
         let order: Vec<_> = [first]
             .into_iter()
@@ -81,10 +81,10 @@ impl LogCopier {
         for from in order {
             loop {
                 let next = self.log.ends().end_index;
-                if next >= standing.end {
+                if next >= summary.end {
                     return Ok(());
                 }
-                if let Err(why) = self.copy_some(from, next, standing).await {
+                if let Err(why) = self.copy_some(from, next, summary).await {
                     reason = why;
                     break;
                 }
@@ -97,10 +97,10 @@ impl LogCopier {
         &self,
         from: ReplicaId,
         next: LogIndex,
-        standing: &ReplicaLogSummary,
+        summary: &ReplicaLogSummary,
     ) -> Result<(), String> {
-        let entries = self.others.entries(from, next, standing.end).await?;
-        let batches = valid_prefix(next, entries.batches, standing);
+        let entries = self.others.entries(from, next, summary.end).await?;
+        let batches = valid_prefix(next, entries.batches, summary);
         if batches.is_empty() {
             return Err(format!("replica {from} has another entry {next}"));
         }
@@ -123,11 +123,11 @@ impl LogCopier {
 }
 
 /// The longest prefix of `batches` with valid CRCs and the leader's terms.
-fn valid_prefix(first: LogIndex, batches: Vec<Batch>, standing: &ReplicaLogSummary) -> Vec<Batch> {
-    let indices = (first.get()..standing.end.get()).map(LogIndex::new);
+fn valid_prefix(first: LogIndex, batches: Vec<Batch>, summary: &ReplicaLogSummary) -> Vec<Batch> {
+    let indices = (first.get()..summary.end.get()).map(LogIndex::new);
     let is_sound = |index: LogIndex, batch: &Batch| {
         let term = batch.header().term();
-        term.is_some() && term == standing.term_at(index) && batch.check_crc().is_ok()
+        term.is_some() && term == summary.term_at(index) && batch.check_crc().is_ok()
     };
     indices
         .zip(batches)
@@ -146,8 +146,8 @@ enum Common {
 }
 
 /// Truncates the entries that the leader does not have. Blocks.
-fn cut_to_common(log: &Log, standing: &ReplicaLogSummary) -> io::Result<()> {
-    match common(log, standing) {
+fn cut_to_common(log: &Log, summary: &ReplicaLogSummary) -> io::Result<()> {
+    match common(log, summary) {
         Common::After(last) => {
             let ends = log.ends();
             if last.map_or(LogIndex::ZERO, LogIndex::next) < ends.end_index {
@@ -156,12 +156,12 @@ fn cut_to_common(log: &Log, standing: &ReplicaLogSummary) -> io::Result<()> {
             }
             Ok(())
         }
-        Common::Deleted => start_after_snapshot(log, standing),
+        Common::Deleted => start_after_snapshot(log, summary),
     }
 }
 
-fn start_after_snapshot(log: &Log, standing: &ReplicaLogSummary) -> io::Result<()> {
-    let snapshot = standing.snapshot.clone().and_then(StoredSnapshot::read);
+fn start_after_snapshot(log: &Log, summary: &ReplicaLogSummary) -> io::Result<()> {
+    let snapshot = summary.snapshot.clone().and_then(StoredSnapshot::read);
     let usable = snapshot.and_then(|stored| Some((stored.position.last?, stored)));
     let Some((last, stored)) = usable else {
         let reason = "the leader has purged the missing entries and has no snapshot of them";
@@ -186,20 +186,20 @@ fn start_after_snapshot(log: &Log, standing: &ReplicaLogSummary) -> io::Result<(
 }
 
 /// Finds the last entry with the same index and term in both logs, which are identical up to it.
-fn common(log: &Log, standing: &ReplicaLogSummary) -> Common {
+fn common(log: &Log, summary: &ReplicaLogSummary) -> Common {
     let ends = log.ends();
     let behind = |last: Option<LogIndex>| match last.map_or(LogIndex::ZERO, LogIndex::next) {
-        next if next >= standing.first => Common::After(last),
+        next if next >= summary.first => Common::After(last),
         _ => Common::Deleted,
     };
     let starts: Vec<LogIndex> = {
         let here = log.terms();
-        let both = here.iter().chain(&standing.terms);
+        let both = here.iter().chain(&summary.terms);
         both.map(|(_, start, _)| *start).collect()
     };
-    let mut end = ends.end_index.min(standing.end);
+    let mut end = ends.end_index.min(summary.end);
     while let Some(last) = end.previous().filter(|last| *last >= ends.first_index) {
-        let (here, there) = (log.term_at(last), standing.term_at(last));
+        let (here, there) = (log.term_at(last), summary.term_at(last));
         if here.is_some() && here == there {
             return behind(Some(last));
         }

@@ -113,13 +113,13 @@ impl RecoveryClient {
             let reply = self
                 .call_with_snapshot(replica, &RecoveryRequest::LocalSummary)
                 .await;
-            let holdings = reply
+            let summary = reply
                 .ok()
                 .and_then(|reply| ReplicaLogSummary::decode(&reply));
-            let Some(holdings) = holdings else { continue };
+            let Some(summary) = summary else { continue };
             let known = most.as_ref().and_then(|(_, known)| known.rank());
-            if holdings.rank() > known {
-                most = Some((replica, holdings));
+            if summary.rank() > known {
+                most = Some((replica, summary));
             }
         }
         most

@@ -50,8 +50,8 @@ impl RepairPass {
                 continue;
             }
             let why = match self.others.leader_summary().await {
-                Ok((leader, standing)) if self.reach(leader, &standing).await? => continue,
-                Ok((_, standing)) if self.follow(&standing, missing.first()).await? => continue,
+                Ok((leader, summary)) if self.reach(leader, &summary).await? => continue,
+                Ok((_, summary)) if self.follow(&summary, missing.first()).await? => continue,
                 Ok(_) => String::new(),
                 Err(why) => why,
             };
@@ -202,9 +202,9 @@ impl RepairPass {
 
     /// If the tail is unreadable, requires copies up to the leader's log end and raises the vote to its term, as if it
     /// had sent them. Returns false otherwise.
-    async fn reach(&self, leader: ReplicaId, standing: &ReplicaLogSummary) -> Result<bool, String> {
-        let (votes, end) = (self.votes.clone(), standing.end);
-        let Some((term, _)) = standing.rank() else {
+    async fn reach(&self, leader: ReplicaId, summary: &ReplicaLogSummary) -> Result<bool, String> {
+        let (votes, end) = (self.votes.clone(), summary.end);
+        let Some((term, _)) = summary.rank() else {
             return Ok(false);
         };
         let vote = Vote::new_committed(term.get(), leader.get());
@@ -223,12 +223,12 @@ impl RepairPass {
     /// Reconciles the log with a confirmed leader's. Returns false if nothing changes.
     async fn follow(
         &self,
-        standing: &ReplicaLogSummary,
+        summary: &ReplicaLogSummary,
         missing: Option<&MissingRange>,
     ) -> Result<bool, String> {
-        let (snapshot, standing) = (&standing.snapshot, standing.clone());
+        let (snapshot, summary) = (&summary.snapshot, summary.clone());
         let missing = missing.map(|range| range.first);
-        let followed = self.with(move |repair| follow(repair, &standing, missing));
+        let followed = self.with(move |repair| follow(repair, &summary, missing));
         match (
             followed.await?.map_err(|error| error.to_string())?,
             snapshot,
@@ -257,10 +257,10 @@ enum Copied {
 
 fn follow(
     repair: &mut LogRepair,
-    standing: &ReplicaLogSummary,
+    summary: &ReplicaLogSummary,
     missing: Option<LogIndex>,
 ) -> io::Result<bool> {
-    let snapshot = standing.snapshot.clone().and_then(StoredSnapshot::read);
+    let snapshot = summary.snapshot.clone().and_then(StoredSnapshot::read);
     if repair.lost_start().is_some() {
         // The local snapshot is at or after the log start.
         let own = repair.read_snapshot().ok().flatten();
@@ -270,16 +270,16 @@ fn follow(
             None => snapshot.map_or(Ok(false), |leader| start_after(repair, &leader, true)),
         };
     }
-    let begins = standing.terms.first().map(|(_, first, _)| *first);
+    let begins = summary.terms.first().map(|(_, first, _)| *first);
     if repair.lost_terms().is_some() {
         if begins.is_some_and(|begins| begins <= repair.first_index()) {
-            let adopted = repair.adopt_terms(&standing.terms);
+            let adopted = repair.adopt_terms(&summary.terms);
             return adopted.map(|()| true).map_err(io::Error::other);
         }
         return snapshot.map_or(Ok(false), |leader| start_after(repair, &leader, true));
     }
     if repair.lost_snapshot().is_some() {
-        return replace_snapshot(repair, standing, snapshot);
+        return replace_snapshot(repair, summary, snapshot);
     }
     let Some(missing) = missing else {
         return Ok(false);
@@ -290,9 +290,9 @@ fn follow(
     }
     let here = repair.term_at(missing);
     // A confirmed leader has every entry committed up to its term, so nothing past its log end was committed.
-    let is_other = match standing.term_at(missing) {
-        Some(term) => missing < standing.applied && here != Some(term),
-        None => missing >= standing.end,
+    let is_other = match summary.term_at(missing) {
+        Some(term) => missing < summary.applied && here != Some(term),
+        None => missing >= summary.end,
     };
     if is_other {
         tracing::warn!(log = %repair.path().display(), from = %missing, "log conflicts with the committed log, truncating");
@@ -305,14 +305,14 @@ fn follow(
 /// the gap is copied.
 fn replace_snapshot(
     repair: &mut LogRepair,
-    standing: &ReplicaLogSummary,
+    summary: &ReplicaLogSummary,
     leader: Option<StoredSnapshot>,
 ) -> io::Result<bool> {
     let leads_up = |leader: &StoredSnapshot| leader.position.next() >= repair.first_index();
     if leader.as_ref().is_some_and(leads_up) {
         return leader.map_or(Ok(false), |leader| start_after(repair, &leader, true));
     }
-    if standing.applied < repair.first_index() {
+    if summary.applied < repair.first_index() {
         return Ok(false);
     }
     let start = match &leader {
@@ -330,7 +330,7 @@ fn replace_snapshot(
             Some((from_raft(last)?, leader.position.high_watermark))
         }
     };
-    let started = repair.start_before(start, &standing.terms);
+    let started = repair.start_before(start, &summary.terms);
     started.map(|()| true).map_err(io::Error::other)
 }
 

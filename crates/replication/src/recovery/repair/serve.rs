@@ -80,15 +80,15 @@ pub(crate) async fn entries(log: Log, first: LogIndex, end: LogIndex) -> Result<
 
 /// The log's summary, unconfirmed.
 pub(crate) async fn local_summary(log: Log) -> Result<PeerReply, String> {
-    let holdings = blocking(move || ReplicaLogSummary::of(&log).map_err(io::Error::other)).await;
-    Ok(holdings.map_err(|error| error.to_string())?.encode())
+    let summary = blocking(move || ReplicaLogSummary::of(&log).map_err(io::Error::other)).await;
+    Ok(summary.map_err(|error| error.to_string())?.encode())
 }
 
 async fn leader_summary(group: &RaftGroup) -> Result<PeerReply, String> {
     let term = group.serving_term().map_err(|error| error.to_string())?;
     group.confirm().await.map_err(|error| error.to_string())?;
     let shared = &group.shared;
-    let standing = ReplicaLogSummary {
+    let summary = ReplicaLogSummary {
         // Read first, so that the fields below cover every applied entry.
         applied: shared.applied.read().position.next(),
         terms: shared.log.terms(),
@@ -97,9 +97,9 @@ async fn leader_summary(group: &RaftGroup) -> Result<PeerReply, String> {
         snapshot: stored(group),
     };
     // Another leader may have changed the log during these reads.
-    let last = standing.terms.last().map(|(last, ..)| last.get());
+    let last = summary.terms.last().map(|(last, ..)| last.get());
     if group.serving_term().ok() != Some(term) || last != Some(term) {
         return Err("leadership has moved meanwhile".to_owned());
     }
-    Ok(standing.encode())
+    Ok(summary.encode())
 }

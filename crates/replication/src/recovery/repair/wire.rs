@@ -1,12 +1,12 @@
 //! Wire format of recovery requests and responses.
 //!
 //! ```text
-//! ask       u8 version, u8 0: entries, u64 first index, u64 end index (exclusive)  | u8 1: standing  | u8 2: holdings
+//! ask       u8 version, u8 0: entries, u64 first index, u64 end index (exclusive)  | u8 1: a leader's summary  | u8 2: any summary
 //!           | u8 3: snapshot  | u8 4: the next part of a snapshot, u64 its first byte
 //!           | u8 5 or 6: settled records, to repair or to extend the files:
 //!             u64 first offset, u64 end offset, u64 how far the source must have settled
 //! entries   u8 version, u64 index of the first entry; the batches travel after the head, one by one
-//! standing  u8 version, u64 end index of the applied entries, u64 first index, u64 end index,
+//! summary   u8 version, u64 end index of the applied entries, u64 first index, u64 end index,
 //!           u32 terms, then u64 term, u64 first index, u64 first offset of each;
 //!           the snapshot travels after the head, if there is one, its u32 CRC-32 after the terms
 //! snapshot  u8 version, u32 CRC-32 of the snapshot, which travels after the head
@@ -203,14 +203,14 @@ impl ReplicaLogSummary {
             }
             _ => return None,
         };
-        let standing = Self {
+        let summary = Self {
             applied,
             first,
             end,
             terms,
             snapshot,
         };
-        head.is_empty().then_some(standing)
+        head.is_empty().then_some(summary)
     }
 }
 
@@ -320,7 +320,7 @@ pub(crate) fn count_round_trips(bytes: &[u8]) -> usize {
     let again = [
         RecoveryRequest::decode(bytes).map(|ask| ask.encode()),
         Entries::decode(&reply).map(|entries| entries.encode().head),
-        ReplicaLogSummary::decode(&reply).map(|standing| standing.encode().head),
+        ReplicaLogSummary::decode(&reply).map(|summary| summary.encode().head),
     ];
     let sound = again.into_iter().flatten();
     sound.inspect(|again| assert_eq!(again, bytes)).count()
@@ -352,15 +352,15 @@ mod tests {
             assert_eq!(RecoveryRequest::decode(&bytes), Some(ask));
             assert!((0..bytes.len()).all(|cut| RecoveryRequest::decode(&bytes[..cut]).is_none()));
         }
-        let standing = ReplicaLogSummary {
+        let summary = ReplicaLogSummary {
             applied: LogIndex::new(8),
             first: LogIndex::ZERO,
             end: LogIndex::new(9),
             terms: vec![(Term::ZERO, LogIndex::ZERO, Offset::ZERO)],
             snapshot: Some(Bytes::from_static(b"snapshot")),
         };
-        let reply = standing.encode();
-        assert_eq!(ReplicaLogSummary::decode(&reply), Some(standing));
+        let reply = summary.encode();
+        assert_eq!(ReplicaLogSummary::decode(&reply), Some(summary));
         for cut in 0..reply.head.len() {
             let cut = PeerReply {
                 head: reply.head.slice(..cut),
