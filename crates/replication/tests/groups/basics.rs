@@ -3,12 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use model::Offset;
 use replication::{GroupStart, ProduceOutcome};
 use segment_log::disk::{RealDisk, SimulatedDisk};
 use segment_log::{LogSettings, ReadFromError};
 
-use crate::harness::{Process, append, batch, produce, read_all, serving, small_segments, stamped};
+use crate::harness::{
+    Answers, Process, append, batch, block_core, produce, read_all, serving, small_segments,
+    stamped, until,
+};
 
 fn real_disk() -> (tempfile::TempDir, Arc<RealDisk>) {
     let directory = tempfile::tempdir().unwrap();
@@ -109,7 +113,7 @@ async fn a_log_start_inside_a_segment_hides_records_and_deletes_the_segments_bef
         other => panic!("{other:?}"),
     }
     assert_eq!(read_all(&group, to).len(), 29);
-    crate::harness::until(|| group.log().segments().len() < segments).await;
+    until(|| group.log().segments().len() < segments).await;
     assert!(group.log().ends().first_offset <= to);
     drop(group);
     process.stop().await;
@@ -144,26 +148,17 @@ async fn records_and_trims_wake_watchers_and_internal_entries_do_not() {
 }
 
 #[tokio::test]
-async fn proposals_over_the_groups_limit_are_refused_but_never_a_single_batch() {
+async fn proposals_over_the_groups_limit_wait_but_never_a_single_batch() {
     let (_directory, disk) = real_disk();
     let process = Process::with(disk, |settings| settings.uncommitted_bytes_max = 100);
     let group = process.serve(&LogSettings::default()).await;
+    until(|| !group.runs_raft()).await;
     let large = "x".repeat(1_000);
-    assert_eq!(append(&group, batch(&large, 1)).await, Offset::ZERO);
-    let answers = Arc::new(crate::harness::Answers::default());
-    let sink: Arc<dyn replication::AnswerSink> = answers.clone();
+    let (answers, sink) = Answers::with_sink();
+    let release = block_core(&group).await;
     group.propose(batch(&large, 1), &sink, 0).await.unwrap();
-    // This task has not yielded, but another core may have responded meanwhile.
-    match group.propose(batch(&large, 1), &sink, 1).await {
-        Err(replication::ProposeError::TooManyUncommitted { bytes, limit }) => {
-            assert!(bytes > 1_000);
-            assert_eq!(limit, 100);
-        }
-        Ok(()) => {
-            answers.wait_for(1).await;
-        }
-        other => panic!("{other:?}"),
-    }
+    assert!(group.admit(1).now_or_never().is_none());
+    drop(release);
     answers.wait_for(0).await;
     append(&group, batch(&large, 1)).await;
     drop(group);

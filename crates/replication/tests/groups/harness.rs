@@ -184,6 +184,11 @@ impl AnswerSink for Answers {
 }
 
 impl Answers {
+    pub(crate) fn with_sink() -> (Arc<Self>, Arc<dyn AnswerSink>) {
+        let answers = Arc::new(Self::default());
+        (answers.clone(), answers)
+    }
+
     pub(crate) async fn wait_for(&self, tag: u64) -> ProduceOutcome {
         let mut count = self.count.subscribe();
         let found = count.wait_for(|_| self.found.lock().contains_key(&tag));
