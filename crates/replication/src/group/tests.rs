@@ -7,7 +7,6 @@ use std::sync::Arc;
 use model::batch::{Batch, BatchBuilder, Codec};
 use model::clock::SimulatedClock;
 use model::{GroupId, ReplicaId, Timestamp};
-use parking_lot::Mutex;
 use peers::NoPeers;
 use segment_log::disk::{Disk, SimulatedDisk};
 use segment_log::{LogDirectory, LogDirectorySettings, LogSettings};
@@ -28,11 +27,11 @@ use crate::raft::responder::{Proposer, WriteOutcome};
 use crate::raft::votes::Votes;
 use crate::settings::ReplicationSettings;
 
-struct Sink(Mutex<mpsc::UnboundedSender<ProduceOutcome>>);
+struct Sink(mpsc::UnboundedSender<ProduceOutcome>);
 
 impl AnswerSink for Sink {
     fn answer(&self, _tag: u64, outcome: ProduceOutcome) {
-        self.0.lock().send(outcome).unwrap();
+        self.0.send(outcome).unwrap();
     }
 }
 
@@ -98,7 +97,7 @@ async fn every_produced_batch_passes_through_openraft_as_one_entry() {
     let before = applied.wait_until_ge(&applied_here()).await.unwrap();
     let before = before.unwrap().index;
     let (sender, mut answers) = mpsc::unbounded_channel();
-    let sink: Arc<dyn AnswerSink> = Arc::new(Sink(Mutex::new(sender)));
+    let sink: Arc<dyn AnswerSink> = Arc::new(Sink(sender));
     let partition = LogGroup::new(group.clone());
     for n in 0..20 {
         partition.propose(records(), &sink, n).await.unwrap();

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use model::batch::BatchHeader;
-use model::{Durability, Offset, SpacePriority, Timestamp};
+use model::{Durability, Offset, SpacePriority};
 use replication::{AttachedMachine, LogGroup, ProposeError};
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{Process, append, batch, block_core, produce, small_segments, until};
+use crate::harness::{
+    Process, append, batch, block_core, produce, set_log_start, small_segments, until,
+};
 use crate::lost_snapshots::{damage_states, start_repair};
 use crate::trio::Cluster;
 
@@ -79,15 +81,9 @@ fn command(letter: u8, number: u64) -> Bytes {
 }
 
 async fn run(group: &LogGroup, letter: u8, number: u64) -> u64 {
-    let pending = group
-        .propose_command(
-            None,
-            command(letter, number),
-            SpacePriority::Consuming,
-            false,
-        )
-        .await;
-    pending.unwrap().await.unwrap().get_u64()
+    let command = command(letter, number);
+    let pending = group.propose_command(None, command, SpacePriority::Consuming, false);
+    pending.await.unwrap().await.unwrap().get_u64()
 }
 
 /// Proposes `count` batches with their claims, without waiting in between. Returns how many are claimed in all.
@@ -114,11 +110,6 @@ async fn claim(group: &LogGroup, text: &str, count: usize) -> u64 {
 
 fn state(group: &LogGroup) -> Option<Claims> {
     group.read_attached(Claims::clone)
-}
-
-async fn set_log_start(group: &LogGroup, to: u64) -> u64 {
-    let moved = group.set_log_start(Offset::new(to), Timestamp::from_millis(0));
-    moved.await.unwrap().get()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use model::{Offset, Timestamp};
+use model::Offset;
 use peers::RequestKind;
 use replication::ReplicationSettings;
 use segment_log::LogSettings;
 
-use crate::harness::{batch, produce, read_all, small_segments, stamped, until};
+use crate::harness::{batch, produce, read_all, set_log_start, small_segments, stamped, until};
+use crate::members::{reconfigure, voters};
 use crate::trio::{Cluster, calm};
 
 /// Counts the snapshot parts that are sent to `replica` from now on.
@@ -45,10 +46,8 @@ async fn a_returning_replica_catches_up_from_sealed_segments() {
 pub(crate) async fn trim(cluster: &Cluster, to: u64) {
     let leader = cluster.leader().await;
     let group = cluster.group(leader);
-    let to = Offset::new(to);
-    let trimmed = group.set_log_start(to, Timestamp::from_millis(0)).await;
-    assert_eq!(trimmed, Ok(to));
-    until(|| group.log().segments()[0].end_offset > to).await;
+    assert_eq!(set_log_start(group, to).await, to);
+    until(|| group.log().segments()[0].end_offset.get() > to).await;
 }
 
 #[tokio::test]
@@ -122,23 +121,12 @@ async fn a_new_replica_of_a_trimmed_partition_gets_the_snapshot() {
     }
     trim(&cluster, 50).await;
     cluster.start(1).await;
-    let wanted = replication::Members::of_voters([0, 1].map(model::ReplicaId::new));
-    until_members(&cluster, &wanted).await;
+    reconfigure(&cluster, &voters(&[0, 1])).await;
     cluster.caught_up(60).await;
     let sound = read_all(cluster.group(0), Offset::new(50));
     assert_eq!(read_all(cluster.group(1), Offset::new(50)), sound);
     cluster.same_logs().await;
     cluster.stop_all().await;
-}
-
-async fn until_members(cluster: &Cluster, wanted: &replication::Members) {
-    let changed = async {
-        while cluster.group(0).reconfigure(wanted).await != Ok(replication::Reconfigured::Done) {
-            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-        }
-    };
-    let changed = tokio::time::timeout(crate::harness::PATIENCE, changed).await;
-    changed.expect("the members change in time");
 }
 
 #[tokio::test]

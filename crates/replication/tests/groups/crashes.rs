@@ -1,11 +1,10 @@
 //! Power cuts at random moments: every acknowledged batch is found once, at its acknowledged offset.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use model::batch::Batch;
 use model::{Durability, Offset, Timestamp};
-use replication::{AnswerSink, LogGroup, LogSettings, ProduceOutcome};
+use replication::{LogGroup, LogSettings, ProduceOutcome};
 use segment_log::disk::SimulatedDisk;
 
 use crate::chance::{Chance, seeds};
@@ -79,8 +78,7 @@ async fn live(
     let process = Process::start(disk.mount());
     let group = process.serve(&settings).await;
     reported.check(&group, seed);
-    let answers = Arc::new(Answers::default());
-    let sink: Arc<dyn AnswerSink> = answers.clone();
+    let (answers, sink) = Answers::with_sink();
     let first = reported.next;
     for _ in 0..chance.below(40) {
         let text = format!("<{}", reported.next);

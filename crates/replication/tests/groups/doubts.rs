@@ -5,11 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Durability, Offset, PartitionIndex, ReplicaId};
-use replication::{GroupStart, LogSettings, Members, OpenGroupError, Reconfigured};
+use replication::{GroupStart, LogSettings, OpenGroupError};
 use segment_log::disk::SimulatedDisk;
 
-use crate::harness::{PATIENCE, Process, TOPIC, batch, read_all, small_segments, until};
+use crate::catching_up::trim;
+use crate::harness::{PATIENCE, Process, TOPIC, batch, read_all, small_segments};
 use crate::hibernation::{all_hibernate, hibernates_soon};
+use crate::members::{reconfigure, voters};
 use crate::trio::Cluster;
 
 /// Segments so large that no roll triggers a sync.
@@ -239,13 +241,7 @@ async fn entries_deleted_meanwhile_arrive_as_a_snapshot() {
     cluster.caught_up(before).await;
     cluster.crash(1).await;
     let end = cluster.acknowledge(60).await;
-    let leader = cluster.leader().await;
-    let to = Offset::new(end - 5);
-    let never = model::Timestamp::from_millis(0);
-    let trimmed = cluster.group(leader).set_log_start(to, never).await;
-    assert_eq!(trimmed, Ok(to));
-    let first = || cluster.group(leader).log().ends().first_offset;
-    until(|| first() > Offset::new(before)).await;
+    trim(&cluster, end - 5).await;
     cluster.start_in_doubt(1, 0).await;
     cluster.readmitted(1).await;
     let end = cluster.acknowledge(1).await;
@@ -359,12 +355,7 @@ async fn membership_is_synced_before_it_takes_effect() {
     let before = cluster.group(0).log().ends().end_index;
     assert!(cluster.group(0).log().ends().durable_index < before);
     cluster.start(1).await;
-    let wanted = Members::of_voters([0, 1].map(ReplicaId::new));
-    let give_up = std::time::Instant::now() + PATIENCE;
-    while cluster.group(0).reconfigure(&wanted).await != Ok(Reconfigured::Done) {
-        assert!(std::time::Instant::now() < give_up, "the members change");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    reconfigure(&cluster, &voters(&[0, 1])).await;
     let ends = cluster.group(0).log().ends();
     assert!(ends.durable_index > before, "{ends:?}");
     // So the power cut of what was the only voter does not make it one again.

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-use model::{Durability, Offset, Timestamp};
+use model::{Durability, Offset};
 use peers::{PeerRequest, RequestKind};
 use segment_log::LogSettings;
 
-use crate::harness::{batch, read_all, small_segments, stamped, until};
+use crate::harness::{batch, read_all, set_log_start, small_segments, stamped, until};
 use crate::trio::Cluster;
 
 #[tokio::test]
@@ -191,10 +191,7 @@ async fn records_that_both_followers_refuse_do_not_keep_any_replica_from_deletin
         .propose(leader, batch(&"x".repeat(1_200_000), 1))
         .await;
     until(|| proposed.is_acknowledged()).await;
-    let deleted = cluster
-        .group(leader)
-        .set_log_start(Offset::new(2), Timestamp::from_millis(0));
-    assert_eq!(deleted.await, Ok(Offset::new(2)));
+    assert_eq!(set_log_start(cluster.group(leader), 2).await, 2);
     for replica in 0..3 {
         let segments = || cluster.group(replica).log().segments();
         until(|| segments().iter().map(|it| it.bytes).sum::<u64>() < 1000).await;

@@ -13,10 +13,7 @@ use segment_log::disk::SimulatedDisk;
 use crate::harness::{
     Process, TOPIC, alone, append, batch, produce, read_all, serving, small_segments, until,
 };
-
-fn directory() -> PathBuf {
-    PathBuf::from(format!("partitions/{TOPIC}/0"))
-}
+use crate::repairs::directory;
 
 fn segment_files(disk: &SimulatedDisk) -> Vec<PathBuf> {
     let listed = disk.mount().list(&directory()).unwrap();

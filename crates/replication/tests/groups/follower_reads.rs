@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use model::{Offset, ReplicaId, Timestamp};
+use model::{Offset, ReplicaId};
 use parking_lot::Mutex;
 use peers::RequestKind;
 
-use crate::harness::{small_segments, stamped, until};
+use crate::harness::{set_log_start, small_segments, stamped, until};
 use crate::trio::Cluster;
 
 /// Three replicas with one record, their leader, and a current follower.
@@ -51,9 +51,7 @@ async fn a_follower_that_gets_heartbeats_but_not_a_deletion_is_no_longer_current
         }
     });
     let (led, lagging) = (cluster.group(leader), cluster.group(follower));
-    led.set_log_start(Offset::new(1), Timestamp::from_millis(0))
-        .await
-        .unwrap();
+    set_log_start(led, 1).await;
     led.await_followers(&[ReplicaId::new(follower)]).await;
     assert!(lagging.hears_leader() && !lagging.is_current_follower());
     cluster.network.alter(|_, _, _| {});
@@ -84,9 +82,7 @@ async fn a_follower_that_is_cut_off_with_its_leader_is_not_current_after_the_nex
     }
     let (led, stale) = (cluster.successor_of(old).await, cluster.group(follower));
     let led = cluster.group(led);
-    led.set_log_start(Offset::new(1), Timestamp::from_millis(0))
-        .await
-        .unwrap();
+    set_log_start(led, 1).await;
     led.await_followers(&[ReplicaId::new(follower)]).await;
     heard.lock().clear();
     until(|| {

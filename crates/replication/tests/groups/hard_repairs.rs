@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use model::{Offset, ReplicaId, Timestamp};
+use model::{Offset, ReplicaId};
 use peers::RequestKind;
 use replication::{OpenGroupError, ProduceOutcome};
 use segment_log::disk::SimulatedDisk;
 use segment_log::{ReadFromError, ReadLogError};
 
+use crate::catching_up::trim;
 use crate::harness::{batch, read_all, until};
 use crate::repairs::files;
 use crate::trio::Cluster;
@@ -75,13 +76,9 @@ async fn a_repair_takes_the_snapshot_for_entries_that_the_leader_has_deleted() {
         damage(&cluster.members[&damaged].disk, file, 50);
     }
     // No replica has the middle of the log by the time the repair requests it.
-    let leader = cluster.leader().await;
     cluster.fill(30).await;
     let to = Offset::new(50);
-    let trimmed = cluster
-        .group(leader)
-        .set_log_start(to, Timestamp::from_millis(0));
-    assert_eq!(trimmed.await, Ok(to));
+    trim(&cluster, to.get()).await;
     for replica in cluster.running() {
         let log = cluster.group(replica).log().clone();
         until(|| log.segments()[0].end_offset > to).await;
@@ -111,7 +108,6 @@ async fn three_replicas_damaged_in_different_places_repair_each_other_and_elect(
         let (last, _) = all.last().unwrap();
         damage(&disk, sealed, 50);
         damage(&disk, last, 20 + 30 * replica as usize);
-        cluster.members.get_mut(&replica).unwrap().disk = disk;
         let suspects = vec![sealed.clone(), last.clone()];
         cluster.start_repair(replica, suspects).await;
     }

@@ -37,7 +37,7 @@ impl Process {
 
     /// A process with peers.
     pub(crate) fn member(disk: Arc<dyn Disk>, replica: ReplicaId, peers: Arc<dyn Peers>) -> Self {
-        Self::connected(disk, peers, |settings| settings.replica = replica)
+        Self::member_with(disk, replica, peers, |_| ())
     }
 
     /// A process with peers and non-default settings.
@@ -207,8 +207,7 @@ pub(crate) async fn produce(
     group: &LogGroup,
     batch: Batch,
 ) -> Result<ProduceOutcome, ProposeError> {
-    let answers = Arc::new(Answers::default());
-    let sink: Arc<dyn AnswerSink> = answers.clone();
+    let (answers, sink) = Answers::with_sink();
     group.propose(batch, &sink, 0).await?;
     Ok(answers.wait_for(0).await)
 }
@@ -218,6 +217,12 @@ pub(crate) async fn append(group: &LogGroup, batch: Batch) -> Offset {
         Ok(ProduceOutcome::Appended { base_offset, .. }) => base_offset,
         other => panic!("{other:?}"),
     }
+}
+
+/// Returns the log start in force.
+pub(crate) async fn set_log_start(group: &LogGroup, to: u64) -> u64 {
+    let moved = group.set_log_start(Offset::new(to), Timestamp::from_millis(0));
+    moved.await.expect("is committed").get()
 }
 
 /// A batch of `records` records, each with the value `text`.

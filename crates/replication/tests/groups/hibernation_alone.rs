@@ -1,11 +1,10 @@
 //! A group without other members hibernates while nothing is proposed to it; clients do not notice.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use model::{Durability, Offset, PartitionIndex, ReplicaId, Timestamp};
-use replication::{AnswerSink, LogGroup, ProduceOutcome, ProposeError, ReplicationSettings};
+use replication::{LogGroup, ProduceOutcome, ProposeError, ReplicationSettings};
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
 
@@ -76,8 +75,7 @@ async fn produce_in_bursts(group: LogGroup, producer: u64, seed: u64) -> usize {
         let waits = round >= 146 && hibernates < 4;
         until(|| !waits || group.hibernates()).await;
         hibernates += usize::from(waits || group.hibernates());
-        let answers = Arc::new(Answers::default());
-        let sink: Arc<dyn AnswerSink> = answers.clone();
+        let (answers, sink) = Answers::with_sink();
         let burst = 1 + chance.below(5);
         for tag in 0..burst {
             let batch = stamped(producer, 0, sequence, 1);

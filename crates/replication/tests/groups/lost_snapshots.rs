@@ -37,12 +37,8 @@ async fn trimmed() -> Cluster {
     cluster.produce(stamped(3, 0, 0, 1)).await;
     cluster.fill(59).await;
     cluster.caught_up(60).await;
-    let leader = cluster.leader().await;
     let to = Offset::new(40);
-    let trimmed = cluster
-        .group(leader)
-        .set_log_start(to, Timestamp::from_millis(0));
-    assert_eq!(trimmed.await, Ok(to));
+    trim(&cluster, to.get()).await;
     for replica in 0..3 {
         let log = cluster.group(replica).log().clone();
         until(|| log.segments()[0].end_offset > to).await;

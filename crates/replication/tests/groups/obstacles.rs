@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use model::{Offset, PartitionIndex, ReplicaId, Timestamp};
+use model::{Offset, PartitionIndex, ReplicaId};
 use parking_lot::Mutex;
 use replication::{GroupStart, LogGroup, LogSettings, Members, Reconfigured};
 use segment_log::disk::{CacheId, DirectoryEntry, Disk, DiskFile, SimulatedDisk};
 
-use crate::harness::{Process, TOPIC, append, batch, read_all, small_segments, stamped, until};
+use crate::harness::{
+    Process, TOPIC, append, batch, read_all, set_log_start, small_segments, stamped, until,
+};
 use crate::network::Network;
 
 /// `EMFILE`: too many open files.
@@ -126,9 +128,7 @@ async fn fill(group: &LogGroup) {
 }
 
 async fn trim(group: &LogGroup, to: u64) {
-    let to = Offset::new(to);
-    let trimmed = group.set_log_start(to, Timestamp::from_millis(0)).await;
-    assert_eq!(trimmed, Ok(to));
+    assert_eq!(set_log_start(group, to).await, to);
 }
 
 /// Whether all segments entirely below this offset are deleted.

@@ -53,8 +53,7 @@ async fn duplicates_in_flight_are_found_before_the_first_is_applied() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
     let group = process.serve(&small_segments()).await;
-    let answers = std::sync::Arc::new(Answers::default());
-    let sink: std::sync::Arc<dyn replication::AnswerSink> = answers.clone();
+    let (answers, sink) = Answers::with_sink();
     for tag in 0..4 {
         group
             .propose(stamped(9, 0, 0, 1), &sink, tag)
@@ -108,8 +107,7 @@ async fn an_inherited_unacknowledged_batch_is_a_duplicate_when_retried() {
         let process = Process::start(disk.mount());
         let group = process.serve(&small_segments()).await;
         append(&group, stamped(4, 0, 0, 1)).await;
-        let answers = std::sync::Arc::new(Answers::default());
-        let sink: std::sync::Arc<dyn replication::AnswerSink> = answers.clone();
+        let (_, sink) = Answers::with_sink();
         for n in 1..6 {
             group
                 .propose(stamped(4, 0, n, 1), &sink, n as u64)
@@ -179,8 +177,7 @@ async fn of_racing_conditional_appends_exactly_one_is_written() {
     let process = Process::start(disk.mount());
     let group = process.serve(&small_segments()).await;
     append(&group, batch("before", 3)).await;
-    let answers = std::sync::Arc::new(Answers::default());
-    let sink: std::sync::Arc<dyn replication::AnswerSink> = answers.clone();
+    let (answers, sink) = Answers::with_sink();
     let at = Some(Offset::new(3));
     let racing = (0..5).map(|tag| group.propose_at(batch("racing", 2), at, &sink, tag));
     for proposed in futures_util::future::join_all(racing).await {
@@ -207,8 +204,7 @@ async fn a_conditional_append_sent_again_is_a_duplicate_though_the_log_has_moved
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
     let group = process.serve(&small_segments()).await;
-    let answers = std::sync::Arc::new(Answers::default());
-    let sink: std::sync::Arc<dyn replication::AnswerSink> = answers.clone();
+    let (answers, sink) = Answers::with_sink();
     let at = |offset| Some(Offset::new(offset));
     for (tag, expected) in [(0, 0), (1, 0), (2, 0)] {
         let batch = stamped(9, 0, if tag == 2 { 1 } else { 0 }, 1);

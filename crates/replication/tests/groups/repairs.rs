@@ -79,13 +79,12 @@ async fn a_replica_damaged_below_its_durable_end_is_repaired_and_starts_as_itsel
     cluster.caught_up(30).await;
     cluster.stop(2).await;
     let before = files(&cluster.members[&2].disk);
-    let disk = cluster.members[&2].disk.clone();
+    let disk = &cluster.members[&2].disk;
     disk.kill();
     for (file, bytes) in &before {
         let at = bytes.len().min(600) as u64 / 2;
         disk.flip_bit(file, at, 3).unwrap();
     }
-    cluster.members.get_mut(&2).unwrap().disk = disk;
     // Damage in a sealed segment shows when it is read.
     cluster.start_damaged(2).await;
     cluster
@@ -111,15 +110,14 @@ async fn two_replicas_damaged_in_different_places_repair_each_other() {
         cluster.stop(replica).await;
     }
     for replica in [1, 2] {
-        let disk = cluster.members[&replica].disk.clone();
+        let disk = &cluster.members[&replica].disk;
         disk.kill();
-        let files = files(&disk);
+        let files = files(disk);
         let (file, bytes) = &files[replica as usize];
         disk.flip_bit(file, bytes.len() as u64 / 2, 1).unwrap();
         let (last, bytes) = files.last().unwrap();
         let used = bytes.iter().rposition(|byte| *byte != 0).unwrap() as u64;
         disk.flip_bit(last, used * replica / 3, 1).unwrap();
-        cluster.members.get_mut(&replica).unwrap().disk = disk;
         cluster.start_damaged(replica).await;
         cluster.repair(replica, vec![file.clone()]).await;
     }
@@ -136,10 +134,9 @@ async fn a_lost_term_table_comes_from_the_leader() {
     cluster.fill(10).await;
     cluster.caught_up(10).await;
     cluster.stop(2).await;
-    let disk = cluster.members[&2].disk.clone();
+    let disk = &cluster.members[&2].disk;
     disk.kill();
     disk.flip_bit(&directory().join("terms"), 20, 3).unwrap();
-    cluster.members.get_mut(&2).unwrap().disk = disk;
     assert!(cluster.start_damaged(2).await.is_damage());
     cluster.repair(2, Vec::new()).await;
     cluster.reopened(2).await;
@@ -156,11 +153,10 @@ async fn without_a_source_the_repair_waits_and_names_file_and_byte() {
     for replica in [0, 1, 2] {
         cluster.stop(replica).await;
     }
-    let disk = cluster.members[&2].disk.clone();
+    let disk = &cluster.members[&2].disk;
     disk.kill();
-    let (file, _) = files(&disk).remove(0);
+    let (file, _) = files(disk).remove(0);
     disk.flip_bit(&file, 100, 3).unwrap();
-    cluster.members.get_mut(&2).unwrap().disk = disk;
     cluster.start_damaged(2).await;
     cluster.repair(2, vec![file.clone()]).await;
     let name = file.display().to_string();
@@ -193,11 +189,10 @@ async fn entries_deleted_on_all_peers_are_replaced_by_a_snapshot_even_without_a_
     let deleted = |replica| cluster.group(replica).log().ends().first_offset.get() > 20;
     until(|| deleted(0) && deleted(1)).await;
     cluster.stop(1).await;
-    let disk = cluster.members[&2].disk.clone();
+    let disk = &cluster.members[&2].disk;
     disk.kill();
-    let (file, bytes) = files(&disk).remove(0);
+    let (file, bytes) = files(disk).remove(0);
     disk.flip_bit(&file, bytes.len() as u64 / 2, 1).unwrap();
-    cluster.members.get_mut(&2).unwrap().disk = disk;
     cluster.start_damaged(2).await;
     cluster.repair(2, vec![file]).await;
     cluster.reopened(2).await;
@@ -228,8 +223,8 @@ async fn a_misplaced_batch_next_to_damage_is_replaced_despite_a_valid_checksum()
     cluster.caught_up(20).await;
     let damaged = (cluster.leader().await + 1) % 3;
     cluster.stop(damaged).await;
-    let disk = cluster.members[&damaged].disk.clone();
-    let (file, bytes) = files(&disk).into_iter().nth(1).unwrap();
+    let disk = &cluster.members[&damaged].disk;
+    let (file, bytes) = files(disk).into_iter().nth(1).unwrap();
     let starts = positions(&bytes);
     // The offset, which no checksum covers, stays.
     let foreign = &bytes[starts[2] + 8..starts[3]];

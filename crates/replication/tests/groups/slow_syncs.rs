@@ -192,8 +192,7 @@ async fn a_leader_accepts_writes_while_follower_disks_stall_beyond_its_lease() {
     let followers = members.iter().filter(|(replica, _)| *replica != leader);
     let stalls: Vec<_> = followers.map(|(_, (_, stall, _))| stall).collect();
     stalls.iter().for_each(|stall| stall.set(true));
-    let answers = Arc::new(Answers::default());
-    let sink: Arc<dyn replication::AnswerSink> = answers.clone();
+    let (answers, sink) = Answers::with_sink();
     group.propose(batch("held up", 1), &sink, 0).await.unwrap();
     let since = Instant::now();
     until(|| since.elapsed() > STALL).await;

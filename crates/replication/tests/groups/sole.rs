@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use model::{Durability, LogIndex, Offset, PartitionIndex, Timestamp};
+use model::{Durability, LogIndex, Offset, PartitionIndex};
 use peers::RequestKind;
-use replication::{AnswerSink, LogGroup, LogSettings, ProduceOutcome};
+use replication::{LogGroup, LogSettings, ProduceOutcome};
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{
-    Answers, Process, TOPIC, alone, append, batch, block_core, produce, read_all, small_segments,
-    stamped, until, until_some,
+    Answers, Process, TOPIC, alone, append, batch, block_core, produce, read_all, set_log_start,
+    small_segments, stamped, until, until_some,
 };
 use crate::members::{reconfigure, voters};
 use crate::trio::{Cluster, calm};
@@ -26,8 +26,7 @@ async fn writing_reading_and_trimming_start_no_raft_instance() {
         assert_eq!(group.latest().await, Ok(Offset::new(n + 1)));
         assert!(!group.runs_raft() && !group.hibernates());
     }
-    let (to, never) = (Offset::new(31), Timestamp::from_millis(0));
-    assert_eq!(group.set_log_start(to, never).await, Ok(to));
+    assert_eq!(set_log_start(&group, 31).await, 31);
     until(|| {
         assert!(!group.runs_raft());
         group.log().ends().first_offset > Offset::ZERO
@@ -51,10 +50,7 @@ async fn its_entries_and_outcomes_are_those_of_a_leader_with_followers() {
             let outcome = produce(group, stamped(1, 0, sequence, 2)).await.unwrap();
             outcomes.push(std::mem::discriminant(&outcome));
         }
-        group
-            .set_log_start(Offset::new(1), Timestamp::from_millis(0))
-            .await
-            .unwrap();
+        set_log_start(group, 1).await;
         let mut stored = Vec::new();
         for index in (first.get()..first.get() + 6).map(LogIndex::new) {
             let (_, mut entry) = group
@@ -75,8 +71,7 @@ async fn its_entries_and_outcomes_are_those_of_a_leader_with_followers() {
 
 /// Keeps eight batches in flight, so that the group is never idle. Returns how many it has written.
 async fn write_until(group: LogGroup, is_over: Arc<AtomicBool>) -> u64 {
-    let answers = Arc::new(Answers::default());
-    let sink: Arc<dyn AnswerSink> = answers.clone();
+    let (answers, sink) = Answers::with_sink();
     let (mut sent, mut written) = (0, 0);
     loop {
         while sent < written + 8 && !is_over.load(Ordering::Relaxed) {
@@ -140,8 +135,7 @@ async fn an_entry_that_waits_for_space_fails_a_change_of_members_and_holds_up_no
     let process = Process::start(disk.mount());
     let group = process.serve(&LogSettings::default()).await;
     until(|| !group.runs_raft()).await;
-    let answers = Arc::new(Answers::default());
-    let sink: Arc<dyn AnswerSink> = answers.clone();
+    let (answers, sink) = Answers::with_sink();
     let propose_without_space = async |tag| {
         // The disk fills between the reservation and the write.
         let resume = block_core(&group).await;

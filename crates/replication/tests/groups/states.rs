@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use model::{GroupId, ReplicaId};
 use peers::{PeerRequest, RequestKind};
-use replication::{GroupStart, StateMachine};
+use replication::{GroupStart, StateGroup, StateMachine};
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{Process, alone, until};
@@ -35,6 +35,14 @@ impl StateMachine for Sum {
     }
 }
 
+/// Opens a group of this replica alone, and waits until it serves.
+async fn serve<M: StateMachine>(process: &Process, name: &'static str) -> StateGroup<M> {
+    let opened = (process.replication).open_state_group(7, name, M::default(), alone());
+    let group = opened.await.unwrap();
+    assert!(group.serving().await.serves);
+    group
+}
+
 fn log_bytes(disk: &SimulatedDisk, directory: &str) -> u64 {
     let listed = disk.mount().list(directory.as_ref()).unwrap();
     let logs = listed.iter().filter(|entry| entry.name.ends_with(".log"));
@@ -45,12 +53,7 @@ fn log_bytes(disk: &SimulatedDisk, directory: &str) -> u64 {
 async fn commands_are_answered_survive_restarts_and_their_log_stays_bounded() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
-    let group = process
-        .replication
-        .open_state_group(7, "sum", Sum::default(), alone())
-        .await
-        .unwrap();
-    assert!(group.serving().await.serves);
+    let group = serve::<Sum>(&process, "sum").await;
     // Ten segments' worth.
     let command = Bytes::from(vec![1; 100 << 10]);
     for n in 1..=100_u64 {
@@ -64,12 +67,7 @@ async fn commands_are_answered_survive_restarts_and_their_log_stays_bounded() {
     process.stop().await;
 
     let process = Process::start(disk.mount());
-    let group = process
-        .replication
-        .open_state_group(7, "sum", Sum::default(), alone())
-        .await
-        .unwrap();
-    assert!(group.serving().await.serves);
+    let group = serve::<Sum>(&process, "sum").await;
     assert_eq!(group.read(|sum| (sum.sum, sum.count)), (100, 100));
     let answer = group.propose(Bytes::from_static(&[5])).await.unwrap();
     assert_eq!(answer[..], 105_u64.to_be_bytes());
@@ -162,11 +160,7 @@ async fn an_unreadable_command_is_refused_and_the_group_continues() {
     let replica = ReplicaId::new(0);
     let disk = SimulatedDisk::new(1);
     let process = Process::member(disk.mount(), replica, network.of(replica));
-    let start = GroupStart::Found(vec![replica]);
-    let replication = &process.replication;
-    let group = replication.open_state_group(7, "sum", Older::default(), start);
-    let group = group.await.unwrap();
-    assert!(group.serving().await.serves);
+    let group = serve::<Older>(&process, "sum").await;
     let command = Bytes::from_static(&[255]);
     // First as a non-member sends it, then as a member does.
     for (head, entries) in [(command.clone(), vec![]), (Bytes::new(), vec![command])] {
@@ -189,10 +183,7 @@ async fn an_unreadable_command_is_refused_and_the_group_continues() {
 async fn a_replica_stops_before_an_unreadable_command_and_resumes_once_it_can_read_it() {
     let disk = SimulatedDisk::new(1);
     let process = Process::start(disk.mount());
-    let replication = &process.replication;
-    let group = replication.open_state_group(7, "sum", Sum::default(), alone());
-    let group = group.await.unwrap();
-    assert!(group.serving().await.serves);
+    let group = serve::<Sum>(&process, "sum").await;
     for command in [&[1][..], &[255], &[2]] {
         let command = Bytes::from_static(command);
         group.propose(command).await.unwrap();
@@ -216,10 +207,7 @@ async fn a_replica_stops_before_an_unreadable_command_and_resumes_once_it_can_re
     process.stop().await;
 
     let process = Process::start(disk.mount());
-    let replication = &process.replication;
-    let group = replication.open_state_group(7, "sum", Sum::default(), alone());
-    let group = group.await.unwrap();
-    assert!(group.serving().await.serves);
+    let group = serve::<Sum>(&process, "sum").await;
     assert_eq!(group.read(|sum| (sum.sum, sum.count)), (258, 3));
     drop(group);
     process.stop().await;
@@ -263,7 +251,7 @@ async fn a_state_larger_than_any_message_reaches_a_returning_replica() {
         Some(join(1).await),
         Some(join(2).await),
     ];
-    let leader = async |members: &[Option<(replication::StateGroup<Heap>, Process)>]| {
+    let leader = async |members: &[Option<(StateGroup<Heap>, Process)>]| {
         until(|| {
             let mut there = members.iter().flatten();
             there.any(|(group, _)| group.status().serves)

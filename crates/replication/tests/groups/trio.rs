@@ -97,48 +97,36 @@ impl Cluster {
 
     /// Starts a replica, a new one as one that joins.
     pub(crate) async fn start(&mut self, replica: u64) {
+        self.try_start(replica).await.expect("the group opens");
+    }
+
+    async fn try_start(&mut self, replica: u64) -> Result<(), OpenGroupError> {
         let id = ReplicaId::new(replica);
         let member = self.members.entry(replica).or_insert_with(|| Member {
             disk: SimulatedDisk::new(replica + 1),
             process: None,
             group: None,
         });
-        let peers = self.network.of(id);
-        let disk = member.disk.mount();
-        let process = Process::member_with(disk, id, peers, self.change);
-        let start = match self.founders.contains(&id) {
-            true => GroupStart::Found(self.founders.clone()),
-            false => GroupStart::Join,
-        };
-        let group = process.open_as(&self.settings, start).await;
-        member.group = Some(group.expect("the group opens"));
-        member.process = Some(process);
+        let (disk, peers) = (member.disk.mount(), self.network.of(id));
+        member.process = Some(Process::member_with(disk, id, peers, self.change));
+        self.reopen(replica).await
     }
 
     /// Starts a replica whose group fails to open, and returns the error.
     pub(crate) async fn start_damaged(&mut self, replica: u64) -> OpenGroupError {
-        let id = ReplicaId::new(replica);
-        let peers = self.network.of(id);
-        let member = self.members.get_mut(&replica).unwrap();
-        let process = Process::member_with(member.disk.mount(), id, peers, self.change);
-        let start = GroupStart::Found(self.founders.clone());
-        let opened = process.open_as(&self.settings, start).await;
-        member.process = Some(process);
-        match opened {
-            Err(error) => error,
-            // Damage in a sealed segment shows later.
-            Ok(group) => {
-                drop(group);
-                OpenGroupError::Repairing {
-                    state: "it opened".to_owned(),
-                }
-            }
-        }
+        let error = self.try_start(replica).await.err();
+        self.members.get_mut(&replica).unwrap().group = None;
+        // Damage in a sealed segment shows later.
+        let state = "it opened".to_owned();
+        error.unwrap_or(OpenGroupError::Repairing { state })
     }
 
     /// Opens the group of a replica that runs.
     pub(crate) async fn reopen(&mut self, replica: u64) -> Result<(), OpenGroupError> {
-        let start = GroupStart::Found(self.founders.clone());
+        let start = match self.founders.contains(&ReplicaId::new(replica)) {
+            true => GroupStart::Found(self.founders.clone()),
+            false => GroupStart::Join,
+        };
         let member = self.members.get_mut(&replica).unwrap();
         let process = member.process.as_ref().expect("runs");
         member.group = Some(process.open_as(&self.settings, start).await?);
@@ -233,8 +221,7 @@ impl Cluster {
         replica: u64,
         batch: model::batch::Batch,
     ) -> Option<ProduceOutcome> {
-        let answers = Arc::new(Answers::default());
-        let sink: Arc<dyn replication::AnswerSink> = answers.clone();
+        let (answers, sink) = Answers::with_sink();
         self.group(replica).propose(batch, &sink, 0).await.ok()?;
         // No timeout: a batch with an unknown outcome may be written, and would be sent again.
         Some(answers.wait_for(0).await)
@@ -242,8 +229,7 @@ impl Cluster {
 
     /// Proposes without waiting for the outcome.
     pub(crate) async fn propose(&self, replica: u64, batch: model::batch::Batch) -> Proposed {
-        let answers = Arc::new(Answers::default());
-        let sink: Arc<dyn replication::AnswerSink> = answers.clone();
+        let (answers, sink) = Answers::with_sink();
         // Refused at once or not: it must not be acknowledged.
         let _ = self.group(replica).propose(batch, &sink, 0).await;
         Proposed(answers)
