@@ -96,6 +96,14 @@ impl PartitionTable {
         open
     }
 
+    /// Whether a replica from an earlier table has been neither deleted nor moved away since.
+    pub(crate) fn still_holds(&self, earlier: &OpenTopic, partition: PartitionIndex) -> bool {
+        let topics = self.topics();
+        let now = topics.get(earlier.topic.name());
+        let slots = now.and_then(|now| now.slot(partition).zip(earlier.slot(partition)));
+        slots.is_some_and(|(now, then)| Arc::ptr_eq(now, then))
+    }
+
     fn publish(&self, topics: TopicMap, is_complete: bool) {
         *self.topics.write() = Arc::new(topics);
         self.is_complete.fetch_or(is_complete, Ordering::AcqRel);

@@ -9,7 +9,7 @@ use replication::ReadLogError;
 use replication::process::blocking;
 
 use crate::Broker;
-use crate::partitions::{LocalPartition, heal};
+use crate::partitions::{Located, heal};
 
 /// How long after a start the first round begins.
 const FIRST_AFTER: Duration = Duration::from_secs(10 * 60);
@@ -19,9 +19,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let interval = broker.settings().scrub_interval;
     let mut wait = FIRST_AFTER.min(interval);
     while broker.pause(wait).await {
-        if !round(&broker).await {
-            return;
-        }
+        broker.scrub_now().await;
         wait = interval;
     }
 }
@@ -30,23 +28,26 @@ impl Broker {
     /// Scrubs all partitions once, now, at the rate that is set.
     #[boxed]
     pub async fn scrub_now(&self) {
-        round(self).await;
-    }
-}
-
-/// Scrubs all partitions once. False once the broker stops.
-async fn round(broker: &Broker) -> bool {
-    for (topic, partition) in broker.partitions.open() {
-        if !scrub(broker, &partition).await || !scrub_settled(broker, &partition).await {
-            return false;
+        // A round may take hours, so each partition is looked up when its turn comes.
+        let open = self.partitions.open().into_iter();
+        let names: Vec<_> = open
+            .map(|(_, it)| (it.topic.clone(), it.partition))
+            .collect();
+        for (topic, index) in names {
+            if !self.is_stopping()
+                && let Ok(found) = self.partitions.find(&topic, index)
+                && scrub(self, &found).await
+                && scrub_settled(self, &found).await
+            {
+                heal::heal_if_damaged(self, &found.topic, &found.partition).await;
+            }
         }
-        heal::heal_if_damaged(broker, &topic, &partition).await;
     }
-    true
 }
 
-/// Scrubs one partition, segment after segment. False once the broker stops.
-async fn scrub(broker: &Broker, partition: &Arc<LocalPartition>) -> bool {
+/// Scrubs one partition, segment after segment. False if it had to stop early.
+async fn scrub(broker: &Broker, found: &Located) -> bool {
+    let partition = &found.partition;
     let segments = partition.group.log().segments();
     for segment in segments.into_iter().filter(|segment| segment.sealed) {
         let log = partition.group.log().clone();
@@ -66,16 +67,16 @@ async fn scrub(broker: &Broker, partition: &Arc<LocalPartition>) -> bool {
             }
             Err(_) => return false,
         }
-        let time = time_for(segment.bytes, broker.settings.scrub_bytes_per_second);
-        if !broker.pause(time).await {
+        if !pace(broker, found, segment.bytes).await {
             return false;
         }
     }
-    !broker.is_stopping()
+    true
 }
 
 /// Like [`scrub`], for the settled files, which log their damage themselves.
-async fn scrub_settled(broker: &Broker, partition: &LocalPartition) -> bool {
+async fn scrub_settled(broker: &Broker, found: &Located) -> bool {
+    let partition = &found.partition;
     let Some(files) = partition.group.log().settled() else {
         return true;
     };
@@ -89,12 +90,19 @@ async fn scrub_settled(broker: &Broker, partition: &LocalPartition) -> bool {
             }
             Err(_) => return false,
         }
-        let time = time_for(entry.bytes, broker.settings.scrub_bytes_per_second);
-        if !broker.pause(time).await {
+        if !pace(broker, found, entry.bytes).await {
             return false;
         }
     }
     true
+}
+
+/// Waits as long as `bytes` take. False once the broker stops or the replica has left it: its missing files would pass
+/// for damage.
+async fn pace(broker: &Broker, found: &Located, bytes: u64) -> bool {
+    let time = time_for(bytes, broker.settings.scrub_bytes_per_second);
+    let index = found.partition.partition;
+    broker.pause(time).await && broker.partitions.still_holds(&found.topic, index)
 }
 
 /// How long `bytes` take at this rate.

@@ -52,7 +52,8 @@ pub(crate) async fn heal_if_damaged(
     };
     let number = partition.partition;
     let has_others = !others(broker, topic.topic.id(), number)().is_empty();
-    let Some(slot) = topic.slot(number).filter(|_| has_others) else {
+    let is_due = has_others && broker.partitions.still_holds(topic, number);
+    let Some(slot) = topic.slot(number).filter(|_| is_due) else {
         return;
     };
     slot.set(LocalReplicaState::Failed {

@@ -1,8 +1,11 @@
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{At, BrokerSettings, FetchError, NotReadyReason, PartitionError, ProduceBatchError};
-use broker_fixture::{batch, eventually, name, numbered, settings, start, start_with};
+use broker_fixture::{
+    PATIENCE, batch, eventually, name, numbered, partition, settings, start, start_with,
+};
 use model::Offset;
 use segment_log::disk::SimulatedDisk;
 
@@ -146,5 +149,27 @@ async fn the_scrub_finds_what_decays_after_it_was_read_and_none_of_it_is_served(
     // Records before and after the damage are served.
     assert!(node.fetch("t", 0).await.partitions[0].is_ok());
     assert!(node.fetch("t", 20).await.partitions[0].is_ok());
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn the_scrub_lets_go_of_partitions_that_are_deleted_during_its_round() {
+    // A segment per second.
+    let node = crate::node_with(|it| it.scrub_bytes_per_second = 64 << 10).await;
+    for topic in ["current", "later"] {
+        node.create(topic, 1, &[("segment.bytes", "65536")]).await;
+        let values = vec!["x".repeat(60_000); 20];
+        node.produce_values(topic, values).await;
+    }
+    let later = node.broker.find_partition(&name("later"), partition(0));
+    let later = Arc::downgrade(&later.unwrap().partition);
+    let mut round = Box::pin(node.broker.scrub_now());
+    assert!(futures_util::poll!(&mut round).is_pending());
+    for topic in ["current", "later"] {
+        node.broker.delete_topic(&name(topic)).await.unwrap();
+    }
+    eventually("its log is freed", async || later.strong_count() == 0).await;
+    let ended = tokio::time::timeout(PATIENCE / 3, round).await;
+    ended.expect("no deleted segment is scrubbed");
     node.stop().await;
 }
