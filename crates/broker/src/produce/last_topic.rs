@@ -1,6 +1,6 @@
 //! Caches a session's last topic lookup, since most batches go to the same topic.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use model::{PartitionIndex, TopicName};
 use tokio::sync::watch;
@@ -10,10 +10,11 @@ use super::auto_create::TopicCreator;
 use crate::partitions::{Located, OpenTopic};
 use crate::{Broker, ProduceBatchError};
 
-/// The topic of the last batch, for as long as the table of topics stays the same.
+/// The topic of the last batch, for as long as the table of topics stays the same. The reference is weak, so that
+/// an idle session does not keep the logs of a deleted topic.
 pub(super) struct LastTopic {
     tables: watch::Receiver<u64>,
-    topic: Option<Arc<OpenTopic>>,
+    topic: Option<Weak<OpenTopic>>,
 }
 
 impl LastTopic {
@@ -31,8 +32,10 @@ impl LastTopic {
             self.tables.mark_unchanged();
             self.topic = None;
         }
-        let topic = self.topic.as_ref().filter(|it| it.topic.name() == name)?;
-        topic.clone().locate(partition)
+        let topic = self.topic.as_ref()?.upgrade();
+        topic
+            .filter(|it| it.topic.name() == name)?
+            .locate(partition)
     }
 
     /// The partition that a batch goes to; its topic is created where it is missing and that is allowed.
@@ -54,7 +57,9 @@ impl LastTopic {
                     }
                 };
                 // Until registration, a partition may be one that was deleted or moved while the broker was down.
-                self.topic = Some(located.topic.clone()).filter(|_| broker.is_registered());
+                self.topic = broker
+                    .is_registered()
+                    .then(|| Arc::downgrade(&located.topic));
                 located
             }
         };

@@ -2,7 +2,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{At, Broker, PartitionError, ProduceBatchError, ProduceRefusal};
-use broker_fixture::{START, batch, batch_at, name, numbered, partition};
+use broker_fixture::{START, batch, batch_at, eventually, name, numbered, partition};
 use model::batch::{Batch, BatchBuilder, Codec, InvalidBatch, ProducerStamp};
 use model::{Acks, Durability, Offset, ProducerId, Timestamp, TimestampType};
 
@@ -270,4 +270,19 @@ async fn a_broker_that_has_stopped_refuses() {
     node.stop().await;
     let refused = refusal(&broker, 0).await;
     assert_eq!(refused, at(0, PartitionError::ShuttingDown));
+}
+
+#[tokio::test]
+async fn an_idle_session_does_not_keep_the_log_of_a_deleted_topic() {
+    let node = node().await;
+    let (mut session, mut results) = node.broker.produce_session();
+    let (topic, batch) = (name("t"), batch(&["v"]));
+    let submit = session.submit(&topic, partition(0), batch, Acks::Quorum, ());
+    submit.await;
+    results.next_ready(&mut Vec::new()).await;
+    let local = node.broker.find_partition(&topic, partition(0));
+    let local = Arc::downgrade(&local.unwrap().partition);
+    node.broker.delete_topic(&topic).await.unwrap();
+    eventually("its log is freed", async || local.strong_count() == 0).await;
+    node.stop().await;
 }
