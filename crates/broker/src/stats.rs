@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use crate::Broker;
 use crate::cluster::expected_in_sync;
+use crate::leader_epochs::hears_leader;
 use crate::partitions::{LocalPartition, OpenTopic};
 pub use replicas::{CleaningStats, ReplicaFailure, ReplicaStats, TopicReplicas};
 
@@ -95,7 +96,7 @@ pub struct PartitionTotals {
     pub hibernating: u64,
     /// Those led from here of which a replica is not in sync.
     pub under_replicated: u64,
-    /// Those for which the local replica knows no reachable leader.
+    /// Those for which the local replica knows no leader that is reachable and heard from.
     pub leaderless: u64,
     /// Those whose replica here has stopped for good: a failed sync, or damage.
     pub stopped: u64,
@@ -132,7 +133,8 @@ pub struct BrokerStats {
     pub brokers: u64,
     /// How many topics the broker knows.
     pub topics: u64,
-    /// Partitions in the cluster without a reachable leader, as [`Broker::describe_cluster`] counts them.
+    /// Partitions in the cluster without a leader that is reachable and heard from. Unlike in
+    /// [`Broker::describe_cluster`], one that is led here without a quorum is only under-replicated.
     pub leaderless: u64,
     /// Partitions with a replica here that could not be opened.
     pub failed: u64,
@@ -212,12 +214,12 @@ impl Broker {
     }
 
     fn leaderless(&self) -> u64 {
-        let topics = self.all_topics();
+        let (topics, here) = (self.all_topics(), Some(self.settings.identity.broker));
         let leaderless = topics.iter().map(|topic| {
             let partitions = (0..topic.partition_count()).map(PartitionIndex::new);
             let is_led = |partition: &PartitionIndex| {
-                let leader = self.leader_of(topic.name(), *partition);
-                leader.is_some_and(|leader| self.gossip.is_reachable(leader))
+                self.live_leader_view(topic, *partition).is_some()
+                    || self.leader_of(topic.name(), *partition) == here
             };
             partitions.filter(|partition| !is_led(partition)).count() as u64
         });
@@ -236,6 +238,8 @@ impl Broker {
     fn stats_of(&self, topic: &OpenTopic, local: &LocalPartition) -> PartitionStats {
         let status = local.group.status();
         let leads = status.leader == Some(self.replica());
+        let is_live =
+            |leader| self.is_replica_reachable(leader) && hears_leader(local, status.term);
         let traffic = &local.traffic;
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let wanted = topic.topic.partition(local.partition);
@@ -251,11 +255,7 @@ impl Broker {
             leaders: u64::from(leads),
             hibernating: u64::from(local.group.hibernates()),
             under_replicated: u64::from(leads && is_short),
-            leaderless: u64::from(
-                !status
-                    .leader
-                    .is_some_and(|leader| self.is_replica_reachable(leader)),
-            ),
+            leaderless: u64::from(!leads && !status.leader.is_some_and(is_live)),
             stopped: u64::from(status.stopped.is_some()),
         };
         local.count_elections(status.elections, &self.meters.leader_changes);

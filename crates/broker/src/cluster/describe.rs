@@ -240,7 +240,7 @@ impl Broker {
     }
 
     /// The view of a partition's leader, if that is reachable and heard from.
-    pub(super) fn live_leader_view(
+    pub(crate) fn live_leader_view(
         &self,
         topic: &Topic,
         index: PartitionIndex,

@@ -130,6 +130,8 @@ async fn a_leader_that_is_back_in_doubt_is_no_leader_for_the_replica_that_rememb
         is_known
             && broker.readiness().not_ready.len() == 1
             && broker.describe_cluster().leaderless == 1
+            && broker.stats().leaderless == 1
+            && broker.stats().sums().leaderless == 1
     })
     .await;
 }
