@@ -151,3 +151,33 @@ fn the_intake_of_a_list_counts_towards_the_quota_of_partitions() {
     let counted = r#"strandline_throttled_total{quota="controller_mutation_rate"} 1"#;
     assert!(metrics.contains(counted), "{metrics}");
 }
+
+#[test]
+fn a_lane_that_waits_for_its_quota_reports_neither_an_old_problem_nor_a_lag_of_zero() {
+    let closed = SecuredBroker::with(&[RECORD_TIME]);
+    let login = closed.tls().basic("app", &closed.add_user("app"));
+    closed.admin("topic create out");
+    for right in [
+        "create topic /transforms/t",
+        "read topic in",
+        "write topic out",
+        "describe cluster",
+    ] {
+        closed.admin(&format!("security allow app {right}"));
+    }
+    // The first output uses it up for minutes.
+    closed.admin("security quota set --user app --produce 1KiB");
+    closed.feed("produce in", "500000").ok();
+    let create =
+        r#"transform create t --from in --to out "x"*. --on-error pause --start earliest --yes"#;
+    closed.strand_as("app", create, b"").ok();
+    closed.drained("t");
+    closed.feed("produce in", "1").ok();
+    closed.admin("security revoke app read topic in");
+    closed.described("t", |it| it["state"] == "stalled");
+    closed.admin("security allow app read topic in");
+    closed.described("t", |it| it["state"] == "running" && it["lag"] == 1);
+    let metrics = get_as(closed.broker.http(), "/metrics", &login).unwrap();
+    assert!(metrics.body.contains(r#"_stopped{transform="t"} 0"#));
+    assert!(!metrics.body.contains(r#"_lag{transform="t"} 0"#));
+}

@@ -19,12 +19,16 @@ use self::inputs::LaneInputs;
 use self::producer::LaneProducer;
 use crate::definition::StoredTransform;
 use crate::route::{RouteTarget, TransformRoute};
+use crate::status::LaneLag;
 use crate::{TransformResult, TransformService, unavailable};
 
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// How often an idle lane checks its topics and rights.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often a lane checks a full list.
+const FULL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Names lanes in quotas.
 const CLIENT_ID: &str = "transform";
@@ -99,14 +103,16 @@ impl Lane<'_> {
                     }
                 }
             }
-            if self.intakes.are_full(broker, &view.route).await? {
+            let wait = match self.intakes.are_full(broker, &view.route).await? {
+                true => FULL_CHECK_INTERVAL,
+                false => view.quota_pause().min(IDLE_CHECK_INTERVAL),
+            };
+            if wait.is_zero() {
+                self.run_rounds(&mut inputs, &mut producer).await?;
+            } else {
+                self.pause = PAUSE_MIN;
                 self.report(inputs.lag());
-                sleep(5 * PAUSE_MIN).await;
-                continue;
-            }
-            match view.quota_pause() {
-                Duration::ZERO => self.run_rounds(&mut inputs, &mut producer).await?,
-                pause => sleep(pause.min(IDLE_CHECK_INTERVAL)).await,
+                sleep(wait).await;
             }
         }
         Ok(())
@@ -183,7 +189,7 @@ impl Lane<'_> {
         }))
     }
 
-    fn report(&self, lag: Result<u64, String>) {
+    fn report(&self, lag: LaneLag) {
         let problem = self.intakes.problem.clone();
         let status = &self.service.status;
         status.report(&self.name, self.index, problem.map_or(lag, Err));

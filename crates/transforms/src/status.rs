@@ -23,6 +23,9 @@ const STALLED_AFTER: Duration = Duration::from_secs(5);
 pub(crate) const DEATHS_MAX: usize = 10;
 const DEATHS_WINDOW: Duration = Duration::from_secs(60);
 
+/// The offsets that a lane has left, once it has read each of its partitions; or why it cannot go on.
+pub(crate) type LaneLag = Result<Option<u64>, String>;
+
 #[derive(Default)]
 pub(crate) struct StatusBoard(Mutex<BTreeMap<String, TransformStatus>>);
 
@@ -35,7 +38,7 @@ struct TransformStatus {
 
 enum LaneStatus {
     Running {
-        lag: u64,
+        lag: Option<u64>,
     },
     Troubled {
         since: Instant,
@@ -51,7 +54,7 @@ pub struct TransformStats {
     pub name: String,
     /// What this process has committed.
     pub totals: v1::TransformTotals,
-    /// The offsets that the lanes here have not passed; `None` unless all of them run.
+    /// The offsets that the lanes here have not passed; `None` unless all of them run and know theirs.
     pub lag: Option<u64>,
     /// Whether it has failed, or a lane here is stalled.
     pub is_stopped: bool,
@@ -76,7 +79,7 @@ impl StatusBoard {
     }
 
     /// Sets a lane's lag, or its problem.
-    pub(crate) fn report(&self, name: &str, lane: u32, state: Result<u64, String>) {
+    pub(crate) fn report(&self, name: &str, lane: u32, state: LaneLag) {
         self.of(name, |status| {
             let new = match (state, status.lanes.remove(&lane)) {
                 (Ok(lag), _) => LaneStatus::Running { lag },
@@ -152,12 +155,9 @@ impl TransformService {
         let all = StoredTransform::all(&self.registry.catalog.state()).unwrap_or_default();
         let stats = all.into_iter().map(|it| {
             self.status.of(&it.spec.name, |status| {
-                let lags = status.lanes.values().map(|lane| {
-                    if let LaneStatus::Running { lag } = lane {
-                        Some(lag)
-                    } else {
-                        None
-                    }
+                let lags = status.lanes.values().map(|lane| match lane {
+                    LaneStatus::Running { lag } => *lag,
+                    LaneStatus::Troubled { .. } => None,
                 });
                 let is_stopped = it.failure.is_some()
                     || status.problem().is_some()

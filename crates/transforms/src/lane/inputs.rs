@@ -15,6 +15,7 @@ use workers::{InputProgress, JOB_BYTES, TransformInput};
 use crate::TransformResult;
 use crate::definition::StoredTransform;
 use crate::progress::{self, InputKey, InputPosition};
+use crate::status::LaneLag;
 
 const READ_BYTES_MIN: usize = 64 << 10;
 /// A round reads no further partition after this long.
@@ -34,8 +35,8 @@ pub(super) struct LaneInputs<'a> {
 
 struct LaneInput {
     position: InputPosition,
-    /// The last stable offset as last read; in the error topic, the end of the retry.
-    end: Offset,
+    /// The last stable offset as last read, if at all; in the error topic, the end of the retry.
+    end: Option<Offset>,
     problem: Option<String>,
 }
 
@@ -94,16 +95,16 @@ impl<'a> LaneInputs<'a> {
             self.ready.extend(new.iter().filter(|key| key.is_some()));
             for position in positions {
                 let input = LaneInput {
-                    end: position.next,
                     position,
+                    end: None,
                     problem: None,
                 };
                 self.inputs.insert(input.position.key, input);
             }
         }
         if let Some(errors) = self.inputs.get_mut(&None) {
-            errors.end = Offset::new(transform.retry_end);
-            if errors.position.next < errors.end && errors.problem.is_none() {
+            errors.end = Some(Offset::new(transform.retry_end));
+            if Some(errors.position.next) < errors.end && errors.problem.is_none() {
                 self.make_ready(None);
             }
         }
@@ -137,16 +138,12 @@ impl<'a> LaneInputs<'a> {
         }
     }
 
-    /// The offsets that are left, or why a partition cannot be read.
-    pub(super) fn lag(&self) -> Result<u64, String> {
-        self.inputs
-            .values()
-            .map(|it| {
-                it.problem
-                    .clone()
-                    .map_or(Ok(it.end.since(it.position.next)), Err)
-            })
-            .sum()
+    pub(super) fn lag(&self) -> LaneLag {
+        let each = self.inputs.values().map(|it| match &it.problem {
+            Some(problem) => Err(problem.clone()),
+            None => Ok(it.end.map(|end| end.since(it.position.next))),
+        });
+        each.sum()
     }
 
     /// Reads the first ready partitions. They stay ready until [`LaneInputs::advance`]. An error needs an operator.
@@ -162,7 +159,7 @@ impl<'a> LaneInputs<'a> {
                     let is_drained = self
                         .inputs
                         .get(&key)
-                        .is_some_and(|it| read.input.offsets.end >= it.end);
+                        .is_some_and(|it| Some(read.input.offsets.end) >= it.end);
                     left = if is_drained {
                         left.saturating_sub(read.bytes)
                     } else {
@@ -210,16 +207,17 @@ impl<'a> LaneInputs<'a> {
                 return Ok(None);
             }
         };
-        let end = key.map_or(excerpt.next.min(input.end).max(first), |_| excerpt.next);
-        match key {
-            Some(_) => input.end = excerpt.end,
-            None if end == *next && end < input.end => {
+        let mut end = excerpt.next;
+        if let (None, Some(retry_end)) = (key, input.end) {
+            end = end.min(retry_end).max(first);
+            if end == *next && end < retry_end {
                 input.problem = Some(format!(
                     "`{}` ends before the errors to retry; run `strand transform retry` again",
                     log.topic
-                ))
+                ));
             }
-            None => {}
+        } else {
+            input.end = Some(excerpt.end);
         }
         let bytes = excerpt.batches.iter().map(|it| it.len() as u64).sum();
         Ok((end > *next).then_some(InputRead {
@@ -284,7 +282,7 @@ impl<'a> LaneInputs<'a> {
                 position.next,
                 progress::metadata(position.totals),
             ));
-            match position.next < *end {
+            match Some(position.next) < *end {
                 true => self.ready.push_back(read.partition),
                 false => self.watch(read.partition),
             }

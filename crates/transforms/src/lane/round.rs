@@ -16,7 +16,7 @@ use super::{CLIENT_ID, Lane, LaneView};
 use crate::TransformResult;
 use crate::definition::{StoredTransform, TransformFailure, check_topic};
 use crate::memory::HeldMemory;
-use crate::status::DEATHS_MAX;
+use crate::status::{DEATHS_MAX, LaneLag};
 
 /// Transformed, and not yet committed.
 pub(super) struct LaneRound<'a> {
@@ -25,7 +25,7 @@ pub(super) struct LaneRound<'a> {
     reads: Vec<InputRead>,
     offsets: Vec<(NamedPartition, Offset, String)>,
     totals: v1::TransformTotals,
-    lag: Result<u64, String>,
+    lag: LaneLag,
     memory: HeldMemory<'a>,
 }
 
