@@ -1,5 +1,7 @@
 //! No program, record or schema harms a broker.
 
+use rpc::v1::transform_client::TransformClient;
+use rpc::v1::{PutTransformRequest, TransformSpec, TransformStart};
 use serde_json::json;
 use strandline_tests::harness::{Broker, eventually, get};
 
@@ -47,6 +49,31 @@ fn a_bad_definition_is_refused_and_creates_nothing() {
         broker.ok("cluster describe --json").json()["formats"]["metadata"],
         6
     );
+}
+
+#[tokio::test]
+async fn a_contradictory_start_is_refused_and_creates_nothing() {
+    let broker = broker();
+    broker.ok("topic create in");
+    let request = PutTransformRequest {
+        spec: Some(TransformSpec {
+            name: "t".into(),
+            source: "in".into(),
+            topics: vec!["out".into()],
+            program: ".".into(),
+            ..Default::default()
+        }),
+        start: Some(TransformStart {
+            earliest: true,
+            timestamp_ms: Some(1),
+        }),
+        ..Default::default()
+    };
+    let address = format!("http://{}", broker.grpc());
+    let mut client = TransformClient::connect(address).await.unwrap();
+    let refusal = client.put_transform(request).await.unwrap_err();
+    assert!(refusal.message().contains("`timestamp_ms`"), "{refusal}");
+    broker.feed("topic describe out", "").exits(3);
 }
 
 #[test]

@@ -31,6 +31,7 @@ impl TransformService {
         let is_new = request.replaces_version == 0;
         let spec = request.spec.take().unwrap_or_default();
         check_request(&spec, &request)?;
+        let start = bound_of(request.start)?;
         let operation = match is_new {
             true => Operation::Create,
             false => Operation::Alter,
@@ -71,8 +72,7 @@ impl TransformService {
                 .await?;
         }
         if is_new {
-            self.find_starts(&mut transform.source, bound_of(request.start)?)
-                .await?;
+            self.find_starts(&mut transform.source, start).await?;
             transform.errors = self
                 .input_topic(&transform.errors.name)
                 .unwrap_or(transform.errors);
