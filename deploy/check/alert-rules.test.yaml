@@ -12,6 +12,13 @@ tests:
         values: 1x30
       - series: strandline_brokers{namespace="n", job="strandline-brokers", instance="broker-0"}
         values: 2x30
+      # A second cluster, whose job has another name, and a job without brokers.
+      - series: up{namespace="n", job="queue-strandline-brokers", instance="queue-0"}
+        values: 1x30
+      - series: strandline_brokers{namespace="n", job="queue-strandline-brokers", instance="queue-0"}
+        values: 1x30
+      - series: up{namespace="n", job="no-broker", instance="other"}
+        values: 0x30
       # A broker that has just started knows no brokers yet.
       - series: strandline_brokers{namespace="n", job="strandline-brokers", instance="broker-1"}
         values: 0x3 2x30
@@ -220,6 +227,12 @@ tests:
       - series: process_open_fds{job="strandline-brokers", instance="broker-0"}
         values: 900x30
       - series: process_max_fds{job="strandline-brokers", instance="broker-0"}
+        values: 1000x30
+      - series: strandline_ready{job="strandline-brokers", instance="broker-0"}
+        values: 1x30
+      - series: process_open_fds{job="no-broker", instance="other"}
+        values: 900x30
+      - series: process_max_fds{job="no-broker", instance="other"}
         values: 1000x30
     alert_rule_test:
       - eval_time: 25m

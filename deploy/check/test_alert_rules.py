@@ -1,6 +1,7 @@
 """The alert rules pass promtool's check and fire when they should."""
 
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -46,6 +47,11 @@ class AlertRules(unittest.TestCase):
         cases = [case for test in tests for case in test["alert_rule_test"]]
         fired = {case["alertname"] for case in cases if case.get("exp_alerts")}
         self.assertEqual(fired, self.alerts)
+
+    def test_each_alert_has_a_line_on_what_to_do(self):
+        page = (manifests.DEPLOY / "ALERTS.md").read_text()
+        listed = re.findall(r"^\| `(Strandline\w+)`[^|]*\|[^|]+\| \S[^|]+\|$", page, re.MULTILINE)
+        self.assertEqual(sorted(listed), sorted(self.alerts))
 
 
 if __name__ == "__main__":

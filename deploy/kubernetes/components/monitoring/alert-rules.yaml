@@ -15,7 +15,7 @@ spec:
           expr: >-
             (max by (namespace, job) (strandline_brokers)
             or max by (namespace, job) (last_over_time(strandline_brokers[1h])))
-            - (sum by (namespace, job) (up{job="strandline-brokers"})
+            - (sum by (namespace, job) (up)
             or 0 * max by (namespace, job) (last_over_time(strandline_brokers[1h])))
             > 0
           for: 2m
@@ -162,7 +162,7 @@ spec:
               For 10 minutes acknowledgements took more than half a second. Compare strandline_sync_seconds (the disk)
               and strandline_commit_seconds (the other brokers) broker by broker.
         - alert: StrandlineFewFileHandles
-          expr: process_open_fds{job="strandline-brokers"} / process_max_fds{job="strandline-brokers"} > 0.8
+          expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) strandline_ready
           for: 5m
           labels:
             severity: warning
