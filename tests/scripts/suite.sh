@@ -40,6 +40,58 @@ ensure() {
   type -P "$1" >/dev/null || install_packages "${@:2}"
 }
 
+# ensure_tool COMMAND PACKAGE=VERSION [GO_PACKAGE]: puts that version of a program on the PATH, from conda-forge or else through Go.
+ensure_tool() {
+  local prefix=$root/target/tools/${2/=/-}
+  [ -x "$prefix/bin/$1" ] ||
+    quietly micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge "$2" ||
+    { [ $# = 3 ] && GOBIN=$prefix/bin GOTOOLCHAIN=local quietly go install "$3@v${2#*=}"; } || return
+  PATH=$prefix/bin:$PATH
+}
+
+ensure_helm() {
+  ensure_tool helm kubernetes-helm=4.2.0 helm.sh/helm/v4/cmd/helm
+}
+
+# unpack_packages DIRECTORY PACKAGE...: the files of Debian's packages, without the servers that installing them would start.
+unpack_packages() (
+  [ ! -e "$1/unpacked" ] || exit 0
+  local fetch=(apt-get -qq -o APT::Sandbox::User=root download "${@:2}") package
+  mkdir -p "$1" && cd "$1" || exit
+  # A fresh machine has no package index yet.
+  "${fetch[@]}" || { apt-get -qq update && "${fetch[@]}"; } || exit
+  for package in *.deb; do
+    dpkg-deb --extract "$package" . && rm "$package" || exit
+  done
+  touch unpacked
+)
+
+# example PAGE HEADING: the first block of commands below that heading.
+example() {
+  sed -n "/^#* $2\$/,/^\`\`\`\$/p" "$root/$1" | sed '1,/^```sh/d; $d' | grep .
+}
+
+# wait_until COMMAND...
+wait_until() {
+  local deadline=$((SECONDS + 60))
+  until "$@" >/dev/null 2>&1; do
+    if [ $SECONDS -ge $deadline ]; then
+      echo "waited in vain for: $*" >&2
+      return 1
+    fi
+    sleep 0.1
+  done
+}
+
+# alone COMMAND...: in a network of its own, if that can be: brokers restart on ports that another suite must not take.
+alone() {
+  if unshare --net ip link set lo up 2>/dev/null; then
+    unshare --net sh -c 'ip link set lo up && exec "$@"' - "$@"
+  else
+    "$@"
+  fi
+}
+
 # ensure_venv: makes ./.venv hold ./requirements.txt. A virtual environment works only at its own path, with its own Python.
 ensure_venv() {
   local wanted
