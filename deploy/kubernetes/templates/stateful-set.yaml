@@ -1,0 +1,69 @@
+{{- if and .Release.IsInstall (lt (int .Values.replicas) (int .Values.initialBrokers)) }}
+{{- fail (printf "the cluster forms only once %d brokers run, but replicas is %d: set initialBrokers=%[2]d" (int .Values.initialBrokers) (int .Values.replicas)) }}
+{{- end }}
+{{- $name := include "strandline.name" . }}
+{{- $statefulSet := include "strandline.file" (list . "base/stateful-set.yaml") | fromYaml }}
+{{- $_ := set $statefulSet.spec "replicas" .Values.replicas }}
+{{- $_ = set $statefulSet.spec "minReadySeconds" .Values.minReadySeconds }}
+
+{{- $claim := first $statefulSet.spec.volumeClaimTemplates }}
+{{- $_ = set $claim.spec.resources.requests "storage" .Values.storage.size }}
+{{- with .Values.storage.className }}
+{{- $_ = set $claim.spec "storageClassName" . }}
+{{- end }}
+
+{{- /* The checksum makes a change of a setting a rolling restart. */}}
+{{- $annotations := dict "checksum/settings" (include "strandline.settings" . | sha256sum) }}
+{{- $_ = merge $statefulSet.spec.template.metadata (dict "annotations" (merge $annotations .Values.podAnnotations) "labels" .Values.podLabels) }}
+
+{{- $pod := $statefulSet.spec.template.spec }}
+{{- if .Values.separateNodes }}
+{{- $preferred := first $pod.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution }}
+{{- $_ = set $pod.affinity "podAntiAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $preferred.podAffinityTerm)) }}
+{{- end }}
+{{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
+{{- if $value }}
+{{- $_ = set $pod $key $value }}
+{{- end }}
+{{- end }}
+{{- range $kind, $rules := .Values.affinity }}
+{{- $_ = set $pod.affinity $kind $rules }}
+{{- end }}
+{{- range $pod.volumes }}
+{{- with .secret }}
+{{- $_ = set . "secretName" (include "strandline.keySecret" $) }}
+{{- end }}
+{{- end }}
+{{- $_ = set $pod "volumes" (concat $pod.volumes .Values.extraVolumes) }}
+
+{{- $container := first $pod.containers }}
+{{- $_ = set $container "image" (print .Values.image.repository ":" (.Values.image.tag | default .Chart.AppVersion)) }}
+{{- $_ = set $container "imagePullPolicy" .Values.image.pullPolicy }}
+{{- $_ = set $container "resources" .Values.resources }}
+{{- if ne $name "strandline" }}
+{{- /* Releases may share a namespace. */}}
+{{- $flag := "--cluster-name=$(POD_NAMESPACE)" }}
+{{- $_ = set $container "args" (append (without $container.args $flag) (print $flag "." $name)) }}
+{{- end }}
+{{- range $component, $isEnabled := dict "outside" .Values.outside.enabled "require-tls" .Values.requireTls }}
+{{- if $isEnabled }}
+{{- $patch := $.Files.Get (printf "components/%s/stateful-set.yaml" $component) }}
+{{- $patch = replace ":3009{id}" (printf ":%d{id}" (div $.Values.outside.firstNodePort 10)) $patch | fromYaml }}
+{{- range $key, $items := omit (first $patch.spec.template.spec.containers) "name" }}
+{{- $_ = set $container $key (concat (get $container $key) $items) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $container.env }}
+{{- if eq .name "STRAND_TLS_NAMES" }}
+{{- $_ = set . "value" (prepend $.Values.tlsNames .value | join ", ") }}
+{{- end }}
+{{- /* A variable would override the config file. */}}
+{{- if hasKey $.Values.settings (trimPrefix "STRAND_" .name | lower) }}
+{{- $_ = set $container "env" (without $container.env .) }}
+{{- end }}
+{{- end }}
+{{- $_ = set $container "env" (concat $container.env .Values.extraEnv) }}
+{{- $_ = set $container "volumeMounts" (concat $container.volumeMounts .Values.extraVolumeMounts) }}
+
+{{- include "strandline.print" (list . $statefulSet) }}
