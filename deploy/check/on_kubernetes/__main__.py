@@ -1,8 +1,9 @@
-"""Starts a cluster, loads both images, runs the scenarios inside its network, and removes it.
+"""Starts a cluster, loads the images, runs the scenarios inside its network, and removes it.
 
 The cluster tool is called as `TOOL DIRECTORY ACTION`, with these actions:
 
     up NODES                  start a cluster, with a default storage class whose volumes lie below DIRECTORY
+    load-image ARCHIVE        give all nodes the image in that OCI archive
     load-strand PROGRAM TAG   give all nodes the image strandline:TAG, made of that program
     run COMMAND...            run a command that has `kubectl`, and sees the cluster's names, addresses and processes
     down                      end all processes of the cluster, those of `run` included, and delete DIRECTORY
@@ -11,6 +12,7 @@ The cluster tool is called as `TOOL DIRECTORY ACTION`, with these actions:
 import contextlib
 import lzma
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -19,16 +21,16 @@ from pathlib import Path
 
 from skips import list_skip
 
-from .deployment import CHECKOUT, CURRENT, RELEASED
+from .deployment import CHECKOUT, FIRST_RELEASE, IMAGE, SECOND_RELEASE
 from .steps import Failure, say, step
 
 BESIDE_CHECKOUT = CHECKOUT.parent / "shared"
 TOOL = Path(os.environ.get("STRAND_TEST_KUBERNETES", BESIDE_CHECKOUT / "tools/kubernetes-here")).absolute()
-PACKED_RELEASE = Path(os.environ.get("STRAND_TEST_RELEASED", BESIDE_CHECKOUT / "released/87c8b2a/strand.xz"))
-STRAND = Path(os.environ.get("STRAND", CHECKOUT / "target/debug/strand")).absolute()
+RELEASES = Path(os.environ.get("STRAND_TEST_RELEASES", BESIDE_CHECKOUT / "released"))
+STRAND = Path(os.environ.get("STRAND", CHECKOUT / "target/static/strand")).absolute()
 
 TOOL_SECONDS_MAX = 8 * 60
-SCENARIOS_SECONDS_MAX = 25 * 60
+SCENARIOS_SECONDS_MAX = 40 * 60
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
@@ -55,20 +57,26 @@ def test(directory: Path) -> None:
         raise Skipped("a cluster needs root")
     if not os.access(TOOL, os.X_OK):
         raise Skipped(f"there is no cluster tool {TOOL} (STRAND_TEST_KUBERNETES)")
-    released = unpack_release(directory)
+    if not shutil.which("helm"):
+        raise Skipped("helm cannot be installed")
+    released = {commit: unpack_release(commit, directory) for commit in (FIRST_RELEASE, SECOND_RELEASE)}
     if not os.access(STRAND, os.X_OK):
-        raise Failure(f"there is no program {STRAND}: build it, or name another with STRAND")
+        raise Failure(f"there is no program {STRAND}: build it with deploy/image/build-static, or name another with STRAND")
+    build = [str(CHECKOUT / "deploy/packages/build"), str(directory), f"--binary={STRAND}", f"--image={IMAGE}", "--only=image"]
+    subprocess.run(build, check=True)
+    (image,) = directory.glob("*-image-*.tar")
     # The tool deletes this directory. It shares a filesystem with `directory`, which the scenarios inspect in its place.
     cluster = Path(tempfile.mkdtemp(prefix="strandline-nodes-"))
     try:
         try:
             with step("start Kubernetes"):
                 call_tool(cluster, "up", "3")
-                call_tool(cluster, "load-strand", str(released), RELEASED)
+                for commit, program in released.items():
+                    call_tool(cluster, "load-strand", str(program), commit)
         except Failure as failure:
             raise Skipped(f"Kubernetes does not come up here: {failure}") from failure
-        call_tool(cluster, "load-strand", str(STRAND), CURRENT)
-        scenarios = [sys.executable, "-u", "-m", "on_kubernetes.scenarios", str(STRAND), str(directory)]
+        call_tool(cluster, "load-image", str(image))
+        scenarios = [sys.executable, "-u", "-m", "on_kubernetes.scenarios", str(STRAND), str(directory), *sys.argv[1:]]
         call_tool(cluster, "run", *scenarios, seconds_max=SCENARIOS_SECONDS_MAX)
     finally:
         take_down(cluster)
@@ -84,11 +92,12 @@ def take_down(cluster: Path) -> None:
         say(f"THE CLUSTER IN {cluster} MAY STILL RUN: {failure}")
 
 
-def unpack_release(directory: Path) -> Path:
-    if not PACKED_RELEASE.exists():
-        raise Skipped(f"there is no released program {PACKED_RELEASE} (STRAND_TEST_RELEASED)")
-    program = directory / "released-strand"
-    program.write_bytes(lzma.decompress(PACKED_RELEASE.read_bytes()))
+def unpack_release(commit: str, directory: Path) -> Path:
+    packed = RELEASES / commit / "strand.xz"
+    if not packed.exists():
+        raise Skipped(f"there is no released program {packed} (STRAND_TEST_RELEASES)")
+    program = directory / f"strand-{commit}"
+    program.write_bytes(lzma.decompress(packed.read_bytes()))
     program.chmod(0o755)
     try:
         subprocess.run([program, "--version"], check=True, capture_output=True, timeout=TOOL_SECONDS_MAX)

@@ -3,8 +3,9 @@
 import json
 import os
 import re
+import tomllib
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -12,11 +13,14 @@ from .steps import Failure, NotYet, eventually, output_of, run
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 MANIFESTS = CHECKOUT / "deploy/kubernetes"
-# Tags of the image.
-RELEASED = "released"
-CURRENT = "current"
+# The name in the README. Nothing is pulled.
+IMAGE = "registry.example.com/strandline"
+# Tags of the images.
+FIRST_RELEASE = "87c8b2a"
+SECOND_RELEASE = "2aca2bb5"
+CURRENT: str = tomllib.loads((CHECKOUT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 # Debug builds on a busy machine miss the default heartbeats, which would cause constant elections.
-PATIENT_SETTINGS = 'election_timeout = "2400ms"\nheartbeat_interval = "400ms"\n'
+PATIENT_SETTINGS: dict[str, object] = {"election_timeout": "2400ms", "heartbeat_interval": "400ms"}
 # Makes the StatefulSet fit the first release.
 RELEASED_PATCH = Path(__file__).with_name("released.yaml")
 # The exit code of `strand` for, among others, a topic that exists.
@@ -29,8 +33,8 @@ class Overlay:
 
     tag: str
     replicas: int = 3
-    # Lines for strand.toml.
-    settings: str = ""
+    # For strand.toml.
+    settings: dict[str, object] = field(default_factory=dict)
     components: tuple[str, ...] = ()
     storage: str = "10Gi"
 
@@ -65,11 +69,12 @@ class Pod:
 
 
 class Deployment:
-    def __init__(self, namespace: str, program: str, directory: Path) -> None:
+    def __init__(self, namespace: str, program: str, directory: Path, name: str = "strandline") -> None:
         self.namespace = namespace
+        self.name = name
         self.program = program
         self.kubectl_command = ["kubectl", f"--namespace={namespace}"]
-        self.server = f"strandline.{namespace}.svc:7700"
+        self.server = f"{name}.{namespace}.svc:7700"
         # Arguments with credentials; without them commands are anonymous and plaintext.
         self.login: list[str] = []
         self.directory = directory / namespace
@@ -80,7 +85,7 @@ class Deployment:
         return [self.program, f"--server={self.server}", *self.login]
 
     def host_of(self, pod: Pod) -> str:
-        return f"{pod.name}.strandline-brokers.{self.namespace}.svc"
+        return f"{pod.name}.{self.name}-brokers.{self.namespace}.svc"
 
     def kubectl(self, *arguments: str) -> str:
         return output_of([*self.kubectl_command, *arguments])
@@ -90,7 +95,7 @@ class Deployment:
 
     def in_pod(self, *arguments: str, good_statuses: Sequence[int] = (0,)) -> str:
         """Runs `strand` in the first broker's container, where it uses the admin socket."""
-        return output_of([*self.kubectl_command, "exec", "strandline-0", "--", "/strand", *arguments], good_statuses)
+        return output_of([*self.kubectl_command, "exec", f"{self.name}-0", "--", "/strand", *arguments], good_statuses)
 
     def create_cluster_key(self) -> None:
         """Creates the Secret that the pods mount. The namespace must exist."""
@@ -145,21 +150,22 @@ class Deployment:
 
     def remove(self) -> None:
         """Stops all brokers at once, without their drains."""
-        self.kubectl("delete", "statefulset", "strandline", "--cascade=orphan", "--ignore-not-found")
+        self.kubectl("delete", "statefulset", self.name, "--cascade=orphan", "--ignore-not-found")
         self.kubectl("delete", "pods", "--all", "--grace-period=1", "--wait=false")
 
     def print_state(self) -> None:
         """Prints diagnostics for a failure."""
-        logs = ["logs", "--selector=app.kubernetes.io/name=strandline", "--prefix", "--tail=60", "--ignore-errors"]
+        logs = ["logs", f"--selector=app.kubernetes.io/name={self.name}", "--prefix", "--tail=60", "--ignore-errors"]
         for arguments in (["get", "pods", "--output=wide"], ["events", "--types=Warning"], logs, [*logs, "--previous"]):
             ran = run([*self.kubectl_command, "--request-timeout=30s", *arguments])
             print(f"$ kubectl {' '.join(arguments)}\n{ran.stdout}{ran.stderr}", flush=True)
 
     def write(self, overlay: Overlay) -> None:
         """Writes the overlay's kustomization into `directory`."""
-        settings = (MANIFESTS / "base/strand.toml").read_text() + PATIENT_SETTINGS + overlay.settings
+        settings = (MANIFESTS / "base/strand.toml").read_text()
+        settings += "".join(f"{key} = {json.dumps(value)}\n" for key, value in (PATIENT_SETTINGS | overlay.settings).items())
         patches: list[dict[str, Any]] = []
-        if overlay.tag == RELEASED:
+        if overlay.tag == FIRST_RELEASE:
             settings = re.sub(r"^cluster_key = .*\n", "", settings, flags=re.MULTILINE)
             patches.append({"patch": RELEASED_PATCH.read_text()})
         (self.directory / "strand.toml").write_text(settings)
@@ -180,11 +186,12 @@ class Deployment:
         patch = [{"op": "replace", "path": path, "value": value} for path, value in changes.items()]
         # kustomize takes no absolute paths.
         manifests = os.path.relpath(MANIFESTS, self.directory.resolve())
+        image = IMAGE if overlay.tag == CURRENT else "strandline"
         kustomization = {
             "namespace": self.namespace,
             "resources": ["namespace.yaml", f"{manifests}/base"],
             "components": [f"{manifests}/components/{name}" for name in overlay.components],
-            "images": [{"name": "strandline", "newTag": overlay.tag}],
+            "images": [{"name": "strandline", "newName": image, "newTag": overlay.tag}],
             "configMapGenerator": [{"name": "strandline", "behavior": "replace", "files": ["strand.toml"]}],
             "patches": [*patches, {"target": {"kind": "StatefulSet"}, "patch": json.dumps(patch)}],
         }

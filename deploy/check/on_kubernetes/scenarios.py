@@ -1,4 +1,4 @@
-"""The test scenarios. Runs inside the cluster's network, with the arguments PROGRAM DIRECTORY.
+"""The test scenarios. Runs inside the cluster's network, with the arguments PROGRAM DIRECTORY [SCENARIO...].
 
 Nothing here asserts how long something takes: the machine may be busy.
 """
@@ -8,16 +8,18 @@ import json
 import os
 import signal
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from skips import list_skip
 
 from . import records, security, workers
-from .deployment import CURRENT, RELEASED, Deployment, Overlay, Pod
+from .deployment import CHECKOUT, CURRENT, FIRST_RELEASE, MANIFESTS, SECOND_RELEASE, Deployment, Overlay, Pod
+from .helm import Release
 from .kafka_metadata import Address, advertised_brokers
-from .steps import Failure, NotYet, eventually, expect, say, step
+from .steps import Failure, NotYet, eventually, expect, run, say, step
 
 MANY_PARTITIONS = int(os.environ.get("STRAND_TEST_PARTITIONS", "200"))
 FIRST_NODE_PORT = 30090
@@ -26,9 +28,15 @@ LARGER_VOLUME = "20Gi"
 RECORDS_WHILE_DRAINED = 5 * records.RECORDS_PER_SECOND
 
 
-def main(program: str, directory: Path) -> int:
-    for namespace, scenario in (("fresh", fresh_cluster), ("upgraded", upgraded_cluster)):
-        deployment = Deployment(namespace, program, directory)
+def main(program: str, directory: Path, chosen: list[str]) -> int:
+    scenarios: dict[str, tuple[Callable[[Any], None], Deployment]] = {
+        "readme": (readme, Release("strandline", program, directory)),
+        "fresh": (fresh_cluster, Deployment("fresh", program, directory)),
+        "upgraded": (upgraded_cluster, Deployment("upgraded", program, directory)),
+        "helm-fresh": (fresh_release, Release("helm-fresh", program, directory, release="queue")),
+        "helm-upgraded": (upgraded_release, Release("helm-upgraded", program, directory)),
+    }
+    for scenario, deployment in [scenarios[name] for name in chosen or scenarios]:
         try:
             scenario(deployment)
             deployment.remove()
@@ -37,6 +45,18 @@ def main(program: str, directory: Path) -> int:
             say(f"FAILED: {failure}")
             return 1
     return 0
+
+
+def readme(release: Release) -> None:
+    """The README's first example, and then its commands for the first users, word for word."""
+    blocks = [block.partition("```")[0] for block in (MANIFESTS / "README.md").read_text().split("```sh\n")[1:]]
+    users = [block for block in blocks if "in_pod security" in block]
+    with step("follow the README"):
+        script = f"cd {CHECKOUT}\n{blocks[0]}cd {release.directory}\n{''.join(users)}"
+        ran = run(["bash", "-o", "pipefail", "-exc", script])
+        if ran.returncode != 0:
+            raise Failure(f"a command of the README fails: {ran.stderr}")
+        release.kubectl("get", "secret", "strandline-metrics")
 
 
 def fresh_cluster(deployment: Deployment) -> None:
@@ -61,13 +81,13 @@ def fresh_cluster(deployment: Deployment) -> None:
 def upgraded_cluster(deployment: Deployment) -> None:
     """An anonymous producer writes through the upgrade and all later operations. No record is lost or duplicated."""
     with step("apply the first release, and write"):
-        deployment.apply(Overlay(RELEASED))
+        deployment.apply(Overlay(FIRST_RELEASE))
         deployment.create_topic("numbers", "--partitions=4")
         producer = records.Producer(deployment, "numbers")
         producer.catch_up()
     deployment.create_cluster_key()
     overlay = Overlay(CURRENT)
-    updated = replace(overlay, settings="default_partitions = 2\n", components=("outside",))
+    updated = replace(overlay, settings={"default_partitions": 2}, components=("outside",))
     for name, action in (
         ("upgrade", lambda: deployment.apply(overlay)),
         ("delete a pod", lambda: delete_pod(deployment)),
@@ -85,6 +105,55 @@ def upgraded_cluster(deployment: Deployment) -> None:
         close(deployment, replace(updated, storage=LARGER_VOLUME))
     with step(f"read {count} records back"):
         records.read_back(deployment, "numbers", count)
+
+
+def fresh_release(release: Release) -> None:
+    """`helm install` alone gives a closed cluster. Its key, users and records outlast an upgrade and an uninstall."""
+    overlay = Overlay(CURRENT, components=("require-tls",))
+    with step("helm install, and write"):
+        release.apply(overlay)
+        security.check_anonymous_clients_are_refused(release, "TLS_REQUIRED")
+        security.log_in_as_new_admin(release)
+        security.check_scrape(release)
+        records.write(release, "numbers", 1000)
+    with step("helm upgrade with a setting"):
+        release.apply(replace(overlay, settings={"default_partitions": 2}))
+        check_default_partitions(release, 2)
+    reinstall(release, overlay, 1000)
+
+
+def upgraded_release(release: Release) -> None:
+    """Helm takes over what kustomize has installed of the second release. A producer writes through all but the uninstall."""
+    with step("apply the second release, and write"):
+        before = Deployment(release.namespace, release.program, release.directory.parent)
+        before.submit(Overlay(SECOND_RELEASE))
+        before.create_cluster_key()
+        before.settled()
+        security.log_in_as_new_admin(release)
+        release.create_topic("numbers", "--partitions=4")
+        producer = records.Producer(release, "numbers")
+        producer.catch_up()
+    overlay = Overlay(CURRENT)
+    with step("upgrade by helm install"):
+        release.kubectl("delete", "statefulset", "strandline", "--cascade=orphan", "--ignore-not-found")
+        release.submit(overlay, "--take-ownership")
+        brokers = release.brokers_seen_by(release.settled()[0]).values()
+        expect("the brokers' versions", [broker["version"] for broker in brokers], [CURRENT] * 3)
+    with step("drain a node"):
+        drain_node(release)
+        producer.catch_up()
+    with step("scale to 4 and back"):
+        scale(release, overlay)
+        producer.catch_up()
+    reinstall(release, overlay, producer.finish())
+
+
+def reinstall(release: Release, overlay: Overlay, count: int) -> None:
+    with step("helm uninstall"):
+        release.uninstall()
+    with step(f"helm install again, and read {count} records back as the same user"):
+        release.apply(overlay)
+        records.read_back(release, "numbers", count)
 
 
 def close(deployment: Deployment, overlay: Overlay) -> None:
@@ -174,9 +243,13 @@ def update(deployment: Deployment, updated: Overlay, producer: records.Producer)
         if stopping.process_of("cluster", "drain") is None:
             raise Failure(f"the preStop hook of {stopping.name} has ended while {away.name} is away")
     deployment.settled()
+    check_default_partitions(deployment, 2)
+
+
+def check_default_partitions(deployment: Deployment, wanted: int) -> None:
     deployment.create_topic("by-default")
     partitions = json.loads(deployment.strand("topic", "describe", "by-default", "--json"))["partitions"]
-    expect("partitions of a topic created after the update", len(partitions), 2)
+    expect("partitions of a topic created after the update", len(partitions), wanted)
 
 
 @contextlib.contextmanager
@@ -234,4 +307,4 @@ def enlarge_volumes(deployment: Deployment, overlay: Overlay) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1], Path(sys.argv[2])))
+    sys.exit(main(sys.argv[1], Path(sys.argv[2]), sys.argv[3:]))

@@ -10,8 +10,6 @@ from .deployment import INPUT_REFUSED, Deployment, Pod
 from .steps import Failure, NotYet, eventually, expect, run
 
 HTTP_SECONDS_MAX = 10
-# The `serverName` of the ServiceMonitor.
-SCRAPED_NAME = "strandline-brokers"
 
 
 def log_in_as_new_admin(deployment: Deployment) -> None:
@@ -53,14 +51,16 @@ def check_scrape(deployment: Deployment) -> None:
 
 
 def check_certificate_name(deployment: Deployment, pod: Pod, context: ssl.SSLContext) -> None:
+    # The `serverName` of the ServiceMonitor.
+    name = f"{deployment.name}-brokers"
     try:
         with (
             socket.create_connection((deployment.host_of(pod), 7702), HTTP_SECONDS_MAX) as connection,
-            context.wrap_socket(connection, server_hostname=SCRAPED_NAME),
+            context.wrap_socket(connection, server_hostname=name),
         ):
             pass
     except OSError as error:
-        raise Failure(f"{pod.name} has no certificate for {SCRAPED_NAME}: {error}") from error
+        raise Failure(f"{pod.name} has no certificate for {name}: {error}") from error
 
 
 def add_user(deployment: Deployment, name: str, *options: str) -> None:
