@@ -1,0 +1,140 @@
+"""The README's commands, and the first example of each page."""
+
+import json
+import re
+import shutil
+
+from skips import list_skip
+from terminal import ROOT, Reader, blocks, commands, pages, wait_until
+
+# The pages whose first example needs more than a broker, and the test that runs it.
+ELSEWHERE = {
+    "deploy/INSTALL.md": "tests/packages/in-debian",
+    "deploy/SCHEMAS.md": "tests/transforms/pages.rs",
+    "deploy/TRANSFORMS.md": "tests/transforms/pages.rs",
+    "deploy/kubernetes/README.md": "deploy/check/on_kubernetes/scenarios.py",
+    "proto/README.md": "tests/clients/test_plain_grpc.py",
+}
+
+
+class Readme(Reader):
+    def test_a_group_a_queue_and_a_transform(self) -> None:
+        self.start_broker()
+        self.type(f"{ROOT}/tests/packages/first-steps")
+        create, consume, describe, create_queue, send, work, transform = commands("README.md", 2)
+        self.type(create)
+        members = [self.start(consume) for _ in range(2)]
+
+        def shares() -> list[int]:
+            described = json.loads(self.type("strand group describe billing --json || true"))
+            return [member["partitions"] for member in described.get("members", [])]
+
+        wait_until(lambda: f"two partitions for each member, not {shares()}", lambda: shares() == [2, 2])
+        self.assertIn("LAG", self.type(describe))
+        self.type(create_queue, send)
+        self.start(work).shows("hello")
+        self.type(transform, """echo '{"total": 101, "email": "a@example.com", "card": "1"}' | strand produce orders""")
+        wait_until(lambda: "the order at a member", lambda: any("101" in member.screen() for member in members))
+        output = self.type("strand consume big-orders --from-beginning --max 1")
+        self.assertRegex(output, r'{"total":101,"email":"[0-9a-f]{64}"}')
+
+    def test_a_failover_of_three_brokers(self) -> None:
+        cluster = self.start("strand dev --brokers 3")
+        cluster.shows("all ready")
+        export, create, produce, describe, kill, describe_cluster, consume = commands("README.md", 3)
+        self.environment["STRAND_SERVER"] = export.split()[1].partition("=")[2]
+
+        def numbers() -> list[int]:
+            return [int(line) for line in self.type(consume).splitlines() if line.isdigit()]
+
+        self.type(create)
+        self.start(produce)
+        wait_until(lambda: "the first numbers", numbers)
+        (leader,) = re.findall(r"^0 +(\d)", self.type(describe), re.MULTILINE)
+        process = cluster.shows(rf"broker {leader}: .* process (\d+)")[0]
+        self.type(kill.replace("PID", process), describe_cluster)
+        before = len(numbers())
+        wait_until(lambda: "numbers after the failover", lambda: len(numbers()) > before + 5)
+        found = numbers()
+        self.assertEqual(found, list(range(1, len(found) + 1)))
+
+
+class Pages(Reader):
+    def test_every_first_example_is_run(self) -> None:
+        here = (ROOT / "tests/manual/test_examples.py").read_text()
+        # The contributors' pages show how to start the suites and the benchmarks.
+        for page in (page for page in pages() if blocks(page) and not page.startswith((".github", "tests", "benches"))):
+            self.assertTrue(page in ELSEWHERE or f'commands("{page}"' in here, page)
+        for test in ELSEWHERE.values():
+            self.assertTrue((ROOT / test).exists(), test)
+
+    def test_kafka(self) -> None:
+        self.start_broker()
+        self.assertRegex(self.type(*commands("proto/KAFKA.md")), "(?m)^hello$")
+
+    def test_queues(self) -> None:
+        self.start_broker()
+        self.assertEqual(self.type(*commands("proto/QUEUES.md")), "mail\nhello")
+
+    def test_compaction(self) -> None:
+        self.start_broker()
+        *compact, erase = commands("deploy/COMPACTION.md")
+        read = "strand consume users --from-beginning --until-end 2>/dev/null"
+        self.type(*compact)
+        self.assertEqual(self.type(read).split(), ["1", "2"])
+        self.type(erase)
+        self.assertEqual(self.type(read).split(), ["2"])
+
+    def test_management(self) -> None:
+        self.start_broker()
+        self.assertIn('[{"messages":0,"name":"mail"}]', self.type(*commands("deploy/MANAGEMENT.md")))
+
+    def test_moving_from_rabbitmq(self) -> None:
+        """tests/amqp exports the definitions of a real RabbitMQ."""
+        self.start_broker()
+        _export, dry_run, load = commands("deploy/RABBITMQ.md")
+        queue = '{"name": "mail", "vhost": "/", "durable": true, "auto_delete": false, "arguments": {}}'
+        (self.home / "definitions.json").write_text(f'{{"queues": [{queue}]}}')
+        self.type(dry_run)
+        self.assertNotIn("mail", self.type("strand queue list"))
+        self.type(load)
+        self.assertIn("mail", self.type("strand queue list"))
+
+    def test_a_second_kafka_listener(self) -> None:
+        self.type("strand security key --to cluster.pem")
+        self.start_broker(*commands("deploy/README.md"))
+        self.type("strand security open --yes")
+        self.assertRegex(self.type("kcat -b 127.0.0.1:29092 -L"), r"broker 0 at \S+:29092")
+
+    def test_security(self) -> None:
+        key, broker = commands("deploy/SECURITY.md")
+        self.type(key)
+        self.start_broker(broker)
+        *allowed, delete, anonymous = commands("deploy/SECURITY.md", 2)
+        self.assertRegex(self.type(*commands("deploy/SECURITY.md", 1), *allowed), "(?m)^hello\nworld$")
+        self.assertIn("strand security allow app delete topic orders", self.start(delete).ends(4))
+        self.start(anonymous).ends(4)
+
+    def test_repair(self) -> None:
+        broker = self.start_broker("strand broker --data data")
+        self.type("echo hello | strand produce greetings")
+        broker.interrupt()
+        broker.ends()
+        shutil.move(self.home / "data/votes", self.home)
+        dry_run, repair = (line.replace("/var/lib/strandline", "data") for line in commands("deploy/BACKUP.md"))
+        self.assertIn("votes", self.type(dry_run))
+        self.assertFalse((self.home / "data/votes").exists())
+        self.type(repair)
+        self.start_broker("strand broker --data data")
+        self.assertIn("hello\n", self.type("strand consume greetings --from-beginning --until-end"))
+
+    def test_the_rust_client(self) -> None:
+        produce, _documentation = commands("crates/strandline-client/README.md")
+        if not (ROOT / "target/debug/examples/produce").exists():
+            return list_skip("the Rust client's example", "`cargo test --workspace` has not built it")
+        self.start_broker()
+        self.type(re.sub(r"cargo run -p client --example (\w+) --", rf"{ROOT}/target/debug/examples/\1", produce))
+        self.type("strand consume readings --from-beginning --max 1000")
+
+    def test_upgrades(self) -> None:
+        self.assertEqual(self.type("strand --version"), blocks("deploy/UPGRADES.md", "text")[0])
