@@ -16,8 +16,10 @@ part=()
 needs_of() {
   case $1 in
     static) echo build ;;
-    rust | kubernetes | release) echo build static ;;
-    clients | amqp | console | deployment) echo install build static ;;
+    rust | kubernetes) echo build static ;;
+    release) echo build static dist ;;
+    installed) echo dist ;;
+    clients | amqp | console | deployment | manual) echo install build static ;;
   esac
 }
 
@@ -47,6 +49,7 @@ step_install() {
   ! is_chosen clients || tests/clients/run "${part[@]}" --install
   ! is_chosen amqp || tests/amqp/run "${part[@]}" --install
   ! is_chosen console || tests/console/run "${part[@]}" --install
+  ! is_chosen manual || tests/manual/run --install
   ! is_chosen deployment || deploy/check/run --install
 }
 
@@ -56,7 +59,10 @@ step_script_lints() {
   .ci/.venv/bin/ruff check --no-cache .
   check_types tests/amqp --strict oracle cluster.py servers.py management.py rabbitmqctl
   check_types tests/console --strict .
+  check_types tests/manual --strict .
   check_types deploy/check --strict on_kubernetes
+  check_types deploy/packages --strict build
+  check_types benches/soak --strict --ignore-missing-imports .
   # These programs have few annotations, and their libraries are not installed here.
   check_types tests/clients --check-untyped-defs --disable-error-code var-annotated --ignore-missing-imports \
     --follow-imports silent apache cost.py group_member.py results.py suites/program.py registry suites/karapace
@@ -65,6 +71,11 @@ step_script_lints() {
       sed -n 's/:1:#.*//p' | xargs shellcheck --external-sources --source-path=SCRIPTDIR
   else
     skip shellcheck "it cannot be installed"
+  fi
+  if ensure_tool actionlint actionlint=1.7.12 github.com/rhysd/actionlint/cmd/actionlint; then
+    actionlint .github/workflows/*.yml
+  else
+    skip actionlint "it cannot be installed"
   fi
 }
 
@@ -115,6 +126,11 @@ step_deployment() {
   deploy/check/run
 }
 
+step_manual() {
+  prepare_tests
+  tests/manual/run
+}
+
 # The README's second command. The step release has the binary for the test that is left out.
 step_rust() {
   prepare_tests
@@ -130,12 +146,23 @@ step_rust() {
 # In this machine's network: it makes namespaces of its own.
 step_kubernetes() {
   prepare_tests
+  ! is_chosen dist || STRAND=$root/target/shipped/strand
   deploy/check/on-kubernetes
 }
 
-# The README's first command, linked as for the image. It is optimised, aborts on a panic and has no test-only code.
+# The files of a release. Their binary is optimised, aborts on a panic and has no test-only code.
+step_dist() {
+  rm -rf target/distrib
+  deploy/packages/build
+  install -D target/dist/strand target/shipped/strand
+}
+
+step_installed() {
+  forbid_needless_skips
+  tests/packages/installed target/distrib
+}
+
 step_release() {
-  deploy/image/build-static release target/shipped
   prepare_tests
   lengthen_tests
   local shipped=$root/target/shipped/strand
@@ -170,11 +197,9 @@ step_semver() {
 }
 
 step_deny() {
-  local tools=$root/target/deny-$DENY_VERSION
-  PATH+=:$tools/bin
-  type -P cargo-deny >/dev/null ||
-    quietly micromamba create --yes --prefix "$tools" --channel conda-forge cargo-deny=$DENY_VERSION ||
-    cargo install --locked --debug --config profile.dev.debug=false --root "$tools" cargo-deny@$DENY_VERSION
+  local tools=$root/target/tools/cargo-deny-$DENY_VERSION
+  ensure_tool cargo-deny cargo-deny=$DENY_VERSION ||
+    { cargo install --locked --debug --config profile.dev.debug=false --root "$tools" cargo-deny@$DENY_VERSION && PATH+=:$tools/bin; }
   cargo deny --locked check licenses sources bans
 }
 
@@ -197,13 +222,4 @@ prepare_tests() {
 lengthen_tests() {
   [ "$tier" = full ] || return 0
   export STRAND_SIM_COVER=1 STRAND_FAULT_CYCLES=2 STRAND_TEST_PARTITIONS=300 STRAND_TEST_FULL_DISKS=all
-}
-
-# alone COMMAND...: in a network of its own, if that can be: brokers restart on ports that another suite must not take.
-alone() {
-  if unshare --net ip link set lo up 2>/dev/null; then
-    unshare --net sh -c 'ip link set lo up && exec "$@"' - "$@"
-  else
-    "$@"
-  fi
 }
