@@ -50,13 +50,14 @@ impl KafkaHandler for MetadataRequest {
             Some(wanted) => {
                 rights::allow_empty(call, &wanted);
                 let mut found = Vec::new();
-                // Deduplicate the topics.
                 let mut seen = HashSet::new();
                 let may_create =
                     self.allow_auto_topic_creation && call.broker.settings().auto_create_topics;
                 let mut creations = if may_create { CREATIONS_MAX } else { 0 };
                 for one in wanted {
-                    if seen.insert((one.name.clone(), one.topic_id)) {
+                    // A name beside an id is ignored, so it must not make a topic count twice.
+                    let name = one.name.clone().filter(|_| one.topic_id == [0; 16]);
+                    if seen.insert((name, one.topic_id)) {
                         found.push(named(one, &mut creations, call).await);
                     }
                 }

@@ -159,3 +159,19 @@ async fn a_topic_is_created_where_it_is_asked_for_unless_the_client_forbids_it()
     assert_eq!((created.error_code, created.partitions.len()), (0, 1));
     assert_eq!(created.partitions[0].leader_id, 0);
 }
+
+#[tokio::test]
+async fn an_id_under_many_names_is_described_once() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    let topic_id = id_of(&mut client, "t").await;
+    let topics = ["", "a", "b"].map(|name| MetadataRequestTopic {
+        topic_id,
+        name: Some(name.to_owned()),
+    });
+    let request = MetadataRequest {
+        topics: Some(topics.to_vec()),
+        ..MetadataRequest::default()
+    };
+    assert_eq!(client.ask(&request, 12).await.topics.len(), 1);
+}
