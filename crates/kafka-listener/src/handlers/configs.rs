@@ -28,6 +28,9 @@ pub(super) const LONG: i8 = 5;
 const DOUBLE: i8 = 6;
 pub(super) const LIST: i8 = 7;
 
+/// The most groups, brokers or new topics whose configs one response lists. A request can invent any number of them.
+pub(super) const LISTS_MAX: usize = 10_000;
+
 pub(super) type ConfigRejection = (ErrorCode, String);
 
 /// Converts a result to a response's error code and message.

@@ -12,7 +12,7 @@ use model::BrokerId;
 use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
-use super::configs::{SOURCE_DEFAULT, SOURCE_TOPIC};
+use super::configs::{LISTS_MAX, SOURCE_DEFAULT, SOURCE_TOPIC};
 use super::kafka_topic_configs::to_set;
 use crate::call::KafkaRequestContext;
 use crate::rights::{self, TopicChangeQuota};
@@ -44,7 +44,7 @@ impl KafkaHandler for CreateTopicsRequest {
                 }
             };
             topics.push(match created {
-                Ok(created) => show(created, call),
+                Ok(created) => show(created, topics.len() < LISTS_MAX, call),
                 Err((code, reason)) => CreatableTopicResult {
                     name: wanted.name.clone(),
                     error_code: code.into(),
@@ -164,7 +164,11 @@ fn placement(
     placed.ok_or_else(|| refused("a broker id is negative, or appears twice in a partition"))
 }
 
-fn show(created: TopicCreation, call: &KafkaRequestContext) -> CreatableTopicResult {
+fn show(
+    created: TopicCreation,
+    has_room: bool,
+    call: &KafkaRequestContext,
+) -> CreatableTopicResult {
     let topic = created.topic;
     // No warning here: clients show the message only on errors.
     let result = CreatableTopicResult {
@@ -173,9 +177,14 @@ fn show(created: TopicCreation, call: &KafkaRequestContext) -> CreatableTopicRes
         ..CreatableTopicResult::default()
     };
     let resource = Resource::topic(topic.name.as_str());
-    if !call.caller.may(Operation::DescribeConfigs, resource) {
+    let may_describe = call.caller.may(Operation::DescribeConfigs, resource);
+    if !may_describe || !has_room {
+        let code = match may_describe {
+            true => ErrorCode::PolicyViolation,
+            false => ErrorCode::TopicAuthorizationFailed,
+        };
         return CreatableTopicResult {
-            topic_config_error_code: ErrorCode::TopicAuthorizationFailed.into(),
+            topic_config_error_code: code.into(),
             configs: Some(Vec::new()),
             ..result
         };

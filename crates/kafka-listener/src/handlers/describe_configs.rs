@@ -11,8 +11,8 @@ use kafka_wire::messages::describe_configs::{
 use model::access::Operation;
 
 use super::configs::{
-    BROKER, ConfigRejection, GROUP, SOURCE_DEFAULT, SOURCE_TOPIC, check_resource, setting_of,
-    topic, type_of,
+    BROKER, ConfigRejection, GROUP, LISTS_MAX, SOURCE_DEFAULT, SOURCE_TOPIC, TOPIC, check_resource,
+    setting_of, topic, type_of,
 };
 use super::{KafkaHandler, broker_configs, group_configs};
 use crate::call::KafkaRequestContext;
@@ -29,7 +29,7 @@ impl KafkaHandler for DescribeConfigsRequest {
             if !seen.insert((resource.resource_type, resource.resource_name.clone())) {
                 continue;
             }
-            let described = describe(&resource, call).await;
+            let described = describe(&resource, results.len() < LISTS_MAX, call).await;
             let (code, reason) = match &described {
                 Ok(_) => (ErrorCode::None, None),
                 Err((code, reason)) => (*code, Some(reason.clone())),
@@ -63,10 +63,15 @@ impl KafkaHandler for DescribeConfigsRequest {
 
 async fn describe(
     resource: &DescribeConfigsResource,
+    has_room: bool,
     call: &KafkaRequestContext,
 ) -> Result<Vec<DescribedConfig>, ConfigRejection> {
     let (kind, name) = (resource.resource_type, &resource.resource_name);
     check_resource(kind, name, Operation::DescribeConfigs, call)?;
+    if kind != TOPIC && !has_room {
+        let reason = format!("the request names over {LISTS_MAX} resources; send fewer at a time");
+        return Err((ErrorCode::PolicyViolation, reason));
+    }
     if kind == BROKER {
         return broker_configs::describe(name, call);
     }

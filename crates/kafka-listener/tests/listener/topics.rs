@@ -1,6 +1,7 @@
 //! Topics: created, shown, configured, deleted, and never taken for one another.
 
 use kafka_wire::ErrorCode;
+use kafka_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use kafka_wire::messages::delete_topics::DeleteTopicsRequest;
 use kafka_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use kafka_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -174,4 +175,38 @@ async fn an_id_under_many_names_is_described_once() {
         ..MetadataRequest::default()
     };
     assert_eq!(client.ask(&request, 12).await.topics.len(), 1);
+}
+
+#[tokio::test]
+async fn invented_names_get_a_bounded_number_of_configs() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let names = || (0..=10_000).map(|number| number.to_string());
+    let topics = names().map(|name| CreatableTopic {
+        name,
+        num_partitions: 1,
+        replication_factor: 1,
+        ..CreatableTopic::default()
+    });
+    let validate = CreateTopicsRequest {
+        topics: topics.collect(),
+        validate_only: true,
+        ..CreateTopicsRequest::default()
+    };
+    let topics = client.ask(&validate, 7).await.topics;
+    assert!(topics.iter().all(|topic| topic.error_code == 0));
+    let with_configs = topics.iter().filter(|topic| topic.configs != Some(vec![]));
+
+    let groups = names().map(|resource_name| DescribeConfigsResource {
+        resource_type: 32,
+        resource_name,
+        configuration_keys: None,
+    });
+    let describe = DescribeConfigsRequest {
+        resources: groups.collect(),
+        ..DescribeConfigsRequest::default()
+    };
+    let groups = client.ask(&describe, 4).await.results;
+    let described = groups.iter().filter(|group| group.error_code == 0);
+    assert_eq!((with_configs.count(), described.count()), (10_000, 10_000));
 }
