@@ -57,7 +57,7 @@ impl KafkaHandler for AlterPartitionReassignmentsRequest {
                 ReassignablePartitionResponse {
                     partition_index: partition.partition_index,
                     error_code: code.into(),
-                    error_message: reason,
+                    error_message: call.message(reason),
                 }
             });
             ReassignableTopicResponse {

@@ -39,7 +39,7 @@ impl KafkaHandler for ConsumerGroupDescribeRequest {
                 },
                 Err((code, reason)) => DescribedConsumerGroup {
                     error_code: code.into(),
-                    error_message: Some(reason),
+                    error_message: call.message(Some(reason)),
                     group_id,
                     ..DescribedConsumerGroup::default()
                 },

@@ -49,7 +49,7 @@ async fn describe(group_id: String, call: &KafkaRequestContext) -> DescribedGrou
     let is_dead = is_missing && call.version < MISSING_IS_ERROR_SINCE;
     DescribedGroup {
         error_code: if is_dead { 0 } else { code.into() },
-        error_message: Some(reason),
+        error_message: call.message(Some(reason)),
         group_id,
         group_state: if is_missing {
             "Dead".to_owned()

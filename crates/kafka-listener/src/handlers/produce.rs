@@ -117,7 +117,7 @@ pub(super) async fn submit(
                 }
                 Err(refusal) => {
                     answer.error_code = refusal.code.into();
-                    answer.error_message = refusal.reason;
+                    answer.error_message = call.message(refusal.reason);
                 }
             }
             answers.push(answer);

@@ -111,3 +111,29 @@ async fn old_clients_change_topics_until_the_longest_throttle_time() {
     let deleted = stage.client().await.ask(&names.delete_topics(), 4).await;
     assert_eq!(deleted.responses[0].error_code, refused);
 }
+
+#[tokio::test]
+async fn only_the_first_errors_of_a_response_are_explained() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of(TOPIC, 1).await;
+    let explained = |response: &dyn std::fmt::Debug| {
+        format!("{response:?}")
+            .matches("error_message: Some")
+            .count()
+    };
+    let names = Vec::from_iter((0..1_500).map(numbered));
+    let (mut classic, mut consumer) =
+        (MISSING.describe_groups(), MISSING.consumer_group_describe());
+    (classic.groups, consumer.group_ids) = (names.clone(), names);
+    let mut reassign = MISSING.alter_reassignments();
+    reassign.topics[0].partitions[0].replicas = Some(vec![0]);
+    reassign.topics = vec![reassign.topics[0].clone(); 1_500];
+    let produce = produce_request(TOPIC, -1, vec![vec![0; 40].into(); 1_500]);
+    let counts = [
+        explained(&client.ask(&classic, 6).await),
+        explained(&client.ask(&consumer, 1).await),
+        explained(&client.ask(&reassign, 0).await),
+        explained(&client.ask(&produce, 12).await),
+    ];
+    assert_eq!(counts, [1_000; 4]);
+}
