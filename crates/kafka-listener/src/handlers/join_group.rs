@@ -7,6 +7,8 @@ use kafka_wire::messages::join_group::{
 };
 use model::MemberId;
 use model::access::Operation;
+use model::group::GROUP_NAME_BYTES_MAX;
+use uuid::fmt::Hyphenated;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
@@ -20,6 +22,9 @@ const NO_PROTOCOL_SINCE: i16 = 7;
 
 /// Caps how long one member can delay a rebalance. Equals the longest session timeout.
 const REBALANCE_TIMEOUT_MS_MAX: u32 = 30 * 60 * 1000;
+
+/// What a member id has left beside a hyphen and a UUID.
+const ID_PREFIX_BYTES_MAX: usize = GROUP_NAME_BYTES_MAX - 1 - Hyphenated::LENGTH;
 
 impl KafkaHandler for JoinGroupRequest {
     async fn handle(self, call: &KafkaRequestContext) -> JoinGroupResponse {
@@ -92,6 +97,7 @@ fn request(
 
 /// Generates a member id as Kafka does: the instance or client id, then a UUID.
 fn new_member(instance: Option<&str>, client_id: &str) -> Result<MemberId, ErrorCode> {
+    let (client_id, _) = client_id.split_at(client_id.floor_char_boundary(ID_PREFIX_BYTES_MAX));
     let whose = instance.unwrap_or(client_id);
     let id = format!("{whose}-{}", uuid::Uuid::new_v4());
     MemberId::new(&id).map_err(|_| ErrorCode::InvalidRequest)

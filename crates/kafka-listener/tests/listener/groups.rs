@@ -16,6 +16,7 @@ use kafka_wire::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
 use kafka_wire::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
+use tokio::io::AsyncWriteExt;
 
 use crate::stage::{Client, Stage};
 
@@ -228,4 +229,13 @@ async fn offsets_are_committed_and_found_by_topic_id() {
         );
     }
     assert_eq!(committed(&mut client).await, Some(5));
+}
+
+#[tokio::test]
+async fn a_client_with_a_long_id_joins() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let frame = kafka_wire::request_frame(&join(""), 3, 1, &"ü".repeat(300)).unwrap();
+    client.stream.write_all(&frame.concat()).await.unwrap();
+    assert_eq!(client.answer::<JoinGroupRequest>(3, 1).await.error_code, 0);
 }
