@@ -265,14 +265,19 @@ impl ConnectionIo<'_> {
             Api::Produce => 1,
             _ => UNANSWERED_MAX,
         };
-        let permit = slots.clone().acquire_many_owned(wanted).await.ok();
+        let mut permit = slots.clone().acquire_many_owned(wanted).await.ok();
         let caller = state.handlers.login.begin_request(api)?;
         let call = self.context(&mut asked, caller);
+        let reply = self.answer(asked, &call, state).await?;
+        if matches!(&reply, KafkaReply::Produced(produced) if !produced.may_be_pipelined()) {
+            drop(permit);
+            permit = slots.clone().acquire_many_owned(UNANSWERED_MAX).await.ok();
+        }
         let response = PendingKafkaResponse {
             api,
             version,
             correlation_id,
-            reply: self.answer(asked, &call, state).await?,
+            reply,
             since,
             _permit: permit,
         };

@@ -30,6 +30,9 @@ use crate::{failure, nodes, numbers};
 /// Maximum batches per request.
 const BATCHES_MAX: usize = 5_000;
 
+/// A response whose refused entries take more memory than this is not pipelined.
+const PIPELINED_REFUSALS_BYTES_MAX: usize = 16 << 10;
+
 /// First version with topic ids.
 pub(crate) const IDS_SINCE: i16 = 13;
 
@@ -49,6 +52,8 @@ pub(crate) struct PendingProduceResponse {
     names: Vec<Option<TopicName>>,
     /// The number of results to take next from the connection's queue.
     waiting: usize,
+    /// The memory of the entries without a batch, which no other budget counts.
+    refused_bytes: usize,
     deadline: Instant,
     /// `acks=0`: no response is sent.
     is_silent: bool,
@@ -85,6 +90,7 @@ pub(super) async fn submit(
         response: ProduceResponse::default(),
         names: Vec::new(),
         waiting: 0,
+        refused_bytes: 0,
         deadline: Instant::now() + timeout,
         is_silent: request.acks == 0,
         listener: call.listener.clone(),
@@ -92,6 +98,7 @@ pub(super) async fn submit(
     for (topic, mut name) in request.topic_data.into_iter().zip(names) {
         let id = Some(TopicId::from_bytes(topic.topic_id)).filter(|_| call.version >= IDS_SINCE);
         let mut answers = Vec::with_capacity(topic.partition_data.len());
+        let waiting_before = produced.waiting;
         for data in topic.partition_data {
             let mut answer = blank(data.index);
             let checked = match &mut name {
@@ -116,11 +123,16 @@ pub(super) async fn submit(
                     session.submit_to(to, batch, Acks::Quorum, position).await;
                 }
                 Err(refusal) => {
+                    produced.refused_bytes +=
+                        size_of_val(&answer) + refusal.reason.as_ref().map_or(0, String::len);
                     answer.error_code = refusal.code.into();
                     answer.error_message = call.message(refusal.reason);
                 }
             }
             answers.push(answer);
+        }
+        if produced.waiting == waiting_before {
+            produced.refused_bytes += size_of::<TopicProduceResponse>() + topic.name.len();
         }
         produced.names.push(name.ok());
         produced.response.responses.push(TopicProduceResponse {
@@ -238,6 +250,11 @@ fn blank(index: i32) -> PartitionProduceResponse {
 }
 
 impl PendingProduceResponse {
+    /// Whether later requests may be handled before this response is sent.
+    pub(crate) const fn may_be_pipelined(&self) -> bool {
+        self.refused_bytes <= PIPELINED_REFUSALS_BYTES_MAX
+    }
+
     /// Waits for the results until the request's timeout, so a stuck partition delays later responses no longer than
     /// that. Returns the encoded response, or `None` for `acks=0`.
     ///

@@ -127,3 +127,24 @@ async fn an_oversized_join_or_assignment_gets_an_error_that_ends_the_clients_ret
         assert_eq!(client.ask(&sync, of_sync).await.error_code, refused);
     }
 }
+
+/// About 3 MB of topics that cannot exist. The response repeats their names.
+fn refused_request() -> ProduceRequest {
+    let mut request = produce_request(&"x".repeat(30_000), -1, vec![Bytes::new()]);
+    request.topic_data = vec![request.topic_data[0].clone(); 100];
+    request
+}
+
+#[tokio::test]
+async fn refusals_do_not_pile_up_for_a_client_that_does_not_read() {
+    let stage = Stage::open_with(|settings| settings.idle_max = Duration::from_secs(3)).await;
+    let mut client = stage.client().await;
+    let frame = kafka_wire::request_frame(&refused_request(), 9, 1, "tests");
+    let frame = frame.unwrap().concat();
+    for _ in 0..30 {
+        if client.stream.write_all(&frame).await.is_err() {
+            return;
+        }
+    }
+    panic!("the broker holds the responses to 90 MB of requests");
+}
