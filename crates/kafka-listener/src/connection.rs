@@ -4,7 +4,7 @@ mod responses;
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU32;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use broker::{ByteShare, Caller, ProduceResults};
@@ -64,6 +64,8 @@ struct ConnectionIo<'a> {
     listener: &'a Arc<KafkaProtocolListener>,
     client: &'a KafkaClientInfo,
     stream: &'a Socket,
+    /// Whether a request holds memory while it waits for earlier responses.
+    has_queued_request: AtomicBool,
 }
 
 struct ReceivedKafkaRequest {
@@ -71,7 +73,7 @@ struct ReceivedKafkaRequest {
     api: Api,
     body: WireReader,
     /// Memory reserved for the decoded request.
-    _memory: ByteShare,
+    memory: ByteShare,
     memory_bytes: usize,
     may_wait: bool,
     oversized: Option<usize>,
@@ -118,6 +120,7 @@ impl KafkaConnection {
             listener: &self.listener,
             client: &self.client,
             stream: &stream,
+            has_queued_request: AtomicBool::new(false),
         };
         // Bounded by the `UNANSWERED_MAX` permits.
         let (queue, unanswered) = mpsc::unbounded_channel();
@@ -265,7 +268,9 @@ impl ConnectionIo<'_> {
             Api::Produce => 1,
             _ => UNANSWERED_MAX,
         };
+        (self.has_queued_request).store(asked.memory.is_some(), Ordering::Relaxed);
         let mut permit = slots.clone().acquire_many_owned(wanted).await.ok();
+        self.has_queued_request.store(false, Ordering::Relaxed);
         let caller = state.handlers.login.begin_request(api)?;
         let call = self.context(&mut asked, caller);
         let reply = self.answer(asked, &call, state).await?;
@@ -293,7 +298,7 @@ impl ConnectionIo<'_> {
     ) -> Result<(), KafkaCloseReason> {
         if !asked.may_wait {
             let waiting = self.listener.settings.memory.try_wait(asked.memory_bytes);
-            asked._memory = waiting.ok_or(KafkaCloseReason::OverQuota)?;
+            asked.memory = waiting.ok_or(KafkaCloseReason::OverQuota)?;
         }
         let _ = timeout(debt, self.listener.broker.wait_for_shutdown()).await;
         Ok(())
@@ -335,7 +340,7 @@ impl ConnectionIo<'_> {
             memory_bytes: memory,
             may_wait: waiting.is_some(),
             oversized: frame.oversized,
-            _memory: match waiting {
+            memory: match waiting {
                 Some(share) => share,
                 None => room.answer(memory).await,
             },

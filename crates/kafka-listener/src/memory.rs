@@ -102,10 +102,19 @@ impl KafkaMemory {
         turns.acquire_many_owned(offsets as u32).await.ok()
     }
 
+    /// Whether over half of a budget of decoded requests is in use.
+    pub(crate) fn is_short_for_requests(&self) -> bool {
+        is_short(&self.answering) || is_short(&self.waiting)
+    }
+
     /// Whether over half of the response budget is in use. Slow readers are then disconnected.
     pub(crate) fn is_short_for_responses(&self) -> bool {
-        self.unsent.held() > self.unsent.bytes_max() / 2
+        is_short(&self.unsent)
     }
+}
+
+fn is_short(budget: &ByteBudget) -> bool {
+    budget.held() > budget.bytes_max() / 2
 }
 
 #[cfg(test)]

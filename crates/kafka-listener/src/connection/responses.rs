@@ -138,7 +138,15 @@ impl ConnectionIo<'_> {
                 bytes,
                 ..ResponseMemory::default()
             });
-            send(self.stream, pieces, files, kept, self.listener).await?;
+            send(
+                self.stream,
+                pieces,
+                files,
+                kept,
+                &self.has_queued_request,
+                self.listener,
+            )
+            .await?;
         }
         for (api, since) in requests {
             self.listener.meters.answered(api, since.elapsed());

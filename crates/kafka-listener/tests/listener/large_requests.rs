@@ -1,16 +1,20 @@
 //! Requests may be as large as Kafka allows, and a client that only announces one blocks no other.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use broker_fixture::eventually;
 use bytes::Bytes;
 use kafka_listener::KafkaListenerSettings;
 use kafka_wire::ErrorCode;
+use kafka_wire::messages::delete_groups::DeleteGroupsRequest;
 use kafka_wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
 use kafka_wire::messages::produce::ProduceRequest;
 use kafka_wire::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
+use crate::fetching::fetch_request;
 use crate::stage::{Client, Stage, batch, produce_request};
 
 /// As a broker has it by default.
@@ -147,4 +151,23 @@ async fn refusals_do_not_pile_up_for_a_client_that_does_not_read() {
         }
     }
     panic!("the broker holds the responses to 90 MB of requests");
+}
+
+#[tokio::test]
+async fn a_request_behind_an_unread_response_blocks_no_other_producer() {
+    let stage = Stage::open_with(|settings| settings.stall_max = Duration::from_secs(6)).await;
+    let mut producer = stage.client_of("t", 1).await;
+    for _ in 0..20 {
+        producer.produce("t", large_batch(1_000_000)).await;
+    }
+    let before = stage.activity.load(Ordering::Relaxed);
+    let mut deaf = stage.client().await;
+    deaf.send(&fetch_request(0, 50 << 20), 12).await;
+    // It counts eightfold, which is all the memory for decoded requests.
+    let groups_names = vec!["x".repeat(30_000); 100];
+    deaf.send(&DeleteGroupsRequest { groups_names }, 2).await;
+    let have_arrived = async || stage.activity.load(Ordering::Relaxed) == before + 2;
+    eventually("both requests have arrived", have_arrived).await;
+    let written = producer.produce("t", large_batch(300_000)).await;
+    assert_eq!(written.error_code, 0);
 }
