@@ -70,10 +70,10 @@ impl LogInner {
         self.sync_as(true)
     }
 
-    /// Whether no entry is durable only in the append journal.
+    /// Whether no entry relies on the append journal. A frame may hold entries that are written and not yet acknowledged.
     pub(crate) fn is_in_files(&self) -> bool {
         let state = self.state.lock();
-        state.synced == state.journaled
+        state.synced == state.written
     }
 
     fn sync_as(self: &Arc<Self>, without_journal: bool) -> Result<(), SyncFailed> {

@@ -3,13 +3,15 @@
 mod damage;
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::Duration;
 
-use model::LogIndex;
 use model::batch::Batch;
+use model::{LogIndex, Offset};
 use segment_log::disk::SimulatedDisk;
-use segment_log::{AppendJournalSettings, Log, LogDirectory, LogSettings, OpenLogError};
+use segment_log::{AppendJournalSettings, Log, LogDirectory, LogSettings, OnDurable, OpenLogError};
 
 use crate::harness::{
     Chance, acknowledging, directory, directory_writing, entries, records, seeds, small_segments,
@@ -306,6 +308,36 @@ fn a_journaled_log_can_be_repaired_though_ends_cannot_be_noted() {
     first.release_log(&logs[0].path);
     let repair = first.open_for_repair(&logs[0].path, LogSettings::default(), &[]);
     assert!(repair.unwrap().is_whole());
+}
+
+#[test]
+fn a_file_that_is_freed_before_its_last_frame_is_acknowledged_leaves_the_segments_synced() {
+    let disk = SimulatedDisk::new(1);
+    let first = directory(disk.mount());
+    let mut logs = opened(&first, 3, &LogSettings::default());
+    append_to_all(&mut logs, &first, 0);
+    let (directory, cleaned) = (first.clone(), logs[2].log().clone());
+    let (sender, freeing) = mpsc::channel();
+    // Runs after the sync of the frame, and before the first log is acknowledged.
+    let free: OnDurable = Box::new(move |_| {
+        let mark = cleaned.journal_mark();
+        cleaned.has_deleted_below(Offset::ZERO, mark).unwrap();
+        let thread = thread::spawn(move || directory.record_ends());
+        sender.send(thread).unwrap();
+        // Nothing shows when that thread begins to wait for this flush.
+        thread::sleep(Duration::from_millis(200));
+    });
+    let batches = vec![records(1, 1, 1, 50, 1)];
+    logs[1]
+        .log()
+        .append(LogIndex::new(1), batches, free)
+        .unwrap();
+    append_to_all(&mut logs[..1], &first, 1);
+    freeing.recv().unwrap().join().unwrap();
+    assert_eq!(journal(&disk), ["appends.1.1"]);
+    assert_eq!(logs[0].acknowledged.load(Ordering::SeqCst), 2);
+    let file = logs[0].path.join(format!("{:020}.0.log", 0));
+    assert!(disk.bytes(&file) == disk.durable_bytes(&file), "not synced");
 }
 
 /// Three logs whose journal has one full file.
