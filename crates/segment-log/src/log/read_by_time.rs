@@ -1,11 +1,11 @@
 //! Looks up offsets by timestamp, using the sparse index and then a header scan.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 use model::{Offset, Timestamp};
 
-use super::Log;
-use super::locate::SeekTarget;
+use super::locate::{LocatedSegment, SeekTarget};
+use super::{Log, LogInner};
 use crate::error::ReadLogError;
 use crate::segment::scan::ScanDepth;
 
@@ -27,33 +27,8 @@ impl Log {
             let Some(at) = located.filter(|at| at.facts.name.base_offset < up_to) else {
                 return Ok(None);
             };
-            let mut found = None;
-            let outcome = self
-                .inner
-                .open(&at, SeekTarget::Timestamp(wanted))
-                .and_then(|opened| {
-                    let Some(opened) = opened else { return Ok(()) };
-                    let depth = ScanDepth::Checked(&at.segment.verified);
-                    let walked = self.inner.walk(&at, &opened, depth, |visited| {
-                        let header = visited.header;
-                        if header.end_offset() > up_to {
-                            return ControlFlow::Break(());
-                        }
-                        let is_it = !header.is_control()
-                            && header.end_offset() > above
-                            && header.max_timestamp() >= wanted;
-                        if is_it {
-                            found = Some((header.base_offset(), header.max_timestamp()));
-                            return ControlFlow::Break(());
-                        }
-                        ControlFlow::Continue(())
-                    })?;
-                    match walked.bad {
-                        Some(reason) => Err(self.inner.damage(&at, walked.at.position, reason)),
-                        None => Ok(()),
-                    }
-                });
-            self.inner.unless_cut(&at, outcome)?;
+            let found = self.inner.find_time(&at, wanted, above..up_to);
+            let found = self.inner.unless_cut(&at, found)?;
             if found.is_some() {
                 return Ok(found);
             }
@@ -67,5 +42,37 @@ impl Log {
             }
             above = at.facts.end_offset;
         }
+    }
+}
+
+impl LogInner {
+    /// Searches the batches of one segment that end above the start of `offsets` and not above their end.
+    fn find_time(
+        &self,
+        at: &LocatedSegment,
+        wanted: Timestamp,
+        offsets: Range<Offset>,
+    ) -> Result<Option<(Offset, Timestamp)>, ReadLogError> {
+        let Some(opened) = self.open(at, SeekTarget::Timestamp(wanted))? else {
+            return Ok(None);
+        };
+        let mut stopped_at = None;
+        let depth = ScanDepth::Checked(&at.segment.verified);
+        let walked = self.walk(at, &opened, depth, |visited| {
+            let (header, end) = (visited.header, visited.header.end_offset());
+            let is_it =
+                !header.is_control() && end > offsets.start && header.max_timestamp() >= wanted;
+            if is_it || end > offsets.end {
+                stopped_at = Some(header);
+                return ControlFlow::Break(());
+            }
+            ControlFlow::Continue(())
+        })?;
+        if stopped_at.is_none() && walked.at.position < opened.limit {
+            let reason = walked.bad.unwrap_or_else(|| "zeros".to_owned());
+            return Err(self.damage(at, walked.at.position, reason));
+        }
+        let found = stopped_at.filter(|header| header.end_offset() <= offsets.end);
+        Ok(found.map(|header| (header.base_offset(), header.max_timestamp())))
     }
 }

@@ -7,7 +7,7 @@ use model::{LogId, LogIndex, Offset, Term, Timestamp};
 use segment_log::disk::SimulatedDisk;
 use segment_log::{LogSettings, ReadFromError, ReadLogError};
 
-use crate::harness::{fill, ignore, open, path, records, small_segments};
+use crate::harness::{fill, ignore, open, overwrite, path, records, small_segments};
 
 fn first_file() -> PathBuf {
     path().join("00000000000000000000.0.log")
@@ -103,6 +103,22 @@ fn a_header_with_a_flipped_bit_is_neither_replayed_nor_found_by_time() {
             "byte {byte}: {found:?}"
         );
     }
+}
+
+#[test]
+fn a_search_by_time_that_meets_zeros_names_the_damage_and_skips_no_record() {
+    let bytes = records(0, 1, 1, 100, 0).total_bytes() as u64;
+    let disk = SimulatedDisk::new(1);
+    let log = open(&disk, &small_segments()).unwrap();
+    fill(&log, 30);
+    log.sync().unwrap();
+    overwrite(&disk, &first_file(), 2 * bytes, &[0; 61]);
+    let found = log.offset_for_timestamp(Timestamp::from_millis(3), Offset::new(30));
+    assert!(
+        matches!(found, Err(ReadLogError::Damaged { byte, .. }) if byte == 2 * bytes),
+        "{found:?}"
+    );
+    assert_eq!(log.damaged_files(), [first_file()]);
 }
 
 #[test]
