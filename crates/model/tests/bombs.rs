@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 
 use bytes::Bytes;
 use model::batch::codec::decompress;
-use model::batch::{Codec, CodecError};
+use model::batch::{Batch, Codec, CodecError, RecordSurvey};
 
 const MIB: usize = 1 << 20;
 const LIMIT: usize = MIB;
@@ -73,6 +73,17 @@ fn zstd_with_a_lying_size() -> Vec<u8> {
     b"\x28\xb5\x2f\xfd\xe0\0\0\0\0\0\x01\0\0\x19\0\0abc".to_vec()
 }
 
+/// One record without key and value, with 2^20 headers of two bytes each.
+fn batch_of_empty_headers() -> Batch {
+    // Its length of 2^21 + 9, attributes, time, offset, key, value, and the count.
+    let start = b"\x92\x80\x80\x02\0\0\0\x01\x01\x80\x80\x80\x01";
+    let block = [&start[..], &vec![0; 2 * MIB]].concat();
+    let mut header = *Batch::without_records(1).header().as_bytes();
+    header[8..12].copy_from_slice(&(49 + block.len() as u32).to_be_bytes());
+    header[57..].copy_from_slice(&1_u32.to_be_bytes());
+    Batch::join(&header, block.into()).unwrap()
+}
+
 /// The process's peak memory in KiB, if the system reports it.
 fn peak_kib() -> Option<usize> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
@@ -117,6 +128,9 @@ fn bombs_and_lying_lengths_are_refused_within_bounded_memory() {
     };
     assert_eq!(decompress(codec, &huge, LIMIT), Err(expected));
     refused_as_damaged(codec, b"\xff\xff\x3f\0a".to_vec());
+
+    let survey = RecordSurvey::of(&batch_of_empty_headers());
+    assert!(survey.max_timestamp.is_some(), "{survey:?}");
 
     if let Some(peak) = peak_kib() {
         assert!(peak < PEAK_KIB_MAX, "{peak} KiB were needed");

@@ -75,6 +75,7 @@ pub struct Records {
     promised: i32,
     read: usize,
     done: bool,
+    keeps_headers: bool,
 }
 
 impl Records {
@@ -101,7 +102,15 @@ impl Records {
             promised: header.record_count(),
             read: 0,
             done: header.is_control(),
+            keeps_headers: true,
         })
+    }
+
+    /// Checks each record's headers and leaves them out. In memory they take up to 32 times their encoded size.
+    #[must_use]
+    pub fn without_headers(mut self) -> Self {
+        self.keeps_headers = false;
+        self
     }
 
     /// The record of a marker, which [`Records::of`] hides.
@@ -133,12 +142,17 @@ impl Records {
         let value = take_nullable(&mut body)?;
         let header_count = usize::try_from(take_varint(&mut body)?).ok()?;
         // The count is untrusted, so preallocation is capped.
-        let mut headers = Vec::with_capacity(header_count.min(HEADERS_RESERVED_MAX));
+        let reserved_max = if self.keeps_headers {
+            HEADERS_RESERVED_MAX
+        } else {
+            0
+        };
+        let mut headers = Vec::with_capacity(header_count.min(reserved_max));
         for _ in 0..header_count {
-            headers.push(RecordHeader {
-                key: take_nullable(&mut body)??,
-                value: take_nullable(&mut body)?,
-            });
+            let (key, value) = (take_nullable(&mut body)??, take_nullable(&mut body)?);
+            if self.keeps_headers {
+                headers.push(RecordHeader { key, value });
+            }
         }
         // Wraps like the producer's subtraction, so every timestamp round-trips.
         let base_millis = self.base_timestamp.as_millis();

@@ -30,7 +30,7 @@ impl RecordSurvey {
             return survey;
         };
         // An error is the last item.
-        for (position, record) in records.enumerate() {
+        for (position, record) in records.without_headers().enumerate() {
             let record = record.ok();
             if record.as_ref().is_none_or(|record| record.key.is_none()) {
                 survey.first_keyless.get_or_insert(position);
