@@ -13,7 +13,7 @@ use super::writer::ItemWriter;
 use super::{ACCESS_SINCE, BROKER_CONFIGS_SINCE, PACED_QUEUES_SINCE, QUEUES_SINCE, SESSIONS_SINCE};
 use crate::access::quotas::EntityQuotas;
 use crate::access::{AmqpAccount, AmqpUserChange, TokenRecord, UserChange, VhostPatterns};
-use crate::broker::{BrokerAdminState, BrokerRecord};
+use crate::broker::BrokerRecord;
 use crate::command::{
     AcceptLoss, AcceptedDoubt, AddPartitions, AllocateProducerIds, CompleteMoves, CompletedMove,
     ConfirmRemoved, CreateTopicCommand, DrainBroker, EnableQueues, EndedDoubt, FormCluster,
@@ -36,18 +36,24 @@ const EPOCHS_SINCE: u8 = 5;
 /// The version that added brokers' Kafka addresses.
 const KAFKA_SINCE: u8 = 6;
 
+/// The fields after a `;` were added by later versions. An older message lacks them, and they get their defaults.
 macro_rules! records {
-    ($($type:ident { $($field:ident),* })*) => {$(
+    ($($type:ident { $($field:ident),* $(; $added:ident since $since:ident)* })*) => {$(
         impl Encodable for $type {
             fn write(&self, writer: &mut ItemWriter) {
-                let Self { $($field),* } = self;
-                writer.list([$(stringify!($field)),*].len());
+                let Self { $($field,)* $($added),* } = self;
+                writer.list([$(stringify!($field),)* $(stringify!($added)),*].len());
                 $($field.write(writer);)*
+                $($added.write(writer);)*
             }
 
             fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
-                reader.record([$(stringify!($field)),*].len())?;
-                Ok(Self { $($field: Encodable::read(reader)?),* })
+                let first = [$(stringify!($field)),*].len();
+                reader.record(first $(+ usize::from(reader.version() >= $since))*)?;
+                Ok(Self {
+                    $($field: Encodable::read(reader)?,)*
+                    $($added: read_since(reader, $since)?),*
+                })
             }
         }
     )*};
@@ -90,6 +96,15 @@ records! {
     EntityQuotas { entity, rates }
     EnableQueues { logs, topology_founders }
     EnabledQueues { logs, topology_founders }
+    BrokerRecord {
+        id, disk, replica, start_counter, grpc_address, peer_address, rack;
+        state since MOVES_SINCE; epoch since EPOCHS_SINCE; kafka_address since KAFKA_SINCE
+    }
+    Partition {
+        replicas;
+        removing since MOVES_SINCE; epoch since MOVES_SINCE; settled_epoch since MOVES_SINCE; moved_from since MOVES_SINCE;
+        replicas_per_broker since REPLICAS_PER_BROKER_SINCE; doubts since DOUBTS_SINCE
+    }
 }
 
 const REGISTER_BROKER_FIELDS: usize = 9;
@@ -112,11 +127,11 @@ impl Encodable for RegisterBroker {
     }
 
     fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
-        let says_replica = reader.version() >= MOVES_SINCE;
-        let has_epoch = reader.version() >= EPOCHS_SINCE;
-        let has_kafka = reader.version() >= KAFKA_SINCE;
-        let lacking =
-            usize::from(!says_replica) + usize::from(!has_epoch) + usize::from(!has_kafka);
+        let added = [MOVES_SINCE, EPOCHS_SINCE, KAFKA_SINCE];
+        let lacking = added
+            .iter()
+            .filter(|since| reader.version() < **since)
+            .count();
         reader.record(REGISTER_BROKER_FIELDS - lacking)?;
         let broker: BrokerId = Encodable::read(reader)?;
         Ok(Self {
@@ -126,110 +141,24 @@ impl Encodable for RegisterBroker {
             grpc_address: Encodable::read(reader)?,
             peer_address: Encodable::read(reader)?,
             rack: Encodable::read(reader)?,
-            existing_replica: match says_replica {
+            existing_replica: match reader.version() >= MOVES_SINCE {
                 true => Encodable::read(reader)?,
                 false => Some(ReplicaId::new(u64::from(broker.get()))),
             },
-            epoch: read_or_default(reader, has_epoch)?,
-            kafka_address: read_or_default(reader, has_kafka)?,
+            epoch: read_since(reader, EPOCHS_SINCE)?,
+            kafka_address: read_since(reader, KAFKA_SINCE)?,
         })
     }
 }
 
-const BROKER_FIELDS: usize = 10;
-
-/// (id, disk, replica, start counter, gRPC address, peer address, rack or absent, state, epoch, Kafka address or
-/// absent); version 1 has no state: all are active. Version 4 has no epoch, version 5 no Kafka address.
-impl Encodable for BrokerRecord {
-    fn write(&self, writer: &mut ItemWriter) {
-        writer.list(BROKER_FIELDS);
-        self.id.write(writer);
-        self.disk.write(writer);
-        self.replica.write(writer);
-        self.start_counter.write(writer);
-        self.grpc_address.write(writer);
-        self.peer_address.write(writer);
-        self.rack.write(writer);
-        self.state.write(writer);
-        self.epoch.write(writer);
-        self.kafka_address.write(writer);
-    }
-
-    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
-        let has_state = reader.version() >= MOVES_SINCE;
-        let has_epoch = reader.version() >= EPOCHS_SINCE;
-        let has_kafka = reader.version() >= KAFKA_SINCE;
-        let lacking = usize::from(!has_state) + usize::from(!has_epoch) + usize::from(!has_kafka);
-        reader.record(BROKER_FIELDS - lacking)?;
-        Ok(Self {
-            id: Encodable::read(reader)?,
-            disk: Encodable::read(reader)?,
-            replica: Encodable::read(reader)?,
-            start_counter: Encodable::read(reader)?,
-            grpc_address: Encodable::read(reader)?,
-            peer_address: Encodable::read(reader)?,
-            rack: Encodable::read(reader)?,
-            state: match has_state {
-                true => Encodable::read(reader)?,
-                false => BrokerAdminState::Active,
-            },
-            epoch: read_or_default(reader, has_epoch)?,
-            kafka_address: read_or_default(reader, has_kafka)?,
-        })
-    }
-}
-
-/// Reads a field added by a later version, or returns its default.
-fn read_or_default<T: Encodable + Default>(
+/// Reads a field that the version `since` has added, or returns its default.
+fn read_since<T: Encodable + Default>(
     reader: &mut ItemReader<'_>,
-    is_there: bool,
+    since: u8,
 ) -> Result<T, DecodeError> {
-    match is_there {
+    match reader.version() >= since {
         true => Encodable::read(reader),
         false => Ok(T::default()),
-    }
-}
-
-const PARTITION_FIELDS: usize = 7;
-
-/// (replicas, those to be removed, epoch, settled epoch, previous replicas, replicas per broker, doubts); version 1 has
-/// the replicas only: nothing has ever moved. Version 2 has no replicas per broker: all partitions heartbeat at the
-/// full rate. Version 3 has no doubts.
-impl Encodable for Partition {
-    fn write(&self, writer: &mut ItemWriter) {
-        writer.list(PARTITION_FIELDS);
-        self.replicas.write(writer);
-        self.removing.write(writer);
-        self.epoch.write(writer);
-        self.settled_epoch.write(writer);
-        self.moved_from.write(writer);
-        self.replicas_per_broker.write(writer);
-        self.doubts.write(writer);
-    }
-
-    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
-        if reader.version() < MOVES_SINCE {
-            return Ok(Self::new(&ReplicaPlacement::read(reader)?, 0));
-        }
-        let has_neighbours = reader.version() >= REPLICAS_PER_BROKER_SINCE;
-        let has_doubts = reader.version() >= DOUBTS_SINCE;
-        let lacking = usize::from(!has_neighbours) + usize::from(!has_doubts);
-        reader.record(PARTITION_FIELDS - lacking)?;
-        Ok(Self {
-            replicas: Encodable::read(reader)?,
-            removing: Encodable::read(reader)?,
-            epoch: Encodable::read(reader)?,
-            settled_epoch: Encodable::read(reader)?,
-            moved_from: Encodable::read(reader)?,
-            replicas_per_broker: match has_neighbours {
-                true => Encodable::read(reader)?,
-                false => 0,
-            },
-            doubts: match has_doubts {
-                true => Encodable::read(reader)?,
-                false => Vec::new(),
-            },
-        })
     }
 }
 
