@@ -7,11 +7,8 @@ use thiserror::Error;
 
 use crate::MetadataRefusal;
 use crate::format::{
-    CATALOG_SINCE, QUEUES_SINCE, RABBITMQ_SINCE, SESSIONS_SINCE, TRANSACTIONS_SINCE,
+    ACCESS_SINCE, CATALOG_SINCE, QUEUES_SINCE, RABBITMQ_SINCE, SESSIONS_SINCE, TRANSACTIONS_SINCE,
 };
-
-/// The version of the metadata's format that added the access state.
-const ACCESS_FORMAT: u8 = 8;
 
 /// Why a change of topics (or of anything else in the cluster's state) was not made.
 #[allow(missing_docs)]
@@ -89,7 +86,7 @@ pub enum ChangeError {
 
 fn what_needs(format: &u8) -> &'static str {
     match *format {
-        ACCESS_FORMAT => "users, tokens, rules, quotas and closing need",
+        ACCESS_SINCE => "users, tokens, rules, quotas and closing need",
         QUEUES_SINCE => "queues need",
         SESSIONS_SINCE => "the first sign-in with a password needs",
         TRANSACTIONS_SINCE => "compaction and transactions need",

@@ -63,7 +63,7 @@ pub const FORMAT_VERSION_RELEASED: u8 = 6;
 const BROKER_CONFIGS_SINCE: u8 = 7;
 
 /// The version that added access control.
-const ACCESS_SINCE: u8 = 8;
+pub const ACCESS_SINCE: u8 = 8;
 
 /// The version that added queues.
 pub const QUEUES_SINCE: u8 = 9;
@@ -82,6 +82,7 @@ pub const COMPACTION_SINCE: u8 = TRANSACTIONS_SINCE;
 
 /// The version that added the passwords, tags and permissions of RabbitMQ, hash exchanges and the settings of vhosts.
 pub const RABBITMQ_SINCE: u8 = 13;
+
 /// The version that added schemas, their validation, transforms and the intakes of lists.
 pub const CATALOG_SINCE: u8 = 14;
 

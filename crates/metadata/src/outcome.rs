@@ -5,7 +5,7 @@ use model::{BrokerId, ClusterId, PartitionIndex, ProducerId, ReplicaId, TopicId,
 use crate::broker::BrokerAdminState;
 use crate::command::TopicIdPartition;
 
-/// An applied command's answer for its proposer and effects for every broker.
+/// An applied command's answer for its proposer, and what it has changed.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommandOutcome {
@@ -78,7 +78,7 @@ pub enum CommandReply {
     },
 }
 
-/// A change that brokers react to by opening, dropping or reconfiguring replicas.
+/// What a command has changed. Brokers follow the state itself, and ask only whether a retry would have any effect.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {

@@ -42,8 +42,7 @@ impl ClusterState {
     /// avoided.
     pub fn placement_candidates(&self, avoid: &BTreeSet<BrokerId>) -> Vec<Candidate> {
         let mut candidates: Vec<Candidate> = self
-            .brokers()
-            .filter(|broker| !broker.state.is_leaving())
+            .staying_brokers()
             .map(|broker| Candidate {
                 replica: broker.replica,
                 is_avoided: !broker.state.may_lead() || avoid.contains(&broker.id),

@@ -11,7 +11,6 @@ use std::fmt;
 
 use model::{BrokerId, PartitionIndex, TopicId, TopicName};
 
-use crate::broker::BrokerRecord;
 use crate::command::{AddPartitions, Command, CreateTopicCommand};
 use crate::config::TopicConfig;
 use crate::placement::{PlacementHints, add_load, place};
@@ -124,15 +123,11 @@ impl ClusterState {
         let formed = self.formed()?;
         let topic = self.require_topic(name)?;
         let have = topic.partition_count();
-        let added = match total.checked_sub(have) {
-            None | Some(0) => {
-                return Err(MetadataRefusal::PartitionsMayOnlyGrow {
-                    have,
-                    wanted: total,
-                });
-            }
-            Some(added) => added,
-        };
+        if total <= have {
+            let wanted = total;
+            return Err(MetadataRefusal::PartitionsMayOnlyGrow { have, wanted });
+        }
+        let added = total - have;
         self.check_partition_count(formed, u64::from(have), u64::from(added))?;
         let factor = topic.replication_factor();
         let partitions = match by_hand {
@@ -164,8 +159,7 @@ impl ClusterState {
         &self,
         wanted: Option<u16>,
     ) -> Result<ReplicationFactor, MetadataRefusal> {
-        let stays = |broker: &&BrokerRecord| !broker.state.is_leaving();
-        let registered = self.brokers().filter(stays).count() as u64;
+        let registered = self.staying_brokers().count() as u64;
         let brokers = registered + self.absent_brokers().count() as u64;
         let default = u16::try_from(brokers).map_or(REPLICATION_FACTOR_DEFAULT, |brokers| {
             brokers.clamp(1, REPLICATION_FACTOR_DEFAULT)

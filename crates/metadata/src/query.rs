@@ -31,6 +31,11 @@ impl ClusterState {
         self.brokers.values()
     }
 
+    /// The brokers that are not being decommissioned.
+    pub(crate) fn staying_brokers(&self) -> impl Iterator<Item = &BrokerRecord> {
+        self.brokers().filter(|broker| !broker.state.is_leaving())
+    }
+
     /// One broker.
     pub fn broker(&self, id: BrokerId) -> Option<&BrokerRecord> {
         self.brokers.get(&id)

@@ -83,9 +83,8 @@ impl Partition {
                 self.removing.push(replica);
             }
         }
-        let kept = std::mem::take(&mut self.removing);
-        let gone = |replica: &ReplicaId| !self.replicas.contains(replica);
-        self.removing = kept.into_iter().filter(gone).collect();
+        self.removing
+            .retain(|replica| !self.replicas.contains(replica));
         self.epoch += 1;
         self.forget_doubts_of_others();
     }

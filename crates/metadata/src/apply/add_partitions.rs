@@ -1,14 +1,12 @@
 //! Adds partitions to a topic.
 
-use std::ops::Range;
-
 use model::PartitionIndex;
 
 use crate::command::AddPartitions;
 use crate::outcome::{CommandOutcome, CommandReply, Effect};
 use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
-use crate::topic::{Partition, ReplicaPlacement, Topic};
+use crate::topic::Topic;
 
 impl ClusterState {
     pub(super) fn add_partitions(
@@ -61,16 +59,7 @@ impl ClusterState {
 
 /// Whether the topic's last partitions are those of the command, where the command has them.
 fn was_applied(topic: &Topic, command: &AddPartitions) -> bool {
-    let Ok(first) = usize::try_from(command.first.get()) else {
-        return false;
-    };
-    let tail = Range {
-        start: first,
-        end: topic.partitions().len(),
-    };
-    let is_there =
-        |(have, wanted): (&Partition, &ReplicaPlacement)| have.replicas == wanted.replicas;
-    topic.partitions().get(tail).is_some_and(|have| {
-        have.len() == command.partitions.len() && have.iter().zip(&command.partitions).all(is_there)
-    })
+    let have = topic.partitions().iter().skip(command.first.get() as usize);
+    let wanted = command.partitions.iter().map(|placed| &placed.replicas);
+    have.map(|partition| &partition.replicas).eq(wanted)
 }

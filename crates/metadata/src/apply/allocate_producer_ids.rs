@@ -15,9 +15,7 @@ impl ClusterState {
     ) -> Result<CommandOutcome, MetadataRefusal> {
         self.formed()?;
         let AllocateProducerIds { broker, count } = command;
-        if !self.brokers.contains_key(&broker) {
-            return Err(MetadataRefusal::UnknownBroker { broker });
-        }
+        self.require_broker(broker)?;
         if !(1..=PRODUCER_IDS_PER_BLOCK_MAX).contains(&count) {
             return Err(MetadataRefusal::BadProducerIdCount {
                 wanted: count,

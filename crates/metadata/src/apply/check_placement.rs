@@ -2,7 +2,6 @@
 
 use model::ReplicaId;
 
-use crate::broker::BrokerRecord;
 use crate::refusal::MetadataRefusal;
 use crate::replication_factor::ReplicationFactor;
 use crate::state::{ClusterState, FormedCluster};
@@ -38,8 +37,7 @@ impl ClusterState {
         &self,
         wanted: ReplicationFactor,
     ) -> Result<(), MetadataRefusal> {
-        let stays = |broker: &&BrokerRecord| !broker.state.is_leaving();
-        let brokers = self.brokers().filter(stays).count() as u64;
+        let brokers = self.staying_brokers().count() as u64;
         let wanted = u64::from(wanted.get());
         if wanted > brokers {
             return Err(MetadataRefusal::ReplicationFactorTooLarge { wanted, brokers });

@@ -34,8 +34,7 @@ impl ClusterState {
             return Ok(CommandOutcome::unchanged(answer));
         }
         let changed = topic.with_overrides(overrides)?;
-        self.remove_topic(command.topic);
-        self.insert_topic(changed);
+        self.replace_topic(changed);
         Ok(CommandOutcome::changed(
             answer,
             Effect::TopicConfigsChanged {

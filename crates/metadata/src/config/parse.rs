@@ -120,13 +120,8 @@ pub(crate) fn clipped(text: &str) -> String {
     if text.len() <= QUOTED_BYTES_MAX {
         return text.to_owned();
     }
-    let mut clipped = String::new();
-    for character in text.chars() {
-        if clipped.len() + character.len_utf8() > QUOTED_BYTES_MAX {
-            break;
-        }
-        clipped.push(character);
-    }
-    clipped.push('…');
-    clipped
+    format!(
+        "{}…",
+        text.split_at(text.floor_char_boundary(QUOTED_BYTES_MAX)).0
+    )
 }

@@ -155,24 +155,18 @@ impl TopicConfig {
         let millis = count.map(Duration::from_millis);
         // Kafka uses `i64::MAX` for "no limit".
         let limit = millis.filter(|_| number != i64::MAX);
-        match (name, count) {
+        match (name, count.zip(millis)) {
             ("retention.ms", _) => self.retention = millis,
             ("retention.bytes", _) => self.retention_bytes = count,
             ("message.timestamp.before.max.ms", _) => self.timestamp_before_max = limit,
             ("message.timestamp.after.max.ms", _) => self.timestamp_after_max = limit,
-            ("segment.bytes", Some(bytes)) => self.segment_bytes = bytes,
-            ("segment.ms", Some(millis)) => self.segment_age = Duration::from_millis(millis),
-            ("min.compaction.lag.ms", Some(lag)) => {
-                self.compaction_lag_min = Duration::from_millis(lag)
-            }
-            ("max.compaction.lag.ms", Some(lag)) => {
-                self.compaction_lag_max = Duration::from_millis(lag)
-            }
-            ("delete.retention.ms", Some(time)) => {
-                self.tombstone_retention = Duration::from_millis(time)
-            }
-            ("max.message.bytes", Some(bytes)) => self.batch_bytes_max = bytes,
-            ("index.interval.bytes", Some(bytes)) => self.index_interval_bytes = bytes,
+            ("segment.bytes", Some((bytes, _))) => self.segment_bytes = bytes,
+            ("segment.ms", Some((_, age))) => self.segment_age = age,
+            ("min.compaction.lag.ms", Some((_, lag))) => self.compaction_lag_min = lag,
+            ("max.compaction.lag.ms", Some((_, lag))) => self.compaction_lag_max = lag,
+            ("delete.retention.ms", Some((_, time))) => self.tombstone_retention = time,
+            ("max.message.bytes", Some((bytes, _))) => self.batch_bytes_max = bytes,
+            ("index.interval.bytes", Some((bytes, _))) => self.index_interval_bytes = bytes,
             ("min.insync.replicas", _) => self.min_insync_replicas = count,
             _ => {}
         }

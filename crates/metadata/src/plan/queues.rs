@@ -28,8 +28,7 @@ impl ClusterState {
         id: TopicId,
     ) -> Result<TopicPlan, MetadataRefusal> {
         self.check_queue_logs_name()?;
-        let staying = self.brokers().filter(|broker| !broker.state.is_leaving());
-        let brokers = staying.count() + self.absent_brokers().count();
+        let brokers = self.staying_brokers().count() + self.absent_brokers().count();
         let partitions = u32::try_from(2 * brokers).unwrap_or(u32::MAX);
         let configs = QUEUE_LOGS_CONFIGS.map(|(name, value)| (name.to_owned(), value.to_string()));
         let wanted = TopicSpec {

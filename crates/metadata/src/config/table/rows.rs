@@ -9,6 +9,10 @@ const NO_TIERS: &str = "tiered storage does not exist yet";
 const NO_THROTTLE: &str = "a broker's replication throttle applies to all moving partitions";
 const FLUSH: &str = "syncs are governed by `durability`: `fsync` syncs every acknowledged record, and `page-cache` ignores this limit";
 
+const fn at_least(min: i64) -> ConfigKind {
+    ConfigKind::Integer { min, max: i64::MAX }
+}
+
 /// Every topic config, sorted by name.
 pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     ConfigRow {
@@ -54,10 +58,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "delete.retention.ms",
-        kind: ConfigKind::Integer {
-            min: 0,
-            max: i64::MAX,
-        },
+        kind: at_least(0),
         default: Some("86400000"),
         effect: ConfigEffect::Honoured,
         documentation: "How long compaction keeps a tombstone at least, in milliseconds.",
@@ -71,10 +72,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "file.delete.delay.ms",
-        kind: ConfigKind::Integer {
-            min: 0,
-            max: i64::MAX,
-        },
+        kind: at_least(0),
         default: Some("60000"),
         effect: ConfigEffect::StoredWithoutEffect(
             "segments are unlinked at once; a reader that has one open can finish reading it",
@@ -83,20 +81,14 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "flush.messages",
-        kind: ConfigKind::Integer {
-            min: 1,
-            max: i64::MAX,
-        },
+        kind: at_least(1),
         default: Some("9223372036854775807"),
         effect: ConfigEffect::StoredWithoutEffect(FLUSH),
         documentation: "Sync after this many records.",
     },
     ConfigRow {
         name: "flush.ms",
-        kind: ConfigKind::Integer {
-            min: 0,
-            max: i64::MAX,
-        },
+        kind: at_least(0),
         default: Some("9223372036854775807"),
         effect: ConfigEffect::StoredWithoutEffect(FLUSH),
         documentation: "Sync after this time, in milliseconds.",
@@ -127,30 +119,21 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "local.retention.bytes",
-        kind: ConfigKind::Integer {
-            min: -2,
-            max: i64::MAX,
-        },
+        kind: at_least(-2),
         default: Some("-2"),
         effect: ConfigEffect::StoredWithoutEffect(NO_TIERS),
         documentation: "The most bytes of a partition kept on local disks; -2 means retention.bytes.",
     },
     ConfigRow {
         name: "local.retention.ms",
-        kind: ConfigKind::Integer {
-            min: -2,
-            max: i64::MAX,
-        },
+        kind: at_least(-2),
         default: Some("-2"),
         effect: ConfigEffect::StoredWithoutEffect(NO_TIERS),
         documentation: "How long segments stay on local disks, in milliseconds; -2 means retention.ms.",
     },
     ConfigRow {
         name: "max.compaction.lag.ms",
-        kind: ConfigKind::Integer {
-            min: 1,
-            max: i64::MAX,
-        },
+        kind: at_least(1),
         default: Some("9223372036854775807"),
         effect: ConfigEffect::Honoured,
         documentation: "The longest time a record may stay uncompacted, in milliseconds.",
@@ -176,20 +159,14 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "message.timestamp.after.max.ms",
-        kind: ConfigKind::Integer {
-            min: 0,
-            max: i64::MAX,
-        },
+        kind: at_least(0),
         default: Some("3600000"),
         effect: ConfigEffect::Honoured,
         documentation: "How far a record's timestamp may be ahead of the broker's clock, in milliseconds; later ones are refused. A timestamp far in the future would keep its segment forever.",
     },
     ConfigRow {
         name: "message.timestamp.before.max.ms",
-        kind: ConfigKind::Integer {
-            min: 0,
-            max: i64::MAX,
-        },
+        kind: at_least(0),
         default: Some("9223372036854775807"),
         effect: ConfigEffect::Honoured,
         documentation: "How far a record's timestamp may be behind the broker's clock, in milliseconds; earlier ones are refused.",
@@ -210,10 +187,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "min.compaction.lag.ms",
-        kind: ConfigKind::Integer {
-            min: 0,
-            max: i64::MAX,
-        },
+        kind: at_least(0),
         default: Some("0"),
         effect: ConfigEffect::Honoured,
         documentation: "The shortest time a record stays uncompacted, in milliseconds.",
@@ -237,20 +211,14 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "remote.copy.lag.bytes",
-        kind: ConfigKind::Integer {
-            min: -1,
-            max: i64::MAX,
-        },
+        kind: at_least(-1),
         default: Some("-1"),
         effect: ConfigEffect::StoredWithoutEffect(NO_TIERS),
         documentation: "How many bytes a segment may lag before it is copied to remote storage.",
     },
     ConfigRow {
         name: "remote.copy.lag.ms",
-        kind: ConfigKind::Integer {
-            min: -1,
-            max: i64::MAX,
-        },
+        kind: at_least(-1),
         default: Some("0"),
         effect: ConfigEffect::StoredWithoutEffect(NO_TIERS),
         documentation: "How long a segment may lag before it is copied to remote storage, in milliseconds.",
@@ -281,20 +249,14 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "retention.bytes",
-        kind: ConfigKind::Integer {
-            min: -1,
-            max: i64::MAX,
-        },
+        kind: at_least(-1),
         default: Some("-1"),
         effect: ConfigEffect::Honoured,
         documentation: "The most bytes of one partition kept; older segments are deleted. -1 sets no limit.",
     },
     ConfigRow {
         name: "retention.ms",
-        kind: ConfigKind::Integer {
-            min: -1,
-            max: i64::MAX,
-        },
+        kind: at_least(-1),
         default: Some("604800000"),
         effect: ConfigEffect::Honoured,
         documentation: "How long records are kept, in milliseconds; segments whose records are all older are deleted. -1 keeps them forever.",
@@ -337,10 +299,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "segment.jitter.ms",
-        kind: ConfigKind::Integer {
-            min: 0,
-            max: i64::MAX,
-        },
+        kind: at_least(0),
         default: Some("0"),
         effect: ConfigEffect::StoredWithoutEffect(
             "segments roll at segment.ms; the checks are already spread out",
@@ -349,10 +308,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
     },
     ConfigRow {
         name: "segment.ms",
-        kind: ConfigKind::Integer {
-            min: 1,
-            max: i64::MAX,
-        },
+        kind: at_least(1),
         default: Some("604800000"),
         effect: ConfigEffect::Honoured,
         documentation: "The age at which a segment is closed even if it is not full, in milliseconds, so that retention also applies to idle topics.",
