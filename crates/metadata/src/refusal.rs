@@ -26,7 +26,7 @@ pub enum MetadataRefusal {
         ceiling: u32,
     },
     #[error(
-        "the cluster has reached its limit of {limit} brokers; raise the limit `brokers` to add broker {broker}"
+        "the cluster has reached its limit of {limit} brokers, decommissioned ones included; instead of {broker}, use the id of one of those"
     )]
     TooManyBrokers { broker: BrokerId, limit: u32 },
     /// The start counter decreased.
@@ -88,15 +88,12 @@ pub enum MetadataRefusal {
     UnknownTopic { name: TopicName },
     #[error("there is no topic with id {id}; it may have been deleted")]
     UnknownTopicId { id: TopicId },
-    #[error(
-        "the cluster has reached its limit of {limit} topics; delete some or raise the limit `topics`"
-    )]
+    #[error("the cluster has reached its limit of {limit} topics; delete some first")]
     TooManyTopics { limit: u32 },
     #[error("a topic cannot have {wanted} partitions; use 1 to {limit}")]
     BadPartitionCount { wanted: u64, limit: u32 },
     #[error(
-        "{wanted} more partitions do not fit: the cluster has {have} of at most {limit}; use fewer, delete topics \
-         or raise the limit `partitions`"
+        "{wanted} more partitions do not fit: the cluster has {have} of at most {limit}; use fewer, or delete topics"
     )]
     TooManyPartitions { wanted: u64, have: u64, limit: u32 },
     #[error(

@@ -129,6 +129,10 @@ fn topics_beyond_the_limit_are_refused() {
         create(&mut state, 2, "b", 1),
         Err(MetadataRefusal::TooManyTopics { limit: 1 })
     );
+    assert_eq!(
+        MetadataRefusal::TooManyTopics { limit: 1 }.to_string(),
+        "the cluster has reached its limit of 1 topics; delete some first"
+    );
 }
 
 #[test]
