@@ -15,7 +15,7 @@ pub(crate) use amount::{Bytes, Count, Interval, duration_text, size_text};
 pub(crate) use broker_number::{BrokerNumber, ChosenNumber, ordinal};
 pub(crate) use named::Named;
 pub(crate) use template::{AddressTemplate, Template};
-pub(crate) use words::{Directives, Directory, FilePath, LOG_LEVEL_DEFAULT, Name, Switch, Words};
+pub(crate) use words::{Directives, FilePath, LOG_LEVEL_DEFAULT, Name, Switch, Words};
 
 /// A value type.
 pub(crate) trait Kind: Sync {

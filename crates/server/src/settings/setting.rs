@@ -15,8 +15,6 @@ pub(crate) struct Setting<K> {
     pub(crate) placeholder: &'static str,
     pub(crate) kind: K,
     pub(crate) default: Default,
-    /// A third-party environment variable that also applies, with lower precedence than ours.
-    pub(crate) variable_too: Option<&'static str>,
     /// A sentence or two.
     pub(crate) help: &'static str,
 }
@@ -82,7 +80,6 @@ pub(crate) trait AnySetting: Sync {
     fn default(&self) -> &Default;
     /// Human-readable bounds.
     fn bounds(&self) -> String;
-    fn variable_too(&self) -> Option<&'static str>;
     /// Parses a value and formats it as TOML.
     ///
     /// # Errors
@@ -97,6 +94,11 @@ pub(crate) trait AnySetting: Sync {
     /// The environment variable.
     fn variable(&self) -> String {
         format!("STRAND_{}", self.name().to_ascii_uppercase())
+    }
+
+    /// A third-party environment variable that also applies, with lower precedence than ours.
+    fn variable_too(&self) -> Option<&'static str> {
+        (self.name() == super::table::LOG_LEVEL.name).then_some("RUST_LOG")
     }
 
     /// Whether only tests set it.
@@ -137,10 +139,6 @@ impl<K: Kind> AnySetting for Setting<K> {
 
     fn bounds(&self) -> String {
         self.kind.bounds()
-    }
-
-    fn variable_too(&self) -> Option<&'static str> {
-        self.variable_too
     }
 
     fn to_toml(&self, text: &str) -> Result<String, String> {

@@ -17,7 +17,7 @@ pub(crate) use security::*;
 
 use super::LogFormat;
 use super::kind::{
-    Address, AddressListKind, AddressOrOff, BrokerNumber, Bytes, Count, Directives, Directory,
+    Address, AddressListKind, AddressOrOff, BrokerNumber, Bytes, Count, Directives, FilePath,
     Interval, LOG_LEVEL_DEFAULT, Name, Named, Switch, Template, Words,
 };
 use super::setting::{AnySetting, Default, SWITCH, Setting};
@@ -106,12 +106,11 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
 /// Settings that shorten the waits of tests. Help and the settings' page leave them out, and `--print-config` their defaults.
 pub(crate) static HIDDEN: &[&str] = &[MONITOR_INTERVAL.name];
 
-pub(crate) static DATA: Setting<Directory> = Setting {
+pub(crate) static DATA: Setting<FilePath> = Setting {
     name: "data",
     placeholder: "DIR",
-    kind: Directory,
+    kind: FilePath::DIRECTORY,
     default: Default::Is("./strandline-data"),
-    variable_too: None,
     help: "The data directory. It is created if missing; one broker at a time uses it.",
 };
 
@@ -120,7 +119,6 @@ pub(crate) static ID: Setting<BrokerNumber> = Setting {
     placeholder: "N|hostname",
     kind: BrokerNumber,
     default: Default::Is("0"),
-    variable_too: None,
     help: "This broker's number in its cluster, from 0: it stays with the data directory. `hostname` takes the number \
            after the last `-` of the host name, as a StatefulSet assigns it.",
 };
@@ -130,7 +128,6 @@ pub(crate) static GRPC: Setting<Address> = Setting {
     placeholder: "HOST:PORT",
     kind: Address { least_port: 0 },
     default: Default::Loopback(ports::GRPC),
-    variable_too: None,
     help: "Where producers, consumers and the command line connect. Port 0 lets the system choose.",
 };
 
@@ -139,7 +136,6 @@ pub(crate) static PEER: Setting<Address> = Setting {
     placeholder: "HOST:PORT",
     kind: Address { least_port: 0 },
     default: Default::Loopback(ports::PEER),
-    variable_too: None,
     help: "Where other brokers connect; it never serves a client. A standalone broker does not \
            open it.",
 };
@@ -149,7 +145,6 @@ pub(crate) static HTTP: Setting<Address> = Setting {
     placeholder: "HOST:PORT",
     kind: Address { least_port: 0 },
     default: Default::Loopback(ports::HTTP),
-    variable_too: None,
     help: "Where the console, /metrics, /healthz, /startedz and /readyz are served. Port 0 lets the system choose.",
 };
 
@@ -158,7 +153,6 @@ pub(crate) static KAFKA: Setting<Address> = Setting {
     placeholder: "HOST:PORT",
     kind: Address { least_port: 0 },
     default: Default::Loopback(ports::KAFKA),
-    variable_too: None,
     help: "Where Kafka's clients and tools connect. Port 0 lets the system choose.",
 };
 
@@ -167,7 +161,6 @@ pub(crate) static AMQP: Setting<AddressOrOff> = Setting {
     placeholder: "HOST:PORT",
     kind: AddressOrOff(Address { least_port: 0 }),
     default: Default::Unset("127.0.0.1:5672, or no AMQP port if that one is taken"),
-    variable_too: None,
     help: "Where AMQP 0-9-1 clients connect, such as those of RabbitMQ, with or without TLS. Port 0 lets the system \
            choose; `off` opens no port.",
 };
@@ -177,7 +170,6 @@ pub(crate) static MANAGEMENT: Setting<AddressOrOff> = Setting {
     placeholder: "HOST:PORT",
     kind: AddressOrOff(Address { least_port: 0 }),
     default: Default::Unset("127.0.0.1:15672 if that is free and AMQP has port 5672, or else none"),
-    variable_too: None,
     help: "Where tools for RabbitMQ's management HTTP API connect, with or without TLS. Port 0 lets the system choose; \
            `off` opens no port.",
 };
@@ -187,7 +179,6 @@ pub(crate) static REGISTRY: Setting<AddressOrOff> = Setting {
     placeholder: "HOST:PORT",
     kind: AddressOrOff(Address { least_port: 0 }),
     default: Default::Unset("127.0.0.1:8081 if that is free, or else none"),
-    variable_too: None,
     help: "Where clients of the schema registry connect, with or without TLS. Port 0 lets the system choose; `off` opens \
            no port.",
 };
@@ -197,7 +188,6 @@ pub(crate) static ADVERTISE_GRPC: Setting<Template> = Setting {
     placeholder: "HOST:PORT",
     kind: Template,
     default: Default::Unset("the gRPC address; the host's name where that is 0.0.0.0 or [::]"),
-    variable_too: None,
     help: "The gRPC address advertised to clients and other brokers, if it differs from the one \
            listened on: {hostname}.strand.svc:7700.",
 };
@@ -207,7 +197,6 @@ pub(crate) static ADVERTISE_PEER: Setting<Template> = Setting {
     placeholder: "HOST:PORT",
     kind: Template,
     default: Default::Unset("the peer address; the host's name where that is 0.0.0.0 or [::]"),
-    variable_too: None,
     help: "The peer address advertised to other brokers, if it differs from the one listened on: \
            {hostname}.strand-peers.svc:7701. Its name is looked up again at every reconnect.",
 };
@@ -217,7 +206,6 @@ pub(crate) static ADVERTISE_KAFKA: Setting<Template> = Setting {
     placeholder: "HOST:PORT",
     kind: Template,
     default: Default::Unset("the Kafka address; the host's name where that is 0.0.0.0 or [::]"),
-    variable_too: None,
     help: "The address advertised to Kafka clients, if it differs from the one listened on: {hostname}.strand.svc:9092. \
            Clients connect to it after bootstrap, so it must reach this broker from their network.",
 };
@@ -227,7 +215,6 @@ pub(crate) static KAFKA_LISTENERS: Setting<Named<Address>> = Setting {
     placeholder: "NAME=HOST:PORT,..",
     kind: Named(Address { least_port: 0 }),
     default: Default::Unset("none"),
-    variable_too: None,
     help: "Additional Kafka listeners, such as one inside a container network and one outside. A client receives \
            the addresses of the listener that it connected to: give all brokers the same names.",
 };
@@ -237,7 +224,6 @@ pub(crate) static ADVERTISE_KAFKA_LISTENERS: Setting<Named<Template>> = Setting 
     placeholder: "NAME=HOST:PORT,..",
     kind: Named(Template),
     default: Default::Unset("each one's address; the host's name where that is 0.0.0.0 or [::]"),
-    variable_too: None,
     help: "As advertise_kafka, for those of kafka_listeners: outside=node.example.com:3009{id}.",
 };
 
@@ -246,7 +232,6 @@ pub(crate) static CLUSTER_PEERS: Setting<AddressListKind> = Setting {
     placeholder: "HOST:PORT,..",
     kind: AddressListKind,
     default: Default::Unset("none: a cluster of one"),
-    variable_too: None,
     help: "The peer addresses of the brokers that form the cluster, with or without this one; or one DNS \
            name that stands for all of them, with initial_brokers.",
 };
@@ -254,12 +239,8 @@ pub(crate) static CLUSTER_PEERS: Setting<AddressListKind> = Setting {
 pub(crate) static INITIAL_BROKERS: Setting<Count> = Setting {
     name: "initial_brokers",
     placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: INITIAL_BROKERS_MAX,
-    },
+    kind: Count::within(1..=INITIAL_BROKERS_MAX),
     default: Default::Unset("as many as cluster_peers lists; 1 without it"),
-    variable_too: None,
     help: "How many brokers form the cluster, numbered from 0: the same for all of them. Brokers of higher \
            numbers join later.",
 };
@@ -269,7 +250,6 @@ pub(crate) static CLUSTER_NAME: Setting<Name> = Setting {
     placeholder: "NAME",
     kind: Name { bytes_max: 255 },
     default: Default::Is("strandline"),
-    variable_too: None,
     help: "Guards against mixing clusters: brokers with another cluster name are refused.",
 };
 
@@ -278,19 +258,14 @@ pub(crate) static RACK: Setting<Name> = Setting {
     placeholder: "NAME",
     kind: Name { bytes_max: 255 },
     default: Default::Unset("none"),
-    variable_too: None,
     help: "The failure domain this broker is in: replicas are spread over racks.",
 };
 
 pub(crate) static ELECTION_TIMEOUT: Setting<Interval> = Setting {
     name: "election_timeout",
     placeholder: "DURATION",
-    kind: Interval {
-        least: Duration::from_millis(50),
-        most: Duration::from_secs(60),
-    },
+    kind: Interval::within(Duration::from_millis(50)..=Duration::from_secs(60)),
     default: Default::Time(ReplicationSettings::ELECTION_TIMEOUT_DEFAULT),
-    variable_too: None,
     help: "A replica without contact to its leader for this long, and up to a third longer, starts an election: at \
            least four times heartbeat_interval. The same for all brokers. Both are twice as long for \
            partitions that are created once a broker has over 256 replicas, four times over 512, eight times over 1,024; \
@@ -300,24 +275,16 @@ pub(crate) static ELECTION_TIMEOUT: Setting<Interval> = Setting {
 pub(crate) static HEARTBEAT_INTERVAL: Setting<Interval> = Setting {
     name: "heartbeat_interval",
     placeholder: "DURATION",
-    kind: Interval {
-        least: Duration::from_millis(10),
-        most: Duration::from_secs(20),
-    },
+    kind: Interval::within(Duration::from_millis(10)..=Duration::from_secs(20)),
     default: Default::Time(ReplicationSettings::HEARTBEAT_INTERVAL_DEFAULT),
-    variable_too: None,
     help: "How often a leader sends heartbeats to its followers.",
 };
 
 pub(crate) static HIBERNATE_AFTER: Setting<Interval> = Setting {
     name: "hibernate_after",
     placeholder: "DURATION",
-    kind: Interval {
-        least: Duration::from_millis(10),
-        most: Duration::from_secs(366 * 24 * 3600),
-    },
+    kind: Interval::within(Duration::from_millis(10)..=Duration::from_secs(366 * 24 * 3600)),
     default: Default::Time(ReplicationSettings::HIBERNATE_AFTER_DEFAULT),
-    variable_too: None,
     help: "A partition that is not written to for this long, and up to twice as long, hibernates: it sends no heartbeats \
            of its own and frees most of its memory. It can be read meanwhile; the next write wakes it. A partition with \
            several replicas that has hibernated for less than twelve times this long waits twelve times as long the next time, \
@@ -327,12 +294,8 @@ pub(crate) static HIBERNATE_AFTER: Setting<Interval> = Setting {
 pub(crate) static CATCH_UP_BYTES_PER_SECOND: Setting<Bytes> = Setting {
     name: "catch_up_bytes_per_second",
     placeholder: "BYTES",
-    kind: Bytes {
-        least: 1 << 20,
-        most: 64 << 30,
-    },
+    kind: Bytes::within(1 << 20..=64 << 30),
     default: Default::Size(ReplicationSettings::CATCH_UP_RATE_DEFAULT),
-    variable_too: None,
     help: "The total rate at which this broker sends data to replicas that are far behind. Moves also obey Kafka's \
            replication throttles.",
 };
@@ -342,19 +305,16 @@ pub(crate) static AUTO_CREATE_TOPICS: Setting<Switch> = Setting {
     placeholder: SWITCH,
     kind: Switch,
     default: Default::Flag(BrokerSettings::AUTO_CREATE_TOPICS_DEFAULT),
-    variable_too: None,
     help: "Whether producing to a topic that does not exist creates it.",
 };
 
 pub(crate) static DEFAULT_PARTITIONS: Setting<Count> = Setting {
     name: "default_partitions",
     placeholder: "N",
-    kind: Count {
-        least: *BrokerSettings::PARTITIONS.start() as u64,
-        most: *BrokerSettings::PARTITIONS.end() as u64,
-    },
+    kind: Count::within(
+        *BrokerSettings::PARTITIONS.start() as u64..=*BrokerSettings::PARTITIONS.end() as u64,
+    ),
     default: Default::Number(BrokerSettings::PARTITIONS_DEFAULT as u64),
-    variable_too: None,
     help: "The number of partitions of a topic that is created without one.",
 };
 
@@ -363,7 +323,6 @@ pub(crate) static RETENTION_CHECK_INTERVAL: Setting<Interval> = Setting {
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::INTERVAL),
     default: Default::Time(BrokerSettings::RETENTION_INTERVAL_DEFAULT),
-    variable_too: None,
     help: "How often segments are rolled by age, expired ones deleted, and compacted topics checked.",
 };
 
@@ -372,7 +331,6 @@ pub(crate) static PRODUCER_EXPIRY: Setting<Interval> = Setting {
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::PRODUCER_EXPIRY),
     default: Default::Time(BrokerSettings::PRODUCER_EXPIRY_DEFAULT),
-    variable_too: None,
     help: "The minimum time for which an idle idempotent producer's state is kept; it expires with whole segments. A \
            partition keeps 10,000 producers; beyond that, the longest idle ones expire sooner.",
 };
@@ -382,7 +340,6 @@ pub(crate) static OFFSETS_RETENTION: Setting<Interval> = Setting {
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::OFFSETS_RETENTION),
     default: Default::Time(BrokerSettings::OFFSETS_RETENTION_DEFAULT),
-    variable_too: None,
     help: "How long an unused consumer group and its committed offsets are kept. Also applies to offsets of topics \
            that its members no longer subscribe to.",
 };
@@ -390,12 +347,8 @@ pub(crate) static OFFSETS_RETENTION: Setting<Interval> = Setting {
 pub(crate) static AMQP_CONSUMER_TIMEOUT: Setting<Interval> = Setting {
     name: "amqp_consumer_timeout",
     placeholder: "DURATION",
-    kind: Interval {
-        least: Duration::from_secs(1),
-        most: Duration::from_secs(366 * 24 * 3600),
-    },
+    kind: Interval::within(Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 3600)),
     default: Default::Time(AmqpListenerSettings::CONSUMER_TIMEOUT_DEFAULT),
-    variable_too: None,
     help: "How long an AMQP client may leave a delivery unacknowledged. Then its consumer is cancelled, and its messages \
            return to the queue. The queue argument x-consumer-timeout overrides this.",
 };
@@ -405,7 +358,6 @@ pub(crate) static SCRUB_INTERVAL: Setting<Interval> = Setting {
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::INTERVAL),
     default: Default::Time(BrokerSettings::SCRUB_INTERVAL_DEFAULT),
-    variable_too: None,
     help: "How often each sealed segment file is read and checked.",
 };
 
@@ -414,19 +366,14 @@ pub(crate) static SCRUB_BYTES_PER_SECOND: Setting<Bytes> = Setting {
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::SCRUB_RATE),
     default: Default::Size(BrokerSettings::SCRUB_RATE_DEFAULT),
-    variable_too: None,
     help: "How fast segment files are checked.",
 };
 
 pub(crate) static SHUTDOWN_TIMEOUT: Setting<Interval> = Setting {
     name: "shutdown_timeout",
     placeholder: "DURATION",
-    kind: Interval {
-        least: Duration::from_millis(10),
-        most: Duration::from_secs(600),
-    },
+    kind: Interval::within(Duration::from_millis(10)..=Duration::from_secs(600)),
     default: Default::Is("5s"),
-    variable_too: None,
     help: "How long a stopping broker waits for calls in flight. A second signal ends it at once.",
 };
 
@@ -435,7 +382,6 @@ pub(crate) static LOG_LEVEL: Setting<Directives> = Setting {
     placeholder: "LEVEL",
     kind: Directives,
     default: Default::Is(LOG_LEVEL_DEFAULT),
-    variable_too: Some("RUST_LOG"),
     help: "What is logged to stderr: a level, or levels by module. Unless the level is off, the target `audit` is \
            logged at info; audit=off hides it.",
 };
@@ -445,18 +391,13 @@ pub(crate) static LOG_FORMAT: Setting<Words<LogFormat>> = Setting {
     placeholder: "text|json",
     kind: Words(&[("text", LogFormat::Text), ("json", LogFormat::Json)]),
     default: Default::Is("text"),
-    variable_too: None,
     help: "The log format: human-readable text, or one JSON object per line.",
 };
 
 pub(crate) static MONITOR_INTERVAL: Setting<Interval> = Setting {
     name: "monitor_interval",
     placeholder: "DURATION",
-    kind: Interval {
-        least: Duration::from_millis(100),
-        most: GrpcApiSettings::MONITOR_INTERVAL_DEFAULT,
-    },
+    kind: Interval::within(Duration::from_millis(100)..=GrpcApiSettings::MONITOR_INTERVAL_DEFAULT),
     default: Default::Time(GrpcApiSettings::MONITOR_INTERVAL_DEFAULT),
-    variable_too: None,
     help: "The time between two samples of the monitor, and how long a fault must last to be a finding.",
 };

@@ -19,11 +19,6 @@ impl ListenAddress {
     pub fn ip(&self) -> Option<IpAddr> {
         self.host.parse().ok()
     }
-
-    /// Whether only this machine can reach the address.
-    pub fn is_loopback(&self) -> bool {
-        self.host == "localhost" || self.ip().is_some_and(|ip| ip.is_loopback())
-    }
 }
 
 impl fmt::Display for ListenAddress {

@@ -26,8 +26,16 @@ pub(crate) struct Interval {
     pub(crate) most: Duration,
 }
 
+impl Count {
+    pub(crate) const fn within(bounds: RangeInclusive<u64>) -> Self {
+        Self {
+            least: *bounds.start(),
+            most: *bounds.end(),
+        }
+    }
+}
+
 impl Bytes {
-    /// Takes the bounds from the crate that owns the setting.
     pub(crate) const fn within(bounds: RangeInclusive<u64>) -> Self {
         Self {
             least: *bounds.start(),
@@ -37,7 +45,6 @@ impl Bytes {
 }
 
 impl Interval {
-    /// Takes the bounds from the crate that owns the setting.
     pub(crate) const fn within(bounds: RangeInclusive<Duration>) -> Self {
         Self {
             least: *bounds.start(),

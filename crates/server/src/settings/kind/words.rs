@@ -9,11 +9,13 @@ use tracing_subscriber::filter::LevelFilter;
 
 use super::{Kind, quoted};
 
-/// A path. Access is checked when it is opened.
-pub(crate) struct Directory;
+/// A path, and what it names. Access is checked when it is opened.
+pub(crate) struct FilePath(&'static str);
 
-/// A file's path. Access is checked when it is opened.
-pub(crate) struct FilePath;
+impl FilePath {
+    pub(crate) const FILE: Self = Self("file");
+    pub(crate) const DIRECTORY: Self = Self("directory");
+}
 
 /// `true` or `false`.
 pub(crate) struct Switch;
@@ -46,27 +48,20 @@ const TARGETS: [&str; 10] = [
     "tonic",
 ];
 
-impl Kind for Directory {
-    type Value = PathBuf;
-
-    fn parse(&self, text: &str) -> Result<PathBuf, String> {
-        parse_path(text, &self.bounds())
-    }
-
-    fn toml(&self, value: &PathBuf) -> String {
-        quoted(&value.to_string_lossy())
-    }
-
-    fn bounds(&self) -> String {
-        "the path of a directory, in UTF-8".to_owned()
-    }
-}
-
 impl Kind for FilePath {
     type Value = PathBuf;
 
     fn parse(&self, text: &str) -> Result<PathBuf, String> {
-        parse_path(text, &self.bounds())
+        if text.is_empty() || text.contains('\0') {
+            return Err(format!("it must be {}", self.bounds()));
+        }
+        // A shell expands these; a config file or an env file does not.
+        let is_odd = text.starts_with(['~', '"', '\'', '$']) || text != text.trim();
+        if is_odd && !Path::new(text).exists() {
+            let reason = "`~`, `$`, quotes and blanks around it would become part of the name";
+            return Err(format!("{reason}; it must be {}", self.bounds()));
+        }
+        Ok(PathBuf::from(text))
     }
 
     fn toml(&self, value: &PathBuf) -> String {
@@ -74,21 +69,8 @@ impl Kind for FilePath {
     }
 
     fn bounds(&self) -> String {
-        "the path of a file, in UTF-8".to_owned()
+        format!("the path of a {}, in UTF-8", self.0)
     }
-}
-
-fn parse_path(text: &str, bounds: &str) -> Result<PathBuf, String> {
-    if text.is_empty() || text.contains('\0') {
-        return Err(format!("it must be {bounds}"));
-    }
-    // A shell expands these; a config file or an env file does not.
-    let is_odd = text.starts_with(['~', '"', '\'', '$']) || text != text.trim();
-    if is_odd && !Path::new(text).exists() {
-        let reason = "`~`, `$`, quotes and blanks around it would become part of the name";
-        return Err(format!("{reason}; it must be {bounds}"));
-    }
-    Ok(PathBuf::from(text))
 }
 
 impl Kind for Switch {

@@ -15,12 +15,8 @@ use crate::settings::{REQUEST_BYTES_DEFAULT, by_machine};
 pub(crate) static MESSAGE_BYTES_MAX: Setting<Bytes> = Setting {
     name: "message_bytes_max",
     placeholder: "BYTES",
-    kind: Bytes {
-        least: 64 << 10,
-        most: 2 * BATCH_BYTES_LIMIT,
-    },
+    kind: Bytes::within(64 << 10..=2 * BATCH_BYTES_LIMIT),
     default: Default::Size(GRPC_MESSAGE_BYTES_DEFAULT),
-    variable_too: None,
     help: "The largest gRPC message that a client may send. How large a batch may be is a topic's config, \
            max.message.bytes.",
 };
@@ -28,27 +24,19 @@ pub(crate) static MESSAGE_BYTES_MAX: Setting<Bytes> = Setting {
 pub(crate) static KAFKA_REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
     name: "kafka_request_bytes_max",
     placeholder: "BYTES",
-    kind: Bytes {
-        least: 64 << 10,
-        most: 1 << 30,
-    },
+    kind: Bytes::within(64 << 10..=1 << 30),
     default: Default::Unset(
         "100MiB, or a quarter of request_bytes_max where that is less; as message_bytes_max where that is \
          set to something else than its default",
     ),
-    variable_too: None,
     help: "The largest request that a Kafka client may send, with all its batches: Kafka's socket.request.max.bytes.",
 };
 
 pub(crate) static REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
     name: "request_bytes_max",
     placeholder: "BYTES",
-    kind: Bytes {
-        least: 1 << 20,
-        most: 1 << 40,
-    },
+    kind: Bytes::within(1 << 20..=1 << 40),
     default: Default::Budget(REQUEST_BYTES_DEFAULT),
-    variable_too: None,
     help: "The memory for incoming requests over all connections of a port; further requests wait. Half of it is for \
            messages, and must hold two; half for gRPC flow-control windows, for Kafka requests in \
            progress, AMQP transactions, and unsent responses.",
@@ -59,7 +47,6 @@ pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
     default: Default::Budget(BrokerSettings::BYTES_IN_FLIGHT_DEFAULT),
-    variable_too: None,
     help: "How much memory the batches of all producers together may hold; more wait.",
 };
 
@@ -68,7 +55,6 @@ pub(crate) static OFFSETS_MEMORY_MAX: Setting<Bytes> = Setting {
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::OFFSETS_MEMORY),
     default: Default::Budget(BrokerSettings::OFFSETS_MEMORY_DEFAULT),
-    variable_too: None,
     help: "The memory for committed offsets, a third for each coordinator of groups. Beyond it, commits that add an \
            offset or metadata are refused; those of new groups already at seven eighths. Give all brokers the same.",
 };
@@ -78,7 +64,6 @@ pub(crate) static FETCH_BYTES_MAX: Setting<Bytes> = Setting {
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::FETCH_BYTES),
     default: Default::Size(BrokerSettings::FETCH_BYTES_DEFAULT),
-    variable_too: None,
     help: "The largest fetch response; the first batch may exceed it.",
 };
 
@@ -87,7 +72,6 @@ pub(crate) static FETCH_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
     default: Default::Budget(BrokerSettings::BYTES_IN_FLIGHT_DEFAULT),
-    variable_too: None,
     help: "The total size of fetch responses being sent; further fetches wait.",
 };
 
@@ -96,7 +80,6 @@ pub(crate) static QUEUE_MEMORY_MAX: Setting<Bytes> = Setting {
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::QUEUE_MEMORY),
     default: Default::Budget(BrokerSettings::QUEUE_MEMORY_DEFAULT),
-    variable_too: None,
     help: "The memory for the messages that wait in queues, without their bodies. At the limit AMQP publishers are \
            blocked and others are refused, until a tenth of it is free.",
 };
@@ -106,46 +89,33 @@ pub(crate) static FETCH_WAIT_MAX: Setting<Interval> = Setting {
     placeholder: "DURATION",
     kind: Interval::within(BrokerSettings::FETCH_WAIT),
     default: Default::Time(BrokerSettings::FETCH_WAIT_DEFAULT),
-    variable_too: None,
     help: "How long a fetch may wait for records.",
 };
 
 pub(crate) static UNCOMMITTED_BYTES_MAX: Setting<Bytes> = Setting {
     name: "uncommitted_bytes_max",
     placeholder: "BYTES",
-    kind: Bytes {
-        least: 1 << 20,
-        most: 1 << 40,
-    },
+    kind: Bytes::within(1 << 20..=1 << 40),
     default: Default::Size(ReplicationSettings::UNCOMMITTED_BYTES_DEFAULT),
-    variable_too: None,
     help: "How much one partition may hold that is not committed yet: a produce beyond it waits.",
 };
 
 pub(crate) static REPLICAS_MAX: Setting<Count> = Setting {
     name: "replicas_max",
     placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: by_machine::REPLICAS_MAX,
-    },
+    kind: Count::within(1..=by_machine::REPLICAS_MAX),
     default: Default::Computed {
         shown: "4,096 for each GiB of memory",
         text: by_machine::replicas,
     },
-    variable_too: None,
     help: "A topic or partition that would give this broker more replicas is refused. Those that exist are still opened.",
 };
 
 pub(crate) static CONNECTIONS_MAX: Setting<Count> = Setting {
     name: "connections_max",
     placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: 1_000_000,
-    },
+    kind: Count::within(1..=1_000_000),
     default: Default::Is("4096"),
-    variable_too: None,
     help: "How many connections may be open at a time, on the gRPC, Kafka and AMQP ports each. At the limit an \
            idle one is closed, or one of a host with over a quarter of them; otherwise the new one is refused.",
 };
@@ -153,12 +123,8 @@ pub(crate) static CONNECTIONS_MAX: Setting<Count> = Setting {
 pub(crate) static CALLS_MAX: Setting<Count> = Setting {
     name: "calls_max",
     placeholder: "N",
-    kind: Count {
-        least: 16,
-        most: 10_000_000,
-    },
+    kind: Count::within(16..=10_000_000),
     default: Default::Is("16384"),
-    variable_too: None,
     help: "How many gRPC calls may be open at a time, all connections together; more are refused. The last \
            quarter is kept for connections with few calls.",
 };
@@ -166,92 +132,64 @@ pub(crate) static CALLS_MAX: Setting<Count> = Setting {
 pub(crate) static STREAMS_PER_CONNECTION_MAX: Setting<Count> = Setting {
     name: "streams_per_connection_max",
     placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: 100_000,
-    },
+    kind: Count::within(1..=100_000),
     default: Default::Is("1024"),
-    variable_too: None,
     help: "How many gRPC calls one connection may have open at a time.",
 };
 
 pub(crate) static CORES: Setting<Count> = Setting {
     name: "cores",
     placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: 1024,
-    },
+    kind: Count::within(1..=1024),
     default: Default::Computed {
         shown: "the CPUs available to the process",
         text: by_machine::cores,
     },
-    variable_too: None,
     help: "How many threads run connections and partitions.",
 };
 
 pub(crate) static SYNC_THREADS: Setting<Count> = Setting {
     name: "sync_threads",
     placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: 256,
-    },
+    kind: Count::within(1..=256),
     default: Default::Number(LogDirectorySettings::SYNC_THREADS_DEFAULT as u64),
-    variable_too: None,
     help: "How many threads write and sync files: this many partitions can sync at the same time.",
 };
 
 pub(crate) static WORKERS: Setting<Count> = Setting {
     name: "workers",
     placeholder: "N",
-    kind: Count {
-        least: 1,
-        most: 256,
-    },
+    kind: Count::within(1..=256),
     default: Default::Computed {
         shown: "one for every two CPUs and every 2 GiB of memory",
         text: by_machine::workers,
     },
-    variable_too: None,
     help: "How many processes may run transforms and read schemas. One more validates records. They start on demand.",
 };
 
 pub(crate) static WORKER_MEMORY: Setting<Bytes> = Setting {
     name: "worker_memory",
     placeholder: "SIZE",
-    kind: Bytes {
-        least: BATCH_BYTES_LIMIT,
-        most: 64 << 30,
-    },
+    kind: Bytes::within(BATCH_BYTES_LIMIT..=64 << 30),
     default: Default::Computed {
         shown: "256 MiB, less below 2 GiB of memory",
         text: || by_machine::budget(WorkerSettings::MEMORY_BYTES_DEFAULT),
     },
-    variable_too: None,
     help: "The memory of each worker process. A record or schema that needs more fails.",
 };
 
 pub(crate) static WORKER_RECORD_TIME: Setting<Interval> = Setting {
     name: "worker_record_time",
     placeholder: "DURATION",
-    kind: Interval {
-        least: Duration::from_millis(10),
-        most: Duration::from_secs(5),
-    },
+    kind: Interval::within(Duration::from_millis(10)..=Duration::from_secs(5)),
     default: Default::Time(WorkerSettings::RECORD_TIME_DEFAULT),
-    variable_too: None,
     help: "The CPU time that a worker may spend on one record, and again for each whole MiB of it.",
 };
 
 pub(crate) static OPEN_SEGMENTS_MAX: Setting<Count> = Setting {
     name: "open_segments_max",
     placeholder: "N",
-    kind: Count {
-        least: 16,
-        most: 1_000_000,
-    },
+    kind: Count::within(16..=1_000_000),
     default: Default::Number(LogDirectorySettings::OPEN_SEGMENTS_DEFAULT as u64),
-    variable_too: None,
     help: "How many sealed segment files are kept open; each costs a file handle and a map. At most a quarter of the limit of open files.",
 };
