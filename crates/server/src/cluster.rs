@@ -74,7 +74,7 @@ pub(crate) fn start(
         advertised_grpc: advertised_grpc.to_string(),
         seeds,
         limits: limits(settings),
-        jitter_seed: random(),
+        jitter_seed: uuid::Uuid::new_v4().as_u64_pair().0,
         tls: tls.clone(),
     };
     Ok(PeerNetwork::start(
@@ -123,7 +123,7 @@ impl LocalMembership {
             });
         };
         let identity = identity(&network.settings().advertised_peer);
-        let mut promises = IdentityFile::new(directory.stored().clone());
+        let mut promises = IdentityFile(directory.stored().clone());
         let fresh = ClusterId::from_bytes(*uuid::Uuid::new_v4().as_bytes());
         let asking = ReplicaIdRequest::new(identity.clone());
         health.set_stage(NOT_IN_A_CLUSTER);
@@ -153,11 +153,4 @@ fn formation(member: &ClusterMembership) -> Formation {
 /// Starts validating peers against the cluster metadata.
 pub(crate) fn install_peer_policy(network: &PeerNetwork, broker: &Arc<Broker>) {
     network.set_policy(Arc::new(MetadataPeerPolicy::new(broker)));
-}
-
-fn random() -> u64 {
-    let bytes = *uuid::Uuid::new_v4().as_bytes();
-    let (low, _) = bytes.split_at(8);
-    low.iter()
-        .fold(0, |number, byte| (number << 8) | u64::from(*byte))
 }

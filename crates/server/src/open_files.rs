@@ -1,8 +1,8 @@
 //! Raises the soft limit of open files to the hard limit, as the Go and Java runtimes do.
 //!
 //! Login shells and many containers set it to 1,024 for programs that use `select`. A broker does not use `select`, is
-//! fastest with a file or two per partition, needs a socket per connection, and starts no child process that would
-//! inherit the limit.
+//! fastest with a file or two per partition, and needs a socket per connection. Its only child processes are its own
+//! workers.
 
 use std::num::NonZeroUsize;
 

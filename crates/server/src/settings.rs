@@ -26,6 +26,7 @@ pub(crate) use security::JwtKeySource;
 pub use security::{JwtProvider, ServerSecurity, default_admin_socket};
 pub use sources::SettingSource;
 
+pub(crate) use file::read_bounded;
 pub(crate) use host_name::host_name;
 
 use cluster::TemplateContext;
@@ -61,11 +62,9 @@ pub struct Settings {
     pub peer: ListenAddress,
     pub http: ListenAddress,
     pub kafka: ListenAddress,
-    /// `None` for the default address, which the broker does without if it is taken.
-    pub amqp: Option<ListenAddress>,
-    /// Whether not even the default address is tried.
-    pub is_amqp_off: bool,
-    /// `None` for the default address, and `Some(None)` for no port.
+    /// `None` for the default address, which the broker does without if it is taken, and `Some(None)` for no port.
+    pub amqp: Option<Option<ListenAddress>>,
+    /// Likewise.
     pub management: Option<Option<ListenAddress>>,
     /// Likewise.
     pub registry: Option<Option<ListenAddress>>,
@@ -153,10 +152,9 @@ impl Settings {
             peer: sources.value(&table::PEER)?,
             http: sources.value(&table::HTTP)?,
             kafka: sources.value(&table::KAFKA)?,
-            amqp: sources.optional(&table::AMQP)?.flatten(),
+            amqp: sources.optional(&table::AMQP)?,
             management: sources.optional(&table::MANAGEMENT)?,
             registry: sources.optional(&table::REGISTRY)?,
-            is_amqp_off: sources.optional(&table::AMQP)? == Some(None),
             advertise_grpc: own.address(sources, &table::ADVERTISE_GRPC)?,
             advertise_peer: own.address(sources, &table::ADVERTISE_PEER)?,
             advertise_kafka: own.address(sources, &table::ADVERTISE_KAFKA)?,
@@ -232,6 +230,7 @@ impl Settings {
         for (setting, address) in [
             (&table::MANAGEMENT, &self.management),
             (&table::REGISTRY, &self.registry),
+            (&table::AMQP, &self.amqp),
         ] {
             listeners.extend(
                 address
@@ -240,7 +239,6 @@ impl Settings {
                     .map(|address| (setting.name, address)),
             );
         }
-        listeners.extend(self.amqp.iter().map(|address| (table::AMQP.name, address)));
         for (at, (first, address)) in listeners.iter().enumerate() {
             let mut others = listeners.iter().skip(at + 1);
             let same = others.find(|(_, other)| address.port != 0 && other == address);

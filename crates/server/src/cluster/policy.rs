@@ -5,13 +5,10 @@ use std::sync::{Arc, Weak};
 
 use broker::Broker;
 use metadata::format::{
-    CATALOG_SINCE, FORMAT_VERSION_RELEASED, PACED_QUEUES_SINCE, QUEUES_SINCE, RABBITMQ_SINCE,
-    SESSIONS_SINCE, TRANSACTIONS_SINCE,
+    ACCESS_SINCE, CATALOG_SINCE, FORMAT_VERSION_RELEASED, PACED_QUEUES_SINCE, QUEUES_SINCE,
+    RABBITMQ_SINCE, SESSIONS_SINCE, TRANSACTIONS_SINCE,
 };
 use peers::{Hello, PeerPolicy};
-
-/// The first metadata format that holds users and rules.
-const FORMAT_VERSION_OF_SECURITY: u8 = 8;
 
 /// A peer policy backed by the broker's metadata. Accepts every peer once the broker is dropped.
 pub(super) struct MetadataPeerPolicy {
@@ -34,7 +31,7 @@ impl PeerPolicy for MetadataPeerPolicy {
         let (reads, needed) = (metadata_format(peer), broker.metadata_version());
         if reads < needed {
             let cause = match needed {
-                FORMAT_VERSION_OF_SECURITY => "it was closed or got its first user, rule or quota",
+                ACCESS_SINCE => "it was closed or got its first user, rule or quota",
                 QUEUES_SINCE => "its first queue, exchange or share group was declared",
                 PACED_QUEUES_SINCE => "a queue had to change a great many messages at once",
                 SESSIONS_SINCE => "a user first signed in with a password",

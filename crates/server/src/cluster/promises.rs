@@ -8,23 +8,15 @@ use peers::{ClusterMembership, MembershipStatus, Promise, PromiseStore};
 use crate::data_directory::{ClusterBinding, StoredIdentity};
 
 /// Persists the broker's membership status.
-pub(super) struct IdentityFile {
-    stored: Arc<StoredIdentity>,
-}
-
-impl IdentityFile {
-    pub(super) fn new(stored: Arc<StoredIdentity>) -> Self {
-        Self { stored }
-    }
-}
+pub(super) struct IdentityFile(pub(super) Arc<StoredIdentity>);
 
 impl PromiseStore for IdentityFile {
     fn load(&mut self) -> io::Result<MembershipStatus> {
-        Ok(standing(self.stored.bond()))
+        Ok(standing(self.0.bond()))
     }
 
     fn keep(&mut self, standing: &MembershipStatus) -> io::Result<()> {
-        self.stored.bind(bond(standing))
+        self.0.bind(bond(standing))
     }
 }
 

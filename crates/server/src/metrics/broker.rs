@@ -278,12 +278,8 @@ pub(super) fn render_partitions(text: &mut String, stats: &BrokerStats) {
         }
     }
     let help = "Follower lag in batches, as seen by the leader on this broker.";
-    let mut lags = MetricWriter::begin(
-        text,
-        "strandline_partition_follower_lag_entries",
-        "gauge",
-        help,
-    );
+    let name = "strandline_partition_follower_lag_entries";
+    let mut lags = MetricWriter::begin(text, name, "gauge", help);
     for (labels, stats) in partition_labels.iter().zip(&stats.partitions) {
         for (broker, lag) in &stats.follower_lags {
             let follower = label("follower", &broker.to_string());

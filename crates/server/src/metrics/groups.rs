@@ -43,23 +43,15 @@ pub(super) fn render_partitions(text: &mut String, lags: &[GroupLag]) {
         format!("{topic},partition=\"{}\",{group}", lag.partition)
     };
     let help = "Records of the partition that a consumer group has yet to process.";
-    let mut records = MetricWriter::begin(
-        text,
-        "strandline_partition_group_lag_records",
-        "gauge",
-        help,
-    );
+    let name = "strandline_partition_group_lag_records";
+    let mut records = MetricWriter::begin(text, name, "gauge", help);
     for lag in lags {
         records.add(&labels_of(lag), lag.records);
     }
     drop(records);
     let help = "How long the partition's first unprocessed record has waited.";
-    let mut seconds = MetricWriter::begin(
-        text,
-        "strandline_partition_group_lag_seconds",
-        "gauge",
-        help,
-    );
+    let name = "strandline_partition_group_lag_seconds";
+    let mut seconds = MetricWriter::begin(text, name, "gauge", help);
     for lag in lags {
         seconds.add(&labels_of(lag), lag.seconds);
     }

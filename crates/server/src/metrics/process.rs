@@ -1,62 +1,36 @@
 //! Process metrics under the standard names of the Prometheus client libraries.
 
-use std::fmt::Write as _;
+use super::text::{MetricWriter, label};
 
 /// Renders the process metrics that the system provides.
 pub(super) fn render(text: &mut String) {
-    let mut metric = |name: &str, kind: &str, help: &str, value: Option<f64>| {
+    let mut metric = |name, kind: &str, help: &str, value: Option<f64>| {
         if let Some(value) = value {
-            // Writing to a string does not fail.
-            let _ = writeln!(
-                text,
-                "# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n"
-            );
+            MetricWriter::begin(text, name, kind, help).add("", value);
         }
     };
-    let process = read();
-    metric(
-        "process_resident_memory_bytes",
-        "gauge",
-        "Resident memory in bytes.",
-        process.resident_bytes,
-    );
-    metric(
-        "process_virtual_memory_bytes",
-        "gauge",
-        "Virtual memory in bytes.",
-        process.virtual_bytes,
-    );
-    metric(
-        "process_cpu_seconds_total",
-        "counter",
-        "User and system CPU time in seconds.",
-        process.cpu_seconds,
-    );
-    metric(
-        "process_open_fds",
-        "gauge",
-        "Open file descriptors.",
-        process.open_files,
-    );
-    metric(
-        "process_max_fds",
-        "gauge",
-        "Most file descriptors that may be open.",
-        process.open_files_max,
-    );
-    metric("process_threads", "gauge", "Threads.", process.threads);
+    let it = read();
+    let (name, help) = ("process_resident_memory_bytes", "Resident memory in bytes.");
+    metric(name, "gauge", help, it.resident_bytes);
+    let (name, help) = ("process_virtual_memory_bytes", "Virtual memory in bytes.");
+    metric(name, "gauge", help, it.virtual_bytes);
+    let help = "User and system CPU time in seconds.";
+    metric("process_cpu_seconds_total", "counter", help, it.cpu_seconds);
+    let help = "Open file descriptors.";
+    metric("process_open_fds", "gauge", help, it.open_files);
+    let help = "Most file descriptors that may be open.";
+    metric("process_max_fds", "gauge", help, it.open_files_max);
+    metric("process_threads", "gauge", "Threads.", it.threads);
+    let help = "When the process started, in seconds since 1970.";
     metric(
         "process_start_time_seconds",
         "gauge",
-        "When the process started, in seconds since 1970.",
-        process.start_seconds,
+        help,
+        it.start_seconds,
     );
-    let version = env!("CARGO_PKG_VERSION");
-    let _ = writeln!(
-        text,
-        "# HELP strandline_build_info Version of the running broker.\n# TYPE strandline_build_info gauge\n\
-         strandline_build_info{{version=\"{version}\"}} 1"
-    );
+    let help = "Version of the running broker.";
+    let version = label("version", env!("CARGO_PKG_VERSION"));
+    MetricWriter::begin(text, "strandline_build_info", "gauge", help).add(&version, 1);
 }
 
 #[derive(Debug, Default)]

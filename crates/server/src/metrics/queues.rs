@@ -108,12 +108,8 @@ pub(super) fn render(text: &mut String, stats: &[QueueStats], dropped_with_queue
         MetricWriter::begin(text, name, kind, help).add("", total);
     }
     let dropped = dropped_in(stats.iter().map(|part| &part.counts));
-    let mut series = MetricWriter::begin(
-        text,
-        "strandline_queues_dropped_total",
-        "counter",
-        DROPPED_HELP,
-    );
+    let name = "strandline_queues_dropped_total";
+    let mut series = MetricWriter::begin(text, name, "counter", DROPPED_HELP);
     let reasons = DropReason::ALL.map(|reason| (reason.name(), dropped.of(reason)));
     for (reason, count) in reasons
         .into_iter()
@@ -145,12 +141,8 @@ pub(super) fn render_each(text: &mut String, stats: &[QueueStats]) {
             series.add(labels, parts.iter().map(of).sum::<u64>());
         }
     }
-    let mut series = MetricWriter::begin(
-        text,
-        "strandline_queue_dropped_total",
-        "counter",
-        DROPPED_HELP,
-    );
+    let name = "strandline_queue_dropped_total";
+    let mut series = MetricWriter::begin(text, name, "counter", DROPPED_HELP);
     for (labels, parts) in &queues {
         for (reason, count) in dropped_in(parts.iter()).iter() {
             series.add(

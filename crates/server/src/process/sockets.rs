@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::RunError;
-use crate::listen::{BoundListener, bind};
+use model::ports;
+
+use crate::listen::{BindError, BoundListener, bind};
 use crate::security::ExposedListener;
 use crate::settings::{ListenAddress, Settings, table};
 
@@ -30,7 +31,7 @@ pub(super) struct ClientListeners {
 }
 
 impl Sockets {
-    pub(super) fn bind(settings: &Settings) -> Result<Self, RunError> {
+    pub(super) fn bind(settings: &Settings) -> Result<Self, BindError> {
         let grpc = bind(table::GRPC.name, &settings.grpc)?;
         let http = bind(table::HTTP.name, &settings.http)?;
         let kafka = bind(table::KAFKA.name, &settings.kafka)?;
@@ -43,14 +44,28 @@ impl Sockets {
             false => Some(bind(table::PEER.name, &settings.peer)?),
         };
         // Last, so that any other listener may have their default ports.
-        let amqp = bind_amqp(settings)?;
+        let (default, warning) = (Some(ports::AMQP), "the broker runs without an AMQP port");
+        let amqp = bind_optional(table::AMQP.name, &settings.amqp, default, warning)?;
+        // The default port is left to whichever broker has AMQP's: tools expect the same one behind both.
+        let amqp_port = amqp.as_ref().map(|amqp| amqp.address.port());
+        let default = (amqp_port == Some(ports::AMQP)).then_some(ports::MANAGEMENT);
+        let warning = "the broker runs without a management port";
+        let management = bind_optional(
+            table::MANAGEMENT.name,
+            &settings.management,
+            default,
+            warning,
+        )?;
+        let default = Some(ports::REGISTRY);
+        let warning = "the broker runs without a registry port";
+        let registry = bind_optional(table::REGISTRY.name, &settings.registry, default, warning)?;
         let clients = ClientListeners {
             grpc,
             kafka,
             further,
-            management: bind_management(settings, amqp.as_ref())?,
-            registry: bind_registry(settings)?,
             amqp,
+            management,
+            registry,
         };
         Ok(Self {
             clients,
@@ -82,57 +97,20 @@ impl ClientListeners {
     }
 }
 
-/// Only a configured address must be free: several brokers, or RabbitMQ, may share a machine.
-fn bind_amqp(settings: &Settings) -> Result<Option<BoundListener>, RunError> {
-    if settings.is_amqp_off {
-        return Ok(None);
+/// Only a configured address must be free: another broker, RabbitMQ or another registry may have the default port.
+fn bind_optional(
+    setting: &'static str,
+    configured: &Option<Option<ListenAddress>>,
+    default_port: Option<u16>,
+    warning: &str,
+) -> Result<Option<BoundListener>, BindError> {
+    if let Some(address) = configured {
+        return address.as_ref().map(|it| bind(setting, it)).transpose();
     }
-    if let Some(address) = &settings.amqp {
-        return Ok(Some(bind(table::AMQP.name, address)?));
-    }
-    let bound = bind(table::AMQP.name, &on_loopback(model::ports::AMQP));
-    if let Err(error) = &bound {
-        tracing::warn!(%error, "the broker runs without an AMQP port");
-    }
-    Ok(bound.ok())
-}
-
-/// The default port is left to whichever broker has AMQP's: tools expect the same one behind both.
-fn bind_management(
-    settings: &Settings,
-    amqp: Option<&BoundListener>,
-) -> Result<Option<BoundListener>, RunError> {
-    match &settings.management {
-        Some(Some(address)) => Ok(Some(bind(table::MANAGEMENT.name, address)?)),
-        None if amqp.is_some_and(|amqp| amqp.address.port() == model::ports::AMQP) => {
-            let bound = bind(
-                table::MANAGEMENT.name,
-                &on_loopback(model::ports::MANAGEMENT),
-            );
-            if let Err(error) = &bound {
-                tracing::warn!(%error, "the broker runs without a management port");
-            }
-            Ok(bound.ok())
-        }
-        _ => Ok(None),
-    }
-}
-
-/// Only a configured address must be free: another registry may have the default.
-fn bind_registry(settings: &Settings) -> Result<Option<BoundListener>, RunError> {
-    if let Some(address) = &settings.registry {
-        return Ok(address
-            .as_ref()
-            .map(|it| bind(table::REGISTRY.name, it))
-            .transpose()?);
-    }
-    let bound = bind(table::REGISTRY.name, &on_loopback(model::ports::REGISTRY));
-    Ok(bound
-        .inspect_err(|error| tracing::warn!(%error, "the broker runs without a registry port"))
-        .ok())
-}
-
-fn on_loopback(port: u16) -> ListenAddress {
-    let host = "127.0.0.1".to_owned();
-    ListenAddress { host, port }
+    Ok(default_port.and_then(|port| {
+        let host = "127.0.0.1".to_owned();
+        bind(setting, &ListenAddress { host, port })
+            .inspect_err(|error| tracing::warn!(%error, "{warning}"))
+            .ok()
+    }))
 }

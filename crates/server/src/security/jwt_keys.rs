@@ -1,6 +1,6 @@
 //! Loads the identity provider's public keys from a file, and reloads them periodically.
 
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,9 +12,7 @@ use tls::{HttpsDialer, TlsError};
 use tokio::task::JoinSet;
 
 use super::jwt_fetch::JwtKeyFetcher;
-use crate::settings::{JwtKeySource, JwtProvider};
-
-const FILE_BYTES_MAX: u64 = 1 << 20;
+use crate::settings::{JwtKeySource, JwtProvider, read_bounded};
 
 /// Why the file of `jwt_keys` or `jwt_ca` cannot be used.
 #[allow(missing_docs)]
@@ -142,17 +140,7 @@ impl JwtKeyFile {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, JwtKeyFileError> {
-    let read = || {
-        let mut content = Vec::new();
-        let file = std::fs::File::open(path)?;
-        file.take(FILE_BYTES_MAX + 1).read_to_end(&mut content)?;
-        if content.len() as u64 > FILE_BYTES_MAX {
-            let text = format!("it has more than {FILE_BYTES_MAX} bytes");
-            return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
-        }
-        Ok(content)
-    };
-    read().map_err(|source| JwtKeyFileError::Unreadable {
+    read_bounded(path).map_err(|source| JwtKeyFileError::Unreadable {
         path: path.to_owned(),
         source,
     })

@@ -45,7 +45,7 @@ pub(crate) fn certificate_names(settings: &Settings, host_name: String) -> Vec<S
         |address: &&ListenAddress| !address.ip().is_some_and(|ip| ip.is_unspecified());
     let addresses = (listened.into_iter())
         .chain(settings.kafka_listeners.values())
-        .chain(&settings.amqp)
+        .chain(settings.amqp.iter().flatten())
         .chain(settings.management.iter().flatten())
         .chain(settings.registry.iter().flatten())
         .chain(&settings.advertise_grpc)

@@ -10,7 +10,7 @@ use super::error::SettingsError;
 use super::sources::{SettingSource, SourcedText};
 use super::table::ALL;
 
-/// Maximum size of a config file.
+/// Maximum size of a config file, or of a file that a setting names.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The values of a config file, as text.
@@ -23,7 +23,7 @@ pub(super) struct ConfigFile {
 impl ConfigFile {
     /// Reads a file and rejects unknown keys.
     pub(super) fn read(path: &Path) -> Result<Self, SettingsError> {
-        let content = read_bounded(path).map_err(|source| SettingsError::Unreadable {
+        let content = read_text(path).map_err(|source| SettingsError::Unreadable {
             path: path.to_owned(),
             source,
         })?;
@@ -73,8 +73,8 @@ impl ConfigFile {
     }
 }
 
-/// Reads UTF-8, or UTF-16 with a byte order mark as PowerShell and Notepad write it.
-fn read_bounded(path: &Path) -> io::Result<String> {
+/// Reads a whole file within [`FILE_BYTES_MAX`].
+pub(crate) fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
     let mut content = Vec::new();
     let file = std::fs::File::open(path)?;
     file.take(FILE_BYTES_MAX + 1).read_to_end(&mut content)?;
@@ -82,11 +82,16 @@ fn read_bounded(path: &Path) -> io::Result<String> {
         let text = format!("it has more than {FILE_BYTES_MAX} bytes");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
     }
+    Ok(content)
+}
+
+/// Reads UTF-8, or UTF-16 with a byte order mark as PowerShell and Notepad write it.
+fn read_text(path: &Path) -> io::Result<String> {
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
         String::from_utf16(&units).map_err(io::Error::other)
     };
-    match content.as_slice() {
+    match read_bounded(path)?.as_slice() {
         [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => {

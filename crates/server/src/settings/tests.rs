@@ -279,9 +279,9 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
 
 #[test]
 fn amqp_is_off_only_on_request() {
-    assert!(!Given::default().settings().unwrap().is_amqp_off);
+    assert_eq!(Given::default().settings().unwrap().amqp, None);
     let settings = Given::default().flag("amqp", "off").settings().unwrap();
-    assert_eq!((settings.is_amqp_off, settings.amqp), (true, None));
+    assert_eq!(settings.amqp, Some(None));
 }
 
 #[test]
