@@ -89,8 +89,8 @@ pub(crate) static REQUIRE_TLS: Setting<Switch> = Setting {
     placeholder: SWITCH,
     kind: Switch,
     default: Default::Is("false"),
-    help: "Whether the gRPC, Kafka and AMQP ports refuse plaintext, except for health checks. Otherwise each serves both \
-           TLS and plaintext. Set it only once all clients use TLS and all brokers have the cluster key.",
+    help: "Whether the gRPC, Kafka, AMQP, management and registry ports refuse plaintext, except for health checks. \
+           Otherwise each serves both TLS and plaintext. Set it only once all clients use TLS and all brokers have the cluster key.",
 };
 
 pub(crate) static ALLOW_PLAINTEXT_PASSWORDS: Setting<Switch> = Setting {
