@@ -59,7 +59,7 @@ impl<'a> Sources<'a> {
         environment: &'a dyn Fn(&str) -> Option<OsString>,
     ) -> Result<Self, SettingsError> {
         let path = flags.get(CONFIG_FLAG).cloned();
-        let path = path.or_else(|| environment(CONFIG_VARIABLE));
+        let path = path.or_else(|| environment(CONFIG_VARIABLE).filter(|path| !path.is_empty()));
         let file = match path {
             Some(path) => ConfigFile::read(Path::new(&path))?,
             None => ConfigFile::default(),

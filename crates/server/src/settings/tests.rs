@@ -157,14 +157,10 @@ fn a_file_in_utf_16_is_read() {
 
 #[test]
 fn an_empty_variable_is_as_good_as_none() {
-    assert_eq!(
-        Given::default()
-            .variable("STRAND_ID", "")
-            .settings()
-            .unwrap()
-            .id,
-        0
-    );
+    for name in ["STRAND_ID", "STRAND_CONFIG"] {
+        let given = Given::default().variable(name, "");
+        assert_eq!(given.settings().unwrap().id, 0);
+    }
 }
 
 #[test]
