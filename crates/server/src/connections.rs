@@ -34,12 +34,17 @@ pub(crate) struct ConnectionLimits {
     pub(crate) idle_after: Duration,
 }
 
-/// The open connections of one port, by client address. Clones share the state.
+/// The open connections of one port. Clones share the state.
 #[derive(Clone)]
 pub(crate) struct Connections {
-    open: Arc<Mutex<HashMap<SocketAddr, Arc<ConnectionActivity>>>>,
+    open: Arc<Mutex<HashMap<ConnectionKey, Arc<ConnectionActivity>>>>,
     limits: ConnectionLimits,
 }
+
+/// The client's address, and a serial number: the address is unique only for one port and one local address.
+type ConnectionKey = (SocketAddr, u64);
+
+static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
 
 /// Activity counters of one connection.
 #[derive(Debug)]
@@ -64,6 +69,7 @@ pub(crate) struct ConnectionActivity {
 pub(crate) struct ConnectionSlot {
     pub(crate) activity: Arc<ConnectionActivity>,
     pub(crate) client: SocketAddr,
+    serial: u64,
     connections: Connections,
 }
 
@@ -114,17 +120,13 @@ impl Connections {
         }
     }
 
-    pub(crate) fn of(&self, client: SocketAddr) -> Option<Arc<ConnectionActivity>> {
-        self.open.lock().get(&client).cloned()
-    }
-
     /// Periodically closes connections that miss the handshake timeout or match `is_in_the_way`. Never returns.
     pub(crate) async fn sweep(&self, is_in_the_way: impl Fn(&ConnectionActivity) -> bool) {
         let mut ticks = interval(SWEEP_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            self.open.lock().retain(|client, activity| {
+            self.open.lock().retain(|(client, _), activity| {
                 let is_late = !activity.has_handshake.load(Relaxed)
                     && activity.opened.elapsed() > self.limits.handshake_timeout;
                 let goes = is_late || is_in_the_way(activity);
@@ -140,13 +142,15 @@ impl Connections {
         let mut open = self.open.lock();
         if open.len() >= self.limits.open_max {
             let victim = self.victim(&open, client.ip())?;
-            open.remove(&victim)?.close(victim);
+            open.remove(&victim)?.close(victim.0);
         }
         let activity = Arc::new(ConnectionActivity::new());
-        open.insert(client, activity.clone());
+        let serial = NEXT_SERIAL.fetch_add(1, Relaxed);
+        open.insert((client, serial), activity.clone());
         Some(ConnectionSlot {
             activity,
             client,
+            serial,
             connections: self.clone(),
         })
     }
@@ -158,11 +162,11 @@ impl Connections {
     /// Where connections count as idle at once, being mute counts only after that second.
     fn victim(
         &self,
-        open: &HashMap<SocketAddr, Arc<ConnectionActivity>>,
+        open: &HashMap<ConnectionKey, Arc<ConnectionActivity>>,
         newcomer: IpAddr,
-    ) -> Option<SocketAddr> {
+    ) -> Option<ConnectionKey> {
         let mut hosts: HashMap<IpAddr, usize> = HashMap::new();
-        for client in open.keys() {
+        for (client, _) in open.keys() {
             *hosts.entry(client.ip()).or_default() += 1;
         }
         let is_large = |host| {
@@ -171,7 +175,7 @@ impl Connections {
                 .is_some_and(|count| *count > self.limits.open_max / 4)
         };
         let (now, is_newcomer_small) = (Instant::now(), !is_large(newcomer));
-        let candidates = open.iter().filter_map(|(client, activity)| {
+        let candidates = open.iter().filter_map(|(key @ (client, _), activity)| {
             let (is_large, silent) = (is_large(client.ip()), activity.idle_for(now));
             let is_mute = !activity.has_handshake.load(Relaxed);
             // A new connection gets time for its handshake.
@@ -182,9 +186,9 @@ impl Connections {
             let is_free = activity.responses.load(Relaxed) == 0;
             let yields = is_mute && (is_stale || !is_idle);
             let rank = (is_free, floods, is_idle, is_large, is_stale, yields);
-            may_go.then_some((rank, silent, *client))
+            may_go.then_some((rank, silent, *key))
         });
-        candidates.max().map(|(.., client)| client)
+        candidates.max().map(|(.., key)| key)
     }
 }
 
@@ -258,11 +262,7 @@ impl ConnectionSlot {
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut open = self.connections.open.lock();
-        // After an eviction, a new connection may have the same address.
-        let is_own = |known: &Arc<ConnectionActivity>| Arc::ptr_eq(known, &self.activity);
-        if open.get(&self.client).is_some_and(is_own) {
-            open.remove(&self.client);
-        }
+        open.remove(&(self.client, self.serial));
     }
 }
 
@@ -361,6 +361,16 @@ mod tests {
         slots[7].activity.complete_handshake();
         assert!(connections.admit(client(2, 0)).is_some());
         assert_eq!(closed(&slots), [0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn two_connections_from_one_address_take_two_slots() {
+        let connections = Connections::new(ConnectionLimits::for_clients(2));
+        let slots = [0, 0].map(|port| connections.admit(client(1, port)).unwrap());
+        for slot in &slots {
+            slot.activity.complete_handshake();
+        }
+        assert!(connections.admit(client(1, 1)).is_none());
     }
 
     #[tokio::test(start_paused = true)]

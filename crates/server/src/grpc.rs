@@ -68,7 +68,7 @@ impl GrpcServer {
         // Half for messages, half for HTTP/2 flow-control windows.
         let half = settings.request_bytes_max / 2;
         let connections = Connections::new(ConnectionLimits::for_clients(settings.connections_max));
-        let admission = AdmissionLayer::new(settings, half, connections.clone());
+        let admission = AdmissionLayer::new(settings, half);
         let (mut tasks, mut queues) = (JoinSet::new(), Vec::new());
         for core in 0..cores.len() {
             let mut by_width = Vec::new();

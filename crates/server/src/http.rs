@@ -14,12 +14,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Router;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{Extensions, HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use axum::{Extension, Router};
 use grpc_api::GrpcOrigin;
 use tls::BrokerTls;
 use tokio::net::TcpListener;
@@ -64,7 +64,7 @@ pub(crate) async fn serve(
     serve_router(listener, tls, router(shown)).await
 }
 
-/// Serves any HTTP port within the limits of this one. Handlers can extract [`ConnectedClient`] and [`Connections`].
+/// Serves any HTTP port within the limits of this one. Handlers can extract [`ConnectedClient`].
 pub(crate) async fn serve_router(
     listener: std::net::TcpListener,
     tls: BrokerTls,
@@ -72,7 +72,6 @@ pub(crate) async fn serve_router(
 ) -> io::Result<()> {
     let connections = Connections::new(limits());
     let listener = LimitedListener::new(TcpListener::from_std(listener)?, connections.clone(), tls);
-    let router = router.layer(Extension(connections.clone()));
     let service = router.into_make_service_with_connect_info::<ConnectedClient>();
     tokio::select! {
         served = axum::serve(listener, service) => served,
@@ -166,7 +165,6 @@ async fn ready(
 async fn console(
     State(shown): State<HttpState>,
     ConnectInfo(client): ConnectInfo<ConnectedClient>,
-    Extension(connections): Extension<Connections>,
     request: Request,
 ) -> Response {
     let uri = request.uri().clone();
@@ -175,7 +173,6 @@ async fn console(
     };
     let mut origin = Extensions::new();
     origin.insert(GrpcOrigin::Network(client.logins.clone()));
-    let activity = connections.of(client.address);
     let connection = ConsoleConnection {
         peer: client.address.ip(),
         is_encrypted: client.logins.origin().is_encrypted,
@@ -184,9 +181,7 @@ async fn console(
             .map_or(shown.assume_closed, |broker| broker.is_closed()),
         cluster: (shown.health.broker()).and_then(|broker| broker.cluster_id()),
         origin,
-        responses: activity
-            .map(|activity| activity.responses.clone())
-            .unwrap_or_default(),
+        responses: client.activity.responses.clone(),
     };
     let response = console.respond(connection, request).await;
     response.unwrap_or_else(|| not_found(&uri))

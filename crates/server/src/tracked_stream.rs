@@ -12,7 +12,7 @@ use tls::Socket;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::transport::server::Connected;
 
-use crate::connections::ConnectionSlot;
+use crate::connections::{ConnectionActivity, ConnectionSlot};
 
 /// The empty line that ends the head of an HTTP/1 request, and the preface of HTTP/2.
 const END_OF_HEAD: &[u8] = b"\r\n\r\n";
@@ -22,6 +22,7 @@ const END_OF_HEAD: &[u8] = b"\r\n\r\n";
 pub(crate) struct ConnectedClient {
     pub(crate) address: SocketAddr,
     pub(crate) logins: Arc<HeaderLogins>,
+    pub(crate) activity: Arc<ConnectionActivity>,
 }
 
 /// A connection, its slot, and a guard `P` that is released with it.
@@ -50,6 +51,7 @@ impl<P> TrackedStream<P> {
         let client = ConnectedClient {
             address: slot.client,
             logins: Arc::new(HeaderLogins::new(origin)),
+            activity: slot.activity.clone(),
         };
         Self {
             stream,

@@ -19,7 +19,6 @@ use tower::{Layer, Service};
 
 use super::calls::{CallSlot, Calls};
 use super::request_body::BudgetedRequestBody;
-use crate::connections::Connections;
 use crate::settings::Settings;
 use crate::tracked_stream::ConnectedClient;
 
@@ -36,7 +35,6 @@ const HEALTH_SERVICE_PREFIX: &str = "/grpc.health.v1.Health/";
 #[derive(Clone)]
 pub(super) struct AdmissionLayer {
     calls: Arc<Calls>,
-    connections: Connections,
     memory: RequestMemoryPool,
     message_bytes_max: usize,
     require_tls: bool,
@@ -45,12 +43,11 @@ pub(super) struct AdmissionLayer {
 
 impl AdmissionLayer {
     /// `memory_bytes` is the total budget for incoming messages.
-    pub(super) fn new(settings: &Settings, memory_bytes: u64, connections: Connections) -> Self {
+    pub(super) fn new(settings: &Settings, memory_bytes: u64) -> Self {
         let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
         let message_bytes_max = size(settings.message_bytes_max);
         Self {
             calls: Calls::new(size(settings.calls_max)),
-            connections,
             memory: RequestMemoryPool::new(message_bytes_max, size(memory_bytes)),
             message_bytes_max,
             require_tls: settings.security.require_tls,
@@ -74,8 +71,7 @@ impl AdmissionLayer {
             }
             return Err(tls_required());
         }
-        let connection = self.connections.of(client.address);
-        let call = connection.and_then(|activity| self.calls.open(client.address.ip(), activity));
+        let call = self.calls.open(client.address.ip(), client.activity);
         if call.is_none() && path != HEALTH_CHECK_PATH {
             metrics::counter!("strandline_calls_refused_total").increment(1);
             return Err(too_many_calls(self.calls.calls_max));

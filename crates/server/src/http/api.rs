@@ -4,15 +4,14 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use axum::Router;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::Response;
-use axum::{Extension, Router};
 use broker::HeaderLogins;
 use futures_util::future::BoxFuture;
 use tls::BrokerTls;
 
 use super::{ConnectedClient, serve_router};
-use crate::connections::Connections;
 use crate::listen::BoundListener;
 
 type ApiResponder =
@@ -24,14 +23,9 @@ pub(crate) async fn serve_api(
     tls: BrokerTls,
     api: Arc<ApiResponder>,
 ) -> io::Result<()> {
-    let respond = move |ConnectInfo(client): ConnectInfo<ConnectedClient>,
-                        Extension(connections): Extension<Connections>,
-                        request: Request| async move {
+    let respond = move |ConnectInfo(client): ConnectInfo<ConnectedClient>, request: Request| async move {
         // A full port closes other connections first. If the future is dropped, so is the connection.
-        let responses = connections
-            .of(client.address)
-            .map(|it| it.responses.clone())
-            .unwrap_or_default();
+        let responses = &client.activity.responses;
         responses.store(1, Relaxed);
         let response = api(client.logins.clone(), request).await;
         responses.store(0, Relaxed);
