@@ -45,7 +45,6 @@ pub(crate) fn start(
     cores: &Arc<Cores>,
     tls: &BrokerTls,
 ) -> Result<Arc<PeerNetwork>, RunError> {
-    membership::check_can_join(directory)?;
     let seeds: Vec<_> = settings
         .cluster_peers
         .iter()
@@ -117,7 +116,7 @@ impl LocalMembership {
         let identity = |peer: &str| broker_identity(settings, directory, bound, peer.to_owned());
         let Some(network) = network else {
             return Ok(Self {
-                replica: membership::standalone_replica_id(settings, directory)?,
+                replica: membership::standalone_replica_id(settings, directory),
                 identity: identity(&settings.peer.to_string()),
                 formation: Formation::Alone,
             });

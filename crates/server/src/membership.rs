@@ -27,39 +27,25 @@ pub enum MembershipError {
     Unnoted,
 }
 
-/// Rejects a directory that may already hold an unrecorded cluster.
-pub(crate) fn check_can_join(directory: &DataDirectory) -> Result<(), MembershipError> {
-    match directory.bond() {
-        ClusterBinding::Unnoted => Err(MembershipError::Unnoted),
-        ClusterBinding::None | ClusterBinding::Promised { .. } | ClusterBinding::Member { .. } => {
-            Ok(())
-        }
+/// Rejects peers for a directory that may hold an unrecorded cluster, and their absence for a cluster of several brokers.
+pub(crate) fn check_settings(
+    settings: &Settings,
+    directory: &DataDirectory,
+) -> Result<(), MembershipError> {
+    let bond = directory.bond();
+    let began_alone = bond.initial_brokers() == Some(STANDALONE_BROKERS);
+    match (settings.is_standalone(), bond.cluster()) {
+        (true, Some(cluster)) if !began_alone => Err(MembershipError::NeedsPeers { cluster }),
+        (false, _) if bond == ClusterBinding::Unnoted => Err(MembershipError::Unnoted),
+        _ => Ok(()),
     }
 }
 
 /// The replica id of a standalone broker. It matches the id that its cluster issues later: broker 0 is the initial
 /// broker and gets 0, any other is the first to join and gets 1.
-pub(crate) fn standalone_replica_id(
-    settings: &Settings,
-    directory: &DataDirectory,
-) -> Result<ReplicaId, MembershipError> {
-    match directory.bond() {
-        ClusterBinding::Member {
-            cluster,
-            initial_brokers,
-            ..
-        } if initial_brokers != Some(STANDALONE_BROKERS) => {
-            Err(MembershipError::NeedsPeers { cluster })
-        }
-        ClusterBinding::Promised {
-            cluster,
-            initial_brokers,
-        } if initial_brokers != STANDALONE_BROKERS => Err(MembershipError::NeedsPeers { cluster }),
-        ClusterBinding::Member { replica, .. } => Ok(replica),
-        ClusterBinding::None | ClusterBinding::Unnoted | ClusterBinding::Promised { .. } => Ok(
-            ReplicaId::new(u64::from(settings.id.min(STANDALONE_BROKERS))),
-        ),
-    }
+pub(crate) fn standalone_replica_id(settings: &Settings, directory: &DataDirectory) -> ReplicaId {
+    let issued_later = ReplicaId::new(u64::from(settings.id.min(STANDALONE_BROKERS)));
+    directory.bond().replica().unwrap_or(issued_later)
 }
 
 /// Records the cluster that a standalone broker has formed.

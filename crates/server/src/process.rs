@@ -32,7 +32,7 @@ use crate::metrics::Metrics;
 use crate::security::{self, ExposedListener, JwtKeys};
 use crate::settings::Settings;
 use crate::storage::{Storage, count};
-use crate::{RunError, console};
+use crate::{RunError, console, membership};
 
 /// The id, bound addresses and data directory of a running broker.
 #[allow(missing_docs)]
@@ -152,17 +152,15 @@ impl BrokerProcess {
         let jwt = settings.security.jwt.as_ref();
         let jwt_keys = jwt.map(JwtKeys::load).transpose()?;
         let directory = DataDirectory::open(&settings.data, settings.id, &*clock)?;
-        let sockets = Sockets::bind(&settings)?;
-        let exposed = sockets.exposed();
-        let assume_closed = match security::check_start(&settings, &directory, &exposed) {
-            Ok(assume_closed) => assume_closed,
-            Err(refusal) => {
-                directory.abandon();
-                return Err(refusal);
-            }
-        };
+        let (sockets, assume_closed, admin_socket) =
+            match bind_and_check(&settings, &directory).await {
+                Ok(bound) => bound,
+                Err(refusal) => {
+                    directory.abandon();
+                    return Err(refusal);
+                }
+            };
         tls.set_assumed_closed(assume_closed);
-        let admin_socket = AdminSocket::open(&settings, assume_closed).await?;
         let process = Self {
             console: console::build(&settings, &tls, clock.clone()),
             settings,
@@ -171,7 +169,7 @@ impl BrokerProcess {
             tls,
             jwt_keys,
             assume_closed,
-            exposed,
+            exposed: sockets.exposed(),
             admin_socket,
             directory,
         };
@@ -206,6 +204,18 @@ impl BrokerProcess {
         drop(self.admin_socket);
         Ok(self.directory.close()?)
     }
+}
+
+/// The steps that may refuse a start before it opens a log. Returns the sockets, and whether to assume a closed cluster.
+async fn bind_and_check(
+    settings: &Settings,
+    directory: &DataDirectory,
+) -> Result<(Sockets, bool, Option<AdminSocket>), RunError> {
+    let sockets = Sockets::bind(settings)?;
+    let assume_closed = security::check_start(settings, directory, &sockets.exposed())?;
+    membership::check_settings(settings, directory)?;
+    let admin_socket = AdminSocket::open(settings, assume_closed).await?;
+    Ok((sockets, assume_closed, admin_socket))
 }
 
 fn log_start(settings: &Settings, directory: &DataDirectory) {

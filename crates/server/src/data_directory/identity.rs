@@ -129,7 +129,7 @@ impl ClusterBinding {
         }
     }
 
-    fn initial_brokers(self) -> Option<u32> {
+    pub(crate) fn initial_brokers(self) -> Option<u32> {
         match self {
             Self::Promised {
                 initial_brokers, ..

@@ -246,6 +246,27 @@ fn a_port_in_use_is_refused_by_name_and_leaves_the_directory_to_others() {
 }
 
 #[test]
+fn a_refused_start_is_no_unclean_shutdown() {
+    let directory = TempDir::new().unwrap();
+    let data = directory.path();
+    Running::start(settings(data, &[])).stop().unwrap();
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken = taken.local_addr().unwrap().to_string();
+    let socket = data.join("missing/admin.sock");
+    for flags in [
+        ["--grpc", &taken],
+        ["--admin-socket", socket.to_str().unwrap()],
+    ] {
+        refusal(settings(data, &flags));
+        let identity = std::fs::read_to_string(data.join("strandline")).unwrap();
+        assert!(
+            identity.contains("stopped cleanly"),
+            "{flags:?}: {identity}"
+        );
+    }
+}
+
+#[test]
 fn a_foreign_directory_is_refused_with_exit_code_7() {
     let directory = TempDir::new().unwrap();
     std::fs::write(directory.path().join("photo.jpg"), "x").unwrap();
