@@ -233,9 +233,10 @@ impl ConnectionActivity {
         now.saturating_duration_since(last)
     }
 
-    fn close(&self, client: SocketAddr) {
+    /// Evicts the connection.
+    pub(crate) fn close(&self, client: SocketAddr) {
         metrics::counter!("strandline_connections_evicted_total").increment(1);
-        tracing::debug!(%client, "closing an idle connection");
+        tracing::debug!(%client, "closing an idle or slow connection");
         self.is_closed.store(true, Relaxed);
         self.task.wake();
     }

@@ -6,6 +6,7 @@
 mod accept;
 mod access;
 mod api;
+mod unsent;
 
 pub(crate) use api::serve_api;
 
@@ -18,20 +19,27 @@ use axum::Router;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{Extensions, HeaderMap, StatusCode, Uri};
+use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use grpc_admin::GroupLag;
 use grpc_api::GrpcOrigin;
 use tls::BrokerTls;
 use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
 use web_console::{Console, ConsoleConnection};
 
 use self::accept::LimitedListener;
 use self::access::{HttpRefusal, check_describe, may_describe};
+use self::unsent::UnsentResponses;
 use crate::connections::{ConnectionLimits, Connections};
 use crate::health::Health;
 use crate::metrics::{self, Metrics};
 use crate::open_files::http_connections_max;
 use crate::tracked_stream::ConnectedClient;
+
+/// Bounds the pages of metrics that are rendered at once.
+static RENDERING: Semaphore = Semaphore::const_new(4);
 
 /// Always admits a new connection: a failed liveness probe gets the broker killed.
 fn limits() -> ConnectionLimits {
@@ -72,6 +80,10 @@ pub(crate) async fn serve_router(
 ) -> io::Result<()> {
     let connections = Connections::new(limits());
     let listener = LimitedListener::new(TcpListener::from_std(listener)?, connections.clone(), tls);
+    let router = router.layer(from_fn_with_state(
+        UnsentResponses::default(),
+        unsent::admit,
+    ));
     let service = router.into_make_service_with_connect_info::<ConnectedClient>();
     tokio::select! {
         served = axum::serve(listener, service) => served,
@@ -96,8 +108,7 @@ async fn broker_metrics(
     headers: HeaderMap,
 ) -> Result<Response, HttpRefusal> {
     check_describe(&shown, &client, &headers, "/metrics").await?;
-    let lags = shown.health.group_lags().await;
-    let page = text(move || {
+    let page = text(shown, |shown, lags| {
         let (services, network) = (shown.health.services(), shown.health.network());
         shown.metrics.render(&metrics::MetricsSources {
             services: services.as_deref(),
@@ -116,8 +127,7 @@ async fn partitions(
     headers: HeaderMap,
 ) -> Result<Response, HttpRefusal> {
     check_describe(&shown, &client, &headers, "/metrics/partitions").await?;
-    let lags = shown.health.group_lags().await;
-    let page = text(move || {
+    let page = text(shown, |shown, lags| {
         let queues = shown.health.queues();
         queues.map_or_else(String::new, |queues| {
             metrics::render_partitions(&queues, &lags)
@@ -127,7 +137,14 @@ async fn partitions(
 }
 
 /// Renders on a blocking thread: with thousands of partitions this takes milliseconds.
-async fn text(render: impl FnOnce() -> String + Send + 'static) -> Response {
+async fn text(shown: HttpState, render: fn(&HttpState, Vec<GroupLag>) -> String) -> Response {
+    let slot = RENDERING.acquire().await;
+    let lags = shown.health.group_lags().await;
+    let render = move || {
+        // Rendering goes on if the client leaves.
+        let _slot = slot;
+        render(&shown, lags)
+    };
     let format = [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
     match tokio::task::spawn_blocking(render).await {
         Ok(text) => (format, text).into_response(),
@@ -193,4 +210,37 @@ fn not_found(uri: &Uri) -> Response {
         uri.path()
     );
     (StatusCode::NOT_FOUND, text).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_oldest_unread_responses_give_way_to_new_ones() {
+        /// More than a socket buffers.
+        const PAGE_BYTES: usize = 24 << 20;
+        let page = bytes::Bytes::from(vec![0; PAGE_BYTES]);
+        let router = Router::new().fallback(move || std::future::ready(page.clone()));
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(serve_router(listener, BrokerTls::default(), router));
+        let mut clients = Vec::new();
+        for _ in 0..6 {
+            let mut client = tokio::net::TcpStream::connect(address).await.unwrap();
+            let request = b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+            client.write_all(request).await.unwrap();
+            client.read_u8().await.unwrap();
+            clients.push(client);
+        }
+        let mut is_whole = Vec::new();
+        for mut client in clients {
+            let read = tokio::io::copy(&mut client, &mut tokio::io::sink()).await;
+            is_whole.push(read.is_ok_and(|bytes| bytes > PAGE_BYTES as u64));
+        }
+        assert_eq!(is_whole, [false, false, true, true, true, true]);
+    }
 }
