@@ -1,6 +1,6 @@
 //! Lists the producers that partitions know.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_producers::{
@@ -19,13 +19,13 @@ use crate::{failure, numbers, rights};
 impl KafkaHandler for DescribeProducersRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DescribeProducersResponse {
         rights::allow_empty(call, &self.topics);
-        let (mut topics, mut seen) = (Vec::new(), BTreeSet::new());
+        let (mut topics, mut seen) = (Vec::new(), BTreeMap::<_, BTreeSet<_>>::new());
         for topic in &self.topics {
             let name = rights::topic(call, Operation::Read, &topic.name);
-            let mut partitions = Vec::new();
+            let (mut partitions, seen) = (Vec::new(), seen.entry(&topic.name).or_default());
             for &partition_index in &topic.partitions {
                 // Repetition must not make a small request's response huge.
-                if seen.insert((&topic.name, partition_index)) {
+                if seen.insert(partition_index) {
                     let found = producers(name.clone(), partition_index, call).await;
                     let (error_code, error_message) =
                         call.error_fields(found.as_ref().err().cloned());

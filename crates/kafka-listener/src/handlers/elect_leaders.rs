@@ -1,7 +1,7 @@
 //! Preferred leader election. Only a leader can transfer leadership, so other partitions are forwarded to their
 //! leaders, one hop at most.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use broker::PartitionDetails;
 use futures_util::future::join_all;
@@ -14,6 +14,7 @@ use model::access::{Operation, Resource, ResourceType};
 use model::{BrokerId, PartitionIndex, TopicName};
 
 use super::KafkaHandler;
+use super::metadata::describe;
 use crate::call::KafkaRequestContext;
 use crate::forward::{FORWARDED_CLIENT_ID, forward};
 use crate::rights::{self, KafkaRefusal};
@@ -25,7 +26,8 @@ const UNCLEAN: i8 = 1;
 
 type Elected = (ErrorCode, Option<String>);
 
-type ElectionPartition = (TopicName, PartitionIndex);
+/// The outcome for a topic's name and a partition's index.
+type Election = (String, i32, Elected);
 
 impl KafkaHandler for ElectLeadersRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ElectLeadersResponse {
@@ -39,52 +41,58 @@ impl KafkaHandler for ElectLeadersRequest {
             };
         }
         let asks_for_all = self.topic_partitions.is_none();
-        let wanted = self.topic_partitions.unwrap_or_default();
-        let mut results: BTreeMap<(String, i32), Elected> = BTreeMap::new();
-        let mut elsewhere: BTreeMap<BrokerId, Vec<ElectionPartition>> = BTreeMap::new();
+        let mut results: BTreeMap<String, BTreeMap<i32, Elected>> = BTreeMap::new();
+        let mut elsewhere: BTreeMap<BrokerId, BTreeMap<String, Vec<i32>>> = BTreeMap::new();
         let mut here = Vec::new();
-        for (topic, index, found) in partitions(wanted, asks_for_all, call) {
-            match to_elect(found, self.election_type) {
-                Ok((leader, preferred)) => {
-                    let Ok(name) = TopicName::new(&topic) else {
-                        continue;
-                    };
-                    let partition = (name, PartitionIndex::new(numbers::non_negative(index)));
-                    let is_here = leader == call.broker.settings().identity.broker;
+        for (topic, indexes) in partitions(self.topic_partitions, call) {
+            let known = numbers::topic(&topic)
+                .ok()
+                .and_then(|name| describe(&name, call));
+            let mut skipped = BTreeMap::new();
+            for index in indexes {
+                let at = known.as_ref().zip(usize::try_from(index).ok());
+                let found =
+                    at.and_then(|(known, at)| Some((&known.name, known.partitions.get(at)?)));
+                let Some((name, partition)) = found else {
+                    skipped.insert(index, (ErrorCode::UnknownTopicOrPartition, None));
+                    continue;
+                };
+                match to_elect(partition, self.election_type) {
                     // Any client can send this id. It only prevents loops and grants nothing.
-                    if is_here || call.client_id == FORWARDED_CLIENT_ID {
-                        here.push((partition, preferred));
-                    } else {
-                        elsewhere.entry(leader).or_default().push(partition);
+                    Ok((leader, preferred))
+                        if leader == call.broker.settings().identity.broker
+                            || call.client_id == FORWARDED_CLIENT_ID =>
+                    {
+                        here.push(transfer(name.clone(), partition.partition, preferred, call));
                     }
+                    Ok((leader, _)) => {
+                        let topics = elsewhere.entry(leader).or_default();
+                        topics.entry(topic.clone()).or_default().push(index);
+                    }
+                    // A request for all partitions omits those that need no election.
+                    Err((ErrorCode::ElectionNotNeeded, _)) if asks_for_all => {}
+                    Err(refused) => drop(skipped.insert(index, refused)),
                 }
-                // A request for all partitions omits those that need no election.
-                Err((ErrorCode::ElectionNotNeeded, _)) if asks_for_all => {}
-                Err(refused) => drop(results.insert((topic, index), refused)),
             }
+            results.insert(topic, skipped);
         }
-        let handed_over = here
+        let passed_on =
+            (elsewhere.into_iter()).map(|(leader, topics)| forward_to_leader(leader, topics, call));
+        let (handed_over, passed_on) = tokio::join!(join_all(here), join_all(passed_on));
+        for (topic, index, elected) in handed_over
             .into_iter()
-            .map(|(partition, preferred)| transfer(partition, preferred, call));
-        let passed_on = elsewhere
-            .into_iter()
-            .map(|(leader, forwarded)| forward_to_leader(leader, forwarded, call));
-        let (handed_over, passed_on) = tokio::join!(join_all(handed_over), join_all(passed_on));
-        results.extend(handed_over);
-        results.extend(passed_on.into_iter().flatten());
-        for ((topic, index), (code, _)) in &results {
-            let change = "elected the preferred leader";
-            rights::audit(
-                call,
-                *code,
-                format_args!("{change} of partition {index} of topic `{topic}`"),
-            );
+            .chain(passed_on.into_iter().flatten())
+        {
+            let change =
+                format!("elected the preferred leader of partition {index} of topic `{topic}`");
+            rights::audit(call, elected.0, change);
+            results.entry(topic).or_default().insert(index, elected);
         }
-        if asks_for_all {
-            results.retain(|(topic, _), _| rights::is_visible(call, topic));
-        }
+        results.retain(|topic, elected| {
+            !elected.is_empty() && (!asks_for_all || rights::is_visible(call, topic))
+        });
         ElectLeadersResponse {
-            replica_election_results: by_topic(results),
+            replica_election_results: results.into_iter().map(show).collect(),
             ..ElectLeadersResponse::default()
         }
     }
@@ -127,45 +135,31 @@ fn denied(
     }
 }
 
-/// Looks up the requested partitions.
+/// The requested partitions by topic, each once.
 fn partitions(
-    wanted: Vec<ElectLeadersTopicPartitions>,
-    asks_for_all: bool,
+    wanted: Option<Vec<ElectLeadersTopicPartitions>>,
     call: &KafkaRequestContext,
-) -> Vec<(String, i32, Option<PartitionDetails>)> {
-    let mut found = Vec::new();
-    if asks_for_all {
-        for topic in call.broker.describe_topics(None).topics {
-            let name = topic.name.to_string();
-            found.extend(topic.partitions.into_iter().map(|one| {
+) -> BTreeMap<String, BTreeSet<i32>> {
+    let Some(wanted) = wanted else {
+        let topics = call.broker.describe_topics(None).topics.into_iter();
+        return topics
+            .map(|topic| {
                 (
-                    name.clone(),
-                    numbers::wire_partition(one.partition),
-                    Some(one),
+                    topic.name.to_string(),
+                    (0..).take(topic.partitions.len()).collect(),
                 )
-            }));
-        }
-        return found;
+            })
+            .collect();
+    };
+    let mut merged: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for one in wanted {
+        merged.entry(one.topic).or_default().extend(one.partitions);
     }
-    for topic in wanted {
-        let known = numbers::topic(&topic.topic).ok();
-        let known = known.and_then(|name| call.broker.describe_topics(Some(&[name])).topics.pop());
-        let known = known.map(|topic| topic.partitions).unwrap_or_default();
-        for index in topic.partitions {
-            let at = usize::try_from(index).ok();
-            let partition = at.and_then(|at| known.get(at)).cloned();
-            found.push((topic.topic.clone(), index, partition));
-        }
-    }
-    found
+    merged
 }
 
 /// Returns the current and the preferred leader, or the reason to skip the election.
-fn to_elect(
-    partition: Option<PartitionDetails>,
-    kind: i8,
-) -> Result<(BrokerId, BrokerId), Elected> {
-    let partition = partition.ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
+fn to_elect(partition: &PartitionDetails, kind: i8) -> Result<(BrokerId, BrokerId), Elected> {
     let preferred = partition.replicas.first().copied();
     match (partition.leader, preferred) {
         (Some(_), _) if kind == UNCLEAN => Err((ErrorCode::ElectionNotNeeded, None)),
@@ -183,10 +177,11 @@ fn to_elect(
 }
 
 async fn transfer(
-    (topic, partition): ElectionPartition,
+    topic: TopicName,
+    partition: PartitionIndex,
     preferred: BrokerId,
     call: &KafkaRequestContext,
-) -> ((String, i32), Elected) {
+) -> Election {
     let handed_over = call
         .broker
         .transfer_leadership(&topic, partition, Some(preferred))
@@ -196,57 +191,43 @@ async fn transfer(
         Err(error) => (failure::transfer(&error), Some(error.to_string())),
     };
     (
-        (topic.to_string(), numbers::wire_partition(partition)),
+        topic.to_string(),
+        numbers::wire_partition(partition),
         elected,
     )
 }
 
 async fn forward_to_leader(
     leader: BrokerId,
-    forwarded: Vec<ElectionPartition>,
+    topics: BTreeMap<String, Vec<i32>>,
     call: &KafkaRequestContext,
-) -> Vec<((String, i32), Elected)> {
-    let key = |(topic, partition): &ElectionPartition| {
-        (topic.to_string(), numbers::wire_partition(*partition))
-    };
-    let mut topics: BTreeMap<String, Vec<i32>> = BTreeMap::new();
-    for (topic, partition) in forwarded.iter().map(key) {
-        topics.entry(topic).or_default().push(partition);
-    }
-    let topics = topics.into_iter();
+) -> Vec<Election> {
+    let topics = (topics.into_iter())
+        .map(|(topic, partitions)| ElectLeadersTopicPartitions { topic, partitions });
     let request = ElectLeadersRequest {
-        topic_partitions: Some(
-            topics
-                .map(|(topic, partitions)| ElectLeadersTopicPartitions { topic, partitions })
-                .collect(),
-        ),
+        topic_partitions: Some(topics.collect()),
         ..ElectLeadersRequest::default()
     };
+    let mut elections = Vec::new();
     match forward(call, leader, &request).await {
         Ok(answer) => {
-            let topics = answer.replica_election_results.into_iter();
-            let results = topics.flat_map(|topic| {
-                let name = topic.topic;
-                let partitions = topic.partition_result.into_iter();
-                partitions.map(move |one| {
-                    (
-                        (name.clone(), one.partition_id),
-                        (one.error_code, one.error_message),
-                    )
-                })
-            });
-            results
-                .map(|(key, (code, reason))| (key, (known(code), reason)))
-                .collect()
+            for of in answer.replica_election_results {
+                for one in of.partition_result {
+                    let elected = (known(one.error_code), one.error_message);
+                    elections.push((of.topic.clone(), one.partition_id, elected));
+                }
+            }
         }
         Err(reason) => {
-            let failed = (ErrorCode::PreferredLeaderNotAvailable, Some(reason));
-            forwarded
-                .iter()
-                .map(|partition| (key(partition), failed.clone()))
-                .collect()
+            for of in request.topic_partitions.unwrap_or_default() {
+                for index in of.partitions {
+                    let failed = (ErrorCode::PreferredLeaderNotAvailable, Some(reason.clone()));
+                    elections.push((of.topic.clone(), index, failed));
+                }
+            }
         }
     }
+    elections
 }
 
 /// Decodes the error code of a forwarded election.
@@ -261,21 +242,14 @@ fn known(code: i16) -> ErrorCode {
     found.unwrap_or(ErrorCode::PreferredLeaderNotAvailable)
 }
 
-fn by_topic(results: BTreeMap<(String, i32), Elected>) -> Vec<ReplicaElectionResult> {
-    let mut topics: Vec<ReplicaElectionResult> = Vec::new();
-    for ((topic, partition_id), (code, reason)) in results {
-        let result = PartitionResult {
-            partition_id,
-            error_code: code.into(),
-            error_message: reason,
-        };
-        match topics.last_mut().filter(|last| last.topic == topic) {
-            Some(last) => last.partition_result.push(result),
-            None => topics.push(ReplicaElectionResult {
-                topic,
-                partition_result: vec![result],
-            }),
-        }
+fn show((topic, elected): (String, BTreeMap<i32, Elected>)) -> ReplicaElectionResult {
+    let result = |(partition_id, (code, error_message)): (i32, Elected)| PartitionResult {
+        partition_id,
+        error_code: code.into(),
+        error_message,
+    };
+    ReplicaElectionResult {
+        topic,
+        partition_result: elected.into_iter().map(result).collect(),
     }
-    topics
 }

@@ -146,7 +146,7 @@ async fn find(
     describe(name, call).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
-fn describe(name: &TopicName, call: &KafkaRequestContext) -> Option<TopicDetails> {
+pub(super) fn describe(name: &TopicName, call: &KafkaRequestContext) -> Option<TopicDetails> {
     let names = std::slice::from_ref(name);
     call.broker.describe_topics(Some(names)).topics.pop()
 }

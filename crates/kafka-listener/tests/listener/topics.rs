@@ -4,6 +4,7 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use kafka_wire::messages::delete_topics::DeleteTopicsRequest;
 use kafka_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use kafka_wire::messages::elect_leaders::{ElectLeadersRequest, ElectLeadersTopicPartitions};
 use kafka_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use kafka_wire::messages::incremental_alter_configs::{
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource, IncrementalAlterableConfig,
@@ -209,4 +210,29 @@ async fn invented_names_get_a_bounded_number_of_configs() {
     let groups = client.ask(&describe, 4).await.results;
     let described = groups.iter().filter(|group| group.error_code == 0);
     assert_eq!((with_configs.count(), described.count()), (10_000, 10_000));
+}
+
+#[tokio::test]
+async fn an_election_keeps_a_long_name_once_for_all_its_partitions() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    // A copy for each partition would take 3 GB.
+    let long = "x".repeat(30_000);
+    let named = [("t", 2), (&*long, 100_000), ("t", 1)];
+    let named = named.map(|(topic, count)| ElectLeadersTopicPartitions {
+        topic: topic.to_owned(),
+        partitions: (0..count).collect(),
+    });
+    let request = ElectLeadersRequest {
+        topic_partitions: Some(named.to_vec()),
+        ..ElectLeadersRequest::default()
+    };
+    let results = client.ask(&request, 2).await.replica_election_results;
+    let codes = results[0].partition_result.iter().map(|one| one.error_code);
+    let expected = [
+        ErrorCode::ElectionNotNeeded,
+        ErrorCode::UnknownTopicOrPartition,
+    ];
+    assert_eq!(Vec::from_iter(codes), expected.map(i16::from));
+    assert_eq!(results[1].partition_result.len(), 100_000);
 }
