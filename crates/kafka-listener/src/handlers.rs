@@ -55,6 +55,7 @@ mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
 mod operations;
+mod per_partition;
 pub(crate) mod produce;
 mod share_acknowledge;
 mod share_fetch;

@@ -1,6 +1,5 @@
 //! Deletes records from the front of partitions.
 
-use futures_util::future::join_all;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
@@ -9,7 +8,7 @@ use kafka_wire::messages::delete_records::{
 use model::access::Operation;
 use model::{Offset, TopicName};
 
-use super::KafkaHandler;
+use super::{KafkaHandler, per_partition};
 use crate::call::KafkaRequestContext;
 use crate::{failure, numbers, rights};
 
@@ -18,30 +17,23 @@ const ALL: i64 = -1;
 
 impl KafkaHandler for DeleteRecordsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DeleteRecordsResponse {
-        rights::allow_empty(call, &self.topics);
-        let topics = self.topics.into_iter().map(|topic| async move {
-            let name = rights::topic(call, Operation::Delete, &topic.name);
-            let name = name.map_err(|refusal| refusal.code);
-            let partitions = topic.partitions.iter().map(|asked| one(&name, asked, call));
-            let partitions = join_all(partitions).await;
-            DeleteRecordsTopicResult {
-                name: topic.name,
-                partitions,
-            }
-        });
+        let topics = self.topics.into_iter().map(|of| (of.name, of.partitions));
+        let one = |topic, asked| one(topic, asked, call);
+        let topics = per_partition::answer(topics.collect(), Operation::Delete, call, one).await;
+        let topic = |(name, partitions)| DeleteRecordsTopicResult { name, partitions };
         DeleteRecordsResponse {
-            topics: join_all(topics).await,
+            topics: topics.into_iter().map(topic).collect(),
             ..DeleteRecordsResponse::default()
         }
     }
 }
 
 async fn one(
-    topic: &Result<TopicName, ErrorCode>,
-    asked: &DeleteRecordsPartition,
+    topic: Result<TopicName, ErrorCode>,
+    asked: DeleteRecordsPartition,
     call: &KafkaRequestContext,
 ) -> DeleteRecordsPartitionResult {
-    let deleted = delete(topic, asked, call).await;
+    let deleted = delete(topic, &asked, call).await;
     DeleteRecordsPartitionResult {
         partition_index: asked.partition_index,
         low_watermark: deleted.map_or(-1, numbers::wire_offset),
@@ -50,18 +42,18 @@ async fn one(
 }
 
 async fn delete(
-    topic: &Result<TopicName, ErrorCode>,
+    topic: Result<TopicName, ErrorCode>,
     asked: &DeleteRecordsPartition,
     call: &KafkaRequestContext,
 ) -> Result<Offset, ErrorCode> {
-    let topic = topic.as_ref().map_err(|code| *code)?;
+    let topic = topic?;
     let partition = numbers::partition(asked.partition_index);
     let partition = partition.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let before = match asked.offset {
         ALL => None,
         offset => Some(numbers::offset(offset).ok_or(ErrorCode::OffsetOutOfRange)?),
     };
-    let deleted = call.broker.delete_records(topic, partition, before).await;
+    let deleted = call.broker.delete_records(&topic, partition, before).await;
     let deleted = deleted.map_err(|error| failure::delete_records(&error));
     let end = before.map_or("the end".to_owned(), |offset| format!("offset {offset}"));
     rights::audit(

@@ -1,7 +1,6 @@
 //! Finds the log start, the end offset, or the first offset at or after a timestamp.
 
 use broker::{FoundOffset, OffsetAt, OffsetQuery};
-use futures_util::future::join_all;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
@@ -10,10 +9,10 @@ use kafka_wire::messages::list_offsets::{
 use model::access::Operation;
 use model::{Isolation, Timestamp, TopicName};
 
-use super::KafkaHandler;
 use super::fetch::check_epoch;
+use super::{KafkaHandler, per_partition};
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers, rights};
+use crate::{failure, numbers};
 
 /// Special timestamps.
 const LATEST: i64 = -1;
@@ -24,31 +23,21 @@ const LATEST_TIERED: i64 = -5;
 
 impl KafkaHandler for ListOffsetsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ListOffsetsResponse {
-        rights::allow_empty(call, &self.topics);
         let isolation = numbers::isolation(self.isolation_level);
-        let topics = self.topics.into_iter().map(|topic| async move {
-            let name = rights::topic(call, Operation::Describe, &topic.name);
-            let name = name.map_err(|refusal| refusal.code);
-            let partitions = topic
-                .partitions
-                .iter()
-                .map(|asked| one(&name, asked, isolation, call));
-            let partitions = join_all(partitions).await;
-            ListOffsetsTopicResponse {
-                name: topic.name,
-                partitions,
-            }
-        });
+        let topics = self.topics.into_iter().map(|of| (of.name, of.partitions));
+        let one = |topic, asked| one(topic, asked, isolation, call);
+        let topics = per_partition::answer(topics.collect(), Operation::Describe, call, one).await;
+        let topic = |(name, partitions)| ListOffsetsTopicResponse { name, partitions };
         ListOffsetsResponse {
-            topics: join_all(topics).await,
+            topics: topics.into_iter().map(topic).collect(),
             ..ListOffsetsResponse::default()
         }
     }
 }
 
 async fn one(
-    topic: &Result<TopicName, ErrorCode>,
-    asked: &ListOffsetsPartition,
+    topic: Result<TopicName, ErrorCode>,
+    asked: ListOffsetsPartition,
     isolation: Isolation,
     call: &KafkaRequestContext,
 ) -> ListOffsetsPartitionResponse {
@@ -56,7 +45,7 @@ async fn one(
         partition_index: asked.partition_index,
         ..ListOffsetsPartitionResponse::default()
     };
-    match find(topic, asked, isolation, call).await {
+    match find(topic, &asked, isolation, call).await {
         Ok(Some(found)) => {
             answer.offset = numbers::wire_offset(found.offset);
             answer.timestamp = found.timestamp.map_or(-1, Timestamp::as_millis);
@@ -70,12 +59,12 @@ async fn one(
 }
 
 async fn find(
-    topic: &Result<TopicName, ErrorCode>,
+    topic: Result<TopicName, ErrorCode>,
     asked: &ListOffsetsPartition,
     isolation: Isolation,
     call: &KafkaRequestContext,
 ) -> Result<Option<FoundOffset>, ErrorCode> {
-    let topic = topic.clone()?;
+    let topic = topic?;
     let partition = numbers::partition(asked.partition_index);
     let partition = partition.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     check_epoch(asked.current_leader_epoch, || {

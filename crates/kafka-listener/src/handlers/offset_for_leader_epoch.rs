@@ -1,7 +1,6 @@
 //! Returns the end offset of a leader epoch. Consumers use it to detect truncation after a leader change.
 
 use broker::TermEnd;
-use futures_util::future::join_all;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
@@ -10,41 +9,34 @@ use kafka_wire::messages::offset_for_leader_epoch::{
 use model::access::Operation;
 use model::{Term, TopicName};
 
-use super::KafkaHandler;
 use super::fetch::check_epoch;
+use super::{KafkaHandler, per_partition};
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers, rights};
+use crate::{failure, numbers};
 
 impl KafkaHandler for OffsetForLeaderEpochRequest {
     async fn handle(self, call: &KafkaRequestContext) -> OffsetForLeaderEpochResponse {
-        rights::allow_empty(call, &self.topics);
-        let topics = self.topics.into_iter().map(|topic| async move {
-            let name = rights::topic(call, Operation::Describe, &topic.topic);
-            let name = name.map_err(|refusal| refusal.code);
-            let partitions = topic.partitions.iter().map(|asked| one(&name, asked, call));
-            let partitions = join_all(partitions).await;
-            OffsetForLeaderTopicResult {
-                topic: topic.topic,
-                partitions,
-            }
-        });
+        let topics = self.topics.into_iter().map(|of| (of.topic, of.partitions));
+        let one = |topic, asked| one(topic, asked, call);
+        let topics = per_partition::answer(topics.collect(), Operation::Describe, call, one).await;
+        let topic = |(topic, partitions)| OffsetForLeaderTopicResult { topic, partitions };
         OffsetForLeaderEpochResponse {
-            topics: join_all(topics).await,
+            topics: topics.into_iter().map(topic).collect(),
             ..OffsetForLeaderEpochResponse::default()
         }
     }
 }
 
 async fn one(
-    topic: &Result<TopicName, ErrorCode>,
-    asked: &OffsetForLeaderPartition,
+    topic: Result<TopicName, ErrorCode>,
+    asked: OffsetForLeaderPartition,
     call: &KafkaRequestContext,
 ) -> EpochEndOffset {
     let mut answer = EpochEndOffset {
         partition: asked.partition,
         ..EpochEndOffset::default()
     };
-    match find(topic, asked, call).await {
+    match find(topic, &asked, call).await {
         Ok(Some(found)) => {
             answer.leader_epoch = numbers::wire_epoch(Some(found.term));
             answer.end_offset = numbers::wire_offset(found.end);
@@ -57,11 +49,11 @@ async fn one(
 }
 
 async fn find(
-    topic: &Result<TopicName, ErrorCode>,
+    topic: Result<TopicName, ErrorCode>,
     asked: &OffsetForLeaderPartition,
     call: &KafkaRequestContext,
 ) -> Result<Option<TermEnd>, ErrorCode> {
-    let topic = topic.clone()?;
+    let topic = topic?;
     let partition = numbers::partition(asked.partition);
     let partition = partition.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     check_epoch(asked.current_leader_epoch, || {

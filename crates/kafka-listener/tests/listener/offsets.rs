@@ -201,3 +201,26 @@ async fn an_epoch_ends_where_its_records_do_and_of_one_that_never_was_nothing_is
         "a commit with epoch 0 rewinds no group"
     );
 }
+
+#[tokio::test]
+async fn more_partitions_than_run_at_once_are_answered_in_order() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    let partition = |partition_index| ListOffsetsPartition {
+        partition_index,
+        ..ListOffsetsPartition::default()
+    };
+    let topics = [5_000, 0, 2].map(|count| ListOffsetsTopic {
+        name: "t".to_owned(),
+        partitions: (0..count).map(partition).collect(),
+    });
+    let request = ListOffsetsRequest {
+        topics: topics.to_vec(),
+        ..ListOffsetsRequest::default()
+    };
+    let answered = client.ask(&request, 9).await.topics;
+    let answers = answered.iter().flat_map(|topic| &topic.partitions);
+    let found = answers.map(|one| (one.partition_index, one.error_code == 0));
+    assert!(found.eq((0..5_000).chain(0..2).map(|index| (index, index == 0))));
+    assert_eq!(answered[2].partitions.len(), 2);
+}
