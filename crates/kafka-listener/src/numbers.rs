@@ -1,6 +1,6 @@
 //! Converts between Kafka's signed integers, where -1 means none, and the broker's types.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_wire::ErrorCode;
 use model::{
@@ -66,6 +66,17 @@ pub(crate) fn isolation(level: i8) -> Isolation {
 
 pub(crate) fn topic(name: &str) -> Result<TopicName, ErrorCode> {
     TopicName::new(name).map_err(|_| ErrorCode::InvalidTopicException)
+}
+
+/// A request's partitions by topic, each once.
+pub(crate) fn by_topic(
+    topics: impl Iterator<Item = (String, Vec<i32>)>,
+) -> BTreeMap<String, BTreeSet<i32>> {
+    let mut merged: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for (name, partitions) in topics {
+        merged.entry(name).or_default().extend(partitions);
+    }
+    merged
 }
 
 /// Clamps a negative duration or count to 0.

@@ -1,7 +1,5 @@
 //! Reports the disk usage of this broker's logs.
 
-use std::collections::HashMap;
-
 use broker::TopicDetails;
 use kafka_wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse,
@@ -22,12 +20,8 @@ impl KafkaHandler for DescribeLogDirsRequest {
                 ..DescribeLogDirsResponse::default()
             };
         }
-        let wanted: Option<HashMap<String, Vec<i32>>> = self.topics.map(|topics| {
-            let topics = topics.into_iter();
-            topics
-                .map(|topic| (topic.topic, topic.partitions))
-                .collect()
-        });
+        let wanted = (self.topics)
+            .map(|all| numbers::by_topic(all.into_iter().map(|of| (of.topic, of.partitions))));
         let here = call.broker.settings().identity.broker;
         let show = |topic: TopicDetails| {
             let name = topic.name.to_string();

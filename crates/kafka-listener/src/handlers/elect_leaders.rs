@@ -151,11 +151,7 @@ fn partitions(
             })
             .collect();
     };
-    let mut merged: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for one in wanted {
-        merged.entry(one.topic).or_default().extend(one.partitions);
-    }
-    merged
+    numbers::by_topic(wanted.into_iter().map(|of| (of.topic, of.partitions)))
 }
 
 /// Returns the current and the preferred leader, or the reason to skip the election.

@@ -1,5 +1,7 @@
 //! Lists the groups that this broker coordinates; clients ask every broker.
 
+use std::collections::HashSet;
+
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 use model::access::{Operation, Resource};
@@ -25,10 +27,11 @@ impl KafkaHandler for ListGroupsRequest {
         });
         let is_visible =
             |group: &str| sees_all || call.caller.may(Operation::Describe, Resource::group(group));
+        let (has_state, has_type) = (filter(self.states_filter), filter(self.types_filter));
         let wanted = listed.filter(|group| {
             is_visible(&group.group_id)
-                && is_wanted(&self.states_filter, &group.group_state)
-                && is_wanted(&self.types_filter, &group.group_type)
+                && has_state(&group.group_state)
+                && has_type(&group.group_type)
         });
         ListGroupsResponse {
             groups: wanted.collect(),
@@ -38,9 +41,7 @@ impl KafkaHandler for ListGroupsRequest {
 }
 
 /// An empty filter matches everything. Tools differ in capitalization.
-fn is_wanted(filter: &[String], word: &str) -> bool {
-    filter.is_empty()
-        || filter
-            .iter()
-            .any(|wanted| wanted.eq_ignore_ascii_case(word))
+fn filter(words: Vec<String>) -> impl Fn(&str) -> bool {
+    let words: HashSet<_> = words.iter().map(|word| word.to_ascii_lowercase()).collect();
+    move |word| words.is_empty() || words.contains(&word.to_ascii_lowercase())
 }

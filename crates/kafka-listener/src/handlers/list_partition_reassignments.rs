@@ -21,11 +21,12 @@ impl KafkaHandler for ListPartitionReassignmentsRequest {
                 ..ListPartitionReassignmentsResponse::default()
             };
         }
+        let wanted = (self.topics).map(|all| {
+            numbers::by_topic(all.into_iter().map(|of| (of.name, of.partition_indexes)))
+        });
         let is_wanted = |name: &str, partition: i32| {
-            self.topics.as_ref().is_none_or(|topics| {
-                let mut of_name = topics.iter().filter(|topic| topic.name == name);
-                of_name.any(|topic| topic.partition_indexes.contains(&partition))
-            })
+            (wanted.as_ref())
+                .is_none_or(|all| all.get(name).is_some_and(|of| of.contains(&partition)))
         };
         let show = |topic: TopicDetails| {
             let name = topic.name.to_string();
