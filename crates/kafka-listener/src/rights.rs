@@ -8,14 +8,15 @@ mod debts;
 
 use std::fmt::Display;
 
-use broker::{AccessDenied, TopicDetails};
+use broker::{AccessDenied, ChangeError, GroupError, TopicDetails};
 use kafka_wire::{Api, ErrorCode};
 use model::access::{Operation, Resource, ResourceType};
 use model::group::{RESERVED_FOR_TRANSFORMS, TRANSFORM_PREFIX};
 use model::{GroupName, TopicId, TopicName, TransactionalId};
+use queue_service::QueueError;
 
 use crate::call::KafkaRequestContext;
-use crate::numbers;
+use crate::{failure, numbers};
 
 pub(crate) use changes::{TopicChangeQuota, audit};
 pub(crate) use debts::EarlierDebts;
@@ -112,6 +113,10 @@ impl KafkaRefusal {
         Self { code, reason }
     }
 
+    pub(crate) fn invalid(reason: impl Display) -> Self {
+        Self::new(ErrorCode::InvalidRequest, reason)
+    }
+
     /// A missing right on a resource of this type. Without `denied`, there is only the code.
     pub(crate) fn denied(kind: ResourceType, denied: Option<&AccessDenied>) -> Self {
         let code = match kind {
@@ -139,15 +144,21 @@ impl From<KafkaRefusal> for ErrorCode {
     }
 }
 
-impl From<KafkaRefusal> for (ErrorCode, Option<String>) {
-    fn from(refusal: KafkaRefusal) -> Self {
-        (refusal.code, refusal.reason)
+impl From<ChangeError> for KafkaRefusal {
+    fn from(error: ChangeError) -> Self {
+        Self::new(failure::change(&error), error)
     }
 }
 
-impl From<KafkaRefusal> for (ErrorCode, String) {
-    fn from(refusal: KafkaRefusal) -> Self {
-        (refusal.code, refusal.reason.unwrap_or_default())
+impl From<QueueError> for KafkaRefusal {
+    fn from(error: QueueError) -> Self {
+        Self::new(failure::queue(&error), error)
+    }
+}
+
+impl From<GroupError> for KafkaRefusal {
+    fn from(error: GroupError) -> Self {
+        Self::new(failure::group(&error), error)
     }
 }
 
@@ -226,10 +237,7 @@ pub(crate) fn group(
 ) -> Result<GroupName, KafkaRefusal> {
     let group = GroupName::new(name).map_err(|error| {
         call.caller.nothing_to_check();
-        KafkaRefusal {
-            code: ErrorCode::InvalidGroupId,
-            reason: Some(error.to_string()),
-        }
+        KafkaRefusal::new(ErrorCode::InvalidGroupId, error)
     })?;
     check(call, operation, Resource::group(name))?;
     if operation != Operation::Describe && group.of_transform().is_some() {
@@ -248,7 +256,7 @@ pub(crate) fn transactional_id(
     id: &str,
 ) -> Result<TransactionalId, KafkaRefusal> {
     check_transactional_id(call, operation, id)?;
-    TransactionalId::new(id).map_err(|error| KafkaRefusal::new(ErrorCode::InvalidRequest, error))
+    TransactionalId::new(id).map_err(KafkaRefusal::invalid)
 }
 
 /// Checks a right on a transactional id. Those of transforms can only be described.

@@ -8,20 +8,21 @@ use kafka_wire::messages::alter_configs::{
 };
 use model::access::Operation;
 
-use super::configs::{BROKER, ConfigRejection, GROUP, check_resource, error_fields, topic, update};
+use super::configs::{BROKER, GROUP, check_resource, topic, update};
 use super::{KafkaHandler, broker_configs, group_configs};
 use crate::call::KafkaRequestContext;
-use crate::rights;
+use crate::rights::{self, KafkaRefusal};
 
 impl KafkaHandler for AlterConfigsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> AlterConfigsResponse {
         rights::allow_empty(call, &self.resources);
         let mut responses = Vec::new();
         for resource in self.resources {
-            let (code, reason) = error_fields(alter(&resource, self.validate_only, call).await);
+            let altered = alter(&resource, self.validate_only, call).await;
+            let (error_code, error_message) = call.error_fields(altered.err());
             responses.push(AlterConfigsResourceResponse {
-                error_code: code.into(),
-                error_message: call.message(reason),
+                error_code,
+                error_message,
                 resource_type: resource.resource_type,
                 resource_name: resource.resource_name,
             });
@@ -37,10 +38,10 @@ async fn alter(
     resource: &AlterConfigsResource,
     validate_only: bool,
     call: &KafkaRequestContext,
-) -> Result<(), ConfigRejection> {
+) -> Result<(), KafkaRefusal> {
     let (kind, name) = (resource.resource_type, &resource.resource_name);
     check_resource(kind, name, Operation::AlterConfigs, call)?;
-    if resource.resource_type == BROKER {
+    if kind == BROKER {
         let removed = Throttle::ALL
             .into_iter()
             .map(|throttle| (throttle.name(), None));
@@ -48,13 +49,8 @@ async fn alter(
             .configs
             .iter()
             .map(|config| (&*config.name, config.value.as_deref()));
-        return broker_configs::update(
-            &resource.resource_name,
-            removed.chain(set).collect(),
-            validate_only,
-            call,
-        )
-        .await;
+        return broker_configs::update(name, removed.chain(set).collect(), validate_only, call)
+            .await;
     }
     let set = resource.configs.iter();
     let set: BTreeMap<_, _> = set
@@ -66,8 +62,8 @@ async fn alter(
     let is_gone = |config: &TopicConfigDescription| {
         config.source == ConfigSource::Topic && !set.contains_key(config.name)
     };
-    let before = topic(&resource.resource_name, call)?.configs;
+    let before = topic(name, call)?.configs;
     let gone = before.iter().filter(|config| is_gone(config));
     let gone: BTreeSet<_> = gone.map(|config| config.name.to_owned()).collect();
-    update(&resource.resource_name, set, gone, validate_only, call).await
+    update(name, set, gone, validate_only, call).await
 }

@@ -1,7 +1,5 @@
 //! Starts or cancels partition reassignments.
 
-use std::collections::HashMap;
-
 use broker::ReassignmentRequest;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::alter_partition_reassignments::{
@@ -13,9 +11,8 @@ use model::access::{Operation, Resource};
 use super::KafkaHandler;
 use super::metadata::numbers_of;
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers, rights};
-
-type ReassignmentRejection = (ErrorCode, Option<String>);
+use crate::rights::{self, KafkaRefusal};
+use crate::{failure, numbers};
 
 impl KafkaHandler for AlterPartitionReassignmentsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> AlterPartitionReassignmentsResponse {
@@ -26,40 +23,32 @@ impl KafkaHandler for AlterPartitionReassignmentsRequest {
                 ..AlterPartitionReassignmentsResponse::default()
             };
         }
-        let mut wishes = Vec::new();
-        let mut answers: HashMap<(usize, usize), Result<(), ReassignmentRejection>> =
-            HashMap::new();
-        let mut positions = Vec::new();
-        for (at, topic) in self.topics.iter().enumerate() {
-            for (of_topic, partition) in topic.partitions.iter().enumerate() {
-                match parse_reassignment(&topic.name, partition, call) {
-                    Ok(wish) => {
-                        wishes.push(wish);
-                        positions.push((at, of_topic));
-                    }
-                    Err(refused) => drop(answers.insert((at, of_topic), Err(refused))),
-                }
-            }
+        let mut checked = Vec::new();
+        for topic in &self.topics {
+            let parse = |asked| parse_reassignment(&topic.name, asked, call);
+            checked.extend(topic.partitions.iter().map(parse));
         }
         // One call, because a topic's replication factor changes only if all its partitions change.
-        let decided = call.broker.reassign(wishes.clone(), false).await;
-        let decided = decided.into_iter().zip(&wishes).map(|(decided, wish)| {
-            audit(wish, failure::of_change(&decided), call);
-            let refused = |error| (failure::change(&error), Some(error.to_string()));
-            decided.map(drop).map_err(refused)
+        let wishes = checked.iter().flatten().cloned().collect();
+        let mut decided = call.broker.reassign(wishes, false).await.into_iter();
+        let mut outcomes = checked.into_iter().map(|wish| {
+            let (wish, decided) = (wish?, decided.next().ok_or(ErrorCode::UnknownServerError)?);
+            audit(&wish, failure::of_change(&decided), call);
+            decided.map_err(KafkaRefusal::from)
         });
-        answers.extend(positions.into_iter().zip(decided));
-        let topics = self.topics.into_iter().enumerate().map(|(at, topic)| {
-            let partitions = topic.partitions.iter().enumerate();
-            let partitions = partitions.map(|(of_topic, partition)| {
-                let refused = answers.remove(&(at, of_topic)).and_then(Result::err);
-                let (code, reason) = refused.unwrap_or((ErrorCode::None, None));
-                ReassignablePartitionResponse {
-                    partition_index: partition.partition_index,
-                    error_code: code.into(),
-                    error_message: call.message(reason),
-                }
-            });
+        let topics = self.topics.into_iter().map(|topic| {
+            let partitions = topic
+                .partitions
+                .iter()
+                .zip(&mut outcomes)
+                .map(|(asked, outcome)| {
+                    let (error_code, error_message) = call.error_fields(outcome.err());
+                    ReassignablePartitionResponse {
+                        partition_index: asked.partition_index,
+                        error_code,
+                        error_message,
+                    }
+                });
             ReassignableTopicResponse {
                 partitions: partitions.collect(),
                 name: topic.name,
@@ -85,21 +74,17 @@ fn parse_reassignment(
     topic: &str,
     asked: &ReassignablePartition,
     call: &KafkaRequestContext,
-) -> Result<ReassignmentRequest, ReassignmentRejection> {
-    let topic = numbers::topic(topic).map_err(|code| (code, None))?;
+) -> Result<ReassignmentRequest, KafkaRefusal> {
+    let topic = numbers::topic(topic)?;
     let partition = numbers::partition(asked.partition_index);
-    let partition = partition.ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
+    let partition = partition.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let brokers = match &asked.replicas {
-        Some(replicas) => {
-            numbers::replicas(replicas).ok_or((ErrorCode::InvalidReplicaAssignment, None))?
-        }
+        Some(replicas) => numbers::replicas(replicas).ok_or(ErrorCode::InvalidReplicaAssignment)?,
         None => {
             let moves = call.broker.moves(None).into_iter();
             let mut of_it = moves.filter(|one| one.topic == topic && one.partition == partition);
             let under_way = of_it.next();
-            under_way
-                .ok_or((ErrorCode::NoReassignmentInProgress, None))?
-                .from
+            under_way.ok_or(ErrorCode::NoReassignmentInProgress)?.from
         }
     };
     Ok(ReassignmentRequest {

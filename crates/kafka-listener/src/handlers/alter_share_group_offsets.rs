@@ -10,7 +10,7 @@ use kafka_wire::messages::alter_share_group_offsets::{
 };
 use model::GroupName;
 use model::access::Operation;
-use queue_service::{QueueDefinition, QueueError};
+use queue_service::QueueDefinition;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
@@ -40,12 +40,13 @@ async fn alter(
         });
         // A request that can change nothing creates no group.
         if topic.is_ok() && !is_empty {
-            let checked = call.queues.require_empty_share_group(&group, true).await;
-            checked.map_err(|error| KafkaRefusal::new(failure::group(&error), error))?;
+            call.queues.require_empty_share_group(&group, true).await?;
             is_empty = true;
         }
         let queue = match topic {
-            Ok(topic) => (call.queues.declare_share_queue(&group, &topic).await).map_err(refused),
+            Ok(topic) => {
+                (call.queues.declare_share_queue(&group, &topic).await).map_err(KafkaRefusal::from)
+            }
             Err(refusal) => Err(refusal),
         };
         responses.push(of_topic(&group, asked, queue, call).await);
@@ -92,7 +93,7 @@ async fn reset(
     let partition = partition.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let offset = numbers::offset(wanted.start_offset).ok_or_else(|| {
         let reason = "a start offset cannot be negative; delete the topic's offsets instead";
-        KafkaRefusal::new(ErrorCode::InvalidRequest, reason)
+        KafkaRefusal::invalid(reason)
     })?;
     let reset = call.queues.reset_window(queue, partition, offset).await;
     let code = reset.as_ref().err().map_or(ErrorCode::None, failure::queue);
@@ -100,9 +101,5 @@ async fn reset(
         "reset share group {group:?} to offset {offset} of partition {partition} of topic `{topic}`"
     );
     rights::audit(call, code, change);
-    reset.map_err(refused)
-}
-
-fn refused(error: QueueError) -> KafkaRefusal {
-    KafkaRefusal::new(failure::queue(&error), error)
+    Ok(reset?)
 }

@@ -3,18 +3,17 @@
 use std::collections::BTreeMap;
 
 use broker::Throttle;
-use kafka_wire::ErrorCode;
 use kafka_wire::messages::describe_configs::{
     DescribeConfigsResourceResult as Shown, DescribeConfigsSynonym,
 };
 use model::{BrokerId, vocabulary};
 
 use super::configs::{
-    BOOLEAN, ConfigRejection, INT, LIST, LONG, SOURCE_BROKER, SOURCE_DEFAULT, STRING, setting_of,
-    type_of,
+    BOOLEAN, INT, LIST, LONG, SOURCE_BROKER, SOURCE_DEFAULT, STRING, setting_of, type_of,
 };
 use crate::call::KafkaRequestContext;
-use crate::{failure, rights};
+use crate::failure;
+use crate::rights::{self, KafkaRefusal};
 
 /// Where a throttle comes from: it is set for this broker, or for all.
 const SOURCE_DYNAMIC: i8 = 2;
@@ -24,7 +23,7 @@ const SOURCE_DYNAMIC_DEFAULT: i8 = 3;
 pub(super) fn describe(
     resource: &str,
     call: &KafkaRequestContext,
-) -> Result<Vec<Shown>, ConfigRejection> {
+) -> Result<Vec<Shown>, KafkaRefusal> {
     let broker = broker_of(resource)?;
     let here = call.broker.settings().identity.broker;
     let mut shown: Vec<_> = Throttle::ALL
@@ -34,7 +33,7 @@ pub(super) fn describe(
     match broker {
         Some(broker) if broker != here => {
             let reason = format!("this is broker {here}; ask broker {broker} for its configs");
-            return Err((ErrorCode::InvalidRequest, reason));
+            return Err(KafkaRefusal::invalid(reason));
         }
         Some(_) => shown.extend(settings(call).chain(topic_defaults(call))),
         None => {}
@@ -49,26 +48,25 @@ pub(super) async fn update(
     configs: BTreeMap<&str, Option<&str>>,
     validate_only: bool,
     call: &KafkaRequestContext,
-) -> Result<(), ConfigRejection> {
-    let refused = |reason| (ErrorCode::InvalidRequest, reason);
+) -> Result<(), KafkaRefusal> {
     let (broker, mut rates) = (broker_of(resource)?, BTreeMap::new());
     for (name, value) in configs {
         let throttle = Throttle::ALL
             .into_iter()
             .find(|throttle| throttle.name() == name);
         let throttle = throttle.ok_or_else(|| {
-            refused(format!(
+            KafkaRefusal::invalid(format!(
                 "`{name}` cannot be changed while a broker runs, only replication throttles can; `strand broker --help` lists its settings"
             ))
         })?;
         let rate = value.map(vocabulary::size).transpose();
-        let rate =
-            rate.map_err(|error| refused(format!("`{name}` counts bytes per second: {error}")))?;
+        let rate = rate.map_err(|error| {
+            KafkaRefusal::invalid(format!("`{name}` counts bytes per second: {error}"))
+        })?;
         rates.insert(throttle, rate);
     }
     if validate_only {
-        let checked = call.broker.check_throttles(broker, &rates);
-        return checked.map_err(|error| (failure::change(&error), error.to_string()));
+        return Ok(call.broker.check_throttles(broker, &rates)?);
     }
     let whose = broker.map_or("all brokers".to_owned(), |broker| {
         format!("broker {broker}")
@@ -84,17 +82,16 @@ pub(super) async fn update(
         failure::of_change(&set),
         format_args!("changed configs of {whose}: {shown}"),
     );
-    set.map_err(|error| (failure::change(&error), error.to_string()))
+    Ok(set?)
 }
 
-fn broker_of(resource: &str) -> Result<Option<BrokerId>, ConfigRejection> {
+fn broker_of(resource: &str) -> Result<Option<BrokerId>, KafkaRefusal> {
     match resource.parse() {
         Ok(number) => Ok(Some(BrokerId::new(number))),
         Err(_) if resource.is_empty() => Ok(None),
-        Err(_) => Err((
-            ErrorCode::InvalidRequest,
-            format!("{resource:?} is not a broker's number"),
-        )),
+        Err(_) => Err(KafkaRefusal::invalid(format!(
+            "{resource:?} is not a broker's number"
+        ))),
     }
 }
 

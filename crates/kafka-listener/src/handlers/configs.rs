@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::{ConfigKind, TopicConfigDescription, TopicDetails};
-use kafka_wire::ErrorCode;
+use model::TopicName;
 use model::access::{Operation, Resource};
 
 use super::kafka_topic_configs::{to_remove, to_set};
 use crate::call::KafkaRequestContext;
-use crate::{failure, numbers, rights};
+use crate::rights::{self, KafkaRefusal};
+use crate::{failure, numbers};
 
 /// Kinds of resources.
 pub(super) const TOPIC: i8 = 2;
@@ -31,24 +32,13 @@ pub(super) const LIST: i8 = 7;
 /// The most groups, brokers or new topics whose configs one response lists. A request can invent any number of them.
 pub(super) const LISTS_MAX: usize = 10_000;
 
-pub(super) type ConfigRejection = (ErrorCode, String);
-
-/// Converts a result to a response's error code and message.
-pub(super) fn error_fields(changed: Result<(), ConfigRejection>) -> (ErrorCode, Option<String>) {
-    match changed {
-        Ok(()) => (ErrorCode::None, None),
-        Err((code, reason)) => (code, Some(reason)),
-    }
+/// A topic with its configs.
+pub(super) fn topic(name: &str, call: &KafkaRequestContext) -> Result<TopicDetails, KafkaRefusal> {
+    Ok(call.broker.topic(&topic_name(name)?)?)
 }
 
-/// A topic with its configs.
-pub(super) fn topic(
-    name: &str,
-    call: &KafkaRequestContext,
-) -> Result<TopicDetails, ConfigRejection> {
-    let name = numbers::topic(name).map_err(|code| (code, format!("{name:?} names no topic")))?;
-    let found = call.broker.topic(&name);
-    found.map_err(|error| (failure::change(&error), error.to_string()))
+fn topic_name(name: &str) -> Result<TopicName, KafkaRefusal> {
+    numbers::topic(name).map_err(|code| KafkaRefusal::new(code, format!("{name:?} names no topic")))
 }
 
 /// Sets configs of a topic and returns others to their defaults.
@@ -58,8 +48,8 @@ pub(super) async fn update(
     remove: BTreeSet<String>,
     validate_only: bool,
     call: &KafkaRequestContext,
-) -> Result<(), ConfigRejection> {
-    let name = numbers::topic(name).map_err(|code| (code, format!("{name:?} names no topic")))?;
+) -> Result<(), KafkaRefusal> {
+    let name = topic_name(name)?;
     let (set, remove) = (to_set(set)?, to_remove(remove, call));
     let change = format!("changed configs of topic `{name}`: set {set:?}, removed {remove:?}");
     let updated = call
@@ -69,9 +59,7 @@ pub(super) async fn update(
     if !validate_only {
         rights::audit(call, failure::of_change(&updated), change);
     }
-    updated
-        .map(drop)
-        .map_err(|error| (failure::change(&error), error.to_string()))
+    Ok(updated.map(drop)?)
 }
 
 /// Checks a right on a topic or group, or on the cluster for a broker's configs. Refuses other kinds of resources.
@@ -80,7 +68,7 @@ pub(super) fn check_resource(
     name: &str,
     operation: Operation,
     call: &KafkaRequestContext,
-) -> Result<(), ConfigRejection> {
+) -> Result<(), KafkaRefusal> {
     let resource = match kind {
         TOPIC => Resource::topic(name),
         BROKER => Resource::CLUSTER,
@@ -88,10 +76,10 @@ pub(super) fn check_resource(
         _ => {
             call.caller.nothing_to_check();
             let reason = "only topics, brokers and groups have configs here";
-            return Err((ErrorCode::InvalidRequest, reason.to_owned()));
+            return Err(KafkaRefusal::invalid(reason));
         }
     };
-    Ok(rights::check(call, operation, resource)?)
+    rights::check(call, operation, resource)
 }
 
 /// The type of a config's value.

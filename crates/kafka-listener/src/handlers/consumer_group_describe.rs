@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use broker::{GroupDetails, GroupProtocol, MemberDescription, NamedPartition};
-use kafka_wire::ErrorCode;
 use kafka_wire::messages::consumer_group_describe::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedAssignment,
     DescribedConsumerGroup, DescribedTopicPartitions, Member,
@@ -15,7 +14,8 @@ use super::KafkaHandler;
 use super::describe_groups::{find, state};
 use super::operations::if_asked;
 use crate::call::KafkaRequestContext;
-use crate::{numbers, rights};
+use crate::numbers;
+use crate::rights::{self, KafkaRefusal};
 
 /// Values of `member_type`.
 const CLASSIC: i8 = 0;
@@ -37,9 +37,9 @@ impl KafkaHandler for ConsumerGroupDescribeRequest {
                     ),
                     ..show(group_id, group, call)
                 },
-                Err((code, reason)) => DescribedConsumerGroup {
+                Err(KafkaRefusal { code, reason }) => DescribedConsumerGroup {
                     error_code: code.into(),
-                    error_message: call.message(Some(reason)),
+                    error_message: call.message(reason),
                     group_id,
                     ..DescribedConsumerGroup::default()
                 },
@@ -56,7 +56,7 @@ impl KafkaHandler for ConsumerGroupDescribeRequest {
 pub(super) fn check_topics(
     group: &GroupDetails,
     call: &KafkaRequestContext,
-) -> Result<(), (ErrorCode, String)> {
+) -> Result<(), KafkaRefusal> {
     let mut topics: BTreeSet<&TopicName> = BTreeSet::new();
     for member in group.members.values() {
         topics.extend(&member.settings.subscription.topics);
@@ -73,7 +73,7 @@ pub(super) fn check_topics(
             rights::check(call, Operation::Describe, Resource::topic(topic.as_str()))
         {
             let reason = "the group consumes a topic that this client may not describe; the audit log names it";
-            return Err((refusal.code, reason.to_owned()));
+            return Err(KafkaRefusal::new(refusal.code, reason));
         }
     }
     Ok(())

@@ -28,8 +28,6 @@ const LEAVES_FOR_A_WHILE: i32 = -2;
 /// Default time for a member to release revoked partitions.
 const REBALANCE_TIMEOUT_MS: u32 = 5 * 60_000;
 
-type HeartbeatRejection = (ErrorCode, String);
-
 impl KafkaHandler for ConsumerGroupHeartbeatRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ConsumerGroupHeartbeatResponse {
         let heartbeat_interval_ms =
@@ -44,9 +42,9 @@ impl KafkaHandler for ConsumerGroupHeartbeatRequest {
                 }),
                 ..ConsumerGroupHeartbeatResponse::default()
             },
-            Err((code, reason)) => ConsumerGroupHeartbeatResponse {
+            Err(KafkaRefusal { code, reason }) => ConsumerGroupHeartbeatResponse {
                 error_code: code.into(),
-                error_message: Some(reason),
+                error_message: reason,
                 ..ConsumerGroupHeartbeatResponse::default()
             },
         }
@@ -57,7 +55,7 @@ impl KafkaHandler for ConsumerGroupHeartbeatRequest {
 async fn answer(
     request: ConsumerGroupHeartbeatRequest,
     call: &KafkaRequestContext,
-) -> Result<(MemberId, i32, Option<BTreeSet<NamedPartition>>), HeartbeatRejection> {
+) -> Result<(MemberId, i32, Option<BTreeSet<NamedPartition>>), KafkaRefusal> {
     let group = rights::group(call, Operation::Read, &request.group_id)?;
     let new = uuid::Uuid::new_v4().to_string();
     let member = match request.member_id.as_str() {
@@ -65,8 +63,7 @@ async fn answer(
         "" if request.member_epoch == JOINS => &new,
         id => id,
     };
-    let member =
-        MemberId::new(member).map_err(|error| (ErrorCode::InvalidRequest, error.to_string()))?;
+    let member = MemberId::new(member).map_err(KafkaRefusal::invalid)?;
     let epoch = request.member_epoch;
     if epoch == LEAVES {
         let leaver = member.clone();
@@ -89,7 +86,7 @@ async fn answer(
         Ok(epoch) => stay(&group, &member, epoch, &request, call).await?,
         Err(_) => {
             let reason = format!("a member's epoch cannot be {epoch}");
-            return Err((ErrorCode::InvalidRequest, reason));
+            return Err(KafkaRefusal::invalid(reason));
         }
     };
     Ok((
@@ -123,15 +120,16 @@ async fn join(
     request: &ConsumerGroupHeartbeatRequest,
     before: MemberSettings,
     call: &KafkaRequestContext,
-) -> Result<MemberAssignment, HeartbeatRejection> {
+) -> Result<MemberAssignment, KafkaRefusal> {
     let assignor = match request.server_assignor.as_deref() {
         None => None,
         Some(name) => Some(ServerAssignor::of_name(name).ok_or_else(|| {
             let reason = format!("there is no assignor `{name}`; use uniform or range");
-            (ErrorCode::UnsupportedAssignor, reason)
+            KafkaRefusal::new(ErrorCode::UnsupportedAssignor, reason)
         })?),
     };
-    let invalid = |error: model::NameError| (ErrorCode::InvalidTopicException, error.to_string());
+    let invalid =
+        |error: model::NameError| KafkaRefusal::new(ErrorCode::InvalidTopicException, error);
     let topics = match &request.subscribed_topic_names {
         Some(names) => {
             let names = names.iter().map(|name| model::TopicName::new(name));
@@ -164,7 +162,7 @@ async fn stay(
     epoch: u32,
     request: &ConsumerGroupHeartbeatRequest,
     call: &KafkaRequestContext,
-) -> Result<MemberAssignment, HeartbeatRejection> {
+) -> Result<MemberAssignment, KafkaRefusal> {
     let has_wishes = request.subscribed_topic_names.is_some()
         || request.subscribed_topic_regex.is_some()
         || request.server_assignor.is_some();
@@ -197,7 +195,7 @@ async fn described(
     member: &MemberId,
     request: &ConsumerGroupHeartbeatRequest,
     call: &KafkaRequestContext,
-) -> Result<MemberSettings, HeartbeatRejection> {
+) -> Result<MemberSettings, KafkaRefusal> {
     let unknown = || {
         let (group, member) = (group.clone(), member.clone());
         refused(GroupError::UnknownMember { group, member })
@@ -222,14 +220,14 @@ async fn described(
     }
 }
 
-fn refused(error: GroupError) -> HeartbeatRejection {
+fn refused(error: GroupError) -> KafkaRefusal {
     let code = match &error {
         // The member releases all partitions and rejoins.
         GroupError::StaleGeneration { .. } => ErrorCode::FencedMemberEpoch,
         GroupError::OtherProtocol { .. } => ErrorCode::GroupIdNotFound,
         error => failure::group(error),
     };
-    (code, error.to_string())
+    KafkaRefusal::new(code, error)
 }
 
 fn topic_partitions(

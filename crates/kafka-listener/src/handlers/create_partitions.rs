@@ -1,6 +1,5 @@
 //! Adds partitions to topics.
 
-use broker::ChangeError;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic,
@@ -10,7 +9,7 @@ use model::access::Operation;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
-use crate::rights::{self, TopicChangeQuota};
+use crate::rights::{self, KafkaRefusal, TopicChangeQuota};
 use crate::{failure, numbers};
 
 /// First version with `ThrottlingQuotaExceeded`.
@@ -22,11 +21,11 @@ impl KafkaHandler for CreatePartitionsRequest {
         let mut results = Vec::new();
         for wanted in self.topics {
             let grown = grow(&wanted, self.validate_only, call).await;
-            let (code, reason) = grown.err().unwrap_or((ErrorCode::None, None));
+            let (error_code, error_message) = call.error_fields(grown.err());
             results.push(CreatePartitionsTopicResult {
                 name: wanted.name,
-                error_code: code.into(),
-                error_message: call.message(reason),
+                error_code,
+                error_message,
             });
         }
         CreatePartitionsResponse {
@@ -40,14 +39,14 @@ async fn grow(
     wanted: &CreatePartitionsTopic,
     validate_only: bool,
     call: &KafkaRequestContext,
-) -> Result<(), (ErrorCode, Option<String>)> {
+) -> Result<(), KafkaRefusal> {
     let name = rights::topic(call, Operation::Alter, &wanted.name)?;
     let by_hand = wanted.assignments.as_ref().map(|all| {
         let placed = all.iter().map(|one| numbers::replicas(&one.broker_ids));
         placed.collect::<Option<Vec<_>>>()
     });
     let placement = match by_hand {
-        Some(None) => return Err((ErrorCode::InvalidReplicaAssignment, None)),
+        Some(None) => return Err(ErrorCode::InvalidReplicaAssignment.into()),
         placed => placed.flatten(),
     };
     let total = numbers::non_negative(wanted.count);
@@ -63,13 +62,13 @@ async fn grow(
             "{added} partitions are added, and {} are assigned",
             placed.len()
         );
-        return Err((ErrorCode::InvalidReplicaAssignment, Some(reason)));
+        return Err(KafkaRefusal::new(
+            ErrorCode::InvalidReplicaAssignment,
+            reason,
+        ));
     }
-    let refused = |error: ChangeError| (failure::change(&error), Some(error.to_string()));
     if validate_only {
-        return (call.broker)
-            .check_partitions(&name, total, placement)
-            .map_err(refused);
+        return Ok(call.broker.check_partitions(&name, total, placement)?);
     }
     let quota = TopicChangeQuota::new(call, STRICT_QUOTA_SINCE);
     quota.admit()?;
@@ -80,7 +79,7 @@ async fn grow(
         code,
         format_args!("extended topic `{name}` to {total} partitions"),
     );
-    grown.map_err(refused)?;
+    grown?;
     quota.charge(added.unwrap_or(0).into());
     Ok(())
 }

@@ -15,7 +15,7 @@ use super::KafkaHandler;
 use super::configs::{LISTS_MAX, SOURCE_DEFAULT, SOURCE_TOPIC};
 use super::kafka_topic_configs::to_set;
 use crate::call::KafkaRequestContext;
-use crate::rights::{self, TopicChangeQuota};
+use crate::rights::{self, KafkaRefusal, TopicChangeQuota};
 use crate::{failure, numbers};
 
 /// Selects the broker's default.
@@ -23,8 +23,6 @@ const DEFAULT: i32 = -1;
 
 /// First version with `ThrottlingQuotaExceeded`.
 const STRICT_QUOTA_SINCE: i16 = 6;
-
-type CreateTopicRejection = (ErrorCode, Option<String>);
 
 impl KafkaHandler for CreateTopicsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> CreateTopicsResponse {
@@ -39,13 +37,13 @@ impl KafkaHandler for CreateTopicsRequest {
                 Some(1) => create(wanted, self.validate_only, call).await,
                 _ => {
                     call.caller.nothing_to_check();
-                    let reason = "the request names the topic twice".to_owned();
-                    Err((ErrorCode::InvalidRequest, Some(reason)))
+                    let reason = "the request names the topic twice";
+                    Err(KafkaRefusal::invalid(reason))
                 }
             };
             topics.push(match created {
                 Ok(created) => show(created, topics.len() < LISTS_MAX, call),
-                Err((code, reason)) => CreatableTopicResult {
+                Err(KafkaRefusal { code, reason }) => CreatableTopicResult {
                     name: wanted.name.clone(),
                     error_code: code.into(),
                     error_message: call.message(reason),
@@ -64,10 +62,10 @@ async fn create(
     wanted: &CreatableTopic,
     validate_only: bool,
     call: &KafkaRequestContext,
-) -> Result<TopicCreation, CreateTopicRejection> {
+) -> Result<TopicCreation, KafkaRefusal> {
     let name = model::TopicName::new(&wanted.name).map_err(|error| {
         call.caller.nothing_to_check();
-        (ErrorCode::InvalidTopicException, Some(error.to_string()))
+        KafkaRefusal::new(ErrorCode::InvalidTopicException, error)
     })?;
     rights::check_create(call, name.as_str())?;
     let configs = configs(wanted)?;
@@ -111,24 +109,21 @@ async fn create(
             quota.charge(created.topic.partitions.len() as u64);
         }
     }
-    created.map_err(|error| (failure::change(&error), Some(error.to_string())))
+    Ok(created?)
 }
 
-fn configs(wanted: &CreatableTopic) -> Result<BTreeMap<String, String>, CreateTopicRejection> {
+fn configs(wanted: &CreatableTopic) -> Result<BTreeMap<String, String>, KafkaRefusal> {
     let set = wanted.configs.iter();
     let set = set.map(|config| Some((config.name.clone(), config.value.clone()?)));
     let set = set.collect::<Option<_>>().ok_or_else(|| {
         let reason = "a topic config has no value; leave it out for its default";
-        (ErrorCode::InvalidConfig, Some(reason.to_owned()))
+        KafkaRefusal::new(ErrorCode::InvalidConfig, reason)
     })?;
-    to_set(set).map_err(|(code, reason)| (code, Some(reason)))
+    to_set(set)
 }
 
 /// Refuses a partition count or replication factor that the assignment contradicts.
-fn check_counts(
-    wanted: &CreatableTopic,
-    placement: &[Vec<BrokerId>],
-) -> Result<(), CreateTopicRejection> {
+fn check_counts(wanted: &CreatableTopic, placement: &[Vec<BrokerId>]) -> Result<(), KafkaRefusal> {
     let fits = |count: i32, assigned: usize| count <= 0 || usize::try_from(count) == Ok(assigned);
     let replicas = placement.first().map_or(0, Vec::len);
     if fits(wanted.num_partitions, placement.len())
@@ -137,14 +132,14 @@ fn check_counts(
         return Ok(());
     }
     let reason = "the assignment contradicts the partition count or the replication factor; give one or the other";
-    Err((ErrorCode::InvalidRequest, Some(reason.to_owned())))
+    Err(KafkaRefusal::invalid(reason))
 }
 
 /// The brokers of each partition, in the partitions' order.
 fn placement(
     assignments: &[CreatableReplicaAssignment],
-) -> Result<Vec<Vec<BrokerId>>, CreateTopicRejection> {
-    let refused = |reason: &str| (ErrorCode::InvalidReplicaAssignment, Some(reason.to_owned()));
+) -> Result<Vec<Vec<BrokerId>>, KafkaRefusal> {
+    let refused = |reason: &str| KafkaRefusal::new(ErrorCode::InvalidReplicaAssignment, reason);
     let by_partition: BTreeMap<i32, &Vec<i32>> = assignments
         .iter()
         .map(|one| (one.partition_index, &one.broker_ids))

@@ -33,8 +33,7 @@ async fn delete_all(
     for asked in request.topics {
         let topic = rights::topic(call, Operation::Read, &asked.topic_name);
         if topic.is_ok() && !is_empty {
-            let checked = call.queues.require_empty_share_group(&group, false).await;
-            checked.map_err(|error| KafkaRefusal::new(failure::group(&error), error))?;
+            call.queues.require_empty_share_group(&group, false).await?;
             let refreshed = call.queues.refresh_topology().await;
             let unavailable = ErrorCode::CoordinatorNotAvailable;
             refreshed.map_err(|error| KafkaRefusal::new(unavailable, error))?;

@@ -73,10 +73,7 @@ async fn delete_within_quota(
     let deleted = call.broker.delete_topic(name).await;
     let code = failure::of_change(&deleted);
     rights::audit(call, code, format_args!("deleted topic `{name}`"));
-    deleted.map_err(|error| KafkaRefusal {
-        code,
-        reason: Some(error.to_string()),
-    })?;
+    deleted?;
     quota.charge(partitions.into());
     Ok(())
 }

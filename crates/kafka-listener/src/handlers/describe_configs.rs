@@ -11,12 +11,12 @@ use kafka_wire::messages::describe_configs::{
 use model::access::Operation;
 
 use super::configs::{
-    BROKER, ConfigRejection, GROUP, LISTS_MAX, SOURCE_DEFAULT, SOURCE_TOPIC, TOPIC, check_resource,
-    setting_of, topic, type_of,
+    BROKER, GROUP, LISTS_MAX, SOURCE_DEFAULT, SOURCE_TOPIC, TOPIC, check_resource, setting_of,
+    topic, type_of,
 };
 use super::{KafkaHandler, broker_configs, group_configs};
 use crate::call::KafkaRequestContext;
-use crate::rights;
+use crate::rights::{self, KafkaRefusal};
 
 type DescribedConfig = DescribeConfigsResourceResult;
 
@@ -30,10 +30,7 @@ impl KafkaHandler for DescribeConfigsRequest {
                 continue;
             }
             let described = describe(&resource, results.len() < LISTS_MAX, call).await;
-            let (code, reason) = match &described {
-                Ok(_) => (ErrorCode::None, None),
-                Err((code, reason)) => (*code, Some(reason.clone())),
-            };
+            let (error_code, error_message) = call.error_fields(described.as_ref().err().cloned());
             // An empty list asks for all configs, as in Kafka.
             let wanted = resource.configuration_keys.unwrap_or_default();
             let mut configs = described.unwrap_or_default();
@@ -47,8 +44,8 @@ impl KafkaHandler for DescribeConfigsRequest {
                 }
             }
             results.push(DescribeConfigsResult {
-                error_code: code.into(),
-                error_message: call.message(reason),
+                error_code,
+                error_message,
                 resource_type: resource.resource_type,
                 resource_name: resource.resource_name,
                 configs,
@@ -65,12 +62,12 @@ async fn describe(
     resource: &DescribeConfigsResource,
     has_room: bool,
     call: &KafkaRequestContext,
-) -> Result<Vec<DescribedConfig>, ConfigRejection> {
+) -> Result<Vec<DescribedConfig>, KafkaRefusal> {
     let (kind, name) = (resource.resource_type, &resource.resource_name);
     check_resource(kind, name, Operation::DescribeConfigs, call)?;
     if kind != TOPIC && !has_room {
         let reason = format!("the request names over {LISTS_MAX} resources; send fewer at a time");
-        return Err((ErrorCode::PolicyViolation, reason));
+        return Err(KafkaRefusal::new(ErrorCode::PolicyViolation, reason));
     }
     if kind == BROKER {
         return broker_configs::describe(name, call);

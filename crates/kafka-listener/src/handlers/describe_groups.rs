@@ -13,7 +13,7 @@ use model::access::{Operation, Resource};
 use super::KafkaHandler;
 use super::operations::if_asked;
 use crate::call::KafkaRequestContext;
-use crate::{failure, rights};
+use crate::rights::{self, KafkaRefusal};
 
 /// First version in which a missing group is an error instead of `Dead`.
 const MISSING_IS_ERROR_SINCE: i16 = 6;
@@ -41,7 +41,7 @@ impl KafkaHandler for DescribeGroupsRequest {
 
 async fn describe(group_id: String, call: &KafkaRequestContext) -> DescribedGroup {
     let found = find(&group_id, GroupProtocol::Classic, call).await;
-    let (code, reason) = match found {
+    let KafkaRefusal { code, reason } = match found {
         Ok(group) => return show(group_id, group),
         Err(refused) => refused,
     };
@@ -49,7 +49,7 @@ async fn describe(group_id: String, call: &KafkaRequestContext) -> DescribedGrou
     let is_dead = is_missing && call.version < MISSING_IS_ERROR_SINCE;
     DescribedGroup {
         error_code: if is_dead { 0 } else { code.into() },
-        error_message: call.message(Some(reason)),
+        error_message: call.message(reason),
         group_id,
         group_state: if is_missing {
             "Dead".to_owned()
@@ -65,15 +65,14 @@ pub(super) async fn find(
     group_id: &str,
     protocol: GroupProtocol,
     call: &KafkaRequestContext,
-) -> Result<GroupDetails, (ErrorCode, String)> {
+) -> Result<GroupDetails, KafkaRefusal> {
     let group = rights::group(call, Operation::Describe, group_id)?;
-    let found = call.broker.describe_group(group).await;
-    let found = found.map_err(|error| (failure::group(&error), error.to_string()))?;
+    let found = call.broker.describe_group(group).await?;
     let spoken = found.listing.kind;
     if spoken != protocol {
         let spoken = spoken.as_str();
         let reason = format!("the members of group `{group_id}` speak the {spoken} protocol");
-        return Err((ErrorCode::GroupIdNotFound, reason));
+        return Err(KafkaRefusal::new(ErrorCode::GroupIdNotFound, reason));
     }
     Ok(found)
 }

@@ -10,12 +10,12 @@ use kafka_wire::messages::describe_share_group_offsets::{
 };
 use model::access::Operation;
 use model::{GroupName, PartitionIndex, TopicName};
-use queue_service::{QueueCounts, QueueStatus};
+use queue_service::QueueCounts;
 
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
+use crate::numbers;
 use crate::rights::{self, KafkaRefusal};
-use crate::{failure, numbers};
 
 impl KafkaHandler for DescribeShareGroupOffsetsRequest {
     async fn handle(self, call: &KafkaRequestContext) -> DescribeShareGroupOffsetsResponse {
@@ -125,8 +125,6 @@ async fn counts(
     let Some(queue) = call.queues.share_queue(group, topic) else {
         return Ok(BTreeMap::new());
     };
-    match call.queues.queue_status(&queue).await {
-        Ok(QueueStatus { partitions, .. }) => Ok(partitions.into_iter().collect()),
-        Err(error) => Err(KafkaRefusal::new(failure::queue(&error), error)),
-    }
+    let status = call.queues.queue_status(&queue).await?;
+    Ok(status.partitions.into_iter().collect())
 }

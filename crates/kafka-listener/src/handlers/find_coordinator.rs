@@ -11,7 +11,7 @@ use model::access::Operation;
 use super::KafkaHandler;
 use crate::call::KafkaRequestContext;
 use crate::nodes::{self, Node};
-use crate::rights;
+use crate::rights::{self, KafkaRefusal};
 
 const OF_GROUPS: i8 = 0;
 const OF_TRANSACTIONS: i8 = 1;
@@ -57,22 +57,18 @@ fn find(key: &str, key_type: i8, call: &KafkaRequestContext) -> Coordinator {
             port: node.port,
             ..Coordinator::default()
         },
-        Err((code, reason)) => Coordinator {
+        Err(KafkaRefusal { code, reason }) => Coordinator {
             key: key.to_owned(),
             node_id: -1,
             port: -1,
             error_code: code.into(),
-            error_message: call.message(Some(reason)),
+            error_message: call.message(reason),
             ..Coordinator::default()
         },
     }
 }
 
-fn node_of(
-    key: &str,
-    key_type: i8,
-    call: &KafkaRequestContext,
-) -> Result<Node, (ErrorCode, String)> {
+fn node_of(key: &str, key_type: i8, call: &KafkaRequestContext) -> Result<Node, KafkaRefusal> {
     let (what, key) = match key_type {
         OF_GROUPS => ("group", rights::group(call, Operation::Describe, key)?),
         OF_TRANSACTIONS => {
@@ -82,7 +78,7 @@ fn node_of(
         _ => {
             call.caller.nothing_to_check();
             let reason = "only groups and transactional ids have coordinators here";
-            return Err((ErrorCode::InvalidRequest, reason.to_owned()));
+            return Err(KafkaRefusal::invalid(reason));
         }
     };
     let coordinator = call.broker.coordinator_of(&key);
@@ -90,6 +86,6 @@ fn node_of(
     let found = nodes.find(|node| Some(node.id) == coordinator.map(|id| id.get().cast_signed()));
     found.ok_or_else(|| {
         let reason = format!("{what} `{key}` has no coordinator at the moment; try again");
-        (ErrorCode::CoordinatorNotAvailable, reason)
+        KafkaRefusal::new(ErrorCode::CoordinatorNotAvailable, reason)
     })
 }

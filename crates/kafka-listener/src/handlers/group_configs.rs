@@ -10,9 +10,9 @@ use model::GroupName;
 use model::access::{Operation, Resource};
 use queue_service::{QueueError, SHARE_GROUP_CONFIGS, ShareGroupConfig, TopologyChange};
 
-use super::configs::{BOOLEAN, ConfigRejection, INT, SOURCE_DEFAULT, STRING};
+use super::configs::{BOOLEAN, INT, SOURCE_DEFAULT, STRING};
 use crate::call::KafkaRequestContext;
-use crate::{failure, rights};
+use crate::rights::{self, KafkaRefusal};
 
 /// The source of a value that is set for the group.
 const SOURCE_GROUP: i8 = 8;
@@ -22,7 +22,7 @@ const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 pub(super) async fn describe(
     name: &str,
     call: &KafkaRequestContext,
-) -> Result<Vec<DescribeConfigsResourceResult>, ConfigRejection> {
+) -> Result<Vec<DescribeConfigsResourceResult>, KafkaRefusal> {
     check_name(name)?;
     call.queues.refresh_topology().await.map_err(rejection)?;
     let mut set = (call.queues).topology(|topology| topology.share_group_configs(name));
@@ -62,7 +62,7 @@ pub(super) async fn replace(
     set: BTreeMap<String, String>,
     validate_only: bool,
     call: &KafkaRequestContext,
-) -> Result<(), ConfigRejection> {
+) -> Result<(), KafkaRefusal> {
     let names = SHARE_GROUP_CONFIGS.iter().map(|one| one.name.to_owned());
     let remove = names.filter(|name| !set.contains_key(name)).collect();
     update(name, set, remove, validate_only, call).await
@@ -75,7 +75,7 @@ pub(super) async fn update(
     remove: BTreeSet<String>,
     validate_only: bool,
     call: &KafkaRequestContext,
-) -> Result<(), ConfigRejection> {
+) -> Result<(), KafkaRefusal> {
     check_name(name)?;
     // The broker writes dead letters to that topic on the caller's behalf.
     if let Some(topic) = set.get(DEAD_LETTER_TOPIC).filter(|topic| !topic.is_empty()) {
@@ -94,20 +94,19 @@ pub(super) async fn update(
     }
     let changed = call.queues.change_topology(change).await;
     let changed = changed.map(drop).map_err(rejection);
-    let code = (changed.as_ref().err()).map_or(ErrorCode::None, |(code, _)| *code);
+    let code = (changed.as_ref().err()).map_or(ErrorCode::None, |refusal| refusal.code);
     rights::audit(call, code, audited);
     changed
 }
 
-fn check_name(name: &str) -> Result<(), ConfigRejection> {
+fn check_name(name: &str) -> Result<(), KafkaRefusal> {
     let checked = GroupName::new(name).map(drop);
-    checked.map_err(|error| (ErrorCode::InvalidRequest, error.to_string()))
+    checked.map_err(KafkaRefusal::invalid)
 }
 
-fn rejection(error: QueueError) -> ConfigRejection {
-    let code = match &error {
-        QueueError::Topology(_) => ErrorCode::InvalidConfig,
-        error => failure::queue(error),
-    };
-    (code, error.to_string())
+fn rejection(error: QueueError) -> KafkaRefusal {
+    match error {
+        QueueError::Topology(_) => KafkaRefusal::new(ErrorCode::InvalidConfig, error),
+        error => error.into(),
+    }
 }

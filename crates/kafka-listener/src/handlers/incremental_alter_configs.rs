@@ -11,10 +11,10 @@ use kafka_wire::messages::incremental_alter_configs::{
 };
 use model::access::Operation;
 
-use super::configs::{BROKER, ConfigRejection, GROUP, check_resource, error_fields, topic, update};
+use super::configs::{BROKER, GROUP, check_resource, topic, update};
 use super::{KafkaHandler, broker_configs, group_configs};
 use crate::call::KafkaRequestContext;
-use crate::rights;
+use crate::rights::{self, KafkaRefusal};
 
 /// Values of `config_operation`.
 const SET: i8 = 0;
@@ -27,10 +27,11 @@ impl KafkaHandler for IncrementalAlterConfigsRequest {
         rights::allow_empty(call, &self.resources);
         let mut responses = Vec::new();
         for resource in self.resources {
-            let (code, reason) = error_fields(alter(&resource, self.validate_only, call).await);
+            let altered = alter(&resource, self.validate_only, call).await;
+            let (error_code, error_message) = call.error_fields(altered.err());
             responses.push(IncrementalAlterConfigsResourceResponse {
-                error_code: code.into(),
-                error_message: call.message(reason),
+                error_code,
+                error_message,
                 resource_type: resource.resource_type,
                 resource_name: resource.resource_name,
             });
@@ -46,13 +47,13 @@ async fn alter(
     resource: &IncrementalAlterConfigsResource,
     validate_only: bool,
     call: &KafkaRequestContext,
-) -> Result<(), ConfigRejection> {
+) -> Result<(), KafkaRefusal> {
     let (kind, name) = (resource.resource_type, &resource.resource_name);
     check_resource(kind, name, Operation::AlterConfigs, call)?;
     let (mut set, mut remove) = (BTreeMap::new(), BTreeSet::new());
     for config in &resource.configs {
         let name = &config.name;
-        let invalid = |reason: &str| (ErrorCode::InvalidRequest, format!("`{name}` {reason}"));
+        let invalid = |reason: &str| KafkaRefusal::invalid(format!("`{name}` {reason}"));
         if set.contains_key(name) || remove.contains(name) {
             return Err(invalid("is named twice"));
         }
@@ -69,25 +70,19 @@ async fn alter(
             }
             other => {
                 let reason = format!("there is no operation {other}");
-                return Err((ErrorCode::InvalidRequest, reason));
+                return Err(KafkaRefusal::invalid(reason));
             }
         }
     }
-    if resource.resource_type == BROKER {
+    if kind == BROKER {
         let set = set.iter().map(|(name, value)| (&**name, Some(&**value)));
         let configs = set.chain(remove.iter().map(|name| (&**name, None)));
-        return broker_configs::update(
-            &resource.resource_name,
-            configs.collect(),
-            validate_only,
-            call,
-        )
-        .await;
+        return broker_configs::update(name, configs.collect(), validate_only, call).await;
     }
     if kind == GROUP {
         return group_configs::update(name, set, remove, validate_only, call).await;
     }
-    update(&resource.resource_name, set, remove, validate_only, call).await
+    update(name, set, remove, validate_only, call).await
 }
 
 /// Applies APPEND or SUBTRACT to a list config.
@@ -96,13 +91,13 @@ fn changed_list(
     config: &IncrementalAlterableConfig,
     words: &str,
     call: &KafkaRequestContext,
-) -> Result<String, ConfigRejection> {
+) -> Result<String, KafkaRefusal> {
     let configs = topic(&resource.resource_name, call)?.configs;
     let known = configs.iter().find(|known| known.name == config.name);
     let is_list = |kind| matches!(kind, ConfigKind::List(_) | ConfigKind::ReplicaList);
     let known = known.filter(|known| is_list(known.kind)).ok_or_else(|| {
         let reason = format!("`{}` is not a list: set it as a whole", config.name);
-        (ErrorCode::InvalidConfig, reason)
+        KafkaRefusal::new(ErrorCode::InvalidConfig, reason)
     })?;
     let split = |text: &str| -> Vec<String> {
         let words = text

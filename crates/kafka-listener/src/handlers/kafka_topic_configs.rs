@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use kafka_wire::ErrorCode;
 use model::limits::BATCH_BYTES_LIMIT;
 
-use super::configs::ConfigRejection;
 use crate::call::KafkaRequestContext;
+use crate::rights::KafkaRefusal;
 
 /// Lets share groups write dead letters to a topic. Here every topic takes them, from those who may write to it.
 const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
@@ -20,9 +20,9 @@ const NO_RECORD_LIMIT: i32 = i32::MAX - 8;
 /// Lowers `max.message.bytes` to the largest batch, and leaves out the configs that ask for what always holds here.
 pub(super) fn to_set(
     mut set: BTreeMap<String, String>,
-) -> Result<BTreeMap<String, String>, ConfigRejection> {
+) -> Result<BTreeMap<String, String>, KafkaRefusal> {
     let refused = |name: &str, reason: &str| {
-        Err((
+        Err(KafkaRefusal::new(
             ErrorCode::InvalidConfig,
             format!("topic config `{name}` {reason}"),
         ))

@@ -206,10 +206,7 @@ fn oversized(call: &KafkaRequestContext) -> KafkaRefusal {
 }
 
 fn invalid(reason: &InvalidBatch) -> KafkaRefusal {
-    KafkaRefusal {
-        code: failure::batch(reason),
-        reason: Some(reason.to_string()),
-    }
+    KafkaRefusal::new(failure::batch(reason), reason)
 }
 
 /// Parses a partition's single batch and its destination.

@@ -18,7 +18,7 @@ use super::consumer_group_describe::check_topics;
 use super::describe_groups::{find, state};
 use super::operations::if_asked;
 use crate::call::KafkaRequestContext;
-use crate::rights;
+use crate::rights::{self, KafkaRefusal};
 
 impl KafkaHandler for ShareGroupDescribeRequest {
     async fn handle(self, call: &KafkaRequestContext) -> ShareGroupDescribeResponse {
@@ -36,9 +36,9 @@ impl KafkaHandler for ShareGroupDescribeRequest {
                     ),
                     ..show(group_id, group, call)
                 },
-                Err((code, reason)) => DescribedShareGroup {
+                Err(KafkaRefusal { code, reason }) => DescribedShareGroup {
                     error_code: code.into(),
-                    error_message: call.message(Some(reason)),
+                    error_message: call.message(reason),
                     group_id,
                     ..DescribedShareGroup::default()
                 },

@@ -46,7 +46,7 @@ async fn answer(
     call: &KafkaRequestContext,
 ) -> Result<(i32, Option<Assignment>), KafkaRefusal> {
     let group = rights::group(call, Operation::Read, &request.group_id)?;
-    let member = MemberId::new(&request.member_id).map_err(invalid)?;
+    let member = MemberId::new(&request.member_id).map_err(KafkaRefusal::invalid)?;
     let topics = subscription(request, call)?;
     let epoch = match request.member_epoch {
         LEAVES => {
@@ -55,11 +55,17 @@ async fn answer(
             return Ok((LEAVES, None));
         }
         JOINS if topics.as_ref().is_none_or(BTreeSet::is_empty) => {
-            return Err(invalid("a member that joins must subscribe to a topic"));
+            return Err(KafkaRefusal::invalid(
+                "a member that joins must subscribe to a topic",
+            ));
         }
         JOINS => None,
         epoch @ 1.. => Some(epoch.cast_unsigned()),
-        epoch => return Err(invalid(format!("a member's epoch cannot be {epoch}"))),
+        epoch => {
+            return Err(KafkaRefusal::invalid(format!(
+                "a member's epoch cannot be {epoch}"
+            )));
+        }
     };
     let heartbeat = ShareHeartbeat {
         group,
@@ -88,10 +94,6 @@ fn subscription(
     let check = |name: &String| rights::topic(call, Operation::Describe, name);
     let names = request.subscribed_topic_names.as_ref();
     names.map(|all| all.iter().map(check).collect()).transpose()
-}
-
-fn invalid(reason: impl std::fmt::Display) -> KafkaRefusal {
-    KafkaRefusal::new(ErrorCode::InvalidRequest, reason)
 }
 
 fn refused(error: GroupError) -> KafkaRefusal {

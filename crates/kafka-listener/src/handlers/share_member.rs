@@ -11,9 +11,9 @@ use queue_service::{OwnerTag, QueueDefinition, SettleTicket, SharePartition, sha
 
 use super::acknowledgements::AcknowledgementReader;
 use crate::call::KafkaRequestContext;
+use crate::numbers;
 use crate::rights::{self, KafkaRefusal};
 use crate::share_sessions::{ShareSessionKey, WirePartition};
-use crate::{failure, numbers};
 
 /// The lock duration in a response that concerns no queue: Kafka's default.
 const LOCK_DEFAULT_MS: i32 = 30_000;
@@ -40,8 +40,7 @@ impl<'a> ShareMember<'a> {
         member: Option<&str>,
     ) -> Result<Self, KafkaRefusal> {
         let group = rights::group(call, Operation::Read, group.unwrap_or_default())?;
-        let member = MemberId::new(member.unwrap_or_default())
-            .map_err(|error| KafkaRefusal::new(ErrorCode::InvalidRequest, error))?;
+        let member = MemberId::new(member.unwrap_or_default()).map_err(KafkaRefusal::invalid)?;
         Ok(Self {
             call,
             owner: share_owner(&member),
@@ -138,8 +137,7 @@ impl<'a> ShareMember<'a> {
         reader: &mut AcknowledgementReader,
     ) -> Result<Vec<SettleTicket>, KafkaRefusal> {
         let SharePartition { queue, partition } = self.partition(at)?;
-        let settlements = (reader.read(batches, queue.lease))
-            .map_err(|reason| KafkaRefusal::new(ErrorCode::InvalidRequest, reason))?;
+        let settlements = (reader.read(batches, queue.lease)).map_err(KafkaRefusal::invalid)?;
         let settle = |(how, runs)| self.call.queues.settle_runs(&queue, partition, runs, how);
         Ok(settlements.into_iter().map(settle).collect())
     }
@@ -167,8 +165,7 @@ impl PendingAcknowledgements {
 async fn settled(tickets: Result<Vec<SettleTicket>, KafkaRefusal>) -> Result<(), KafkaRefusal> {
     let mut outcome = Ok(());
     for ticket in tickets? {
-        let faults = ticket.wait().await;
-        let faults = faults.map_err(|error| KafkaRefusal::new(failure::queue(&error), error))?;
+        let faults = ticket.wait().await?;
         if let Some((_, run, _)) = faults.first() {
             let reason = format!(
                 "the member does not hold offset {}: its lock has expired, or it was acknowledged before",

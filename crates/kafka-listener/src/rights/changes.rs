@@ -46,10 +46,7 @@ impl<'a> TopicChangeQuota<'a> {
             _ => return Ok(()),
         };
         let reason = "the quota controller_mutation_rate is used up; retry after the throttle time";
-        Err(KafkaRefusal {
-            code,
-            reason: Some(reason.to_owned()),
-        })
+        Err(KafkaRefusal::new(code, reason))
     }
 
     /// Charges a change that was made.
