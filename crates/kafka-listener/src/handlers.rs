@@ -126,7 +126,7 @@ pub(crate) async fn answer(
         (call.caller).charge(&call.client_id, QuotaKey::RequestTime, nanos);
     }
     debug_assert!(
-        reply.is_err() || !rights::rule(api).needs_check() || call.caller.was_asked(),
+        reply.is_err() || !rights::needs_check(api) || call.caller.was_asked(),
         "the handler of {api:?} responded without checking the caller's rights"
     );
     // A user who changes its own password ends its session, and must learn that the change is made.
@@ -203,7 +203,7 @@ fn refuse_oversized(api: Api, call: &KafkaRequestContext) -> Result<KafkaReply, 
 }
 
 /// Whether clients send this API before they are logged in. Charging it would throttle all of them as one user.
-const fn precedes_login(api: Api) -> bool {
+pub(crate) const fn precedes_login(api: Api) -> bool {
     matches!(
         api,
         Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate

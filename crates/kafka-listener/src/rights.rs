@@ -21,27 +21,14 @@ use crate::{failure, numbers};
 pub(crate) use changes::{TopicChangeQuota, audit};
 pub(crate) use debts::EarlierDebts;
 
-/// Whether an API's handler must consult the caller's rights.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum KafkaRule {
-    /// Every client gets a response.
-    Nothing,
-    /// Every path through the handler checks a right, or declares that the request names nothing to check.
-    Checked,
-}
-
-impl KafkaRule {
-    pub(crate) const fn needs_check(self) -> bool {
-        matches!(self, Self::Checked)
-    }
-}
-
+/// Whether every path through an API's handler must check a right, or declare that the request names nothing to check.
+///
 /// Has no wildcard, so a new API does not compile without a rule. `tests/listener/rights/` lists each API's rights.
-pub(crate) const fn rule(api: Api) -> KafkaRule {
+pub(crate) const fn needs_check(api: Api) -> bool {
     match api {
-        Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate => KafkaRule::Nothing,
+        Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate => false,
         // Metadata reports the same addresses to every client.
-        Api::DescribeCluster => KafkaRule::Nothing,
+        Api::DescribeCluster => false,
         Api::Produce
         | Api::Fetch
         | Api::ListOffsets
@@ -96,7 +83,7 @@ pub(crate) const fn rule(api: Api) -> KafkaRule {
         | Api::ShareAcknowledge
         | Api::DescribeShareGroupOffsets
         | Api::AlterShareGroupOffsets
-        | Api::DeleteShareGroupOffsets => KafkaRule::Checked,
+        | Api::DeleteShareGroupOffsets => true,
     }
 }
 

@@ -87,9 +87,7 @@ macro_rules! apis {
                     is_flexible: version >= flexible_from,
                 }
             }
-        }
 
-        impl Api {
             /// Calls `visitor` with this API's request type.
             pub fn visit<V: Visitor>(self, visitor: V) -> V::Output {
                 match self {

@@ -10,7 +10,7 @@ use kafka_wire::messages::describe_topic_partitions::{
 use model::access::{Operation, Resource};
 
 use super::KafkaHandler;
-use super::metadata::{Reachable, numbers_of};
+use super::metadata::{Reachable, describe, numbers_of};
 use crate::call::KafkaRequestContext;
 use crate::{numbers, rights};
 
@@ -84,10 +84,9 @@ fn page(
 /// A topic, or its error entry.
 fn find(name: &str, call: &KafkaRequestContext) -> Result<broker::TopicDetails, PagedTopic> {
     let allowed = rights::topic(call, Operation::Describe, name);
-    let found = allowed.map_err(|refusal| refusal.code).and_then(|name| {
-        let mut found = call.broker.describe_topics(Some(&[name]));
-        found.topics.pop().ok_or(ErrorCode::UnknownTopicOrPartition)
-    });
+    let found = allowed
+        .map_err(|refusal| refusal.code)
+        .and_then(|name| describe(&name, call).ok_or(ErrorCode::UnknownTopicOrPartition));
     found.map_err(|code| PagedTopic {
         error_code: code.into(),
         name: Some(name.to_owned()),

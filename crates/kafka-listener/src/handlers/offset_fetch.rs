@@ -9,7 +9,7 @@ use kafka_wire::ErrorCode;
 use kafka_wire::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
     OffsetFetchResponse, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
-    OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
+    OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 use model::GroupName;
 use model::access::{Operation, Resource};
@@ -30,7 +30,7 @@ const CODE_OF_GROUP_SINCE: i16 = 2;
 
 type OffsetFetchTopics = Vec<(String, Vec<i32>)>;
 
-type OffsetsByTopic = BTreeMap<String, BTreeMap<i32, OffsetFetchResponsePartitions>>;
+type OffsetsByTopic = BTreeMap<String, BTreeMap<i32, OffsetFetchResponsePartition>>;
 
 #[derive(Clone, Copy)]
 struct OffsetLookup {
@@ -145,18 +145,12 @@ async fn one(
         true => nothing(asked.unwrap_or_default(), code),
         false => OffsetsByTopic::new(),
     });
-    let partition = |one: OffsetFetchResponsePartitions| OffsetFetchResponsePartition {
-        partition_index: one.partition_index,
-        committed_offset: one.committed_offset,
-        committed_leader_epoch: one.committed_leader_epoch,
-        metadata: one.metadata,
-        error_code: one.error_code,
-    };
+
     let topics = found
         .into_iter()
         .map(|(name, partitions)| OffsetFetchResponseTopic {
             name,
-            partitions: partitions.into_values().map(partition).collect(),
+            partitions: partitions.into_values().collect(),
         });
     OffsetFetchResponse {
         topics: topics.collect(),
@@ -228,13 +222,13 @@ fn take_denied(topics: &mut OffsetFetchTopics, call: &KafkaRequestContext) -> Of
     topics.extract_if(.., is_denied).collect()
 }
 
-fn blank(partition_index: i32, code: ErrorCode) -> OffsetFetchResponsePartitions {
-    OffsetFetchResponsePartitions {
+fn blank(partition_index: i32, code: ErrorCode) -> OffsetFetchResponsePartition {
+    OffsetFetchResponsePartition {
         partition_index,
         committed_offset: -1,
         metadata: Some(String::new()),
         error_code: code.into(),
-        ..OffsetFetchResponsePartitions::default()
+        ..OffsetFetchResponsePartition::default()
     }
 }
 
@@ -246,9 +240,9 @@ fn nothing(asked: OffsetFetchTopics, code: ErrorCode) -> OffsetsByTopic {
     topics.collect()
 }
 
-fn show(((_, partition), kept): CommittedOffset) -> OffsetFetchResponsePartitions {
+fn show(((_, partition), kept): CommittedOffset) -> OffsetFetchResponsePartition {
     let epoch = kept.as_ref().and_then(|kept| kept.leader_epoch);
-    OffsetFetchResponsePartitions {
+    OffsetFetchResponsePartition {
         partition_index: numbers::wire_partition(partition),
         committed_offset: kept
             .as_ref()
@@ -257,6 +251,6 @@ fn show(((_, partition), kept): CommittedOffset) -> OffsetFetchResponsePartition
             .and_then(|epoch| i32::try_from(epoch).ok())
             .unwrap_or(-1),
         metadata: Some(kept.map(|kept| kept.metadata).unwrap_or_default()),
-        ..OffsetFetchResponsePartitions::default()
+        ..OffsetFetchResponsePartition::default()
     }
 }

@@ -10,6 +10,8 @@ use broker::Caller;
 use kafka_wire::Api;
 use model::access::QuotaKey;
 
+use crate::handlers::precedes_login;
+
 /// Shorter than clients' request timeout of 30 s, after which they would connect and wait again.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 
@@ -23,10 +25,7 @@ pub(crate) struct EarlierDebts {
 impl EarlierDebts {
     /// How long a request must wait before it is handled. Only the first one that a quota applies to does.
     pub(crate) fn wait_before(&mut self, api: Api, caller: &Caller, client_id: &str) -> Duration {
-        if matches!(
-            api,
-            Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate
-        ) {
+        if precedes_login(api) {
             return Duration::ZERO;
         }
         let mut wait = Duration::ZERO;

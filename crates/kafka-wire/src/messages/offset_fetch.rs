@@ -57,14 +57,6 @@ messages! {
     struct OffsetFetchResponseTopics {
         name: String [..=9],
         topic_id: [u8; 16] [10..],
-        partitions: Vec<OffsetFetchResponsePartitions>,
-    }
-
-    struct OffsetFetchResponsePartitions {
-        partition_index: i32,
-        committed_offset: i64,
-        committed_leader_epoch: i32 = -1,
-        metadata: Option<String>,
-        error_code: i16,
+        partitions: Vec<OffsetFetchResponsePartition>,
     }
 }
