@@ -18,6 +18,7 @@ use model::access::{
 };
 
 use crate::stage::Stage;
+use crate::users::change;
 use cases::{Case, cases};
 use requests::Names;
 
@@ -73,11 +74,6 @@ async fn create(stage: &Stage, topic: &str) -> [u8; 16] {
         stage.broker.create_topic(wanted).await.unwrap();
     }
     *stage.broker.id_of_topic(&name).unwrap().as_bytes()
-}
-
-async fn change(stage: &Stage, change: AccessChange) {
-    let admin = stage.broker.admin_caller();
-    stage.broker.change_access(&admin, change).await.unwrap();
 }
 
 fn rule(operation: Operation, resource: Resource<'_>) -> AccessRule {

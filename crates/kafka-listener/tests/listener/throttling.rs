@@ -11,7 +11,7 @@ use crate::fetching::fetch;
 use crate::stage::{Stage, batch, produce_request};
 use crate::users::change;
 
-async fn limit(stage: &Stage, key: QuotaKey, rate: f64) {
+pub(crate) async fn limit(stage: &Stage, key: QuotaKey, rate: f64) {
     let quota = QuotaChange {
         entity: QuotaEntity {
             user: None,

@@ -1,25 +1,13 @@
 //! What refused requests may cost the broker and other clients.
 
-use broker::AccessChange;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::find_coordinator::FindCoordinatorRequest;
-use model::access::{
-    FindingKind, Operation, QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate, Resource,
-};
+use model::access::{FindingKind, Operation, QuotaKey, Resource};
 
-use super::{MISSING, TOPIC, allow, change, closed, existing};
+use super::{MISSING, TOPIC, allow, closed, existing};
 use crate::stage::{Stage, batch, produce_request};
+use crate::throttling::limit;
 use crate::users::{add_user, log_in_scram};
-
-async fn limit_client_ids(stage: &Stage, key: QuotaKey, rate: f64) {
-    let entity = QuotaEntity {
-        user: None,
-        client_id: Some(QuotaName::Default),
-    };
-    let rate = QuotaRate::new(rate);
-    let quotas = vec![QuotaChange { entity, key, rate }];
-    change(stage, AccessChange::UpdateQuotas(quotas)).await;
-}
 
 /// Looks for the coordinators of 1,500 groups, and returns how many errors have a message.
 async fn messages(stage: &Stage, group: fn(usize) -> String) -> usize {
@@ -73,7 +61,7 @@ async fn a_refused_produce_request_has_each_message_once() {
 async fn refused_batches_do_not_use_up_the_quota_of_a_client_id() {
     let stage = closed().await;
     allow(&stage, Operation::Write, Resource::topic(TOPIC)).await;
-    limit_client_ids(&stage, QuotaKey::ProduceBytes, 1_000.0).await;
+    limit(&stage, QuotaKey::ProduceBytes, 1_000.0).await;
     let large = batch(&[&"x".repeat(50_000)]).to_bytes();
     let mut request = produce_request(MISSING.topic, -1, vec![large]);
     let mut client = stage.client().await;
@@ -87,7 +75,7 @@ async fn refused_batches_do_not_use_up_the_quota_of_a_client_id() {
 async fn a_client_that_is_not_admitted_uses_up_no_quota() {
     let stage = closed().await;
     add_user(&stage, "app").await;
-    limit_client_ids(&stage, QuotaKey::FetchBytes, 0.001).await;
+    limit(&stage, QuotaKey::FetchBytes, 0.001).await;
     stage.client().await.ask(&MISSING.fetch(), 12).await;
     let mut app = stage.client().await;
     assert_eq!(log_in_scram(&mut app, "app", 2).await.error_code, 0);
@@ -100,7 +88,7 @@ async fn old_clients_change_topics_until_the_longest_throttle_time() {
     let stage = Stage::open().await;
     let names = existing(&stage).await;
     // Each partition costs 100 seconds.
-    limit_client_ids(&stage, QuotaKey::TopicChanges, 0.01).await;
+    limit(&stage, QuotaKey::TopicChanges, 0.01).await;
     let mut client = stage.client().await;
     let created = client.ask(&MISSING.create_topics(), 5).await;
     assert!(created.topics[0].error_code == 0 && created.throttle_time_ms > 0);

@@ -6,10 +6,7 @@ use std::time::Duration;
 use broker::AccessChange;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::fetch::FetchRequest;
-use model::access::FindingKind;
-use model::access::{
-    Operation, QuotaChange, QuotaEntity, QuotaKey, QuotaName, QuotaRate, Resource,
-};
+use model::access::{FindingKind, Operation, QuotaKey, Resource};
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
@@ -17,6 +14,7 @@ use super::{allow, change, create};
 use crate::fetch_sessions;
 use crate::fetching::fetch_request;
 use crate::stage::{Client, PATIENCE, Stage, batch};
+use crate::throttling::limit;
 use crate::users::{add_user, log_in_scram};
 
 /// Sends a fetch for the empty topic `t`, and returns its correlation id once it waits.
@@ -108,15 +106,7 @@ async fn a_session_that_expires_during_a_request_gets_its_response() {
 async fn a_throttled_connection_ends_when_its_client_closes_it() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 1).await;
-    let quota = QuotaChange {
-        entity: QuotaEntity {
-            user: None,
-            client_id: Some(QuotaName::Default),
-        },
-        key: QuotaKey::ProduceBytes,
-        rate: QuotaRate::new(0.001),
-    };
-    change(&stage, AccessChange::UpdateQuotas(vec![quota])).await;
+    limit(&stage, QuotaKey::ProduceBytes, 0.001).await;
     // The pause is longer than a test waits for the end of the connection.
     client.produce("t", batch(&["a"]).to_bytes()).await;
     client.stream.shutdown().await.unwrap();
