@@ -146,14 +146,20 @@ impl Replies {
         let mut state = self.state.lock();
         state.is_closing = true;
         state.wake();
+        self.capacity_freed.notify_one();
     }
 
-    /// Waits until there is capacity for another request.
-    pub(crate) async fn wait_for_capacity(&self) {
+    /// Waits until there is capacity for another request. Returns false if the stream closes first: nothing frees
+    /// capacity after that.
+    pub(crate) async fn wait_for_capacity(&self) -> bool {
         loop {
             let room = self.capacity_freed.notified();
-            if self.state.lock().held <= self.held_bytes_max {
-                return;
+            {
+                let state = self.state.lock();
+                let has_capacity = state.held <= self.held_bytes_max;
+                if has_capacity || state.is_closing {
+                    return has_capacity;
+                }
             }
             room.await;
         }

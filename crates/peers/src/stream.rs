@@ -142,6 +142,13 @@ impl Stream for ReplyStream {
     }
 }
 
+/// A reader that waits for capacity learns only from this that its connection has ended.
+impl Drop for ReplyStream {
+    fn drop(&mut self) {
+        self.replies.close();
+    }
+}
+
 /// Reads and decodes a stream's frames.
 pub(crate) struct Incoming {
     messages: IncomingMessages,

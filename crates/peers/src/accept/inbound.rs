@@ -126,7 +126,9 @@ impl Inbound {
         let replies = self.replies.clone();
         loop {
             let next = async {
-                replies.wait_for_capacity().await;
+                if !replies.wait_for_capacity().await {
+                    return Err(PeerStreamError::Closed);
+                }
                 incoming.next().await
             };
             let taken = tokio::select! {

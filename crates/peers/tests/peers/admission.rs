@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use model::{BrokerId, ClusterId, DiskId, GroupId, ReplicaId};
+use parking_lot::Mutex;
 use peers::{
     GroupInbox, GroupLeadership, Hello, MembershipStatus, PeerCallError, PeerPolicy, PeerReply,
     PeerRequest, Peers, ReplySlot, RequestKind, Seeds,
@@ -207,6 +208,38 @@ async fn unknown_brokers_are_limited_and_removed_after_they_disconnect() {
     let last = all[19].start();
     until("the next one is accepted", || is_connected(&known, 19)).await;
     join_all([known.stop(), last.stop()]).await;
+}
+
+/// Keeps the reply slots, and so their share of the stream's limit.
+#[derive(Default)]
+struct Silent(Mutex<Vec<ReplySlot>>);
+
+impl GroupInbox for Silent {
+    fn deliver(&self, _from: Option<ReplicaId>, _request: PeerRequest, reply: ReplySlot) {
+        self.0.lock().push(reply);
+    }
+}
+
+#[tokio::test]
+async fn a_stream_at_its_limit_of_replies_ends_with_its_connection() {
+    let mut all = brokers(2);
+    for broker in &mut all {
+        broker.settings.initial_brokers = 1;
+        broker.settings.limits.queue_bytes_max = 1;
+        broker.settings.limits.forget_after = Duration::from_millis(200);
+    }
+    all[0].is_member(CLUSTER);
+    let (known, stranger) = (all[0].start(), all[1].start());
+    let silent = Arc::<Silent>::default();
+    let _registration = known.network.register(GroupId::METADATA, silent.clone());
+    connected(&[&known, &stranger]).await;
+    tokio::select! {
+        answer = call(&stranger, 0, RequestKind::Propose) => panic!("{answer:?}"),
+        () = until("the request arrives", || !silent.0.lock().is_empty()) => {}
+    }
+    stranger.stop().await;
+    until("no stream is left", || known.network.stats().is_empty()).await;
+    known.stop().await;
 }
 
 pub(crate) struct Echo;
