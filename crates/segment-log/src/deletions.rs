@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex};
 
 use crate::disk::Disk;
+use crate::disk::durable::parent;
 use crate::log::remove_segment_files;
 use crate::segment::SegmentFile;
 
@@ -104,8 +105,7 @@ impl Deletions {
                 self.disk.remove_directory(log)?;
             }
         }
-        self.disk
-            .sync_directory(log.parent().unwrap_or(Path::new("")))
+        self.disk.sync_directory(parent(log))
     }
 
     fn move_away(&self, log: &Path) -> io::Result<PathBuf> {
@@ -228,7 +228,7 @@ impl Deletions {
     }
 
     fn delete_segment(&self, segment: &SegmentFile) -> io::Result<()> {
-        remove_segment_files(&*self.disk, segment)?;
+        remove_segment_files(&*self.disk, parent(&segment.path), segment.name)?;
         segment.close();
         Ok(())
     }

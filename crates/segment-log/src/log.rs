@@ -53,7 +53,7 @@ pub(crate) use checkpoint::{
     SNAPSHOT_FILE, file_name as checkpoint_file, read_state_file, write_state_file,
 };
 pub(crate) use group_flush::flush_group;
-pub(crate) use truncate::{remove_if_there, remove_segment_files};
+pub(crate) use truncate::remove_segment_files;
 pub use verify::SegmentDamage;
 
 /// Called once the log up to an append is durable (`fsync`) or written (`page-cache`), or with an error if it never

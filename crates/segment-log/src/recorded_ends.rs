@@ -27,6 +27,12 @@ pub(crate) struct EndPosition {
 }
 
 impl EndPosition {
+    /// The end of a log that never had an entry.
+    pub(crate) const ZERO: Self = Self {
+        index: LogIndex::ZERO,
+        offset: Offset::ZERO,
+    };
+
     pub(crate) fn encode(self) -> Vec<u8> {
         let fields = [self.index.get(), self.offset.get()];
         fields.map(u64::to_be_bytes).concat()

@@ -219,10 +219,7 @@ impl LogRepair {
     }
 
     fn first(&self) -> Option<EndPosition> {
-        self.start.map(|start| EndPosition {
-            index: start.purged.index.next(),
-            offset: start.offset,
-        })
+        self.start.map(StoredLogStart::first)
     }
 }
 

@@ -14,6 +14,7 @@ use model::{LogId, LogIndex, Offset, Term};
 
 use crate::disk::Disk;
 use crate::disk::durable;
+use crate::recorded_ends::EndPosition;
 use crate::small_file::{self, PayloadReader, SmallFileError};
 
 pub(crate) const START_FILE: &str = "start";
@@ -27,6 +28,14 @@ pub(crate) struct StoredLogStart {
 }
 
 impl StoredLogStart {
+    /// Where the first entry that is not purged begins.
+    pub(crate) const fn first(self) -> EndPosition {
+        EndPosition {
+            index: self.purged.index.next(),
+            offset: self.offset,
+        }
+    }
+
     pub(crate) fn encode(self) -> Vec<u8> {
         let fields = [
             self.purged.term.get(),

@@ -28,10 +28,7 @@ pub(crate) fn replace_file(
     bytes: &[u8],
 ) -> io::Result<Arc<dyn DiskFile>> {
     let beside = temporary_path(path);
-    match disk.remove_file(&beside) {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
+    remove_if_there(disk, &beside)?;
     let replaced = write_new_file(disk, &beside, bytes)
         .and_then(|file| disk.rename(&beside, path).map(|()| file));
     replaced.inspect_err(|_| {
@@ -51,11 +48,16 @@ pub fn create_file_durably(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Re
 
 /// Removes the file at `path`; no error if there is none.
 pub fn remove_file_durably(disk: &dyn Disk, path: &Path) -> io::Result<()> {
-    match disk.remove_file(path) {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
+    remove_if_there(disk, path)?;
     disk.sync_directory(parent(path))
+}
+
+/// [`remove_file_durably`] without the directory sync.
+pub(crate) fn remove_if_there(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+    match disk.remove_file(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
 }
 
 /// Reads a whole file; `None` if it does not exist. Fails with `InvalidData` if it exceeds `limit` bytes.

@@ -198,10 +198,7 @@ impl LogInner {
         let index = state.end.index;
         self.roll_for(state, batch.total_bytes() as u64);
         let interval = state.settings.index_interval_bytes;
-        let base = SegmentName {
-            base_index: index,
-            base_offset: state.end.offset,
-        };
+        let base = SegmentName::at(state.end);
         let active = state.active.get_or_insert_with(|| ActiveSegment {
             facts: SegmentSummary::empty(base),
             index: SparseIndex::default(),

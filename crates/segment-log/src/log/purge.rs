@@ -9,7 +9,6 @@ use super::seal::Unsealed;
 use super::write::LogWriter;
 use super::{Log, LogInner};
 use crate::error::{PurgeError, SyncFailed, lacks_handle};
-use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentFile;
 use crate::start_file::{START_FILE, StoredLogStart};
 use crate::term_table::TermTable;
@@ -109,7 +108,7 @@ impl LogInner {
 
     fn reset(&self, start: StoredLogStart) -> Vec<Arc<SegmentFile>> {
         let mut state = self.state.lock();
-        let end = end_after(start);
+        let end = start.first();
         state.cuts += 1;
         state.start = Some(start);
         state.closed = None;
@@ -129,7 +128,7 @@ impl LogInner {
     /// Drops the segments below a start that is durable.
     fn trim(&self, writer: &mut LogWriter, start: StoredLogStart) {
         let mut state = self.state.lock();
-        let first = end_after(start);
+        let first = start.first();
         state.cuts += 1;
         state.start = Some(start);
         state.first = first;
@@ -155,12 +154,5 @@ impl LogInner {
         }
         drop(state);
         self.shared.delete_later(gone);
-    }
-}
-
-fn end_after(start: StoredLogStart) -> EndPosition {
-    EndPosition {
-        index: start.purged.index.next(),
-        offset: start.offset,
     }
 }

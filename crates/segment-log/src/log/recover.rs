@@ -11,15 +11,16 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use model::{Durability, LogIndex, Offset, Timestamp};
+use model::{Durability, LogIndex, Timestamp};
 use parking_lot::Mutex;
 
 use super::spare::SPARE_FILE;
 use super::state::LogMemoryState;
-use super::truncate::remove_if_there;
+use super::truncate::remove_segment_files;
 use super::write::{LogWriter, WritableSegment};
 use super::{Log, LogInner, LogSettings};
 use crate::directory::DirectoryContext;
+use crate::disk::durable::remove_if_there;
 use crate::disk::{DirectoryEntry, DiskFile};
 use crate::error::{OpenLogError, is_transient};
 use crate::planted::{self, Bug};
@@ -181,10 +182,7 @@ impl<'a> Recovery<'a> {
 
     /// The log start according to the start file.
     fn first(&self) -> Option<EndPosition> {
-        self.start.map(|start| EndPosition {
-            index: start.purged.index.next(),
-            offset: start.offset,
-        })
+        self.start.map(StoredLogStart::first)
     }
 
     /// Returns the sealed segments and the scan of the last one.
@@ -227,12 +225,7 @@ impl<'a> Recovery<'a> {
             let removed = remove_if_there(disk, &self.path.join(SPARE_FILE));
             removed.map_err(|error| self.io(error))?;
         }
-        let mut names: Vec<_> = listed
-            .iter()
-            .filter_map(|entry| SegmentName::parse(&entry.name))
-            .collect();
-        names.sort_unstable();
-        Ok(names)
+        Ok(SegmentName::among(listed.iter().map(|entry| &entry.name)))
     }
 
     /// Finishes a purge that a crash has interrupted.
@@ -240,16 +233,8 @@ impl<'a> Recovery<'a> {
         let Some(first) = self.first() else {
             return Ok(());
         };
-        let count = names
-            .windows(2)
-            .take_while(|pair| {
-                pair.get(1)
-                    .is_some_and(|next| next.base_index <= first.index)
-            })
-            .count();
-        let gone: Vec<_> = names.drain(..count).collect();
         // Delete them now: if later segments prove torn and are deleted, no name would mark these as purged.
-        self.remove(&gone)
+        self.remove(&SegmentName::take_purged(names, first.index))
     }
 
     fn check_first(&self, names: &[SegmentName]) -> Result<(), OpenLogError> {
@@ -403,10 +388,7 @@ impl<'a> Recovery<'a> {
     fn remove(&self, names: &[SegmentName]) -> Result<(), OpenLogError> {
         let disk = &*self.shared.disk;
         for name in names.iter().rev() {
-            let checkpoint = super::checkpoint::file_name(name.base_index);
-            for file in [name.log_file(), name.index_file(), checkpoint] {
-                remove_if_there(disk, &self.path.join(file)).map_err(|error| self.io(error))?;
-            }
+            remove_segment_files(disk, self.path, *name).map_err(|error| self.io(error))?;
             // One by one: a crash must not leave a later segment without the ones before.
             disk.sync_directory(self.path)
                 .map_err(|error| self.io(error))?;
@@ -452,22 +434,14 @@ impl<'a> Recovery<'a> {
             Some(scanned) => self.last_segment(scanned)?,
             None => None,
         };
-        let none = EndPosition {
-            index: LogIndex::ZERO,
-            offset: Offset::ZERO,
-        };
-        let found = self.end.unwrap_or(none);
+        let found = self.end.unwrap_or(EndPosition::ZERO);
         let end = self.first().map_or(found, |first| found.max(first));
         if let Some(noted) = self.noted.filter(|noted| noted.index > end.index) {
-            let missing = SegmentName {
-                base_index: end.index,
-                base_offset: end.offset,
-            };
             let reason = format!(
                 "the file is missing, entries below {} were durable",
                 noted.index
             );
-            return Err(self.damaged(&missing.log_file(), 0, reason));
+            return Err(self.damaged(&SegmentName::at(end).log_file(), 0, reason));
         }
         if found < end {
             // An interrupted reset, or purged entries that were never synced: the old segments are obsolete.

@@ -8,7 +8,7 @@ use model::FilePosition;
 use super::LogInner;
 use super::append::BACKGROUND_SYNC_BYTES;
 use super::state::LogMemoryState;
-use super::truncate::remove_if_there;
+use crate::disk::durable::remove_if_there;
 use crate::disk::{Disk, DiskFile};
 use crate::error::SyncFailed;
 use crate::segment::{SegmentFile, SegmentSummary};

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use model::Durability;
 
 use super::LogInner;
-use super::truncate::remove_if_there;
 use super::write::LogWriter;
 use crate::disk::DiskFile;
+use crate::disk::durable::remove_if_there;
 
 /// The file's name until it becomes a segment. Recovery deletes a leftover.
 pub(super) const SPARE_FILE: &str = "spare";

@@ -3,6 +3,7 @@
 
 use std::io::{self, IoSlice};
 use std::ops::ControlFlow;
+use std::path::Path;
 use std::sync::Arc;
 
 use model::{FilePosition, LogId, LogIndex, Offset};
@@ -11,12 +12,13 @@ use super::locate::{LocatedSegment, SeekTarget};
 use super::state::LogMemoryState;
 use super::write::{LogWriter, WritableSegment};
 use super::{Log, LogInner};
+use crate::disk::durable::remove_if_there;
 use crate::disk::{Disk, DiskFile};
 use crate::error::{ReadLogError, SyncFailed, TruncateError};
 use crate::journal::JournalError;
 use crate::recorded_ends::EndPosition;
 use crate::segment::scan::ScanDepth;
-use crate::segment::{ActiveSegment, SegmentFile, SegmentSummary, SparseIndex};
+use crate::segment::{ActiveSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex};
 
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
@@ -216,7 +218,7 @@ impl LogInner {
 
     /// As [`remove_segment_files`]; a failure is final.
     pub(super) fn remove_segment(&self, segment: &SegmentFile) -> Result<(), SyncFailed> {
-        let removed = remove_segment_files(&*self.shared.disk, segment);
+        let removed = remove_segment_files(&*self.shared.disk, &self.path, segment.name);
         removed.map_err(|error| self.failure(&segment.path, error))
     }
 }
@@ -300,20 +302,16 @@ impl LogMemoryState {
 }
 
 /// Unlinks a segment, its index and its checkpoint. The directory is not synced.
-pub(crate) fn remove_segment_files(disk: &dyn Disk, segment: &SegmentFile) -> io::Result<()> {
-    let checkpoint = super::checkpoint::file_name(segment.name.base_index);
-    let checkpoint = segment.path.with_file_name(checkpoint);
-    for path in [&segment.path, &segment.index_path(), &checkpoint] {
-        remove_if_there(disk, path)?;
-    }
-    Ok(())
-}
-
-pub(crate) fn remove_if_there(disk: &dyn Disk, path: &std::path::Path) -> io::Result<()> {
-    match disk.remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+pub(crate) fn remove_segment_files(
+    disk: &dyn Disk,
+    directory: &Path,
+    name: SegmentName,
+) -> io::Result<()> {
+    let checkpoint = super::checkpoint::file_name(name.base_index);
+    let files = [name.log_file(), name.index_file(), checkpoint];
+    files
+        .iter()
+        .try_for_each(|file| remove_if_there(disk, &directory.join(file)))
 }
 
 /// Writes zeros from `position` to the file's end.

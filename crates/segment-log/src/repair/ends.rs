@@ -2,13 +2,16 @@
 //!
 //! The caller must have had a quorum confirm that leader.
 
+use std::path::Path;
+
 use model::{LogId, LogIndex, Offset, Term};
 use thiserror::Error;
 
 use super::LogRepair;
 use super::error::RepairError;
 use super::survey::{SegmentCondition, io_error};
-use crate::log::remove_if_there;
+use crate::disk::Disk;
+use crate::log::remove_segment_files;
 use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentName;
 use crate::start_file::{START_FILE, StoredLogStart};
@@ -167,13 +170,17 @@ impl LogRepair {
     }
 
     fn remove_files(&self, name: SegmentName) -> Result<(), RepairError> {
-        let disk = &*self.shared.disk;
-        let checkpoint = crate::log::checkpoint_file(name.base_index);
-        for file in [name.log_file(), name.index_file(), checkpoint] {
-            let path = self.path.join(file);
-            remove_if_there(disk, &path).map_err(io_error(&path))?;
-        }
-        disk.sync_directory(&self.path)
-            .map_err(io_error(&self.path))
+        remove_durably(&*self.shared.disk, &self.path, name)
     }
+}
+
+/// Deletes a segment of the log in `directory`, with its index and its checkpoint.
+pub(super) fn remove_durably(
+    disk: &dyn Disk,
+    directory: &Path,
+    name: SegmentName,
+) -> Result<(), RepairError> {
+    let removed = remove_segment_files(disk, directory, name);
+    removed.map_err(io_error(&directory.join(name.log_file())))?;
+    disk.sync_directory(directory).map_err(io_error(directory))
 }

@@ -6,7 +6,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use model::{LogIndex, Offset};
+use model::LogIndex;
 
 use super::error::RepairError;
 use super::rebuild::RebuiltFile;
@@ -184,11 +184,7 @@ impl LogRepair {
         let is_open_end = self.segments.last().is_some_and(
             |piece| matches!(&piece.state, SegmentCondition::Damaged(damaged) if damaged.end.is_none()),
         );
-        let none = EndPosition {
-            index: LogIndex::ZERO,
-            offset: Offset::ZERO,
-        };
-        let end = self.not_purged(end).unwrap_or(none);
+        let end = self.not_purged(end).unwrap_or(EndPosition::ZERO);
         if !is_open_end && end.index < self.durable_index() {
             self.segments.push(self.absent(end, None));
         }
@@ -230,16 +226,8 @@ impl LogRepair {
     pub(super) fn names(&self) -> Result<Vec<SegmentName>, RepairError> {
         let listed = self.shared.disk.list(&self.path);
         let listed = listed.map_err(io_error(&self.path))?;
-        let mut names: Vec<_> = listed
-            .iter()
-            .filter_map(|entry| SegmentName::parse(&entry.name))
-            .collect();
-        names.sort_unstable();
-        let first = self.first_index();
-        let is_purged =
-            |pair: &&[SegmentName]| pair.get(1).is_some_and(|next| next.base_index <= first);
-        let purged = names.windows(2).take_while(is_purged).count();
-        names.drain(..purged);
+        let mut names = SegmentName::among(listed.iter().map(|entry| &entry.name));
+        SegmentName::take_purged(&mut names, self.first_index());
         Ok(names)
     }
 
@@ -279,10 +267,7 @@ impl LogRepair {
     fn absent(&self, from: EndPosition, end: Option<EndPosition>) -> SurveyedSegment {
         let reason = "the file is missing".to_owned();
         SurveyedSegment {
-            name: SegmentName {
-                base_index: from.index,
-                base_offset: from.offset,
-            },
+            name: SegmentName::at(from),
             is_there: false,
             state: SegmentCondition::Damaged(DamagedSegment {
                 runs: Vec::new(),

@@ -98,7 +98,7 @@ impl LogSalvage {
             old_terms: TermTable::default(),
             terms: TermTable::default(),
             segments: Vec::new(),
-            end: after(None),
+            end: EndPosition::ZERO,
             faults: Vec::new(),
             states: BTreeMap::new(),
             settled: Vec::new(),
@@ -206,6 +206,7 @@ impl LogSalvage {
 
     /// Appends a segment with one entry, and with a checkpoint of the state before it. Returns the stamped entry.
     pub fn append_segment(&mut self, mut batch: Batch, state: Option<&[u8]>) -> (LogIndex, Batch) {
+        let name = SegmentName::at(self.end);
         let EndPosition { index, offset } = self.end;
         batch.stamp(offset, self.last().map_or(Term::ZERO, |last| last.term));
         if let Some(state) = state {
@@ -217,10 +218,7 @@ impl LogSalvage {
             offset: batch.header().end_offset(),
         };
         self.segments.push(SalvagedSegment {
-            name: SegmentName {
-                base_index: index,
-                base_offset: offset,
-            },
+            name,
             pieces: vec![SegmentPiece::Made(batch.clone())],
             is_changed: true,
             has_rest: false,
@@ -250,7 +248,7 @@ impl LogSalvage {
     }
 
     pub(super) fn first(&self) -> EndPosition {
-        after(self.start)
+        self.start.map_or(EndPosition::ZERO, StoredLogStart::first)
     }
 
     pub(super) fn source(&self, name: SegmentName) -> io::Result<SegmentSource> {
@@ -385,13 +383,6 @@ impl LogSalvage {
         for (file, bytes) in states {
             rewrite.replace(log.path.join(file), bytes);
         }
-    }
-}
-
-fn after(start: Option<StoredLogStart>) -> EndPosition {
-    EndPosition {
-        index: start.map_or(LogIndex::ZERO, |start| start.purged.index.next()),
-        offset: start.map_or(Offset::ZERO, |start| start.offset),
     }
 }
 

@@ -20,9 +20,8 @@ use model::FilePosition;
 use super::SalvageError;
 use super::log::LogSalvage;
 use super::source::PatchesByFile;
-use crate::disk::durable::parent;
+use crate::disk::durable::{parent, remove_if_there};
 use crate::disk::{Disk, read_small_file, remove_file_durably, replace_file_durably};
-use crate::log::remove_if_there;
 use crate::small_file::{self, PayloadReader};
 
 /// Exists while a repair is committed but not complete.

@@ -40,14 +40,11 @@ impl SalvageDirectory {
         members: Batch,
     ) -> Result<LogSalvage, SalvageError> {
         let mut log = LogSalvage::empty(self, path, members)?;
-        let segments = log.files.iter().filter_map(|name| SegmentName::parse(name));
-        let mut names: Vec<_> = segments.collect();
-        names.sort_unstable();
+        let mut names = SegmentName::among(log.files.iter());
         let has_terms = log.read_terms(&names)?;
         log.read_start(snapshot, names.first())?;
         let first = log.first();
-        let is_purged = |pair: &&[SegmentName]| pair[1].base_index <= first.index;
-        names.drain(..names.windows(2).take_while(is_purged).count());
+        SegmentName::take_purged(&mut names, first.index);
         log.end = names.first().map_or(first, |name| name.base().min(first));
         let mut survey = LogSurvey {
             log,
@@ -152,16 +149,12 @@ impl LogSurvey {
 
     /// Adds a segment for the entries up to `next`, or up to the recorded end.
     fn add_missing(&mut self, next: Option<EndPosition>) -> Result<(), SalvageError> {
-        let EndPosition { index, offset } = self.log.end;
-        let name = SegmentName {
-            base_index: index,
-            base_offset: offset,
-        };
+        let name = SegmentName::at(self.log.end);
         let file = self.log.path.join(name.log_file());
         self.log
             .faults
             .push(FileFault::new(file, "the file is missing"));
-        self.add_damaged(name, Vec::new(), (offset, true), next)
+        self.add_damaged(name, Vec::new(), (name.base_offset, true), next)
     }
 
     /// Returns false if the log ends in this segment.

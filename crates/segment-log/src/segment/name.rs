@@ -14,6 +14,27 @@ pub(crate) struct SegmentName {
 }
 
 impl SegmentName {
+    /// The segment that begins at this end of a log.
+    pub(crate) const fn at(base: EndPosition) -> Self {
+        Self {
+            base_index: base.index,
+            base_offset: base.offset,
+        }
+    }
+
+    /// The segments among a directory's files, ascending.
+    pub(crate) fn among<'a>(files: impl Iterator<Item = &'a String>) -> Vec<Self> {
+        let mut names: Vec<_> = files.filter_map(|file| Self::parse(file)).collect();
+        names.sort_unstable();
+        names
+    }
+
+    /// Removes and returns the ascending `names` that lie wholly below `first`, as their successors' names show.
+    pub(crate) fn take_purged(names: &mut Vec<Self>, first: LogIndex) -> Vec<Self> {
+        let begun = names.partition_point(|name| name.base_index <= first);
+        names.drain(..begun.saturating_sub(1)).collect()
+    }
+
     pub(crate) fn log_file(self) -> String {
         format!("{:020}.{}.log", self.base_offset.get(), self.base_index)
     }

@@ -3,6 +3,7 @@
 use model::{LogIndex, Offset, Timestamp, batch::BatchHeader};
 
 use super::SegmentName;
+use crate::recorded_ends::EndPosition;
 
 /// A segment's bounds in offsets, indexes, bytes and time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,11 +45,9 @@ impl SegmentSummary {
             self.max_timestamp = self.max_timestamp.max(Some(header.max_timestamp()));
         }
     }
-}
 
-impl SegmentSummary {
-    pub(crate) fn end(&self) -> crate::recorded_ends::EndPosition {
-        crate::recorded_ends::EndPosition {
+    pub(crate) fn end(&self) -> EndPosition {
+        EndPosition {
             index: self.end_index,
             offset: self.end_offset,
         }

@@ -6,7 +6,8 @@ use model::batch::Batch;
 use model::{AbortedRange, FilePosition};
 
 use super::{COPY_BYTES, CopyOutcome, RebuildContext, RebuiltFile, SUFFIX};
-use crate::log::remove_if_there;
+use crate::disk::durable::remove_if_there;
+use crate::repair::ends::remove_durably;
 use crate::repair::error::{FillError, RepairError};
 use crate::repair::runs::ValidRun;
 use crate::repair::survey::{SegmentCondition, SurveyedSegment, io_error};
@@ -23,10 +24,7 @@ impl RebuildContext<'_> {
         if damaged.build.is_some() {
             return Ok(());
         }
-        let name = SegmentName {
-            base_index: damaged.base.index,
-            base_offset: damaged.base.offset,
-        };
+        let name = SegmentName::at(damaged.base);
         let path = self.path.join(name.log_file() + SUFFIX);
         let disk = &*self.shared.disk;
         let created = remove_if_there(disk, &path).and_then(|()| disk.create(&path));
@@ -120,10 +118,7 @@ impl RebuildContext<'_> {
             state: SegmentCondition::Intact(build.facts),
         };
         damaged.base = build.at();
-        piece.name = SegmentName {
-            base_index: damaged.base.index,
-            base_offset: damaged.base.offset,
-        };
+        piece.name = SegmentName::at(damaged.base);
         self.open(piece)?;
         Ok(CopyOutcome::Rolled(Box::new(full)))
     }
@@ -147,7 +142,7 @@ impl RebuildContext<'_> {
             remove_if_there(disk, &build.path).map_err(io_error(&build.path))?;
         }
         if let Some(old) = old.filter(|old| *old != name || facts.bytes == 0) {
-            self.remove(old)?;
+            remove_durably(disk, self.path, old)?;
         }
         piece.name = name;
         piece.is_there = facts.bytes > 0;
@@ -176,16 +171,6 @@ impl RebuildContext<'_> {
             }
         }
         Ok(())
-    }
-
-    fn remove(&self, name: SegmentName) -> Result<(), RepairError> {
-        let disk = &*self.shared.disk;
-        let checkpoint = crate::log::checkpoint_file(name.base_index);
-        for file in [name.log_file(), name.index_file(), checkpoint] {
-            let path = self.path.join(file);
-            remove_if_there(disk, &path).map_err(io_error(&path))?;
-        }
-        disk.sync_directory(self.path).map_err(io_error(self.path))
     }
 
     /// Discards the new file, whose content is no longer reliable.
