@@ -27,6 +27,14 @@ pub struct FetchedBatches {
 }
 
 impl FetchedBatches {
+    /// Nothing yet, of a read from this offset.
+    pub(crate) fn empty_at(next_offset: Offset) -> Self {
+        Self {
+            next_offset,
+            ..Self::default()
+        }
+    }
+
     /// Cuts out the markers and the batches in `aborted`. `next_offset` stays, even if no batch does.
     pub fn retain_records(&mut self) {
         if !self.has_transactions {

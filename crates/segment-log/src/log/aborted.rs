@@ -86,10 +86,7 @@ impl LogInner {
                 let opened =
                     at.segment
                         .open_sealed(&*self.shared.disk, &at.facts, &at.terms, at.interval);
-                let (open, is_new) = opened.map_err(|source| ReadLogError::Io {
-                    file: at.segment.path.clone(),
-                    source: Arc::new(source),
-                })?;
+                let (open, is_new) = opened.map_err(|error| at.io(error))?;
                 if is_new {
                     self.shared.opened(&at.segment);
                 }
@@ -97,11 +94,7 @@ impl LogInner {
             }
         };
         match index.damaged_at {
-            Some(byte) => Err(self.damage(
-                at,
-                byte,
-                "its transaction markers cannot be read".to_owned(),
-            )),
+            Some(byte) => Err(at.damage(byte, "its transaction markers cannot be read".to_owned())),
             None => Ok(index),
         }
     }

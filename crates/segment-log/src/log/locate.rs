@@ -58,6 +58,33 @@ impl LocatedSegment {
         self.segment.is_open(self.active_entry.is_some())
     }
 
+    /// Scans the opened segment up to the first invalid batch.
+    pub(super) fn walk(
+        &self,
+        opened: &SegmentReadRange,
+        depth: ScanDepth<'_>,
+        visit: impl FnMut(ScannedBatch) -> ControlFlow<()>,
+    ) -> Result<ScanOutcome, ReadLogError> {
+        let SegmentReadRange { file, from, limit } = opened;
+        walk(&**file, *from, *limit, &self.terms, depth, visit).map_err(|error| self.io(error))
+    }
+
+    pub(super) fn io(&self, source: io::Error) -> ReadLogError {
+        let (file, source) = (self.segment.path.clone(), Arc::new(source));
+        ReadLogError::Io { file, source }
+    }
+
+    pub(super) fn damage(&self, byte: u64, reason: String) -> ReadLogError {
+        let file = self.segment.path.clone();
+        ReadLogError::Damaged { file, byte, reason }
+    }
+
+    /// For a scan that ended before the segment's batches did.
+    pub(super) fn damage_that_ended(&self, walked: ScanOutcome) -> ReadLogError {
+        let reason = walked.bad.unwrap_or_else(|| "zeros".to_owned());
+        self.damage(walked.at.position, reason)
+    }
+
     /// Marks the segment as damaged after a failed read. A repair starts with the marked segments.
     pub(super) fn mark(&self, error: &ReadLogError) {
         match error {
@@ -129,10 +156,7 @@ impl LogInner {
         at: &LocatedSegment,
         wanted: SeekTarget,
     ) -> Result<Option<SegmentReadRange>, ReadLogError> {
-        let io = |source: io::Error| ReadLogError::Io {
-            file: at.segment.path.clone(),
-            source: Arc::new(source),
-        };
+        let io = |error| at.io(error);
         let limit = at.segment.written().min(at.facts.bytes);
         if limit == 0 {
             return Ok(None);
@@ -155,58 +179,13 @@ impl LogInner {
         if is_new {
             self.shared.opened(&at.segment);
         }
-        let base = at.facts.name;
-        let from = entry.map_or(
-            ScanCursor {
-                index: base.base_index,
-                offset: base.base_offset,
-                position: 0,
-            },
-            |entry| ScanCursor {
-                index: entry.index,
-                offset: entry.offset,
-                position: entry.position,
-            },
-        );
+        let from = entry.map_or(ScanCursor::start_of(at.facts.name), IndexEntry::cursor);
         // The scan would not detect a file that is shorter than its batches.
         if file.length() < limit {
-            return Err(self.damage(
-                at,
-                file.length(),
-                "the file ends before its batches do".to_owned(),
-            ));
+            let reason = "the file ends before its batches do".to_owned();
+            return Err(at.damage(file.length(), reason));
         }
         Ok(Some(SegmentReadRange { file, from, limit }))
-    }
-
-    /// Scans the opened segment up to the first invalid batch.
-    pub(super) fn walk(
-        &self,
-        at: &LocatedSegment,
-        opened: &SegmentReadRange,
-        depth: ScanDepth<'_>,
-        visit: impl FnMut(ScannedBatch) -> ControlFlow<()>,
-    ) -> Result<ScanOutcome, ReadLogError> {
-        walk(
-            &*opened.file,
-            opened.from,
-            opened.limit,
-            &at.terms,
-            depth,
-            visit,
-        )
-        .map_err(|source| ReadLogError::Io {
-            file: at.segment.path.clone(),
-            source: Arc::new(source),
-        })
-    }
-
-    pub(super) fn damage(&self, at: &LocatedSegment, byte: u64, reason: String) -> ReadLogError {
-        ReadLogError::Damaged {
-            file: at.segment.path.clone(),
-            byte,
-            reason,
-        }
     }
 
     /// Returns an empty result if a truncation or purge raced with the read. Otherwise returns `outcome`, marking the
@@ -216,14 +195,9 @@ impl LogInner {
         at: &LocatedSegment,
         outcome: Result<T, ReadLogError>,
     ) -> Result<T, ReadLogError> {
-        match outcome {
-            Err(_) if self.state.lock().cuts != at.cuts => Ok(T::default()),
-            Err(error) => {
-                at.mark(&error);
-                Err(error)
-            }
-            Ok(_) if self.state.lock().cuts != at.cuts => Ok(T::default()),
-            ok => ok,
+        match self.is_cut(at) {
+            true => Ok(T::default()),
+            false => outcome.inspect_err(|error| at.mark(error)),
         }
     }
 

@@ -1,18 +1,17 @@
 //! Reads by log index, for Raft: from the tail cache if possible, otherwise with `read_at`. Never uses the mapping,
 //! because the entries may be uncommitted and truncated during the read.
 
-use std::io;
 use std::ops::{ControlFlow, Range};
-use std::sync::Arc;
 
 use bytes::Bytes;
-use model::batch::{Batch, HEADER_BYTES};
+use model::batch::Batch;
 use model::{FilePosition, LogIndex, Offset};
 
 use super::locate::{LocatedSegment, SeekTarget, SegmentReadRange};
+use super::state::LogMemoryState;
 use super::{HeaderAt, Log, LogInner};
 use crate::error::ReadLogError;
-use crate::segment::scan::{ScanDepth, ScannedBatch};
+use crate::segment::scan::{ScanDepth, ScanOutcome, ScannedBatch, checked};
 
 impl Log {
     /// Reads up to `max` contiguous headers from `range.start`, at least one if that entry exists. A concurrent
@@ -24,12 +23,8 @@ impl Log {
     ) -> Result<Vec<HeaderAt>, ReadLogError> {
         let located = {
             let state = self.inner.state.lock();
-            let end = range.end.min(state.end.index);
-            if range.start < state.first.index || range.start >= end || max == 0 {
-                return Ok(Vec::new());
-            }
-            let cached = headers_in_memory(&state.tail, range.start..end, max);
-            if !cached.is_empty() {
+            let cached = headers_in_memory(&state, &range, max);
+            if !cached.is_empty() || state.held(&range).is_empty() || max == 0 {
                 return Ok(cached);
             }
             state.locate(SeekTarget::Index(range.start), Offset::ZERO)
@@ -44,12 +39,7 @@ impl Log {
     /// Like [`Log::read_headers`], but only from the tail cache, so it never blocks. Empty if the first entry is not
     /// cached.
     pub fn recent_headers(&self, range: Range<LogIndex>, max: usize) -> Vec<HeaderAt> {
-        let state = self.inner.state.lock();
-        let end = range.end.min(state.end.index);
-        if range.start < state.first.index || range.start >= end || max == 0 {
-            return Vec::new();
-        }
-        headers_in_memory(&state.tail, range.start..end, max)
+        headers_in_memory(&self.inner.state.lock(), &range, max)
     }
 
     /// Like [`Log::read_entries`], but only from the tail cache, so it never blocks. Empty if the first entry is not
@@ -59,12 +49,7 @@ impl Log {
         range: Range<LogIndex>,
         max_bytes: usize,
     ) -> Vec<(LogIndex, Batch)> {
-        let state = self.inner.state.lock();
-        let end = range.end.min(state.end.index);
-        if range.start < state.first.index || range.start >= end {
-            return Vec::new();
-        }
-        entries_in_memory(&state.tail, range.start..end, max_bytes)
+        entries_in_memory(&self.inner.state.lock(), &range, max_bytes)
     }
 
     /// Reads about `max_bytes` of contiguous entries from `range.start`, at least one if that entry exists. A
@@ -76,12 +61,8 @@ impl Log {
     ) -> Result<Vec<(LogIndex, Batch)>, ReadLogError> {
         let located = {
             let state = self.inner.state.lock();
-            let end = range.end.min(state.end.index);
-            if range.start < state.first.index || range.start >= end {
-                return Ok(Vec::new());
-            }
-            let cached = entries_in_memory(&state.tail, range.start..end, max_bytes);
-            if !cached.is_empty() {
+            let cached = entries_in_memory(&state, &range, max_bytes);
+            if !cached.is_empty() || state.held(&range).is_empty() {
                 return Ok(cached);
             }
             state.locate(SeekTarget::Index(range.start), Offset::ZERO)
@@ -94,11 +75,18 @@ impl Log {
     }
 }
 
-fn headers_in_memory(
-    tail: &crate::tail_cache::TailCache,
-    range: Range<LogIndex>,
-    max: usize,
-) -> Vec<HeaderAt> {
+impl LogMemoryState {
+    /// The part of `range` that the log holds; empty if its first entry is purged.
+    fn held(&self, range: &Range<LogIndex>) -> Range<LogIndex> {
+        match range.start < self.first.index {
+            true => range.start..range.start,
+            false => range.start..range.end.min(self.end.index),
+        }
+    }
+}
+
+fn headers_in_memory(state: &LogMemoryState, range: &Range<LogIndex>, max: usize) -> Vec<HeaderAt> {
+    let (tail, range) = (&state.tail, state.held(range));
     if range.start < tail.first() {
         return Vec::new();
     }
@@ -125,10 +113,11 @@ fn headers_in_memory(
 }
 
 fn entries_in_memory(
-    tail: &crate::tail_cache::TailCache,
-    range: Range<LogIndex>,
+    state: &LogMemoryState,
+    range: &Range<LogIndex>,
     max_bytes: usize,
 ) -> Vec<(LogIndex, Batch)> {
+    let (tail, range) = (&state.tail, state.held(range));
     let mut found = Vec::new();
     let mut bytes = 0;
     let mut index = range.start;
@@ -159,7 +148,7 @@ impl LogInner {
         let mut found = Vec::new();
         let mut controls = Vec::new();
         let depth = ScanDepth::Checked(&at.segment.verified);
-        let walked = self.walk(at, &opened, depth, |visited: ScannedBatch| {
+        let walked = at.walk(&opened, depth, |visited: ScannedBatch| {
             if visited.index >= range.end || found.len() >= max {
                 return ControlFlow::Break(());
             }
@@ -193,16 +182,9 @@ impl LogInner {
     ) -> Result<Bytes, ReadLogError> {
         let mut bytes = vec![0; header.header.total_bytes()];
         let read = opened.file.read_at(FilePosition::new(position), &mut bytes);
-        read.map_err(|source: io::Error| ReadLogError::Io {
-            file: at.segment.path.clone(),
-            source: Arc::new(source),
-        })?;
-        let bytes = Bytes::from(bytes);
-        let sound = Batch::parse(bytes.clone()).and_then(|batch| batch.check_crc());
-        match sound {
-            Ok(()) => Ok(bytes.slice(HEADER_BYTES..)),
-            Err(error) => Err(self.damage(at, position, error.to_string())),
-        }
+        read.map_err(|error| at.io(error))?;
+        let batch = checked(bytes.into()).map_err(|reason| at.damage(position, reason))?;
+        Ok(batch.records().clone())
     }
 
     fn entries_from_file(
@@ -215,7 +197,7 @@ impl LogInner {
             return Ok(Vec::new());
         };
         // Skip the bodies before the wanted entry.
-        let skipped = self.walk(at, &opened, ScanDepth::Headers, |visited| {
+        let skipped = at.walk(&opened, ScanDepth::Headers, |visited| {
             if visited.index >= range.start {
                 return ControlFlow::Break(());
             }
@@ -227,7 +209,7 @@ impl LogInner {
             return self.at_least_one(at, found, &skipped, range.start);
         }
         let mut bytes = 0;
-        let walked = self.walk(at, &opened, ScanDepth::Batches, |visited| {
+        let walked = at.walk(&opened, ScanDepth::Batches, |visited| {
             bytes += visited.header.total_bytes();
             let enough = bytes > max_bytes && !found.is_empty();
             if visited.index >= range.end || enough {
@@ -246,7 +228,7 @@ impl LogInner {
         &self,
         at: &LocatedSegment,
         found: Vec<T>,
-        walked: &crate::segment::scan::ScanOutcome,
+        walked: &ScanOutcome,
         wanted: LogIndex,
     ) -> Result<Vec<T>, ReadLogError> {
         if !found.is_empty() || wanted >= at.facts.end_index {
@@ -258,6 +240,6 @@ impl LogInner {
         let reason = walked.bad.clone();
         let reason =
             reason.unwrap_or_else(|| format!("zeros where entry {} should be", walked.at.index));
-        Err(self.damage(at, walked.at.position, reason))
+        Err(at.damage(walked.at.position, reason))
     }
 }

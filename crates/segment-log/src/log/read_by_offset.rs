@@ -3,18 +3,17 @@
 //! memory.
 
 use std::ops::Range;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use model::Offset;
-use model::batch::{Batch, BatchHeader, HEADER_BYTES};
+use model::batch::{BatchHeader, HEADER_BYTES};
 
 use super::locate::{LocatedSegment, SeekTarget, SegmentReadRange};
 use super::state::LogMemoryState;
 use super::{FetchedBatches, Log, LogInner};
 use crate::error::{ReadFromError, ReadLogError};
 use crate::file_part::FilePart;
-use crate::segment::scan::{ScanCursor, mismatch};
+use crate::segment::scan::{ScanCursor, checked, mismatch};
 
 /// Each slice costs system calls, so one covers the headers between an index entry and the wanted batch.
 const SCAN_AHEAD_BYTES: u64 = 8 << 10;
@@ -28,10 +27,7 @@ impl Log {
         up_to: Offset,
         max_bytes: usize,
     ) -> Result<FetchedBatches, ReadFromError> {
-        let mut fetched = FetchedBatches {
-            next_offset: from,
-            ..FetchedBatches::default()
-        };
+        let mut fetched = FetchedBatches::empty_at(from);
         loop {
             let (located, up_to) = {
                 let state = self.inner.state.lock();
@@ -133,7 +129,6 @@ impl LogInner {
             opened: &opened,
             start: opened.from.position,
             bytes: Bytes::new(),
-            log: self,
         };
         let mut run = None;
         let walked = self.collect(&mut window, (wanted, up_to, max_bytes), fetched, &mut run);
@@ -166,11 +161,7 @@ impl LogInner {
             }
             let header = window.header(&cursor, budget)?;
             let total = header.total_bytes();
-            let next = ScanCursor {
-                index: cursor.index.next(),
-                offset: header.end_offset(),
-                position: cursor.position + total as u64,
-            };
+            let next = cursor.after(&header);
             if header.end_offset() > up_to {
                 break;
             }
@@ -180,11 +171,7 @@ impl LogInner {
                 }
                 window.check(&cursor, &header)?;
                 fetched.has_transactions |= header.is_transactional();
-                *run = Some(FetchRun {
-                    start: run.as_ref().map_or(cursor.position, |run| run.start),
-                    end: next.position,
-                    next_offset: next.offset,
-                });
+                *run = Some(FetchRun::extended(run.take(), cursor, next));
             } else if let Some(run) = run.take() {
                 window.serve(run, fetched)?;
             }
@@ -195,21 +182,45 @@ impl LogInner {
 }
 
 /// The byte range and end offset of contiguous batches.
-struct FetchRun {
-    start: u64,
-    end: u64,
+pub(super) struct FetchRun {
+    pub(super) range: Range<u64>,
     next_offset: Offset,
 }
 
 impl FetchRun {
-    fn bytes(&self) -> usize {
-        (self.end - self.start) as usize
+    /// `run` with the batch from `cursor` up to `next`.
+    pub(super) fn extended(run: Option<Self>, cursor: ScanCursor, next: ScanCursor) -> Self {
+        Self {
+            range: run.map_or(cursor.position, |run| run.range.start)..next.position,
+            next_offset: next.offset,
+        }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        (self.range.end - self.range.start) as usize
+    }
+
+    /// Adds the run, whose bytes are `slice`, to what was fetched.
+    pub(super) fn add_to(
+        self,
+        fetched: &mut FetchedBatches,
+        slice: Bytes,
+        at: &LocatedSegment,
+        opened: &SegmentReadRange,
+    ) {
+        fetched.bytes += slice.len();
+        fetched.batches.push(slice);
+        fetched.files.push(Some(FilePart {
+            file: opened.file.clone(),
+            position: self.range.start,
+            segment: at.segment.clone(),
+        }));
+        fetched.next_offset = self.next_offset;
     }
 }
 
 /// A slice of the map that moves along a segment.
 struct MappedWindow<'a> {
-    log: &'a LogInner,
     at: &'a LocatedSegment,
     opened: &'a SegmentReadRange,
     start: u64,
@@ -229,10 +240,7 @@ impl MappedWindow<'_> {
             let ahead = file.slice(range.start..end.max(range.end));
             // A bad sector further ahead must not fail the read of this range.
             let bytes = ahead.or_else(|_| file.slice(range.clone()));
-            self.bytes = bytes.map_err(|source| ReadLogError::Io {
-                file: self.at.segment.path.clone(),
-                source: Arc::new(source),
-            })?;
+            self.bytes = bytes.map_err(|error| self.at.io(error))?;
             self.start = range.start;
         }
         let from = (range.start - self.start) as usize;
@@ -246,7 +254,7 @@ impl MappedWindow<'_> {
         let end = cursor.position + room.min(HEADER_BYTES as u64);
         let ahead = (ahead as u64).saturating_add(SCAN_AHEAD_BYTES);
         let bytes = self.get(cursor.position..end, ahead)?;
-        let damage = |reason| self.log.damage(self.at, cursor.position, reason);
+        let damage = |reason| self.at.damage(cursor.position, reason);
         let header = BatchHeader::parse(&bytes).map_err(|error| damage(error.to_string()))?;
         match mismatch(&header, cursor, room, &self.at.terms) {
             Some(reason) => Err(damage(reason)),
@@ -262,22 +270,15 @@ impl MappedWindow<'_> {
         if (self.at.segment.verified.lock()).still_covers(&range, &*self.opened.file) {
             return Ok(());
         }
-        let sound = Batch::parse(bytes).and_then(|batch| batch.check_crc());
-        sound.map_err(|error| self.log.damage(self.at, cursor.position, error.to_string()))?;
+        checked(bytes).map_err(|reason| self.at.damage(cursor.position, reason))?;
         self.at.segment.verified.lock().add(range);
         Ok(())
     }
 
     /// Adds a run to `fetched`, as a slice that outlives this window.
     fn serve(&mut self, run: FetchRun, fetched: &mut FetchedBatches) -> Result<(), ReadLogError> {
-        fetched.batches.push(self.get(run.start..run.end, 0)?);
-        fetched.files.push(Some(FilePart {
-            file: self.opened.file.clone(),
-            position: run.start,
-            segment: self.at.segment.clone(),
-        }));
-        fetched.bytes += run.bytes();
-        fetched.next_offset = run.next_offset;
+        let slice = self.get(run.range.clone(), 0)?;
+        run.add_to(fetched, slice, self.at, self.opened);
         Ok(())
     }
 }

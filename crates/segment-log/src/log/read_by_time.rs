@@ -58,7 +58,7 @@ impl LogInner {
         };
         let mut stopped_at = None;
         let depth = ScanDepth::Checked(&at.segment.verified);
-        let walked = self.walk(at, &opened, depth, |visited| {
+        let walked = at.walk(&opened, depth, |visited| {
             let (header, end) = (visited.header, visited.header.end_offset());
             let is_it =
                 !header.is_control() && end > offsets.start && header.max_timestamp() >= wanted;
@@ -69,8 +69,7 @@ impl LogInner {
             ControlFlow::Continue(())
         })?;
         if stopped_at.is_none() && walked.at.position < opened.limit {
-            let reason = walked.bad.unwrap_or_else(|| "zeros".to_owned());
-            return Err(self.damage(at, walked.at.position, reason));
+            return Err(at.damage_that_ended(walked));
         }
         let found = stopped_at.filter(|header| header.end_offset() <= offsets.end);
         Ok(found.map(|header| (header.base_offset(), header.max_timestamp())))

@@ -6,19 +6,12 @@ use model::batch::{BatchHeader, HEADER_BYTES};
 use model::{FilePosition, Offset};
 
 use super::locate::{LocatedSegment, SeekTarget, SegmentReadRange};
+use super::read_by_offset::FetchRun;
 use super::{FetchedBatches, Log, LogInner};
-use crate::file_part::FilePart;
 use crate::segment::scan::{ScanCursor, mismatch};
 
 /// Each header costs a system call here, so smaller batches are cheaper to read through the mapping.
 const BATCH_BYTES_MIN: usize = 16 << 10;
-
-/// The byte range and end offset of contiguous batches.
-struct SendRun {
-    start: u64,
-    end: u64,
-    next_offset: Offset,
-}
 
 impl Log {
     /// Like [`Log::read_from`], but reads only headers and does not block. Returns `None` unless the batches are large,
@@ -32,10 +25,7 @@ impl Log {
         up_to: Offset,
         max_bytes: usize,
     ) -> Option<FetchedBatches> {
-        let mut fetched = FetchedBatches {
-            next_offset: from,
-            ..FetchedBatches::default()
-        };
+        let mut fetched = FetchedBatches::empty_at(from);
         loop {
             let wanted = fetched.next_offset;
             if wanted >= up_to || fetched.bytes >= max_bytes.max(1) {
@@ -84,18 +74,13 @@ impl LogInner {
             // A consumer at the end would pay for the headers since the last index entry.
             return None;
         }
-        let mut run: Option<SendRun> = None;
+        let mut run: Option<FetchRun> = None;
         let mut is_full = false;
         while cursor.position < opened.limit {
             let header = cached_header(at, &opened, &cursor)?;
             let total = header.total_bytes();
-            let next = ScanCursor {
-                index: cursor.index.next(),
-                offset: header.end_offset(),
-                position: cursor.position + total as u64,
-            };
-            let run_bytes = run.as_ref().map_or(0, |run| run.end - run.start) as usize;
-            let gathered = fetched.bytes + run_bytes;
+            let next = cursor.after(&header);
+            let gathered = fetched.bytes + run.as_ref().map_or(0, FetchRun::bytes);
             // Any number of internal entries may follow the last batch below `up_to`.
             is_full = header.end_offset() > up_to || cursor.offset >= up_to;
             if is_full {
@@ -106,23 +91,18 @@ impl LogInner {
                 if is_full {
                     break;
                 }
-                let range = cursor.position..next.position;
                 if total < BATCH_BYTES_MIN && !(header.is_marker() && gathered > 0) {
                     return None;
                 }
                 fetched.has_transactions |= header.is_transactional();
-                run = Some(SendRun {
-                    start: run.map_or(range.start, |run| run.start),
-                    end: range.end,
-                    next_offset: next.offset,
-                });
+                run = Some(FetchRun::extended(run, cursor, next));
             } else if let Some(run) = run.take() {
-                add_run(at, &opened, &run, fetched)?;
+                add_run(at, &opened, run, fetched)?;
             }
             cursor = next;
         }
         if let Some(run) = run {
-            add_run(at, &opened, &run, fetched)?;
+            add_run(at, &opened, run, fetched)?;
         }
         // Skip internal entries at the end of the segment.
         if cursor.position >= at.facts.bytes && at.facts.end_offset > fetched.next_offset {
@@ -154,21 +134,13 @@ fn cached_header(
 fn add_run(
     at: &LocatedSegment,
     opened: &SegmentReadRange,
-    run: &SendRun,
+    run: FetchRun,
     fetched: &mut FetchedBatches,
 ) -> Option<()> {
-    let range = run.start..run.end;
-    let bytes = opened.file.slice_unread(range.clone()).ok()?;
-    if !(at.segment.verified.lock()).still_covers(&range, &*opened.file) {
+    let slice = opened.file.slice_unread(run.range.clone()).ok()?;
+    if !(at.segment.verified.lock()).still_covers(&run.range, &*opened.file) {
         return None;
     }
-    fetched.bytes += bytes.len();
-    fetched.batches.push(bytes);
-    fetched.files.push(Some(FilePart {
-        file: opened.file.clone(),
-        position: run.start,
-        segment: at.segment.clone(),
-    }));
-    fetched.next_offset = run.next_offset;
+    run.add_to(fetched, slice, at, opened);
     Some(())
 }

@@ -335,11 +335,7 @@ impl<'a> Recovery<'a> {
     fn scan(&self, name: SegmentName) -> Result<ScannedSegment, OpenLogError> {
         let file = self.shared.disk.open(&self.path.join(name.log_file()));
         let file = file.map_err(|error| self.io(error))?;
-        let from = ScanCursor {
-            index: name.base_index,
-            offset: name.base_offset,
-            position: 0,
-        };
+        let from = ScanCursor::start_of(name);
         let mut facts = SegmentSummary::empty(name);
         let mut index = SparseIndex::default();
         let noted = self.noted.map_or(LogIndex::ZERO, |noted| noted.index);

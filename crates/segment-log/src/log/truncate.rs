@@ -17,7 +17,7 @@ use crate::disk::{Disk, DiskFile};
 use crate::error::{ReadLogError, SyncFailed, TruncateError};
 use crate::journal::JournalError;
 use crate::recorded_ends::EndPosition;
-use crate::segment::scan::ScanDepth;
+use crate::segment::scan::{ScanCursor, ScanDepth};
 use crate::segment::{ActiveSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex};
 
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
@@ -154,17 +154,13 @@ impl LogInner {
             return Ok(cut);
         };
         // Scan from the start, to recompute the summary and the index of the remaining entries.
-        opened.from = crate::segment::scan::ScanCursor {
-            index: base.base_index,
-            offset: base.base_offset,
-            position: 0,
-        };
+        opened.from = ScanCursor::start_of(base);
         // A damaged header could hide an abort marker.
         let depth = match at.facts.aborted_from {
             Some(_) => ScanDepth::Checked(&at.segment.verified),
             None => ScanDepth::Headers,
         };
-        let walked = self.walk(at, &opened, depth, |visited| {
+        let walked = at.walk(&opened, depth, |visited| {
             if visited.index >= end {
                 return ControlFlow::Break(());
             }
@@ -177,8 +173,7 @@ impl LogInner {
             ControlFlow::Continue(())
         })?;
         if walked.at.index < end {
-            let reason = walked.bad.unwrap_or_else(|| "zeros".to_owned());
-            return Err(self.damage(at, walked.at.position, reason));
+            return Err(at.damage_that_ended(walked));
         }
         (cut.end, cut.file) = (cut.facts.end(), Some(opened.file));
         Ok(cut)

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use model::{LogIndex, Offset};
 
 use super::Log;
-use super::locate::SeekTarget;
+use super::locate::{LocatedSegment, SeekTarget};
 use crate::error::ReadLogError;
 use crate::segment::scan::{ScanCursor, ScanDepth};
 
@@ -27,17 +27,11 @@ impl Log {
     /// Verifies every checksum, offset and term of the sealed segments that start in `bases`. Damage is returned in the
     /// list; only I/O failures are errors. Blocks for a long time.
     pub fn verify(&self, bases: Range<LogIndex>) -> Result<Vec<SegmentDamage>, ReadLogError> {
-        let sealed: Vec<LogIndex> = {
-            let infos = self.segments();
-            let sealed = infos.iter().filter(|info| info.sealed);
-            sealed
-                .map(|info| info.base_index)
-                .filter(|base| bases.contains(base))
-                .collect()
-        };
         let mut found = Vec::new();
-        for base in sealed {
-            found.extend(self.verify_one(base)?);
+        for info in self.segments() {
+            if info.sealed && bases.contains(&info.base_index) {
+                found.extend(self.verify_one(info.base_index)?);
+            }
         }
         Ok(found)
     }
@@ -55,29 +49,7 @@ impl Log {
         if at.segment.written() < at.facts.bytes {
             return Ok(None);
         }
-        let outcome = self
-            .inner
-            .open(&at, SeekTarget::Index(base))
-            .and_then(|opened| {
-                let Some(mut opened) = opened else {
-                    return Ok(());
-                };
-                opened.from = ScanCursor {
-                    index: base,
-                    offset: at.facts.name.base_offset,
-                    position: 0,
-                };
-                let walked = self.inner.walk(&at, &opened, ScanDepth::Batches, |_| {
-                    ControlFlow::Continue(())
-                })?;
-                if walked.at.index == at.facts.end_index && walked.at.offset == at.facts.end_offset
-                {
-                    return Ok(());
-                }
-                let reason = walked.bad.unwrap_or_else(|| "zeros".to_owned());
-                Err(self.inner.damage(&at, walked.at.position, reason))
-            });
-        match self.inner.unless_cut(&at, outcome) {
+        match self.inner.unless_cut(&at, self.verify_batches(&at)) {
             Ok(()) => Ok(None),
             Err(ReadLogError::Damaged { file, byte, reason }) => Ok(Some(SegmentDamage {
                 file,
@@ -86,6 +58,19 @@ impl Log {
                 missing: base..at.facts.end_index,
             })),
             Err(error) => Err(error),
+        }
+    }
+
+    fn verify_batches(&self, at: &LocatedSegment) -> Result<(), ReadLogError> {
+        let name = at.facts.name;
+        let Some(mut opened) = self.inner.open(at, SeekTarget::Index(name.base_index))? else {
+            return Ok(());
+        };
+        opened.from = ScanCursor::start_of(name);
+        let walked = at.walk(&opened, ScanDepth::Batches, |_| ControlFlow::Continue(()))?;
+        match walked.at.index == at.facts.end_index && walked.at.offset == at.facts.end_offset {
+            true => Ok(()),
+            false => Err(at.damage_that_ended(walked)),
         }
     }
 }

@@ -13,7 +13,7 @@ use model::{LogIndex, Offset, Term};
 use super::resync::Resync;
 use crate::disk::DiskFile;
 use crate::recorded_ends::EndPosition;
-use crate::segment::scan::{ScanBuffer, checked};
+use crate::segment::scan::{ScanBuffer, ScanCursor, checked};
 use crate::segment::{IndexEntry, SegmentName};
 use crate::term_table::TermTable;
 
@@ -54,12 +54,16 @@ impl ValidRun {
     }
 
     /// The mark from which to scan for an entry.
-    pub(super) fn mark_before(&self, index: LogIndex) -> Option<(LogIndex, RunMark)> {
+    pub(super) fn cursor_before(&self, index: LogIndex) -> Option<ScanCursor> {
         let first = self.index?;
         let nth = index.get().checked_sub(first.get())?;
         let behind = self.marks.partition_point(|mark| mark.nth <= nth);
         let mark = *self.marks.get(behind.checked_sub(1)?)?;
-        Some((first.plus(mark.nth), mark))
+        Some(ScanCursor {
+            index: first.plus(mark.nth),
+            offset: mark.offset,
+            position: mark.position,
+        })
     }
 }
 
@@ -109,15 +113,6 @@ impl RunSearch<'_> {
         });
         while let Some(from) = start {
             let (run, stop) = self.one_run(&mut window, from)?;
-            let offset = found
-                .runs
-                .last()
-                .map_or(self.name.base_offset, |run| run.end_offset);
-            let offset = if run.count > 0 {
-                run.end_offset
-            } else {
-                offset
-            };
             if run.count > 0 {
                 found.runs.push(run);
             }
@@ -125,13 +120,14 @@ impl RunSearch<'_> {
             found
                 .damage
                 .get_or_insert((stop.position, stop.reason.clone()));
+            let last = found.runs.last();
             let resync = Resync {
                 search: self,
-                offset_min: offset,
+                offset_min: last.map_or(self.name.base_offset, |run| run.end_offset),
             };
             start = resync.next_run(&mut window, &stop)?;
         }
-        found.runs = consistent(std::mem::take(&mut found.runs));
+        found.runs = consistent(found.runs);
         Ok(found)
     }
 

@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use model::LogIndex;
 use model::batch::Batch;
-use model::{LogIndex, Offset};
 
 use super::LogRepair;
 use super::error::RepairError;
@@ -12,14 +12,12 @@ use super::runs::RunSearch;
 use super::survey::{SegmentCondition, SurveyedSegment, io_error};
 use super::tolerant_file::TolerantFile;
 use crate::segment::file::read_index;
-use crate::segment::scan::ScanBuffer;
-use crate::segment::{SegmentSummary, SparseIndex};
+use crate::segment::scan::{ScanBuffer, ScanCursor};
+use crate::segment::{IndexEntry, SegmentSummary, SparseIndex};
 
 /// The start and end of a read.
 struct RepairReadRange {
-    index: LogIndex,
-    offset: Offset,
-    position: u64,
+    from: ScanCursor,
     end: LogIndex,
 }
 
@@ -55,25 +53,25 @@ impl LogRepair {
             offset_max: None,
             interval: self.settings.index_interval_bytes,
         };
-        let (mut index, mut offset, mut position) =
-            (readable.index, readable.offset, readable.position);
+        let mut next = readable.from;
         let mut window = ScanBuffer::default();
         let (mut found, mut bytes) = (Vec::new(), 0);
-        while index < readable.end.min(range.end) {
+        while next.index < readable.end.min(range.end) {
             let batch = search
-                .batch(&mut window, position)
+                .batch(&mut window, next.position)
                 .map_err(io_error(&path))?;
             let sound = batch.ok().filter(|batch| {
                 let header = batch.header();
-                header.base_offset() == offset && header.term() == self.terms.term_at(index)
+                header.base_offset() == next.offset
+                    && header.term() == self.terms.term_at(next.index)
             });
             let Some(batch) = sound else {
                 // The index was valid but the data is not.
                 self.rescan(at)?;
                 break;
             };
-            position += batch.total_bytes() as u64;
-            offset = batch.header().end_offset();
+            let index = next.index;
+            next = next.after(batch.header());
             if index >= range.start {
                 bytes += batch.total_bytes();
                 if bytes > max_bytes && !found.is_empty() {
@@ -81,7 +79,6 @@ impl LogRepair {
                 }
                 found.push((index, batch));
             }
-            index = index.next();
         }
         Ok(found)
     }
@@ -103,33 +100,17 @@ impl LogRepair {
                     .as_ref()
                     .and_then(|stored| stored.at_or_before_index(index));
                 self.index = stored.map(|stored| (base.base_index, stored));
-                let (first, offset, position) = entry
-                    .map_or((base.base_index, base.base_offset, 0), |entry| {
-                        (entry.index, entry.offset, entry.position)
-                    });
                 Ok(Some(RepairReadRange {
-                    index: first,
-                    offset,
-                    position,
+                    from: entry.map_or(ScanCursor::start_of(base), IndexEntry::cursor),
                     end: facts.end_index,
                 }))
             }
             SegmentCondition::Intact(_) => Ok(None),
-            SegmentCondition::Damaged(damaged) => {
-                let holds = |end: Option<LogIndex>| end.is_some_and(|end| index < end);
-                let mut runs = damaged.runs.iter();
-                let readable = runs.find_map(|run| {
-                    let (first, mark) = run.mark_before(index)?;
-                    let end = run.end_index().filter(|_| holds(run.end_index()))?;
-                    Some(RepairReadRange {
-                        index: first,
-                        offset: mark.offset,
-                        position: mark.position,
-                        end,
-                    })
-                });
-                Ok(readable)
-            }
+            SegmentCondition::Damaged(damaged) => Ok(damaged.runs.iter().find_map(|run| {
+                let from = run.cursor_before(index)?;
+                let end = run.end_index().filter(|end| index < *end)?;
+                Some(RepairReadRange { from, end })
+            })),
         }
     }
 

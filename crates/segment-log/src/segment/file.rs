@@ -244,7 +244,7 @@ pub(crate) fn read_index(
 }
 
 /// Rebuilds the index by scanning the batches. Stops at damage, which the reader then detects.
-pub(crate) fn rebuild_index(
+fn rebuild_index(
     file: &dyn DiskFile,
     facts: &SegmentSummary,
     terms: &TermTable,
@@ -252,22 +252,12 @@ pub(crate) fn rebuild_index(
 ) -> io::Result<SparseIndex> {
     let mut index = SparseIndex::default();
     let mut counted = SegmentSummary::empty(facts.name);
-    let from = ScanCursor {
-        index: facts.name.base_index,
-        offset: facts.name.base_offset,
-        position: 0,
-    };
-    walk(
-        file,
-        from,
-        facts.bytes.min(file.length()),
-        terms,
-        ScanDepth::Batches,
-        |at| {
-            index.count(&mut counted, &at.header, at.aborted(), interval);
-            ControlFlow::Continue(())
-        },
-    )?;
+    let from = ScanCursor::start_of(facts.name);
+    let limit = facts.bytes.min(file.length());
+    walk(file, from, limit, terms, ScanDepth::Batches, |at| {
+        index.count(&mut counted, &at.header, at.aborted(), interval);
+        ControlFlow::Continue(())
+    })?;
     index.damaged_at = (counted.bytes < facts.bytes).then_some(counted.bytes);
     Ok(index)
 }

@@ -4,10 +4,11 @@ use std::io;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use model::batch::{Batch, BatchHeader, HEADER_BYTES};
+use model::batch::{Batch, BatchHeader, HEADER_BYTES, LENGTH_PREFIX_BYTES};
 use model::{AbortedRange, FilePosition, LogIndex, Offset};
 use parking_lot::Mutex;
 
+use super::SegmentName;
 use super::verified::VerifiedRanges;
 use crate::disk::DiskFile;
 use crate::term_table::TermTable;
@@ -21,6 +22,26 @@ pub(crate) struct ScanCursor {
     pub(crate) index: LogIndex,
     pub(crate) offset: Offset,
     pub(crate) position: u64,
+}
+
+impl ScanCursor {
+    /// At a segment's first batch.
+    pub(crate) fn start_of(name: SegmentName) -> Self {
+        Self {
+            index: name.base_index,
+            offset: name.base_offset,
+            position: 0,
+        }
+    }
+
+    /// Past the batch that is here.
+    pub(crate) fn after(self, header: &BatchHeader) -> Self {
+        Self {
+            index: self.index.next(),
+            offset: header.end_offset(),
+            position: self.position + header.total_bytes() as u64,
+        }
+    }
 }
 
 /// How much of each batch a scan verifies.
@@ -71,10 +92,7 @@ pub(crate) fn walk(
     while at.position < limit {
         let room = limit - at.position;
         let head = window.get(file, at.position, HEADER_BYTES as u64, limit)?;
-        if head
-            .get(..12.min(head.len()))
-            .is_some_and(|h| h.iter().all(|b| *b == 0))
-        {
+        if head.iter().take(LENGTH_PREFIX_BYTES).all(|byte| *byte == 0) {
             return done(at, None);
         }
         let header = match BatchHeader::parse(&head) {
@@ -107,15 +125,10 @@ pub(crate) fn walk(
             header,
             batch,
         };
-        let went = visit(visited);
-        if went.is_break() {
+        if visit(visited).is_break() {
             return done(at, None);
         }
-        at = ScanCursor {
-            index: at.index.next(),
-            offset: header.end_offset(),
-            position: at.position + total,
-        };
+        at = at.after(&header);
     }
     done(at, None)
 }

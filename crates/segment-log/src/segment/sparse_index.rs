@@ -15,6 +15,7 @@ use model::batch::BatchHeader;
 use model::{AbortedRange, LogIndex, Offset, Timestamp};
 
 use super::aborted::AbortedIndex;
+use super::scan::ScanCursor;
 use super::{SegmentName, SegmentSummary};
 use crate::small_file::{self, PayloadReader, SmallFileError};
 
@@ -29,6 +30,16 @@ pub(crate) struct IndexEntry {
     pub(crate) position: u64,
     /// The running maximum over the segment's records before it.
     pub(crate) max_timestamp_before: Option<Timestamp>,
+}
+
+impl IndexEntry {
+    pub(crate) fn cursor(self) -> ScanCursor {
+        ScanCursor {
+            index: self.index,
+            offset: self.offset,
+            position: self.position,
+        }
+    }
 }
 
 /// Entries, ascending in index and position.

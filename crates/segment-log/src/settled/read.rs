@@ -30,10 +30,7 @@ impl SettledFiles {
                 let (wanted, log_start) = (from, manifest.start);
                 return Err(ReadFromError::BelowLogStart { wanted, log_start });
             }
-            let fetched = FetchedBatches {
-                next_offset: from,
-                ..FetchedBatches::default()
-            };
+            let fetched = FetchedBatches::empty_at(from);
             let mut read = SettledRead {
                 fetched,
                 up_to,
