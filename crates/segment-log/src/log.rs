@@ -50,7 +50,8 @@ use write::LogWriter;
 
 pub use checkpoint::CHECKPOINT_BYTES_MAX;
 pub(crate) use checkpoint::{
-    SNAPSHOT_FILE, file_name as checkpoint_file, read_state_file, write_state_file,
+    SNAPSHOT_FILE, STATE_FILE_BYTES_MAX, decode_state, encode_state, file_name as checkpoint_file,
+    read_state_file, write_state_file,
 };
 pub(crate) use group_flush::flush_group;
 pub(crate) use truncate::remove_segment_files;

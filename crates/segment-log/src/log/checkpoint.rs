@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use model::LogIndex;
 
-use super::{Log, LogInner};
+use super::Log;
 use crate::directory::DirectoryContext;
 use crate::disk::durable;
 use crate::error::CheckpointError;
@@ -18,14 +18,14 @@ use crate::small_file;
 const MAGIC: [u8; 4] = *b"SLc1";
 pub(crate) const SNAPSHOT_FILE: &str = "snapshot";
 const SUFFIX: &str = ".checkpoint";
-const FILE_BYTES_MAX: usize = 1 << 30;
+pub(crate) const STATE_FILE_BYTES_MAX: usize = 1 << 30;
 /// A file up to this size is written whatever the filesystem reports as free.
 const ALWAYS_TRIED_BYTES: u64 = 64 << 10;
 /// The frame and the index.
 const HEAD_BYTES: usize = small_file::FRAME_BYTES + 8;
 
 /// The largest checkpoint or snapshot that can be read back.
-pub const CHECKPOINT_BYTES_MAX: usize = FILE_BYTES_MAX - HEAD_BYTES;
+pub const CHECKPOINT_BYTES_MAX: usize = STATE_FILE_BYTES_MAX - HEAD_BYTES;
 
 pub(crate) fn file_name(at: LogIndex) -> String {
     format!("{:020}{SUFFIX}", at.get())
@@ -40,7 +40,7 @@ impl Log {
         if !self.segment_bases().contains(&at) {
             return Err(CheckpointError::NoSuchBase { at });
         }
-        self.inner.write_state_file(&file_name(at), at, bytes)
+        write_state_file(&self.inner.shared, self.path(), &file_name(at), at, bytes)
     }
 
     /// The segment bases that have a checkpoint, ascending. Blocks.
@@ -64,7 +64,7 @@ impl Log {
 
     /// Reads the checkpoint at a segment base, if any. Blocks.
     pub fn read_checkpoint(&self, at: LogIndex) -> Result<Option<Bytes>, CheckpointError> {
-        self.inner.read_state_file(&file_name(at), at)
+        read_state_file(&self.inner.shared, self.path(), &file_name(at), at)
     }
 
     /// The snapshot's path, relative to the data directory.
@@ -78,28 +78,23 @@ impl Log {
         // `flushing`: appends would wait for a large snapshot.
         let _cut = self.inner.cutting.lock();
         self.inner.state.lock().check()?;
-        self.inner
-            .write_state_file(SNAPSHOT_FILE, LogIndex::ZERO, bytes)
+        write_state_file(
+            &self.inner.shared,
+            self.path(),
+            SNAPSHOT_FILE,
+            LogIndex::ZERO,
+            bytes,
+        )
     }
 
     /// Reads the snapshot, if any. Blocks.
     pub fn read_snapshot(&self) -> Result<Option<Bytes>, CheckpointError> {
-        self.inner.read_state_file(SNAPSHOT_FILE, LogIndex::ZERO)
-    }
-}
-
-impl LogInner {
-    fn write_state_file(
-        &self,
-        name: &str,
-        at: LogIndex,
-        bytes: &[u8],
-    ) -> Result<(), CheckpointError> {
-        write_state_file(&self.shared, &self.path, name, at, bytes)
-    }
-
-    fn read_state_file(&self, name: &str, at: LogIndex) -> Result<Option<Bytes>, CheckpointError> {
-        read_state_file(&self.shared, &self.path, name, at)
+        read_state_file(
+            &self.inner.shared,
+            self.path(),
+            SNAPSHOT_FILE,
+            LogIndex::ZERO,
+        )
     }
 }
 
@@ -112,9 +107,7 @@ pub(crate) fn write_state_file(
     bytes: &[u8],
 ) -> Result<(), CheckpointError> {
     let file = directory.join(name);
-    let index = at.get().to_be_bytes();
-    let mut framed = [&[0; small_file::FRAME_BYTES][..], &index, bytes].concat();
-    small_file::fill_head(MAGIC, &mut framed);
+    let framed = encode_state(at, bytes);
     let disk = &*shared.disk;
     // A hopeless attempt would use up the ballast, and fill the disk for the writes that free space.
     let bytes = framed.len() as u64;
@@ -136,18 +129,27 @@ pub(crate) fn read_state_file(
     at: LogIndex,
 ) -> Result<Option<Bytes>, CheckpointError> {
     let file = directory.join(name);
-    let stored = match durable::read_small_file(&*shared.disk, &file, FILE_BYTES_MAX) {
-        Ok(Some(stored)) => Bytes::from(stored),
-        Ok(None) => return Ok(None),
-        Err(source) => return Err(CheckpointError::Io { file, source }),
-    };
-    let payload = small_file::decode(MAGIC, &stored).map_err(|error| error.to_string());
-    let payload = payload.and_then(|payload| match payload.split_first_chunk::<8>() {
-        Some((index, bytes)) if u64::from_be_bytes(*index) == at.get() => Ok(bytes),
-        _ => Err("it belongs to another index".to_owned()),
-    });
-    match payload {
-        Ok(bytes) => Ok(Some(stored.slice_ref(bytes))),
-        Err(reason) => Err(CheckpointError::Damaged { file, reason }),
+    match durable::read_small_file(&*shared.disk, &file, STATE_FILE_BYTES_MAX) {
+        Ok(stored) => {
+            let state = stored.map(|stored| decode_state(at, stored)).transpose();
+            state.map_err(|reason| CheckpointError::Damaged { file, reason })
+        }
+        Err(source) => Err(CheckpointError::Io { file, source }),
     }
+}
+
+/// The file of a checkpoint or the snapshot.
+pub(crate) fn encode_state(at: LogIndex, state: &[u8]) -> Vec<u8> {
+    let index = at.get().to_be_bytes();
+    let mut framed = [&[0; small_file::FRAME_BYTES][..], &index, state].concat();
+    small_file::fill_head(MAGIC, &mut framed);
+    framed
+}
+
+/// The state in such a file, or what is wrong with it.
+pub(crate) fn decode_state(at: LogIndex, stored: Vec<u8>) -> Result<Bytes, String> {
+    let stored = Bytes::from(stored);
+    let payload = small_file::decode(MAGIC, &stored).map_err(|error| error.to_string())?;
+    let state = payload.strip_prefix(&at.get().to_be_bytes());
+    Ok(stored.slice_ref(state.ok_or("it belongs to another index")?))
 }

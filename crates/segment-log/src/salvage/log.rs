@@ -16,16 +16,14 @@ use super::scan::SegmentPiece;
 use super::source::{PatchesByFile, SegmentSource};
 use super::{FileFault, SalvageDirectory, SalvageError, read_or_lost};
 use crate::disk::Disk;
-use crate::log::{CHECKPOINT_BYTES_MAX, SNAPSHOT_FILE, checkpoint_file};
+use crate::log::{
+    SNAPSHOT_FILE, STATE_FILE_BYTES_MAX, checkpoint_file, decode_state, encode_state,
+};
 use crate::recorded_ends::EndPosition;
 use crate::segment::SegmentName;
 use crate::segment::scan::checked;
-use crate::small_file::{self, FRAME_BYTES};
 use crate::start_file::{START_FILE, StoredLogStart};
 use crate::term_table::{TERM_FILE, TermStart, TermTable};
-
-/// The frame of checkpoints and snapshots, as in `log/checkpoint.rs`.
-const STATE_MAGIC: [u8; 4] = *b"SLc1";
 
 /// A log's valid entries, with replacements for the lost ones. Nothing is written yet.
 pub struct LogSalvage {
@@ -398,21 +396,11 @@ fn read_again(source: &mut SegmentSource, position: u64) -> io::Result<Batch> {
     checked(source.get(position, header.total_bytes() as u64)?).map_err(changed)
 }
 
-fn encode_state(at: LogIndex, state: &[u8]) -> Vec<u8> {
-    small_file::encode(STATE_MAGIC, &[&at.get().to_be_bytes(), state].concat())
-}
-
 fn read_state(
     disk: &dyn Disk,
     file: &Path,
     at: LogIndex,
 ) -> Result<Option<Result<Bytes, String>>, SalvageError> {
-    let decode = |bytes: Vec<u8>| {
-        let bytes = Bytes::from(bytes);
-        let payload = small_file::decode(STATE_MAGIC, &bytes).map_err(|it| it.to_string())?;
-        let state = payload.strip_prefix(&at.get().to_be_bytes());
-        Ok(bytes.slice_ref(state.ok_or("it belongs to another index")?))
-    };
-    let stored = read_or_lost(disk, file, CHECKPOINT_BYTES_MAX + FRAME_BYTES + 8)?;
-    Ok(stored.map(|bytes| bytes.and_then(decode)))
+    let stored = read_or_lost(disk, file, STATE_FILE_BYTES_MAX)?;
+    Ok(stored.map(|bytes| decode_state(at, bytes?)))
 }
