@@ -2,12 +2,12 @@
 
 use model::batch::{Batch, ProducerStamp, TransactionMarker};
 use model::{
-    LogId, LogIndex, Offset, ProducerId, ProducerIdAndEpoch, Term, Timestamp, TransactionOutcome,
+    LogIndex, Offset, ProducerId, ProducerIdAndEpoch, Term, Timestamp, TransactionOutcome,
 };
 use segment_log::disk::SimulatedDisk;
 use segment_log::{Log, ReadFromError};
 
-use crate::harness::{Chance, ignore, open, path, records, seeds, small_segments};
+use crate::harness::{Chance, id, ignore, open, path, records, seeds, small_segments};
 
 /// A producer's record, or its marker. Each has one offset.
 type Entry = (u64, Option<TransactionOutcome>);
@@ -128,11 +128,7 @@ fn a_marker_that_damage_or_a_purge_hides_is_an_error() {
         Err(ReadFromError::Stored(_))
     ));
     assert_eq!(log.cached_aborted_ranges(first()), None);
-    let last = LogId {
-        term: Term::new(1).unwrap(),
-        index: LogIndex::new(29),
-    };
-    log.purge(last, Offset::new(30)).unwrap();
+    log.purge(id(1, 29), Offset::new(30)).unwrap();
     assert!(matches!(
         log.aborted_ranges(first()),
         Err(ReadFromError::BelowLogStart { .. })

@@ -1,16 +1,12 @@
 //! Corrupted bytes are damage below the recorded end and a torn tail above it.
 
-use std::path::PathBuf;
-
 use model::{LogIndex, Offset};
 use segment_log::disk::SimulatedDisk;
 use segment_log::{LogSettings, OpenLogError, ReadFromError, ReadLogError, TruncateError};
 
-use crate::harness::{directory, entries, fill, ignore, open, path, records, small_segments};
-
-fn first_file() -> PathBuf {
-    path().join("00000000000000000000.0.log")
-}
+use crate::harness::{
+    directory, entries, fill, first_file, ignore, open, path, records, small_segments,
+};
 
 /// A log with two durable entries, recorded or not, and one unsynced entry.
 fn written(is_noted: bool) -> (SimulatedDisk, u64, u64) {

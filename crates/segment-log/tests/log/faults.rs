@@ -9,8 +9,8 @@ use segment_log::disk::SimulatedDisk;
 use segment_log::{AppendError, LogSettings, ReadFromError};
 
 use crate::harness::{
-    acknowledging, directory, entries, fill, ignore, internal, open, path, records, small_segments,
-    used_bytes,
+    acknowledging, directory, entries, fill, first_file, id, ignore, internal, open, path, records,
+    small_segments, used_bytes,
 };
 
 #[test]
@@ -83,7 +83,7 @@ fn an_empty_log_takes_no_file_and_a_log_of_one_entry_no_more_than_64_kib() {
     assert!(log.segments().is_empty());
     fill(&log, 1);
     log.sync().unwrap();
-    let file = path().join("00000000000000000000.0.log");
+    let file = first_file();
     assert!(disk.durable_bytes(&file).unwrap().len() <= 64 << 10);
 }
 
@@ -94,10 +94,7 @@ fn a_reader_below_the_start_or_above_the_end_gets_both_offsets() {
     fill(&log, 30);
     log.sync().unwrap();
     let files = log.segments().len();
-    let upto = LogId {
-        term: Term::new(1).unwrap(),
-        index: LogIndex::new(19),
-    };
+    let upto = id(1, 19);
     log.purge(upto, Offset::new(20)).unwrap();
     assert!(log.segments().len() < files);
     assert_eq!(log.term_at(upto.index), Some(upto.term));
@@ -325,11 +322,8 @@ fn readers_that_race_with_cuts_at_both_ends_see_adjoining_entries_and_no_error()
             log.truncate_after(Some(LogIndex::new(end - 8))).unwrap();
             fill(&log, end + 3);
             log.sync().unwrap();
-            let upto = LogId {
-                term: Term::new(1).unwrap(),
-                index: LogIndex::new(round * 2),
-            };
-            log.purge(upto, Offset::new(round * 2 + 1)).unwrap();
+            log.purge(id(1, round * 2), Offset::new(round * 2 + 1))
+                .unwrap();
         }
         is_done.store(1, Ordering::SeqCst);
     });

@@ -6,12 +6,12 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use model::clock::SimulatedClock;
-use model::{Durability, LogId, LogIndex, Offset, SpaceDebt, SpacePriority, Term, Timestamp};
+use model::{Durability, LogIndex, Offset, SpaceDebt, SpacePriority, Timestamp};
 use segment_log::disk::{SimulatedDisk, replace_file_durably, with_start_ballast};
 use segment_log::{LogDirectory, LogDirectorySettings, LogSettings};
 
 use crate::harness::{
-    acknowledging, directory, entries, fill, ignore, open, path, records, small_segments,
+    acknowledging, directory, entries, fill, id, ignore, open, path, records, small_segments,
     used_bytes,
 };
 
@@ -126,11 +126,7 @@ fn a_log_is_reset_on_a_full_disk_though_entries_wait_for_space() {
     log.append(LogIndex::new(60), vec![batch], ignore())
         .unwrap();
     assert!(log.sync().is_err());
-    let upto = LogId {
-        term: Term::new(1).unwrap(),
-        index: LogIndex::new(70),
-    };
-    log.purge(upto, Offset::new(71)).unwrap();
+    log.purge(id(1, 70), Offset::new(71)).unwrap();
     assert_eq!(log.ends().end_index, LogIndex::new(71));
     assert!(log.failed().is_none());
 }
@@ -153,17 +149,13 @@ fn segments_are_purged_and_cut_on_a_disk_without_a_byte_left() {
     .unwrap();
     assert!(log.sync().is_err());
     let before = log.segments().len();
-    let upto = |index| LogId {
-        term: Term::new(1).unwrap(),
-        index: LogIndex::new(index),
-    };
     log.write_snapshot(b"state").unwrap();
-    log.purge(upto(30), Offset::new(31)).unwrap();
+    log.purge(id(1, 30), Offset::new(31)).unwrap();
     assert!(log.segments().len() < before);
     log.truncate_after(Some(LogIndex::new(50))).unwrap();
     assert_eq!(log.ends().end_index, LogIndex::new(51));
     assert!(log.failed().is_none());
-    log.purge(upto(70), Offset::new(71)).unwrap();
+    log.purge(id(1, 70), Offset::new(71)).unwrap();
     assert_eq!(log.ends().end_index, LogIndex::new(71));
     assert!(log.failed().is_none());
     drop((log, directory));

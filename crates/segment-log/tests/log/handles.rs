@@ -4,14 +4,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use model::batch::Batch;
-use model::{Durability, LogId, LogIndex, Offset, Term};
+use model::{Durability, LogIndex, Offset};
 use segment_log::disk::SimulatedDisk;
 use segment_log::{
     AppendJournalSettings, LogDirectory, LogSettings, PurgeError, SyncFailed, TruncateError,
 };
 
 use crate::harness::{
-    crowd_out, directory, directory_writing, entries, fill, ignore, open, path, records,
+    crowd_out, directory, directory_writing, entries, fill, id, ignore, open, path, records,
     small_segments,
 };
 
@@ -27,12 +27,8 @@ fn until_done(calls: &Range<u64>, act: impl Fn() -> Result<(), SyncFailed>) {
 }
 
 fn purge(calls: &Range<u64>, log: &segment_log::Log, upto: u64) {
-    let id = LogId {
-        term: Term::new(1).unwrap(),
-        index: LogIndex::new(upto),
-    };
     until_done(calls, || {
-        let purged = log.purge(id, Offset::new(upto + 1));
+        let purged = log.purge(id(1, upto), Offset::new(upto + 1));
         purged.map_err(|PurgeError::Failed(failed)| failed)
     });
 }

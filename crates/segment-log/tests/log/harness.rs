@@ -2,14 +2,14 @@
 
 use std::io::IoSlice;
 use std::num::NonZeroUsize;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use model::batch::control::{self, ControlKind};
 use model::batch::{Batch, BatchBuilder, Codec};
 use model::clock::SimulatedClock;
-use model::{FilePosition, LogIndex, Offset, Term, Timestamp};
+use model::{FilePosition, LogId, LogIndex, Offset, Term, Timestamp};
 use segment_log::disk::{Disk, SimulatedDisk};
 use segment_log::{
     AppendJournalSettings, Log, LogDirectory, LogDirectorySettings, LogSettings, OnDurable,
@@ -45,6 +45,18 @@ pub(crate) fn seeds(count: u64) -> Vec<u64> {
 
 pub(crate) fn path() -> &'static Path {
     Path::new("partitions/topic/0")
+}
+
+/// The first segment of that log.
+pub(crate) fn first_file() -> PathBuf {
+    path().join("00000000000000000000.0.log")
+}
+
+pub(crate) fn id(term: u64, index: u64) -> LogId {
+    LogId {
+        term: Term::new(term).expect("a term"),
+        index: LogIndex::new(index),
+    }
 }
 
 pub(crate) fn small_segments() -> LogSettings {

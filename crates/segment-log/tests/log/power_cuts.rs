@@ -4,11 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use model::{Durability, LogId, LogIndex, Offset, Term};
+use model::{Durability, LogIndex, Offset};
 use segment_log::disk::{Disk, RealDisk, SimulatedDisk};
 use segment_log::{Log, LogDirectory, LogSettings};
 
-use crate::harness::{acknowledging, directory, entries, fill, ignore, open, path, records};
+use crate::harness::{acknowledging, directory, entries, fill, id, ignore, open, path, records};
 
 fn page_cache() -> LogSettings {
     LogSettings {
@@ -240,11 +240,7 @@ fn what_was_purged_before_its_sync_is_not_noted_as_synced() {
         let disk = SimulatedDisk::new(1);
         let (directory, log) = run(&disk, &page_cache(), 5);
         // The segment stays, for it is appended to; none of its last entries was synced.
-        let upto = LogId {
-            term: Term::new(1).unwrap(),
-            index: LogIndex::new(4),
-        };
-        log.purge(upto, Offset::new(5)).unwrap();
+        log.purge(id(1, 4), Offset::new(5)).unwrap();
         if releases {
             directory.release_log(path());
         } else {
@@ -324,12 +320,8 @@ fn a_log_reset_while_purged_files_wait_for_their_deletion_opens_after_a_crash() 
         let log = directory.open_log(path(), settings.clone()).unwrap();
         fill(&log, 50);
         log.sync().unwrap();
-        let upto = |index| LogId {
-            term: Term::new(1).unwrap(),
-            index: LogIndex::new(index),
-        };
-        log.purge(upto(30), Offset::new(31)).unwrap();
-        log.purge(upto(99), Offset::new(100)).unwrap();
+        log.purge(id(1, 30), Offset::new(31)).unwrap();
+        log.purge(id(1, 99), Offset::new(100)).unwrap();
         log.sync().unwrap();
         directory.record_ends();
         drop((directory, log));

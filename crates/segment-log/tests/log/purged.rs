@@ -1,19 +1,15 @@
 //! Damage in purged entries that are still in the file never loses later entries, wherever the recorded end is.
 
-use std::path::PathBuf;
-
 use model::batch::Batch;
-use model::{LogId, LogIndex, Offset, Term};
+use model::{LogIndex, Offset};
 use segment_log::disk::SimulatedDisk;
 use segment_log::{Log, LogSettings, OpenLogError};
 
-use crate::harness::{directory, entries, fill, ignore, internal, open, path, records};
+use crate::harness::{
+    directory, entries, fill, first_file, id, ignore, internal, open, path, records,
+};
 
 const PURGED: u64 = 8;
-
-fn file() -> PathBuf {
-    path().join("00000000000000000000.0.log")
-}
 
 /// A closed log of one segment, whose first entries are purged.
 struct Purged {
@@ -42,11 +38,7 @@ impl Purged {
                 offset_after = log.ends().end_offset;
             }
         }
-        let upto = LogId {
-            term: Term::new(1).unwrap(),
-            index: LogIndex::new(PURGED - 1),
-        };
-        log.purge(upto, offset_after).unwrap();
+        log.purge(id(1, PURGED - 1), offset_after).unwrap();
         let kept = entries(&log);
         assert_eq!(kept.len() as u64, end - PURGED);
         drop((log, directory));
@@ -86,8 +78,10 @@ fn a_flipped_bit_in_a_purged_entry_costs_none_of_those_after_it() {
         // The recorded end is above or below the log start.
         let noted = if byte % 2 == 0 { 12 } else { PURGED - 1 };
         let log = Purged::new(noted, 16, one_record);
-        log.disk.flip_bit(&file(), byte, (byte % 8) as u32).unwrap();
-        let before = log.disk.durable_bytes(&file());
+        log.disk
+            .flip_bit(&first_file(), byte, (byte % 8) as u32)
+            .unwrap();
+        let before = log.disk.durable_bytes(&first_file());
         let noted_at = positions.get(noted as usize);
         let is_above_noted = noted_at.is_some_and(|noted| byte >= *noted);
         match log.open() {
@@ -96,7 +90,7 @@ fn a_flipped_bit_in_a_purged_entry_costs_none_of_those_after_it() {
             Err(OpenLogError::Damaged { .. }) => {
                 // The entry after the last purged one can no longer be identified as the log's first.
                 assert!(byte >= positions[PURGED as usize - 1], "byte {byte}");
-                assert_eq!(log.disk.durable_bytes(&file()), before, "byte {byte}");
+                assert_eq!(log.disk.durable_bytes(&first_file()), before, "byte {byte}");
                 refused += 1;
             }
             Err(error) => panic!("byte {byte}: {error}"),
@@ -121,18 +115,18 @@ fn unidentifiable_entries_after_damage_are_neither_dropped_nor_guessed() {
     let log = Purged::new(PURGED, 16, internal_around_the_start);
     // Destroy its header, including the length.
     let at = log.positions[3];
-    log.disk.misdirect(&file(), at, &[0xa5; 61]).unwrap();
-    let before = log.disk.durable_bytes(&file());
+    log.disk.misdirect(&first_file(), at, &[0xa5; 61]).unwrap();
+    let before = log.disk.durable_bytes(&first_file());
     let refused = log.open().map(|log| log.ends());
     assert!(
         matches!(refused, Err(OpenLogError::Damaged { .. })),
         "{refused:?}"
     );
-    assert_eq!(log.disk.durable_bytes(&file()), before);
+    assert_eq!(log.disk.durable_bytes(&first_file()), before);
 
     let directory = directory(log.disk.mount());
     let settings = LogSettings::default();
-    let repair = directory.open_for_repair(path(), settings, &[file()]);
+    let repair = directory.open_for_repair(path(), settings, &[first_file()]);
     let mut repair = repair.unwrap();
     assert!(repair.hides_tail() && !repair.is_whole());
     repair.require_up_to(LogIndex::new(16)).unwrap();

@@ -1,17 +1,11 @@
 //! Around damage, unwritten entries and restarts, reads return every valid record and no invalid one.
 
-use std::path::PathBuf;
-
 use model::batch::Batch;
-use model::{LogId, LogIndex, Offset, Term, Timestamp};
+use model::{LogIndex, Offset, Timestamp};
 use segment_log::disk::SimulatedDisk;
 use segment_log::{LogSettings, ReadFromError, ReadLogError};
 
-use crate::harness::{fill, ignore, open, overwrite, path, records, small_segments};
-
-fn first_file() -> PathBuf {
-    path().join("00000000000000000000.0.log")
-}
+use crate::harness::{fill, first_file, id, ignore, open, overwrite, records, small_segments};
 
 /// 30 entries in several sealed segments, read in again after a restart with one bit of the first file flipped.
 fn flipped(byte: u64) -> segment_log::Log {
@@ -243,11 +237,7 @@ fn a_record_that_is_kept_is_found_by_offset_and_time_however_many_purges_cut_acr
     let purging = log.clone();
     let purged = std::thread::spawn(move || {
         for index in 0..390 {
-            let upto = LogId {
-                term: Term::new(1).unwrap(),
-                index: LogIndex::new(index),
-            };
-            purging.purge(upto, Offset::new(index + 1)).unwrap();
+            purging.purge(id(1, index), Offset::new(index + 1)).unwrap();
         }
     });
     let (kept, end) = (Offset::new(395), Offset::new(400));

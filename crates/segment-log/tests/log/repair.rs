@@ -13,7 +13,7 @@ use segment_log::{FillError, Log, LogRepair, LogSettings, OpenLogError};
 use random::{damage, random};
 
 use crate::harness::{
-    Chance, directory, entries, fill, ignore, internal, open, overwrite, path, records, seeds,
+    Chance, directory, entries, fill, id, ignore, internal, open, overwrite, path, records, seeds,
     small_segments, try_directory,
 };
 
@@ -287,11 +287,7 @@ fn a_small_file_in_a_bad_sector_is_mended_like_one_with_a_wrong_checksum() {
         let log = directory.open_log(path(), small_segments()).unwrap();
         fill(&log, 30);
         log.sync().unwrap();
-        let upto = LogId {
-            term: Term::new(1).unwrap(),
-            index: LogIndex::new(3),
-        };
-        log.purge(upto, Offset::new(4)).unwrap();
+        log.purge(id(1, 3), Offset::new(4)).unwrap();
         directory.record_ends();
         let original = Original::of(disk.clone(), &log, 30);
         drop((log, directory));

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use model::{LogId, LogIndex, Offset, Term};
+use model::{LogIndex, Offset};
 use segment_log::CheckpointError;
 use segment_log::disk::{Disk, SimulatedDisk, durable};
 
-use crate::harness::{directory, entries, fill, ignore, internal, open, path, small_segments};
+use crate::harness::{directory, entries, fill, id, ignore, internal, open, path, small_segments};
 
 /// A log with every kind of small file; its disk, its entries as bytes, its checkpoints' bases.
 fn stored() -> (SimulatedDisk, Vec<Bytes>, Vec<LogIndex>) {
@@ -25,11 +25,7 @@ fn stored() -> (SimulatedDisk, Vec<Bytes>, Vec<LogIndex>) {
         log.write_checkpoint(*base, b"state").unwrap();
     }
     log.write_snapshot(b"snapshot").unwrap();
-    let upto = LogId {
-        term: Term::new(1).unwrap(),
-        index: LogIndex::new(2),
-    };
-    log.purge(upto, Offset::new(3)).unwrap();
+    log.purge(id(1, 2), Offset::new(3)).unwrap();
     let kept = bytes_of(&log);
     drop(log);
     directory.close().unwrap();

@@ -3,22 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use model::batch::Batch;
-use model::{LogId, LogIndex, Offset, Term};
+use model::{LogIndex, Offset, Term};
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{
-    directory, entries, fill, ignore, open, overwrite, path, records, small_segments, try_directory,
+    directory, entries, fill, first_file, id, ignore, open, overwrite, path, records,
+    small_segments, try_directory,
 };
 
 const PURGED: u64 = 24;
-
-fn id(index: u64) -> LogId {
-    LogId {
-        term: Term::new(1).unwrap(),
-        index: LogIndex::new(index),
-    }
-}
 
 /// A log whose first entries are deleted, all its entries as they were, and its terms.
 fn purged() -> (SimulatedDisk, Vec<Batch>, Vec<(Term, LogIndex, Offset)>) {
@@ -29,7 +23,7 @@ fn purged() -> (SimulatedDisk, Vec<Batch>, Vec<(Term, LogIndex, Offset)>) {
     log.sync().unwrap();
     let (whole, terms) = (entries(&log), log.terms());
     log.write_snapshot(b"old").unwrap();
-    log.purge(id(PURGED), Offset::new(PURGED + 1)).unwrap();
+    log.purge(id(1, PURGED), Offset::new(PURGED + 1)).unwrap();
     directory.record_ends();
     drop(log);
     drop(directory);
@@ -57,7 +51,7 @@ fn begin(
         Some(_) => repair.write_snapshot(b"new"),
     };
     stored.map_err(|error| error.to_string())?;
-    let start = start.map(|upto| (id(upto), Offset::new(upto + 1)));
+    let start = start.map(|upto| (id(1, upto), Offset::new(upto + 1)));
     let started = repair.start_before(start, terms);
     started.map_err(|error| error.to_string())?;
     while let Some(range) = repair.missing().first().cloned() {
@@ -121,7 +115,7 @@ fn another_snapshot_at_or_after_the_start_needs_no_copies() {
         let mut repair = repair.unwrap();
         repair.write_snapshot(b"new").unwrap();
         let offset = Offset::new(upto + 1);
-        repair.start_after(id(upto), offset).unwrap();
+        repair.start_after(id(1, upto), offset).unwrap();
         assert!(repair.is_whole());
         drop(repair);
         drop(directory);
@@ -139,10 +133,7 @@ fn what_follows_an_entry_of_another_term_than_the_snapshot_goes_with_it() {
     let repair = directory.open_for_repair(path(), small_segments(), &suspects());
     let mut repair = repair.unwrap();
     repair.write_snapshot(b"new").unwrap();
-    let other = LogId {
-        term: Term::new(2).unwrap(),
-        index: LogIndex::new(30),
-    };
+    let other = id(2, 30);
     repair.start_after(other, Offset::new(31)).unwrap();
     assert!(repair.is_whole());
     drop(repair);
@@ -152,11 +143,6 @@ fn what_follows_an_entry_of_another_term_than_the_snapshot_goes_with_it() {
     let ends = log.ends();
     assert_eq!((ends.first_index.get(), ends.end_index.get()), (31, 31));
     assert_eq!(ends.purged, Some(other));
-}
-
-/// The file of a log's first segment.
-fn segment() -> PathBuf {
-    path().join("00000000000000000000.0.log")
 }
 
 /// A log of 20 entries of term 1 and 30 uncommitted entries of term `deposed`, ten records each. One of the latter is
@@ -181,7 +167,7 @@ fn with_a_deposed_leaders_tail(
     drop(log);
     drop(directory);
     disk.crash();
-    damage(&disk, &segment(), position);
+    damage(&disk, &first_file(), position);
     disk
 }
 
@@ -196,14 +182,11 @@ fn nothing_that_a_deposed_leader_wrote_is_taken_for_what_follows_a_snapshot_far_
         for (deposed, committed) in [(2, 3), (3, 2)] {
             let disk = with_a_deposed_leaders_tail(deposed, damage);
             let directory = directory(disk.mount());
-            let repair = directory.open_for_repair(path(), LogSettings::default(), &[segment()]);
+            let repair = directory.open_for_repair(path(), LogSettings::default(), &[first_file()]);
             let mut repair = repair.unwrap();
             assert!(!repair.is_whole());
             repair.write_snapshot(b"new").unwrap();
-            let upto = LogId {
-                term: Term::new(committed).unwrap(),
-                index: LogIndex::new(120),
-            };
+            let upto = id(committed, 120);
             repair.start_after(upto, Offset::new(120)).unwrap();
             assert!(repair.is_whole());
             drop(repair);
@@ -223,10 +206,7 @@ fn nothing_that_a_deposed_leader_wrote_is_taken_for_what_follows_a_snapshot_far_
 
 #[test]
 fn a_power_cut_while_the_log_restarts_after_a_snapshot_leaves_no_entry_of_an_earlier_term_there() {
-    let other = LogId {
-        term: Term::new(2).unwrap(),
-        index: LogIndex::new(30),
-    };
+    let other = id(2, 30);
     let mut attempts = 0;
     for operations in 1.. {
         attempts += 1;

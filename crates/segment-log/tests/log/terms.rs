@@ -1,11 +1,11 @@
 //! The term table must match the stored batches, even if a new leader's entries have lower terms than the truncated
 //! ones.
 
-use model::{LogId, LogIndex, Offset, Term};
+use model::{LogIndex, Offset, Term};
 use segment_log::disk::SimulatedDisk;
 use segment_log::{Log, LogSettings};
 
-use crate::harness::{directory, entries, ignore, open, path, records};
+use crate::harness::{directory, entries, first_file, id, ignore, open, path, records};
 
 fn append(log: &Log, term: u64) {
     let ends = log.ends();
@@ -43,7 +43,7 @@ fn entries_of_an_earlier_term_appended_after_a_torn_tail_survive_a_restart() {
     let length = log.segments()[0].bytes;
     drop(log);
     disk.kill();
-    let file = path().join("00000000000000000000.0.log");
+    let file = first_file();
     let file = disk.mount().open(&file).unwrap();
     file.set_length(length - 1).unwrap();
     file.sync().unwrap();
@@ -65,11 +65,7 @@ fn a_reset_to_an_earlier_term_survives_a_restart_before_and_after_the_next_entry
     let log = directory.open_log(path(), LogSettings::default()).unwrap();
     append(&log, 7);
     log.sync().unwrap();
-    let upto = LogId {
-        term: Term::new(5).unwrap(),
-        index: LogIndex::new(100),
-    };
-    log.purge(upto, Offset::new(40)).unwrap();
+    log.purge(id(5, 100), Offset::new(40)).unwrap();
     drop((log, directory));
     disk.crash();
     let log = open(&disk, &LogSettings::default()).unwrap();
