@@ -12,9 +12,6 @@ pub const GRPC_MESSAGE_BYTES_DEFAULT: u64 = 16 << 20;
 /// The maximum decompressed size of a batch, in bytes: 64 MiB.
 pub const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 
-/// The maximum number of records in one batch that the broker decodes for a client.
-pub const RECORDS_PER_BATCH_MAX: usize = 10_000_000;
-
 /// A group is behind if its oldest unread record is older than this, in seconds.
 pub const BEHIND_SECONDS: f64 = 60.0;
 
