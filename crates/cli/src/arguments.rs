@@ -29,7 +29,7 @@ Examples:
   strand dev --brokers 3                            run a throw-away cluster on this machine
   echo hello | strand produce greetings             write a record; the topic is created
   strand consume greetings --from-beginning --until-end
-  strand consume greetings --group readers          read in a group, resuming at its committed offsets
+  strand consume greetings --group readers          read in a group, from its committed offsets
   strand topic describe greetings --json
   strand queue --help                               work queues: send, receive, acknowledge
   strand exchange --help                            routing, and importing RabbitMQ's definitions
@@ -42,7 +42,8 @@ Exit codes:
   1  failed
   2  invalid command line
   3  not found: a topic, a partition, a queue, a file
-  4  input refused: an invalid argument, out of range, already exists; wrong credentials or a missing right
+  4  input refused: an invalid argument, out of range, already exists;
+     wrong credentials or a missing right
   5  no broker reachable, or a timeout; the outcome of a write may be unknown
   6  no space, or over a limit
   7  the data directory is unusable: locked, foreign, newer or damaged";

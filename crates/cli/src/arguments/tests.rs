@@ -135,3 +135,20 @@ fn a_value_that_would_be_ignored_is_refused() {
         refused(words);
     }
 }
+
+/// clap wraps each line by itself at 100 columns, so a paragraph is one line, and an example must fit.
+#[test]
+fn no_text_after_the_options_is_broken_twice() {
+    let (mut commands, mut broken) = (vec![Cli::command()], Vec::new());
+    while let Some(command) = commands.pop() {
+        commands.extend(command.get_subcommands().cloned());
+        let help = command.get_after_help().map(ToString::to_string);
+        let is_broken = |line: &&str| match line.starts_with(' ') {
+            true => line.chars().count() > 100,
+            false => !line.is_empty() && !line.ends_with(['.', ':']),
+        };
+        let lines = help.iter().flat_map(|help| help.lines());
+        broken.extend(lines.filter(is_broken).map(str::to_owned));
+    }
+    assert!(broken.is_empty(), "{broken:#?}");
+}

@@ -12,7 +12,7 @@ Examples:
   strand broker --data /var/lib/strandline --grpc 0.0.0.0:7700
   strand broker --print-config         print the effective settings, also with --json
 
-SIGTERM or SIGINT stops the broker cleanly; a second signal ends it at once. Flags override STRAND_* variables,
+SIGTERM or SIGINT stops the broker cleanly; a second signal ends it at once. Flags override STRAND_* variables, \
 which override the --config file.";
 
 /// Run a broker

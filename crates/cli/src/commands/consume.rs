@@ -23,9 +23,9 @@ use plan::{ConsumePlan, ConsumeSelection, ConsumeStart};
 use run::RecordPrinter;
 
 const AFTER_HELP: &str = "\
-Without a start option, only new records are read. A key or value that is framed with a schema of the registry is
+Without a start option, only new records are read. A key or value that is framed with a schema of the registry is \
 printed as JSON, all other bytes unchanged.
-With --group, members share the partitions and resume at the group's committed offsets; --from-beginning applies only
+With --group, members share the partitions and resume at the group's committed offsets; --from-beginning applies only \
 if there are none. Printed records are committed; in a pipe, only after its reader has read them.
 
 Examples:

@@ -20,7 +20,7 @@ Examples:
   strand dev --brokers 5 --data ./cluster        keep the data; the same command reuses it
   strand dev -- --log-level warn --rack here     pass flags to every `strand broker`
 
-Ctrl-C stops the brokers and removes temporary data. A broker that is killed or stopped restarts after a few
+Ctrl-C stops the brokers and removes temporary data. A broker that is killed or stopped restarts after a few \
 seconds.";
 
 /// Run a throw-away cluster on this machine

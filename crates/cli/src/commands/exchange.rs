@@ -17,7 +17,7 @@ use crate::output::notice;
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
-An exchange routes each message to the queues and exchanges whose bindings match it. The default exchange, whose name is
+An exchange routes each message to the queues and exchanges whose bindings match it. The default exchange, whose name is \
 '', routes a message to the queue that its key names.
 
 Examples:

@@ -52,7 +52,7 @@ Examples:
   tail -F app.log | strand produce app --json        one line for each acknowledged batch
   strand produce state -p 0 --expect-offset 41 < change      only if the end offset is still 41
 
-Each record is written once, even if it is retried through leader changes and broker restarts, for up to
+Each record is written once, even if it is retried through leader changes and broker restarts, for up to \
 --timeout. After a record fails, no later record of its partition is written.
 
 Fails unless every record was acknowledged, and then names the first line that was not.";

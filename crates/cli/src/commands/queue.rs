@@ -23,7 +23,7 @@ use crate::failure::CliError;
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
-A message is held by one worker at a time, under a lease, until it is acknowledged. If the lease ends first, the message
+A message is held by one worker at a time, under a lease, until it is acknowledged. If the lease ends first, the message \
 returns to the queue. AMQP clients see the same queues.
 
 Examples:

@@ -27,14 +27,14 @@ use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Examples:
-  strand security key --to cluster.pem            once; then start every broker with --cluster-key cluster.pem
+  strand security key --to cluster.pem            once; then start every broker with --cluster-key
   strand security user add app --profile-to app.toml --kafka-to client.properties
   strand security allow app read,write topic orders
   strand security allow app read group billing
   strand security report                          what closing would refuse
   strand security close                           refuse what no rule allows
 
-Without --server and a profile, these commands use the admin socket of a broker on this machine. It is admin.sock in
+Without --server and a profile, these commands use the admin socket of a broker on this machine. It is admin.sock in \
 the data directory, or STRAND_ADMIN_SOCKET. It needs no credentials and may do everything.";
 
 /// Manage keys, users, rules and quotas; close and open the cluster

@@ -14,14 +14,18 @@ use crate::failure::CliError;
 use crate::output::escaped;
 use crate::session::CliSession;
 
-const AFTER_HELP: &str = r#"In a program, `.` is the value; $key, $headers, $timestamp, $partition and $offset describe the record. Each output
+const AFTER_HELP: &str = "\
+In a program, `.` is the value; $key, $headers, $timestamp, $partition and $offset describe the record. Each output \
 becomes a record. Beyond jq there are `hash`, `mask(n)` and, as the last step, `emit({to, key, headers})`.
 
 Examples:
-  strand transform create big --from orders --to big-orders 'select(.total > 100) | .email |= hash | del(.card)'
-  strand transform create lines --from orders --to-queue picking '.id as $id | .items[] | .order = $id'
-  strand transform create split --from orders --to eu,world --tombstones pass 'emit({to: (if .eu then "eu" else "world" end)})'
-  strand transform create typed --from raw --to clean --output subject:clean-value ."#;
+  strand transform create big --from orders --to big-orders \\
+    'select(.total > 100) | .email |= hash | del(.card)'
+  strand transform create lines --from orders --to-queue picking \\
+    '.id as $id | .items[] | .order = $id'
+  strand transform create split --from orders --to eu,world --tombstones pass \\
+    'emit({to: (if .eu then \"eu\" else \"world\" end)})'
+  strand transform create typed --from raw --to clean --output subject:clean-value .";
 
 /// Filter, map, split, route, mask and convert records with jq, exactly once
 #[derive(Debug, Args)]

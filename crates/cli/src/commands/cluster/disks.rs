@@ -12,8 +12,8 @@ use crate::stats::{known_size, rates_json, traffic, warn_of_gaps};
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
-DATA is the data directory; FREE and TOTAL are its file system. FULL AT extrapolates the last day or hour,
-and needs 30 minutes of steady growth, or an hour after a calm day. WRITTEN and READ are records and bytes per second.
+DATA is the data directory; FREE and TOTAL are its file system. FULL AT extrapolates the last day or hour, \
+and needs 30 minutes of steady growth, or an hour after a calm day. WRITTEN and READ are records and bytes per second. \
 ALWAYS NEEDED counts the partitions with one or two replicas, which stop with the broker. `?` is unknown.";
 
 /// Show each broker's disk space and traffic

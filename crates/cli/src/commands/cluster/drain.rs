@@ -26,7 +26,7 @@ Examples:
                                            for a container's preStop hook: also waits until no
                                            partition needs the broker for its quorum
 
-Partitions without another replica keep their leader, and --wait ignores them. It ignores all partitions if
+Partitions without another replica keep their leader, and --wait ignores them. It ignores all partitions if \
 all brokers are drained.
 A drain ends at the broker's next start, or with `strand cluster undrain`.";
 

@@ -21,9 +21,9 @@ use crate::waiting::answered;
 use report::ImportReport;
 
 const AFTER_HELP: &str = "\
-Imports vhosts, policies, exchanges, queues, bindings, users and permissions from RabbitMQ 3.8 to 4.x. Nothing is deleted,
-and the file replaces the policies and imported users of its names, so the import can be repeated. What has no counterpart
-here, such as shovels, is listed with what to do. The command fails if the broker refuses a definition, after trying all
+Imports vhosts, policies, exchanges, queues, bindings, users and permissions from RabbitMQ 3.8 to 4.x. Nothing is deleted, \
+and the file replaces the policies and imported users of its names, so the import can be repeated. What has no counterpart \
+here, such as shovels, is listed with what to do. The command fails if the broker refuses a definition, after trying all \
 the others. `strand queue import` moves the messages.
 
 With the export of one vhost, --vhost says where to import it. With that of a whole broker, it selects one vhost.

@@ -18,8 +18,8 @@ use crate::waiting::answered;
 const HEADINGS: [&str; 4] = ["EXCHANGE", "TYPE", "FLAGS", "ARGUMENTS"];
 
 const CREATE_HELP: &str = "\
-A direct exchange matches the key exactly, a topic exchange by patterns with * (one word) and # (any words), and a
-headers exchange by headers. A fanout exchange routes to every binding. An x-consistent-hash exchange routes all messages
+A direct exchange matches the key exactly, a topic exchange by patterns with * (one word) and # (any words), and a \
+headers exchange by headers. A fanout exchange routes to every binding. An x-consistent-hash exchange routes all messages \
 of one key to the same binding, and takes a binding's key as its weight.
 
 Examples:

@@ -12,11 +12,12 @@ use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
-A policy gives settings to the queues or exchanges whose names match, also to existing ones. Its keys are AMQP arguments
+A policy gives settings to the queues or exchanges whose names match, also to existing ones. Its keys are AMQP arguments \
 without their `x-`; times are in milliseconds. Of the matching policies only the one with the highest priority applies.
 
 Examples:
-  strand exchange policy set short-lived '^tmp\\.' message-ttl=60000 max-length=1000 --apply-to queues
+  strand exchange policy set short-lived '^tmp\\.' message-ttl=60000 max-length=1000 \\
+    --apply-to queues
   strand exchange policy list
   strand exchange policy delete short-lived";
 

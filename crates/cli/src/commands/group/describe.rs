@@ -11,7 +11,7 @@ use crate::stats::{known, known_number};
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
-Lag is shown in records and in time: the age of the first unread record; `?` is unknown. A share group's lag is its records
+Lag is shown in records and in time: the age of the first unread record; `?` is unknown. A share group's lag is its records \
 that are neither acknowledged nor dead, and COMMITTED is the first of them.
 
 Examples:

@@ -17,7 +17,7 @@ Examples:
   strand group history billing
   strand group history billing --day --json       every point
 
-A row has the largest lag of 5 minutes, or of an hour with --day. The history is in the coordinator's memory: it
+A row has the largest lag of 5 minutes, or of an hour with --day. The history is in the coordinator's memory: it \
 starts again after a restart or a change of coordinator.";
 
 const MINUTE_MS: i64 = 60_000;

@@ -19,7 +19,7 @@ Examples:
   strand group list --show behind --sort lag
   strand group list --topic orders               the groups that read a topic
 
-Every option implies --wide. BEHIND is the age of the oldest unread record, and SINCE is when that age passed 60 s;
+Every option implies --wide. BEHIND is the age of the oldest unread record, and SINCE is when that age passed 60 s; \
 `?` is unknown.";
 
 const STATES: &[(&str, GroupSearchState)] = &[

@@ -11,8 +11,8 @@ use crate::failure::{CliError, ExitKind};
 use crate::output::{escaped, quantity, write_json, write_line};
 
 const AFTER_HELP: &str = "\
-Stop the broker first, and run this as its user. Every intact record keeps its offset, and consumers skip the lost ones.
-The replaced files are kept in damaged/<number> in the data directory. A log with other replicas is never changed: the
+Stop the broker first, and run this as its user. Every intact record keeps its offset, and consumers skip the lost ones. \
+The replaced files are kept in damaged/<number> in the data directory. A log with other replicas is never changed: the \
 broker repairs it from them.
 
 Examples:

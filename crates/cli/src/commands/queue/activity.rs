@@ -19,7 +19,7 @@ Examples:
   strand queue history mail
   strand queue history mail --day --json       every point
 
-A row has the means of 5 minutes, or of an hour with --day. The history is in the leaders' memory. Each broker keeps that
+A row has the means of 5 minutes, or of an hour with --day. The history is in the leaders' memory. Each broker keeps that \
 of the 1,000 queues that had traffic last.";
 
 const CONSUMERS_HELP: &str = "\

@@ -18,7 +18,7 @@ use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
-A queue is a list of the messages sent to it or, with --topic, a window that hands out a topic's records.
+A queue is a list of the messages sent to it or, with --topic, a window that hands out a topic's records. \
 Creating a queue again with the same settings succeeds.
 
 Examples:

@@ -22,8 +22,8 @@ use crate::session::CliSession;
 use crate::signals::interrupted;
 
 const AFTER_HELP: &str = "\
-Moves the messages of one vhost into the queues of the same names, which `strand exchange import` creates. They keep their
-order, properties, exchange and routing key. Each leaves the source only after a quorum here has it, so the command can be
+Moves the messages of one vhost into the queues of the same names, which `strand exchange import` creates. They keep their \
+order, properties, exchange and routing key. Each leaves the source only after a quorum here has it, so the command can be \
 stopped and repeated; after a kill, up to 2,000 messages of a queue arrive twice. Streams are copied, not emptied.
 
 Examples:

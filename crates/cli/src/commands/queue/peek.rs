@@ -14,7 +14,7 @@ use crate::session::CliSession;
 use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
-It takes no lease, counts no attempt and marks nothing as redelivered. Ready messages come in delivery order, for a window
+It takes no lease, counts no attempt and marks nothing as redelivered. Ready messages come in delivery order, for a window \
 partition by partition. UNTIL is the end of a delay or a lease.
 
 Examples:

@@ -21,8 +21,8 @@ use crate::signals::interrupted;
 const AFTER_HELP: &str = "\
 A message returns to the queue unless it is acknowledged before its lease ends.
 
-A terminal shows a table. In a pipe, and with --follow, each line has the lease, a tab and the body, in which line breaks
-are written as \\n and \\r. With --ack, each body is printed unchanged, and acknowledged once the pipe's reader has read it.
+A terminal shows a table. In a pipe, and with --follow, each line has the lease, a tab and the body, in which line breaks \
+are written as \\n and \\r. With --ack, each body is printed unchanged, and acknowledged once the pipe's reader has read it. \
 In JSON, bytes that are not UTF-8 appear as base64 in key_base64 and value_base64.
 
 Examples:

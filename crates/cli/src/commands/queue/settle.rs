@@ -18,7 +18,7 @@ Examples:
   strand queue ack mail LEASE
   strand queue receive mail --count 100 | strand queue ack mail
 
-The exit code is 4 if a lease has ended, and 3 if its message is gone, as after an acknowledgement. The other leases are
+The exit code is 4 if a lease has ended, and 3 if its message is gone, as after an acknowledgement. The other leases are \
 settled all the same.";
 
 pub(super) const REJECT_HELP: &str = "\

@@ -26,15 +26,16 @@ use crate::session::CliSession;
 use crate::signals::interrupted;
 
 const AFTER_HELP: &str = "\
-The command gets the message's body on stdin, and STRAND_QUEUE, STRAND_MESSAGE_ID and STRAND_ATTEMPT in its environment.
-Exit code 0 acknowledges the message; any other releases it for another attempt. The lease is renewed while the command
+The command gets the message's body on stdin, and STRAND_QUEUE, STRAND_MESSAGE_ID and STRAND_ATTEMPT in its environment. \
+Exit code 0 acknowledges the message; any other releases it for another attempt. The lease is renewed while the command \
 runs. If that fails, the command is killed before another worker can get the message.
 
 Ctrl-C or SIGTERM waits for the running commands; a second one kills them.
 
 Examples:
   strand queue work mail -- ./send-mail.sh
-  strand queue work images --concurrency 8 -- sh -c 'convert - -resize 200 \"$STRAND_MESSAGE_ID.png\"'";
+  strand queue work images --concurrency 8 -- \\
+    sh -c 'convert - -resize 200 \"$STRAND_MESSAGE_ID.png\"'";
 
 /// Each running command can occupy two of the runtime's 512 blocking threads.
 const CONCURRENCY_MAX: i64 = 250;

@@ -20,7 +20,7 @@ use crate::output::{escaped, notice, quantity};
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
-It keeps ids, version numbers, references, deleted versions and compatibility levels, and changes nothing at the source.
+It keeps ids, version numbers, references, deleted versions and compatibility levels, and changes nothing at the source. \
 Import before any client registers a schema here: an id that is taken stops it. Run it again to add what is new.";
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);
 

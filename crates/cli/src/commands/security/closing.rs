@@ -19,8 +19,8 @@ Examples:
   strand security close             shows the report, and asks first if clients would be refused
   strand security close --yes
 
-It takes effect at once, on every port. All brokers must be running and have the cluster key. The admin socket keeps
-working, so `strand security open` on a broker's machine always undoes it. It exits with 5 if a broker has not
+It takes effect at once, on every port. All brokers must be running and have the cluster key. The admin socket keeps \
+working, so `strand security open` on a broker's machine always undoes it. It exits with 5 if a broker has not \
 confirmed that it is closed.";
 
 pub(super) const OPEN_HELP: &str = "\

@@ -17,7 +17,7 @@ Examples:
   strand security key --to cluster.pem
   strand broker --cluster-key cluster.pem          the same file on every broker
 
-Brokers authenticate each other with this key and make their certificates from it. It grants full access: give
+Brokers authenticate each other with this key and make their certificates from it. It grants full access: give \
 clients only the output of `strand security ca`. A file, also a redirected stdout, gets mode 0600.";
 
 /// Generate a cluster key; needs no broker

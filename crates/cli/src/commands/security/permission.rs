@@ -12,11 +12,12 @@ use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
-const AFTER_HELP: &str = r"As in RabbitMQ, each pattern is a regular expression that may match anywhere in a name, and an empty one matches
+const AFTER_HELP: &str = "\
+As in RabbitMQ, each pattern is a regular expression that may match anywhere in a name, and an empty one matches \
 nothing. Permissions give no right on topics, and a deny rule still wins.
 
 Examples:
-  strand security permission set app '^app\.' '^(app\.|amq\.default$)' '.*' --vhost shop
+  strand security permission set app '^app\\.' '^(app\\.|amq\\.default$)' '.*' --vhost shop
   strand security permission clear app --vhost shop
   strand security permission list";
 

@@ -13,12 +13,12 @@ use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
 Examples:
-  strand security quota set --each-user --produce 10MiB --fetch 50MiB      the default for every user
+  strand security quota set --each-user --produce 10MiB --fetch 50MiB     the default for every user
   strand security quota set --user app --produce 100MiB
   strand security quota remove --user app --produce
-  strand security quota remove --user app                                  all of its quotas
+  strand security quota remove --user app                                 all of its quotas
 
-Each broker enforces a quota by itself and slows a client down instead of refusing it. The most specific quota
+Each broker enforces a quota by itself and slows a client down instead of refusing it. The most specific quota \
 applies. Clients without credentials are the user ANONYMOUS.";
 
 /// Limit the throughput of users and applications

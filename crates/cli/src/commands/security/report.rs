@@ -18,7 +18,7 @@ Examples:
   strand security report
   strand security report --json
 
-Each broker keeps its last 1,000 findings in memory, since its start. It collects them if it has a cluster key or the
+Each broker keeps its last 1,000 findings in memory, since its start. It collects them if it has a cluster key or the \
 cluster has users or rules. Clients that have not run since then are missing.";
 
 /// Hosts shown per finding; JSON has all.

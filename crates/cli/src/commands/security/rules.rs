@@ -23,10 +23,10 @@ Examples:
   strand security allow app create,delete topic 'app-*'
   strand security allow app read --queue mail                  to receive and settle
   strand security allow app write --exchange 'shop.*' --vhost eu       to publish
-  strand security allow prometheus describe topic /metrics     to scrape the metrics, and nothing else
+  strand security allow prometheus describe topic /metrics     to scrape only the metrics
 
-Allowing read, write, delete or alter also allows describe; alter-configs also allows describe-configs.
-A queue counts as the topic /queues/NAME, an exchange as /exchanges/NAME; other vhosts than / add /vhosts/VHOST in front.
+Allowing read, write, delete or alter also allows describe; alter-configs also allows describe-configs. \
+A queue counts as the topic /queues/NAME, an exchange as /exchanges/NAME; other vhosts than / add /vhosts/VHOST in front. \
 So a rule for the topics '*' also covers all queues, exchanges, subjects and transforms, unless it has --topics-only.";
 
 pub(super) const DENY_HELP: &str = "\
@@ -39,7 +39,7 @@ Examples:
   strand security revoke app write topic orders
   strand security revoke app all topic 'payroll-*' --deny
 
-It removes rules exactly as `strand security rules` lists them; `all` removes only a rule for `all`, and a name marked
+It removes rules exactly as `strand security rules` lists them; `all` removes only a rule for `all`, and a name marked \
 (literal) needs --literal. Other rules may still allow the request: `strand security check` shows which.";
 
 #[derive(Debug, Args)]

@@ -21,7 +21,7 @@ Examples:
   strand security token create app --expires-in 30d > token       stdout has only the token
   strand security token create app --profile-to app.toml
 
-A token has its user's rights and needs TLS. Kafka clients send it as the password of SASL PLAIN, gRPC and HTTP
+A token has its user's rights and needs TLS. Kafka clients send it as the password of SASL PLAIN, gRPC and HTTP \
 clients as `authorization: Bearer TOKEN`. It is shown only once.";
 
 /// Create, revoke and list tokens

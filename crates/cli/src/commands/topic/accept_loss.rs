@@ -12,10 +12,10 @@ use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
-After a power cut, a replica of a topic with durability=page-cache may have lost records that it
-acknowledged. The replica stays in doubt until a leader restores them, which needs a quorum of intact
-replicas. Without such a quorum, this command lets the replicas in doubt start with their remaining data:
-records that were not synced before the power cut and that no reachable replica holds are lost. Restart every
+After a power cut, a replica of a topic with durability=page-cache may have lost records that it \
+acknowledged. The replica stays in doubt until a leader restores them, which needs a quorum of intact \
+replicas. Without such a quorum, this command lets the replicas in doubt start with their remaining data: \
+records that were not synced before the power cut and that no reachable replica holds are lost. Restart every \
 recoverable broker first. A later power cut needs a new acceptance.
 
 Examples:

@@ -22,7 +22,7 @@ Examples:
   strand topic compact users --wait";
 
 const ERASE_HELP: &str = "\
-Writes a tombstone to each partition that has the key, and compacts the whole topic. With --wait it ends when no file of any replica
+Writes a tombstone to each partition that has the key, and compacts the whole topic. With --wait it ends when no file of any replica \
 holds an earlier value. The key itself stays in its tombstone for delete.retention.ms.
 
 Examples:

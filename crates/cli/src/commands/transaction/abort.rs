@@ -16,7 +16,7 @@ Examples:
   strand transaction abort billing-0           asks first, on a terminal
   strand transaction abort --topic orders --partition 3 --producer-id 1007
 
-The first form also fences the producer, which must be started again. The second is for a hanging transaction, which no
+The first form also fences the producer, which must be started again. The second is for a hanging transaction, which no \
 coordinator knows; `strand cluster health` names it.";
 
 const NOT_CONFIRMED: &str = "the transaction was not aborted";

@@ -18,7 +18,7 @@ Examples:
   strand transaction list
   strand transaction list --all --json
 
-An open transaction is ongoing, or committing or aborting while its markers are written. Readers of committed records
+An open transaction is ongoing, or committing or aborting while its markers are written. Readers of committed records \
 wait for it. SINCE is when it began, or when an id without one was last used.";
 
 const DESCRIBE_HELP: &str = "\
