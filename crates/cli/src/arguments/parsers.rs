@@ -100,9 +100,10 @@ pub(crate) fn distinct_keys(
     Ok(values)
 }
 
-/// Parses a duration; a bare number counts seconds.
+/// Parses a duration; a bare number counts seconds. It is cut to what the API carries, which a deadline can also hold.
 pub(crate) fn duration(text: &str) -> Result<Duration, WordError> {
-    vocabulary::duration(text, Some(Duration::from_secs(1)))
+    let longest = Duration::from_millis(i64::MAX.unsigned_abs());
+    Ok(vocabulary::duration(text, Some(Duration::from_secs(1)))?.min(longest))
 }
 
 /// Parses a separator; `\t`, `\0` and `\xHH` are escapes for a tab, a NUL and any byte.

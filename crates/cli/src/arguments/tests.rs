@@ -152,3 +152,9 @@ fn no_text_after_the_options_is_broken_twice() {
     }
     assert!(broken.is_empty(), "{broken:#?}");
 }
+
+#[test]
+fn any_duration_can_be_added_to_the_present() {
+    let longest = duration(&u64::MAX.to_string()).unwrap();
+    assert!(std::time::Instant::now().checked_add(longest).is_some());
+}
