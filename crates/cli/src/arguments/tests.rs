@@ -158,3 +158,23 @@ fn any_duration_can_be_added_to_the_present() {
     let longest = duration(&u64::MAX.to_string()).unwrap();
     assert!(std::time::Instant::now().checked_add(longest).is_some());
 }
+
+#[test]
+fn output_is_the_format_of_records_only_after_transform_create_and_update() {
+    for (words, format) in [
+        ("transform update t --output json", OutputFormat::Table),
+        (
+            "transform --server h:1 update t --output json",
+            OutputFormat::Table,
+        ),
+        ("--output json transform update t", OutputFormat::Json),
+        ("transform --output json update t", OutputFormat::Json),
+        (
+            "queue send transform update --output json",
+            OutputFormat::Json,
+        ),
+    ] {
+        let cli = parse_words(&format!("strand {words}"));
+        assert_eq!(cli.global.format(), format, "{words}");
+    }
+}

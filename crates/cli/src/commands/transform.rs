@@ -83,14 +83,18 @@ struct ConfirmedTransform {
 
 /// After `transform create` and `update`, `--output` is the format of records. clap lets no option hide a global one.
 pub(crate) fn rename_output(words: &mut [OsString]) {
-    let command = words
-        .windows(2)
-        .position(|pair| pair[0] == "transform" && (pair[1] == "create" || pair[1] == "update"));
-    for word in words
-        .iter_mut()
-        .skip(command.unwrap_or(usize::MAX))
-        .take_while(|word| *word != "--")
-    {
+    let mut words = words.iter_mut().skip(1).take_while(|word| *word != "--");
+    let mut next_command = || loop {
+        match words.next()?.to_str()? {
+            "--server" | "--broker" | "--profile" | "--output" => _ = words.next(),
+            word if word.starts_with('-') => {}
+            word => return Some(word),
+        }
+    };
+    if next_command() != Some("transform") || !matches!(next_command(), Some("create" | "update")) {
+        return;
+    }
+    for word in words {
         if let Some(rest) = word
             .to_str()
             .and_then(|it| it.strip_prefix("--output"))
