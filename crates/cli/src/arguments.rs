@@ -128,11 +128,11 @@ fn parse_from(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Er
 
 /// Whether a command line that does not parse requests JSON.
 fn wants_json() -> bool {
-    let arguments: Vec<_> = std::env::args()
+    let arguments: Vec<_> = std::env::args_os()
         .skip(1)
         .take_while(|word| word != "--")
         .collect();
-    let pair = |pair: &[String]| matches!(pair, [name, value] if name == "--output" && value.eq_ignore_ascii_case("json"));
+    let pair = |pair: &[OsString]| matches!(pair, [name, value] if name == "--output" && value.eq_ignore_ascii_case("json"));
     arguments
         .iter()
         .any(|word| word == "--json" || word.eq_ignore_ascii_case("--output=json"))

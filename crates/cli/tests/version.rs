@@ -3,6 +3,8 @@
 
 #![allow(clippy::expect_used)]
 
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
 use std::process::Command;
 
 #[test]
@@ -24,4 +26,15 @@ fn strand_prints_its_version_and_then_its_formats() {
         lines, expected,
         "a new format belongs in deploy/UPGRADES.md too"
     );
+}
+
+#[test]
+fn an_argument_that_is_not_utf8_is_a_usage_error() {
+    let ran = Command::new(env!("CARGO_BIN_EXE_strand"))
+        .args(["topic", "create", "--json"])
+        .arg(OsStr::from_bytes(b"caf\xe9"))
+        .output()
+        .expect("strand runs");
+    assert_eq!(ran.status.code(), Some(2), "{ran:?}");
+    assert!(ran.stderr.starts_with(br#"{"error":"#), "{ran:?}");
 }
