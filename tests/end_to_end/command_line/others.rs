@@ -135,3 +135,11 @@ fn a_large_file_shows_no_progress_bar_in_a_pipe() {
     assert_no_terminal_codes("stderr", consumed.stderr.as_bytes());
     assert_eq!(consumed.stdout, std::fs::read(&file).unwrap());
 }
+
+#[test]
+fn bench_ends_with_its_duration_also_if_the_next_batch_is_due_later() {
+    let slow = ["--rate", "1", "--batch-records", "900", "--duration", "2s"];
+    let produce = [&["bench", "produce", "--json"][..], &slow].concat();
+    let measured = Broker::start().strand(&produce).ok().json();
+    assert!(measured["seconds"].as_f64().unwrap() < 900.0, "{measured}");
+}

@@ -184,6 +184,7 @@ async fn stream(
     let mut more = true;
     while more || !sent.is_empty() {
         let due = pace.as_ref().map_or_else(Instant::now, SendSchedule::due);
+        let due = plan.quota.until().map_or(due, |until| due.min(until));
         tokio::select! {
             biased;
             result = async { Some((&mut sent.front_mut()?.delivery).await) }, if !sent.is_empty() => {
