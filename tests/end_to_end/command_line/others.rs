@@ -143,3 +143,12 @@ fn bench_ends_with_its_duration_also_if_the_next_batch_is_due_later() {
     let measured = Broker::start().strand(&produce).ok().json();
     assert!(measured["seconds"].as_f64().unwrap() < 900.0, "{measured}");
 }
+
+#[test]
+fn the_largest_size_and_offset_are_refused() {
+    let (broker, largest) = (Broker::start(), &u64::MAX.to_string());
+    let bench = ["bench", "produce", "--record-bytes", largest];
+    broker.strand(&bench).exits(6);
+    let produce = ["produce", "t", "-p", "0", "--expect-offset", largest];
+    broker.strand_in(&produce, b"a\n").exits(4);
+}

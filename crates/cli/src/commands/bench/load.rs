@@ -19,7 +19,7 @@ impl BatchShape {
     /// As many records as fit `batch_bytes`, at least one.
     pub(super) fn filling(batch_bytes: u64, record_bytes: usize) -> Self {
         let room = batch_bytes.saturating_sub(HEADER_BYTES as u64);
-        let records = room / (record_bytes as u64 + RECORD_OVERHEAD_BYTES);
+        let records = room / (record_bytes as u64).saturating_add(RECORD_OVERHEAD_BYTES);
         Self {
             records: u32::try_from(records.max(1)).unwrap_or(u32::MAX),
             record_bytes,
@@ -33,6 +33,14 @@ impl BatchShape {
         records: u32,
         now: Timestamp,
     ) -> Result<Batch, CliError> {
+        let too_large = |message| CliError::new(ExitKind::OverLimit, "BATCH_TOO_LARGE", message);
+        // The builder checks the length only once it has all records in memory.
+        let bytes = self.record_bytes.max(1).saturating_mul(records as usize);
+        if i32::try_from(bytes).is_err() {
+            return Err(too_large(format!(
+                "a batch cannot hold {bytes} bytes; choose smaller records or batches"
+            )));
+        }
         let mut builder = BatchBuilder::new(codec);
         let mut random = 0x9e37_79b9_7f4a_7c15_u64;
         for _ in 0..records {
@@ -41,9 +49,9 @@ impl BatchShape {
                 .collect();
             builder.push(now, None, Some(&value), &[]);
         }
-        builder.build().map_err(|error| {
-            CliError::new(ExitKind::OverLimit, "BATCH_TOO_LARGE", error.to_string())
-        })
+        builder
+            .build()
+            .map_err(|error| too_large(error.to_string()))
     }
 }
 

@@ -250,7 +250,7 @@ impl LineProducer<'_> {
         let mut outgoing = OutgoingBatch::encoded(self.topic.clone(), partition, &batch);
         if let Some(expected) = self.expected {
             outgoing = outgoing.at_offset(expected);
-            self.expected = Some(Offset::new(expected.get() + records));
+            self.expected = Some(Offset::new(expected.get().saturating_add(records)));
         }
         self.enqueue(outgoing, first_line, records).await
     }
