@@ -206,3 +206,21 @@ fn plain(record: &Record, codec: Codec) -> v1::PlainRecords {
         sequence: None,
     }
 }
+
+#[cfg(test)]
+impl OutgoingBatch {
+    /// A batch for a partition of the topic `t`, with a record for each value.
+    pub(crate) fn of_values(partition: u32, values: &[&str]) -> Self {
+        let mut builder = BatchBuilder::new(Codec::None);
+        for value in values {
+            builder.push(
+                model::Timestamp::default(),
+                None,
+                Some(value.as_bytes()),
+                &[],
+            );
+        }
+        let (topic, batch) = (TopicName::new("t").unwrap(), builder.build().unwrap());
+        Self::encoded(topic, PartitionIndex::new(partition), &batch)
+    }
+}

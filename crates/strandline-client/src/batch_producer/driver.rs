@@ -229,10 +229,6 @@ mod tests {
     use tokio::net::TcpListener;
     use tokio::time::timeout;
 
-    use bytes::Bytes;
-    use model::batch::{BatchBuilder, Codec};
-    use model::{PartitionIndex, Timestamp, TopicName};
-
     use super::*;
     use crate::batch_producer::{BatchProducer, OutgoingBatch};
 
@@ -245,10 +241,7 @@ mod tests {
             ..BatchProducerSettings::default()
         };
         let producer = BatchProducer::open(&client, settings);
-        let mut builder = BatchBuilder::new(Codec::None);
-        builder.push(Timestamp::default(), None, Some(&Bytes::new()), &[]);
-        let (topic, batch) = (TopicName::new("t").unwrap(), builder.build().unwrap());
-        let batch = OutgoingBatch::encoded(topic, PartitionIndex::new(0), &batch);
+        let batch = OutgoingBatch::of_values(0, &[""]);
         let began = Instant::now();
         let first = producer.send(batch.clone()).await.unwrap();
         let second = producer.send(batch).await.unwrap();
@@ -274,11 +267,7 @@ mod tests {
             ..BatchProducerSettings::default()
         };
         let producer = BatchProducer::open(&client, settings);
-        let value = Bytes::from(vec![0; 1 << 20]);
-        let mut builder = BatchBuilder::new(Codec::None);
-        builder.push(Timestamp::default(), None, Some(&value), &[]);
-        let (topic, batch) = (TopicName::new("t").unwrap(), builder.build().unwrap());
-        let batch = OutgoingBatch::encoded(topic, PartitionIndex::new(0), &batch);
+        let batch = OutgoingBatch::of_values(0, &[&"x".repeat(1 << 20)]);
         let mut last = None;
         for _ in 0..20 {
             last = Some(producer.send(batch.clone()).await.unwrap());

@@ -4,7 +4,6 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::TopicName;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rpc::{Reason, v1};
 use rustls::pki_types::pem::PemObject;
@@ -19,8 +18,8 @@ use tonic::{Request, Status};
 
 use super::*;
 use crate::{
-    BatchProducer, BatchProducerSettings, CallError, Client, ClientSettings, Codec, OutgoingBatch,
-    PartitionIndex, ProduceError, Refusal, Timestamp,
+    BatchProducer, BatchProducerSettings, CallError, Client, ClientSettings, OutgoingBatch,
+    ProduceError, Refusal,
 };
 
 const BROKER: &str = "broker.strandline.internal";
@@ -199,10 +198,7 @@ async fn producers_do_not_retry_a_permanent_error() {
             ..BatchProducerSettings::default()
         };
         let producer = BatchProducer::open(&client, settings);
-        let mut builder = model::batch::BatchBuilder::new(Codec::None);
-        builder.push(Timestamp::default(), None, Some(&bytes::Bytes::new()), &[]);
-        let (topic, batch) = (TopicName::new("t").unwrap(), builder.build().unwrap());
-        let batch = OutgoingBatch::encoded(topic, PartitionIndex::new(0), &batch);
+        let batch = OutgoingBatch::of_values(0, &[""]);
         let delivery = producer.send(batch).await.unwrap();
         let ended = tokio::time::timeout(Duration::from_secs(60), delivery).await;
         assert!(

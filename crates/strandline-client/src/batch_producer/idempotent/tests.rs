@@ -1,8 +1,5 @@
 //! Tests of the idempotent producer's task.
 
-use bytes::Bytes;
-use model::batch::{BatchBuilder, Codec};
-use model::{PartitionIndex, Timestamp, TopicName};
 use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};
 
@@ -18,19 +15,8 @@ const SOON: Duration = Duration::from_secs(3);
 
 const PRODUCER: ProducerId = ProducerId::new(7);
 
-fn batch() -> OutgoingBatch {
-    batch_for(0)
-}
-
-fn batch_for(partition: u32) -> OutgoingBatch {
-    let mut builder = BatchBuilder::new(Codec::None);
-    builder.push(Timestamp::default(), None, Some(&Bytes::new()), &[]);
-    let topic = TopicName::new("t").unwrap();
-    OutgoingBatch::encoded(
-        topic,
-        PartitionIndex::new(partition),
-        &builder.build().unwrap(),
-    )
+fn batch(partition: u32) -> OutgoingBatch {
+    OutgoingBatch::of_values(partition, &[""])
 }
 
 #[tokio::test]
@@ -44,10 +30,10 @@ async fn batches_time_out_without_a_producer_id() {
     };
     let producer = BatchProducer::open(&client, settings);
     let began = Instant::now();
-    let first = producer.send(batch()).await.unwrap();
+    let first = producer.send(batch(0)).await.unwrap();
     // The second batch arrives during the producer id request.
     sleep(TIME / 2).await;
-    let second = producer.send(batch()).await.unwrap();
+    let second = producer.send(batch(0)).await.unwrap();
     for delivery in [first, second] {
         let ended = timeout(SOON, delivery).await.expect("it ends in time");
         assert!(
@@ -80,7 +66,7 @@ fn driver() -> IdempotentDriver {
 
 async fn take(driver: &mut IdempotentDriver, partition: u32) -> BatchDelivery {
     let room = InFlightWindow::new(10, 1000).acquire(1).await;
-    let (in_flight, delivery) = InFlight::new(batch_for(partition), room, 10 * SOON);
+    let (in_flight, delivery) = InFlight::new(batch(partition), room, 10 * SOON);
     driver.take(in_flight);
     delivery
 }

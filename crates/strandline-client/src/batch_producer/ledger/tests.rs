@@ -1,11 +1,8 @@
 //! Tests of matching results to batches, including late and missing results.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
-use bytes::Bytes;
-use model::batch::{BatchBuilder, Codec};
-use model::{Offset, PartitionIndex, Timestamp, TopicName};
+use model::Offset;
 use rpc::Reason;
 
 use super::*;
@@ -14,14 +11,7 @@ use crate::batch_producer::delivery::BatchDelivery;
 use crate::batch_producer::window::InFlightWindow;
 
 async fn batch_for(partition: u32, ledger: &mut InFlightLedger) -> BatchDelivery {
-    let mut builder = BatchBuilder::new(Codec::None);
-    builder.push(Timestamp::default(), None, Some(&Bytes::new()), &[]);
-    let topic = TopicName::new("t").unwrap();
-    let batch = OutgoingBatch::encoded(
-        topic,
-        PartitionIndex::new(partition),
-        &builder.build().unwrap(),
-    );
+    let batch = OutgoingBatch::of_values(partition, &[""]);
     let room = InFlightWindow::new(10, 1000).acquire(1).await;
     let (in_flight, delivery) = InFlight::new(batch, room, Duration::from_secs(30));
     ledger.push(in_flight);
@@ -39,15 +29,9 @@ fn acknowledged(batch: i64, base_offset: i64) -> v1::ProduceResult {
 }
 
 fn refused(batch: i64, reason: Reason) -> v1::ProduceResult {
-    let error = v1::Error {
-        code: reason.code() as i32,
-        reason: reason.as_str().to_owned(),
-        message: "no".to_owned(),
-        metadata: HashMap::new(),
-    };
     v1::ProduceResult {
         batch,
-        error: Some(error),
+        error: Some(v1::Error::new(reason, "no")),
         ..Default::default()
     }
 }

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use model::batch::{Batch, BatchBuilder, Codec};
-use model::{PartitionIndex, Timestamp, TopicName};
+use model::batch::Batch;
 
 use super::*;
 use crate::batch_producer::batch::{OutgoingBatch, TransactionEpoch};
@@ -20,13 +18,7 @@ async fn push(lane: &mut SequencedQueue, records: usize) -> BatchDelivery {
 
 /// With an epoch, the batch is of a transaction.
 async fn push_in(lane: &mut SequencedQueue, records: usize, epoch: Option<i16>) -> BatchDelivery {
-    let mut builder = BatchBuilder::new(Codec::None);
-    for _ in 0..records {
-        builder.push(Timestamp::default(), None, Some(&Bytes::new()), &[]);
-    }
-    let topic = TopicName::new("t").unwrap();
-    let batch = builder.build().unwrap();
-    let mut batch = OutgoingBatch::encoded(topic, PartitionIndex::new(0), &batch);
+    let mut batch = OutgoingBatch::of_values(0, &vec![""; records]);
     batch.transaction = epoch.map(|epoch| {
         Arc::new(TransactionEpoch {
             id: "payer".to_owned(),
