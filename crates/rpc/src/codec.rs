@@ -6,6 +6,7 @@
 
 mod elements;
 
+use std::fmt::Display;
 use std::marker::PhantomData;
 
 use bytes::Buf;
@@ -87,7 +88,9 @@ impl<U: Message + Name + Default> BoundedDecoder<U> {
     /// A status with the reason `MESSAGE_TOO_LARGE` or `MALFORMED_MESSAGE`.
     pub fn read(&self, mut buffer: impl Buf) -> Result<U, Status> {
         if let Some(elements) = self.elements
-            && elements.are_too_many(buffer.chunk())
+            && elements
+                .are_too_many(buffer.chunk())
+                .ok_or_else(|| malformed(&"a field is cut off or has an invalid key", U::NAME))?
         {
             let message = format!(
                 "the message has more than {ELEMENTS_MAX} records, headers or other parts, which is the limit; send \
@@ -96,14 +99,13 @@ impl<U: Message + Name + Default> BoundedDecoder<U> {
             let error = v1::Error::new(Reason::MessageTooLarge, message);
             return Err(error.with("limit", ELEMENTS_MAX).into());
         }
-        U::decode(&mut buffer).map_err(|error| {
-            let message = format!(
-                "{error}; the bytes are not a valid {}, see proto/strandline/v1",
-                U::NAME
-            );
-            v1::Error::new(Reason::MalformedMessage, message).into()
-        })
+        U::decode(&mut buffer).map_err(|error| malformed(&error, U::NAME))
     }
+}
+
+fn malformed(problem: &dyn Display, name: &str) -> Status {
+    let message = format!("{problem}; the bytes are not a valid {name}, see proto/strandline/v1");
+    v1::Error::new(Reason::MalformedMessage, message).into()
 }
 
 impl<U: Message + Name + Default> Decoder for BoundedDecoder<U> {

@@ -85,3 +85,19 @@ fn no_record_makes_no_batch() {
     assert_eq!(error, BuildError::Empty);
     assert_eq!(v1::Error::from(&error).reason, "INVALID_FIELD");
 }
+
+#[test]
+fn a_record_that_overruns_its_parent_is_refused_before_it_is_decoded() {
+    let record = v1::Record {
+        headers: vec![v1::Header::default(); 30],
+        ..v1::Record::default()
+    };
+    let record = prost::Message::encode_to_vec(&record);
+    // `batch`, its `records` and the first record. The two outer lengths leave out the record's content.
+    let request = [&[0x0a, 4, 0x1a, 2, 0x0a, 60][..], &record].concat();
+    let mut unread = &request[..];
+    let decoder = rpc::codec::BoundedDecoder::<v1::ProduceStreamRequest>::default();
+    let refused = decoder.read(&mut unread).unwrap_err();
+    assert_eq!(v1::Error::from_status(&refused).reason, "MALFORMED_MESSAGE");
+    assert_eq!(unread.len(), request.len(), "uncounted parts were decoded");
+}

@@ -38,29 +38,34 @@ impl Elements {
         MESSAGES.all.get(*MESSAGES.requests.get(name)?)
     }
 
-    /// Whether a message reaches [`ELEMENTS_MAX`] elements. Counting stops at malformed bytes, which the decoder
-    /// reports.
-    pub(super) fn are_too_many(&self, message: &[u8]) -> bool {
+    /// Whether a message reaches [`ELEMENTS_MAX`] elements; `None` if it is malformed. It must not be decoded then: prost
+    /// reads a field that overruns its parent whole before it fails.
+    pub(super) fn are_too_many(&self, message: &[u8]) -> Option<bool> {
         let mut left = ELEMENTS_MAX;
-        self.count(&MESSAGES.all, message, DEPTH_MAX, &mut left);
-        left == 0
+        self.count(&MESSAGES.all, message, DEPTH_MAX, &mut left)?;
+        Some(left == 0)
     }
 
-    fn count(&self, all: &[Self], mut message: &[u8], depth: usize, left: &mut usize) {
+    fn count(
+        &self,
+        all: &[Self],
+        mut message: &[u8],
+        depth: usize,
+        left: &mut usize,
+    ) -> Option<()> {
         while *left > 0 && !message.is_empty() {
-            let Some((tag, content)) = next_field(&mut message) else {
-                return;
-            };
+            let (tag, content) = next_field(&mut message)?;
             let held = self.fields.iter().find(|(held, _)| *held == tag);
             if let (Some((_, nested)), Some(content)) = (held, content) {
                 *left -= 1;
                 if let Some(nested) = nested.and_then(|index| all.get(index))
                     && depth > 0
                 {
-                    nested.count(all, content, depth - 1, left);
+                    nested.count(all, content, depth - 1, left)?;
                 }
             }
         }
+        Some(())
     }
 }
 
