@@ -18,7 +18,7 @@ use crate::connector::{BrokerChannel, ClientTransport, Connector};
 use crate::profile::{DEFAULT_SERVER, Profile};
 use crate::queue::WorkQueue;
 use crate::security::{ClientSecurity, ConnectError, TLS_FAILED, TokenInUse};
-use crate::settings::ClientSettings;
+use crate::settings::{ClientSettings, capped};
 use crate::unary::{Clusters, Consumers, Producers, Queues, ServiceClient};
 use crate::unreachable::UnreachableAddresses;
 use crate::wire::Problem;
@@ -239,7 +239,7 @@ impl Client {
     }
 
     pub(crate) fn request_timeout(&self) -> Duration {
-        self.settings.request_timeout
+        capped(self.settings.request_timeout)
     }
 
     /// Classifies the status of a stream to the current broker, and switches brokers if another may succeed.

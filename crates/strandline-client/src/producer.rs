@@ -31,6 +31,7 @@ pub use transaction::{Transaction, TransactionFailure, TransactionSettings};
 
 use crate::batch_producer::{BatchProducerSettings, ProduceError, ProducerClosed};
 use crate::client::Client;
+use crate::settings::capped;
 use accumulator::AcceptedRecord;
 use delivery::Undelivered;
 use driver::{ProducerDriver, ProducerInput};
@@ -165,7 +166,7 @@ impl Producer {
         let accepted = AcceptedRecord {
             timestamp: record.timestamp.unwrap_or_else(now),
             record,
-            deadline: Instant::now() + self.delivery_timeout,
+            deadline: Instant::now() + capped(self.delivery_timeout),
             undelivered,
         };
         let sent = self.queue.send(ProducerInput::Record(accepted));

@@ -7,6 +7,11 @@ use model::limits::BATCH_BYTES_LIMIT;
 /// Bytes that a message may need in addition to the largest batch.
 const MESSAGE_OVERHEAD_BYTES: usize = 1 << 20;
 
+/// Shortens a setting such as `Duration::MAX` to a year, which fits an instant and a `grpc-timeout`.
+pub(crate) fn capped(duration: Duration) -> Duration {
+    duration.min(Duration::from_secs(365 * 24 * 60 * 60))
+}
+
 /// Settings of a [`Client`](crate::Client).
 #[derive(Clone, Debug)]
 pub struct ClientSettings {

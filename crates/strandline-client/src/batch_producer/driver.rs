@@ -17,6 +17,7 @@ use super::stream::ProduceStream;
 use crate::call_error::CallError;
 use crate::client::Client;
 use crate::refusal::Refusal;
+use crate::settings::capped;
 use crate::wire::Problem;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
@@ -213,7 +214,7 @@ impl NonIdempotentDriver {
     }
 
     fn timeout_deadline(&self) -> Instant {
-        Instant::now() + self.settings.delivery_timeout
+        Instant::now() + capped(self.settings.delivery_timeout)
     }
 
     fn ended_by_broker(&self) -> CallError {

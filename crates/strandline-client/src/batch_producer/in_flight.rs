@@ -10,6 +10,7 @@ use super::delivery::{BatchDelivery, Delivered};
 use super::error::ProduceError;
 use super::window::WindowPermit;
 use crate::call_error::CallError;
+use crate::settings::capped;
 
 /// A batch that has no result yet, with its window permit.
 #[derive(Debug)]
@@ -32,7 +33,7 @@ impl InFlight {
         let (result, receiver) = oneshot::channel();
         let in_flight = Self {
             batch,
-            deadline: Instant::now() + timeout,
+            deadline: Instant::now() + capped(timeout),
             last_error: None,
             timeout,
             result,

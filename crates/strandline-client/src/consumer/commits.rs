@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::{Consumer, Offsets};
 use crate::batch_consumer::ConsumeError;
 use crate::call_error::CallError;
+use crate::settings::capped;
 use crate::topic_partition::TopicPartition;
 
 /// The commit timer and the commit in flight. Only one runs at a time, so commits cannot be reordered.
@@ -23,6 +24,7 @@ pub(super) type FinishedCommit = (Offsets, Result<Result<(), ConsumeError>, Join
 
 impl OffsetCommitter {
     pub(super) fn every(every: Option<Duration>) -> Self {
+        let every = every.map(capped);
         Self {
             every,
             next_at: Instant::now() + every.unwrap_or_default(),

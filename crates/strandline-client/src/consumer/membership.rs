@@ -15,6 +15,7 @@ use super::group::{CoordinatorClient, MemberGrant};
 use super::lookup::REFUSED_RETRY_AFTER;
 use super::settings::{ConsumerSettings, Subscription};
 use crate::call_error::CallError;
+use crate::settings::capped;
 use crate::topic_partition::TopicPartition;
 
 /// Maximum long-poll time of a heartbeat.
@@ -203,7 +204,7 @@ impl MembershipTask {
     fn apply_grant(&self, grant: MemberGrant, sent: Instant) {
         self.state.send_modify(|state| {
             state.grant = Some(grant);
-            state.certain_until = sent + self.settings.session_timeout;
+            state.certain_until = sent + capped(self.settings.session_timeout);
             state.heard = sent;
             state.trouble = None;
         });

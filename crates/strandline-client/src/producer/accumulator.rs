@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use super::delivery::Undelivered;
 use super::placement::StickyPartitioner;
 use super::record::OutgoingRecord;
+use crate::settings::capped;
 use crate::topic_partition::TopicPartition;
 
 /// With this many batches of a partition in flight, only full ones are sent. Matches the idempotent in-flight limit.
@@ -59,7 +60,7 @@ impl Accumulator {
     pub(super) fn new(codec: Codec, linger: Duration) -> Self {
         Self {
             codec,
-            linger,
+            linger: capped(linger),
             open: BTreeMap::new(),
             full: VecDeque::new(),
             under_way: HashMap::new(),

@@ -49,3 +49,30 @@ async fn records_end_in_time_and_no_more_are_taken_than_memory_holds() {
     clone.flush().await;
     clone.close().await.unwrap();
 }
+
+#[tokio::test]
+async fn the_longest_duration_is_a_valid_setting() {
+    let directory = tempfile::tempdir().unwrap();
+    let absent = directory.path().join("admin.sock");
+    let settings = crate::ClientSettings {
+        connect_timeout: Duration::MAX,
+        request_timeout: Duration::MAX,
+        ..Default::default()
+    };
+    let client = Client::connect_with(absent.to_str().unwrap(), settings).unwrap();
+    assert!(client.admin().list_brokers().await.is_err());
+    let settings = ProducerSettings {
+        delivery_timeout: Duration::MAX,
+        ..ProducerSettings::default()
+    };
+    let batches = crate::BatchProducer::open(&client, settings.for_batches());
+    let batch = crate::OutgoingBatch::of_values(0, &[""]);
+    batches.send(batch).await.unwrap();
+    let producer = Producer::open(&client, settings);
+    producer.send(record()).await.unwrap();
+    let settings = crate::ConsumerSettings {
+        commit_interval: Some(Duration::MAX),
+        ..Default::default()
+    };
+    crate::Consumer::join(&client, "g", Default::default(), settings);
+}

@@ -212,3 +212,11 @@ fn a_partition_with_many_batches_in_flight_fills_its_next_one_and_blocks_no_othe
     bench.accumulator.settle(&slow);
     assert_eq!(bench.ready(), [(1, strings(&["b", "c"]))]);
 }
+
+#[test]
+fn a_batch_may_linger_for_the_longest_duration() {
+    let mut bench = Bench::new(1);
+    bench.accumulator = Accumulator::new(Codec::None, Duration::MAX);
+    bench.push(to(0, "a"));
+    assert_eq!(bench.ready(), [(0, strings(&["a"]))]);
+}
