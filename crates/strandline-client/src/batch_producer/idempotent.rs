@@ -170,12 +170,17 @@ impl IdempotentDriver {
                     None => self.has_ended = true,
                 },
                 () = sleep_until(wakes_at) => {
-                    let (address, timeout) = (self.client.address(), self.settings.delivery_timeout);
-                    self.set_last_error(&CallError::TimedOut { address, timeout });
+                    self.set_last_error(&self.silence());
                     self.expire();
                 }
             }
         }
+    }
+
+    /// The cause for a batch that times out without an error.
+    fn silence(&self) -> CallError {
+        let (address, timeout) = (self.client.address(), self.settings.delivery_timeout);
+        CallError::TimedOut { address, timeout }
     }
 
     fn is_empty(&self) -> bool {
@@ -402,10 +407,11 @@ impl IdempotentDriver {
 
     fn expire(&mut self) {
         let now = Instant::now();
-        self.placing.expire(now);
+        let silence = self.silence();
+        self.placing.expire(now, &silence);
         let mut given_up = Vec::new();
         for route in self.lanes.values_mut() {
-            if route.lane.expire(now) {
+            if route.lane.expire(now, &silence) {
                 given_up.extend(route.connection);
             }
         }

@@ -47,6 +47,12 @@ impl InFlight {
         let _ = self.result.send(result);
     }
 
+    /// Like `give_up`, with `silence` as the cause if no attempt has failed.
+    pub(super) fn expire(mut self, silence: &CallError) {
+        self.last_error.get_or_insert_with(|| silence.clone());
+        self.give_up();
+    }
+
     /// Fails the batch with its last error. Only for a batch that was certainly not written.
     pub(super) fn give_up(mut self) {
         let timeout = self.timeout;

@@ -278,7 +278,7 @@ impl SequencedQueue {
     }
 
     /// Fails the batches past their deadline. Returns whether any was in flight.
-    pub(super) fn expire(&mut self, now: Instant) -> bool {
+    pub(super) fn expire(&mut self, now: Instant, silence: &CallError) -> bool {
         let mut was_under_way = false;
         while let Some(at) = self
             .batches
@@ -303,7 +303,7 @@ impl SequencedQueue {
                 };
                 batch.in_flight.complete(Err(ProduceError::unknown(cause)));
             } else {
-                batch.in_flight.give_up();
+                batch.in_flight.expire(silence);
             }
         }
         self.recover();

@@ -126,11 +126,11 @@ impl DeferredPartitioner {
     }
 
     /// Fails the batches past their deadline.
-    pub(super) fn expire(&mut self, now: Instant) {
+    pub(super) fn expire(&mut self, now: Instant, silence: &CallError) {
         let waiting = std::mem::take(&mut self.waiting);
         for in_flight in waiting {
             if in_flight.deadline <= now {
-                in_flight.give_up();
+                in_flight.expire(silence);
             } else {
                 self.waiting.push_back(in_flight);
             }

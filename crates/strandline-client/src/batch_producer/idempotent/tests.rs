@@ -151,3 +151,18 @@ async fn a_stream_that_ends_for_its_credentials_fails_all_its_batches_at_once() 
     let error = queued.await.unwrap_err();
     assert!(matches!(error, ProduceError::Refused(_)), "{error:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_expires_before_its_first_attempt_is_certainly_not_written() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut driver = driver();
+    driver.client = Client::connect(&silent.local_addr().unwrap().to_string()).unwrap();
+    let sent = take(&mut driver, 0).await;
+    let queued = take(&mut driver, 0).await;
+    driver.send_all(PRODUCER, Instant::now());
+    sleep(10 * SOON).await;
+    driver.expire();
+    assert!(!sent.await.unwrap_err().certainly_not_written());
+    let error = queued.await.unwrap_err();
+    assert!(matches!(error, ProduceError::NotSent { .. }), "{error:?}");
+}

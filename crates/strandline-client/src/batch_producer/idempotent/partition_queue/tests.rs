@@ -183,7 +183,7 @@ async fn a_batch_that_may_be_written_is_never_given_other_numbers() {
     lane.handle_disconnect(|_| true, &broken());
     // The first batch expires with an unknown outcome, so the second cannot keep its sequence.
     lane.batches[0].in_flight.deadline = Instant::now();
-    lane.expire(Instant::now());
+    lane.expire(Instant::now(), &broken());
     assert!(matches!(
         first.await,
         Err(ProduceError::OutcomeUnknown { .. })
@@ -228,7 +228,7 @@ async fn no_number_is_used_twice_once_there_is_no_epoch_left() {
     send(&mut lane);
     lane.batches[0].in_flight.deadline = Instant::now();
     lane.handle_disconnect(|id| id == 1, &broken());
-    lane.expire(Instant::now());
+    lane.expire(Instant::now(), &broken());
     assert!(!given_up.await.unwrap_err().certainly_not_written());
     assert!(matches!(behind.await, Err(ProduceError::UsedUp)));
     assert!(matches!(
@@ -259,7 +259,7 @@ async fn stops_at_failure_writes_nothing_after_an_unsent_batch() {
     let given_up = push(&mut lane, 1).await;
     let behind = push(&mut lane, 1).await;
     lane.batches[0].in_flight.deadline = Instant::now();
-    lane.expire(Instant::now());
+    lane.expire(Instant::now(), &broken());
     assert!(given_up.await.is_err());
     assert_eq!(send(&mut lane), []);
     assert!(matches!(behind.await, Err(ProduceError::BehindFailed)));
