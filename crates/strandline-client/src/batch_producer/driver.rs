@@ -144,8 +144,9 @@ impl NonIdempotentDriver {
                     let now = Instant::now();
                     let is_late = stream.next_deadline().is_some_and(|deadline| deadline <= now);
                     let left = stream.sent_count();
-                    if is_late && left == std::mem::replace(&mut left_before, left) {
-                        // The broker has stopped reading.
+                    let is_stuck = is_late && left == std::mem::replace(&mut left_before, left);
+                    if is_stuck || ledger.has_overdue_after(left, now) {
+                        // The broker has stopped reading. Only a new stream frees the unsent batches.
                         let (address, timeout) =
                             (self.client.address(), self.settings.delivery_timeout);
                         return ProduceStreamEnd::Broken(CallError::TimedOut { address, timeout });
@@ -259,11 +260,21 @@ mod tests {
 
     #[tokio::test]
     async fn batches_that_no_broker_reads_time_out_with_acks_none() {
+        unread_batches_end_as_not_sent(Acks::None).await;
+    }
+
+    #[tokio::test]
+    async fn batches_that_no_broker_reads_are_not_kept_after_their_timeout() {
+        unread_batches_end_as_not_sent(Acks::Quorum).await;
+    }
+
+    async fn unread_batches_end_as_not_sent(acks: Acks) {
         // Accepts the connection but reads nothing, like a broker that applies backpressure.
         let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = Client::connect(&silent.local_addr().unwrap().to_string()).unwrap();
         let settings = BatchProducerSettings {
-            acks: Acks::None,
+            acks,
+            idempotent: false,
             delivery_timeout: Duration::from_millis(300),
             ..BatchProducerSettings::default()
         };

@@ -55,6 +55,15 @@ impl InFlightLedger {
             .next()
     }
 
+    /// Whether a batch after the first `sent` ones is past its deadline.
+    pub(super) fn has_overdue_after(&self, sent: u64, now: Instant) -> bool {
+        let slots = (self.first..).zip(&self.slots);
+        let unsent = slots.filter_map(|(number, slot)| slot.as_ref().filter(|_| number >= sent));
+        unsent
+            .map(|in_flight| in_flight.deadline)
+            .any(|deadline| deadline <= now)
+    }
+
     /// Completes a batch with its result. Fails if the result is malformed; the stream is then unusable.
     pub(super) fn settle(&mut self, result: v1::ProduceResult) -> Result<(), Problem> {
         let number = result.batch;
