@@ -80,6 +80,14 @@ impl CallError {
         }
     }
 
+    /// The broker ended a stream without an error.
+    pub(crate) fn stream_ended(address: &str) -> Self {
+        Self::Disconnected {
+            address: address.to_owned(),
+            cause: "the broker ended the stream".to_owned(),
+        }
+    }
+
     /// The refusal, if it concerns TLS, credentials or rights.
     pub(crate) fn denial(&self) -> Option<&Refusal> {
         match self {

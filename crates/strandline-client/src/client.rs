@@ -242,16 +242,6 @@ impl Client {
         capped(self.settings.request_timeout)
     }
 
-    /// Classifies the status of a stream to the current broker, and switches brokers if another may succeed.
-    pub(crate) fn call_error(&self, status: &Status) -> CallError {
-        let address = self.address();
-        let error = self.call_error_at(status, &address);
-        if error.should_fail_over() {
-            self.fail_over_from(&address);
-        }
-        error
-    }
-
     /// Classifies a status received from `address`.
     pub(crate) fn call_error_at(&self, status: &Status, address: &str) -> CallError {
         match CallError::of(status, address, self.settings.request_timeout) {

@@ -124,9 +124,15 @@ impl NonIdempotentDriver {
                             }
                         }
                     }
-                    Some(Err(status)) => return ProduceStreamEnd::Broken(self.client.call_error(&status)),
+                    Some(Err(status)) => {
+                        let error = self.client.call_error_at(&status, &stream.address);
+                        if error.should_fail_over() {
+                            self.client.fail_over_from(&stream.address);
+                        }
+                        return ProduceStreamEnd::Broken(error);
+                    }
                     None if finished => return ProduceStreamEnd::Finished,
-                    None => return ProduceStreamEnd::Broken(self.ended_by_broker()),
+                    None => return ProduceStreamEnd::Broken(CallError::stream_ended(&stream.address)),
                 },
                 next = self.next(), if !queue_ended && !ledger.must_pause() => match next {
                     // This stream ends as if the queue had, and the next one takes the batch.
@@ -139,7 +145,7 @@ impl NonIdempotentDriver {
                 },
                 () = &mut alarm => {
                     if finished {
-                        return ProduceStreamEnd::Broken(self.ended_by_broker());
+                        return ProduceStreamEnd::Broken(CallError::stream_ended(&stream.address));
                     }
                     let now = Instant::now();
                     let is_late = stream.next_deadline().is_some_and(|deadline| deadline <= now);
@@ -148,7 +154,7 @@ impl NonIdempotentDriver {
                     if is_stuck || ledger.has_overdue_after(left, now) {
                         // The broker has stopped reading. Only a new stream frees the unsent batches.
                         let (address, timeout) =
-                            (self.client.address(), self.settings.delivery_timeout);
+                            (stream.address.clone(), self.settings.delivery_timeout);
                         return ProduceStreamEnd::Broken(CallError::TimedOut { address, timeout });
                     }
                     ledger.expire(now);
@@ -217,17 +223,11 @@ impl NonIdempotentDriver {
     fn timeout_deadline(&self) -> Instant {
         Instant::now() + capped(self.settings.delivery_timeout)
     }
-
-    fn ended_by_broker(&self) -> CallError {
-        CallError::Disconnected {
-            address: self.client.address(),
-            cause: "the broker ended the stream".to_owned(),
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncReadExt;
     use tokio::net::TcpListener;
     use tokio::time::timeout;
 
@@ -266,6 +266,31 @@ mod tests {
     #[tokio::test]
     async fn batches_that_no_broker_reads_are_not_kept_after_their_timeout() {
         unread_batches_end_as_not_sent(Acks::Quorum).await;
+    }
+
+    #[tokio::test]
+    async fn a_broken_stream_does_not_leave_the_broker_that_another_call_has_moved_to() {
+        let failing = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let sound = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addresses = [&failing, &sound].map(|it| it.local_addr().unwrap().to_string());
+        let client = Client::connect_to_any(&addresses, Default::default()).unwrap();
+        let settings = BatchProducerSettings {
+            idempotent: false,
+            ..BatchProducerSettings::default()
+        };
+        let producer = BatchProducer::open(&client, settings);
+        let batch = OutgoingBatch::of_values(0, &["the value"]);
+        let delivery = producer.send(batch).await.unwrap();
+        let (mut socket, _) = failing.accept().await.unwrap();
+        let mut received = Vec::new();
+        while !String::from_utf8_lossy(&received).contains("the value") {
+            assert_ne!(socket.read_buf(&mut received).await.unwrap(), 0);
+        }
+        client.fail_over_from(&addresses[0]);
+        drop(socket);
+        let error = delivery.await.unwrap_err().to_string();
+        assert!(error.contains(&addresses[0]), "{error}");
+        assert_eq!(client.address(), addresses[1]);
     }
 
     async fn unread_batches_end_as_not_sent(acks: Acks) {

@@ -29,6 +29,8 @@ type ProduceResponseStream =
 
 /// A produce stream. It accepts batches while it is still being opened.
 pub(super) struct ProduceStream {
+    /// The broker's address.
+    pub(super) address: String,
     /// Bounded by the producer's window. `None` once all is sent.
     outbound: Option<mpsc::UnboundedSender<v1::ProduceStreamRequest>>,
     exit: Arc<StreamOutlet>,
@@ -54,8 +56,8 @@ impl ProduceStream {
         let leaving = Arc::clone(&exit);
         let messages =
             UnboundedReceiverStream::new(queue).take_while(move |_| ready(leaving.pass()));
-        let (mut api, severing) =
-            client.producer_api_at(&client.address(), ConnectionPurpose::Calls);
+        let address = client.address();
+        let (mut api, severing) = client.producer_api_at(&address, ConnectionPurpose::Calls);
         let (outlet, token) = (Arc::clone(&exit), client.token_in_use());
         let call = async move {
             let opened = api.produce_stream(messages).await;
@@ -72,6 +74,7 @@ impl ProduceStream {
             checked.map(|()| response)
         };
         Self {
+            address,
             outbound: Some(outbound),
             exit,
             responses: Box::pin(call.try_flatten_stream().map(check)),
