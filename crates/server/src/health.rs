@@ -27,6 +27,9 @@ const LAGS_WAIT_MAX: Duration = Duration::from_secs(2);
 /// its CPU share with thousands of partitions.
 const PAUSE_FACTOR: u32 = 50;
 
+/// How long the broker is unready before it logs that. Every new partition and every election makes it so for a moment.
+const UNREADY_LOGGED_AFTER: Duration = Duration::from_secs(5);
+
 /// Default not-ready reason during startup.
 pub(crate) const RECOVERING: &str = "the broker is starting: recovering its data";
 
@@ -146,33 +149,30 @@ impl Health {
 
     /// Waits up to `at_most` for readiness: a damaged partition never becomes ready.
     pub(crate) async fn wait_until_ready(&self, at_most: Duration) -> ReadinessReport {
-        let ready = async {
-            loop {
-                let asked = Instant::now();
-                if self.report().ready {
-                    return;
-                }
-                tokio::time::sleep(pause_after(asked.elapsed(), POLL_STARTING)).await;
+        let began = Instant::now();
+        loop {
+            let asked = Instant::now();
+            let report = self.report();
+            if report.ready || began.elapsed() >= at_most {
+                return report;
             }
-        };
-        // The report below covers a timeout too.
-        let _ = tokio::time::timeout(at_most, ready).await;
-        self.report()
+            tokio::time::sleep(pause_after(asked.elapsed(), POLL_STARTING)).await;
+        }
     }
 
-    /// Publishes readiness changes to the gRPC health service. Never returns.
-    pub(crate) async fn publish_changes(&self, reporter: HealthReporter) {
-        let mut published = None;
+    /// Publishes readiness changes to the gRPC health service, and logs those that last. Never returns.
+    pub(crate) async fn publish_changes(&self, reporter: &HealthReporter) {
+        let (mut published, mut logged) = (None, LoggedReadiness::default());
         loop {
             let asked = Instant::now();
             let report = self.report();
             let took = asked.elapsed();
             if published != Some(report.ready) {
-                grpc_admin::set_serving(&reporter, report.ready).await;
-                if published.is_some() {
-                    log_change(&report);
-                }
+                grpc_admin::set_serving(reporter, report.ready).await;
                 published = Some(report.ready);
+            }
+            if logged.changes(report.ready, asked) {
+                log_change(&report);
             }
             let pause = if report.ready {
                 POLL_READY
@@ -181,6 +181,23 @@ impl Health {
             };
             tokio::time::sleep(pause_after(took, pause)).await;
         }
+    }
+}
+
+/// What the log has last said about readiness.
+#[derive(Default)]
+struct LoggedReadiness {
+    is_ready: bool,
+    unready_since: Option<Instant>,
+}
+
+impl LoggedReadiness {
+    /// Whether the result of this check is to be logged.
+    fn changes(&mut self, is_ready: bool, now: Instant) -> bool {
+        self.unready_since = (!is_ready).then(|| self.unready_since.unwrap_or(now));
+        let is_brief = |since: Instant| now - since < UNREADY_LOGGED_AFTER;
+        !self.unready_since.is_some_and(is_brief)
+            && std::mem::replace(&mut self.is_ready, is_ready) != is_ready
     }
 }
 
@@ -270,6 +287,15 @@ mod tests {
             json.contains("no metadata leader") && json.contains("not ready: 1;"),
             "{json}"
         );
+    }
+
+    #[test]
+    fn only_unreadiness_that_lasts_is_logged() {
+        let (mut logged, began) = (LoggedReadiness::default(), Instant::now());
+        let is_ready = |second: u64| !matches!(second, 2..4 | 6..20);
+        let at = |second| began + Duration::from_secs(second);
+        let lines = (0..30).filter(|second| logged.changes(is_ready(*second), at(*second)));
+        assert_eq!(lines.collect::<Vec<_>>(), [0, 11, 20]);
     }
 
     #[test]

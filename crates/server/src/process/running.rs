@@ -94,7 +94,6 @@ impl Running {
             background.spawn_on(serve, cores.handle(0));
         }
         background.spawn(address_probe(process, &broker, kafka_listener).check(listened_at));
-        background.spawn(publish_health(health.clone(), api.health.clone()));
         let stored = process.directory.stored().clone();
         background.spawn(record_registration(broker.clone(), stored));
         if let Some(network) = storage.network() {
@@ -137,7 +136,7 @@ impl Running {
         })
     }
 
-    /// Announces readiness, then waits until `stop` completes or a component fails.
+    /// Announces readiness, then follows it until `stop` completes or a component fails.
     pub(super) async fn serve_until(
         &mut self,
         process: &BrokerProcess,
@@ -153,7 +152,7 @@ impl Running {
             security::log_state(&broker, settings, admin_socket, &process.exposed);
             console::log_address(&process.settings, addresses.http, broker.is_closed());
             ready(addresses);
-            std::future::pending().await
+            process.health.publish_changes(&reporter).await;
         };
         tokio::select! {
             () = announced => Ok(()),
@@ -293,10 +292,6 @@ fn follow_security(process: &BrokerProcess, broker: &Arc<Broker>) -> JoinSet<()>
         keys.start(broker, settings.key_reload_interval, &mut tasks);
     }
     tasks
-}
-
-async fn publish_health(health: Arc<Health>, reporter: HealthReporter) {
-    health.publish_changes(reporter).await;
 }
 
 /// Records that the cluster has registered this start, so that the next one begins a new epoch.
