@@ -118,6 +118,16 @@ pub struct Forwarder {
     client: Option<Caller>,
 }
 
+macro_rules! clients {
+    ($($visibility:vis $service:ident: $Client:ident,)*) => {$(
+        /// A client of this service at the target.
+        $visibility fn $service(&self, to: &ForwardTarget) -> Result<$Client<Channel>, v1::Error> {
+            let client = $Client::new(self.channels.to(to)?);
+            Ok(client.max_decoding_message_size(self.response_bytes_max()))
+        }
+    )*};
+}
+
 impl Forwarder {
     /// A forwarder with new connections and the rights of this broker.
     pub fn new(broker: Arc<Broker>, settings: &GrpcApiSettings) -> Self {
@@ -191,53 +201,15 @@ impl Forwarder {
         Ok(client.max_encoding_message_size(self.response_bytes_max()))
     }
 
-    pub(crate) fn consumer(
-        &self,
-        to: &ForwardTarget,
-    ) -> Result<ConsumerClient<Channel>, v1::Error> {
-        let client = ConsumerClient::new(self.channels.to(to)?);
-        Ok(client.max_decoding_message_size(self.response_bytes_max()))
-    }
-
-    /// A client of the target's `Topic` service.
-    pub fn topic(&self, to: &ForwardTarget) -> Result<TopicClient<Channel>, v1::Error> {
-        Ok(TopicClient::new(self.channels.to(to)?))
-    }
-
-    /// A client of that broker.
-    pub fn exchange(&self, to: &ForwardTarget) -> Result<ExchangeClient<Channel>, v1::Error> {
-        Ok(ExchangeClient::new(self.channels.to(to)?))
-    }
-
-    pub(crate) fn group(&self, to: &ForwardTarget) -> Result<GroupClient<Channel>, v1::Error> {
-        let client = GroupClient::new(self.channels.to(to)?);
-        Ok(client.max_decoding_message_size(self.response_bytes_max()))
-    }
-
-    pub(crate) fn transaction(
-        &self,
-        to: &ForwardTarget,
-    ) -> Result<TransactionClient<Channel>, v1::Error> {
-        let client = TransactionClient::new(self.channels.to(to)?);
-        Ok(client.max_decoding_message_size(self.response_bytes_max()))
-    }
-
-    /// A client of the target's `Cluster` service.
-    pub fn cluster(&self, to: &ForwardTarget) -> Result<ClusterClient<Channel>, v1::Error> {
-        let client = ClusterClient::new(self.channels.to(to)?);
-        Ok(client.max_decoding_message_size(self.response_bytes_max()))
-    }
-
-    /// A client of the target's `Monitor` service.
-    pub fn monitor(&self, to: &ForwardTarget) -> Result<MonitorClient<Channel>, v1::Error> {
-        let client = MonitorClient::new(self.channels.to(to)?);
-        Ok(client.max_decoding_message_size(self.response_bytes_max()))
-    }
-
-    /// A client of the target's `Security` service.
-    pub fn security(&self, to: &ForwardTarget) -> Result<SecurityClient<Channel>, v1::Error> {
-        let client = SecurityClient::new(self.channels.to(to)?);
-        Ok(client.max_decoding_message_size(self.response_bytes_max()))
+    clients! {
+        pub(crate) consumer: ConsumerClient,
+        pub(crate) group: GroupClient,
+        pub(crate) transaction: TransactionClient,
+        pub topic: TopicClient,
+        pub exchange: ExchangeClient,
+        pub cluster: ClusterClient,
+        pub monitor: MonitorClient,
+        pub security: SecurityClient,
     }
 
     fn response_bytes_max(&self) -> usize {
