@@ -4,7 +4,6 @@
 //! unary calls; streaming handlers receive the status and call [`explained`].
 
 use std::convert::Infallible;
-use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use peer_rpc::framing::{BadMessage, ReceiveError};
@@ -15,6 +14,7 @@ use tonic::server::NamedService;
 use tonic::{Code, Status};
 use tower::Service;
 
+use crate::bulk::ResponseFuture;
 use crate::permit_body::hold;
 
 /// A service whose refusals of oversized messages carry a reason.
@@ -25,9 +25,6 @@ impl<S: NamedService> NamedService for ExplainBrokenMessages<S> {
     const NAME: &'static str = S::NAME;
 }
 
-type ExplainedResponseFuture =
-    Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
-
 impl<S> Service<Request<Body>> for ExplainBrokenMessages<S>
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
@@ -35,13 +32,13 @@ where
 {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = ExplainedResponseFuture;
+    type Future = ResponseFuture;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         self.0.poll_ready(context)
     }
 
-    fn call(&mut self, request: Request<Body>) -> ExplainedResponseFuture {
+    fn call(&mut self, request: Request<Body>) -> ResponseFuture {
         let response = self.0.call(request);
         Box::pin(async move {
             let response = response.await?;

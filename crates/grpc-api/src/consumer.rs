@@ -2,6 +2,7 @@
 
 mod allowed;
 mod gather;
+mod grants;
 pub(crate) mod offsets;
 mod plain;
 mod relay;
@@ -24,7 +25,7 @@ use crate::codec_jobs::CodecJobs;
 use crate::deadline::Deadline;
 use crate::forward::{Forwarder, LeaderHints};
 use crate::meters::{Meter, StreamMeter};
-use crate::permit_body::ResponsePermit;
+use crate::permit_body::{ResponsePermit, with_permit};
 use crate::settings::GrpcApiSettings;
 use crate::stop::StopSignal;
 use respond::Responder;
@@ -100,9 +101,7 @@ impl ConsumerService {
         };
         Ok((message, ResponsePermit::new(response.permit)))
     }
-}
 
-impl ConsumerService {
     /// Starts a subscription and returns its response stream.
     pub(crate) fn stream(
         &self,
@@ -132,10 +131,7 @@ impl Consumer for ConsumerService {
         let deadline = Deadline::of(request.metadata());
         let caller = GrpcCaller::of(&request)?;
         let work = self.read_allowed(&caller, request.into_inner(), deadline);
-        let (message, held) = self.meters.fetch.call(work).await?.into_inner();
-        let mut response = Response::new(message);
-        response.extensions_mut().insert(held);
-        Ok(response)
+        self.meters.fetch.call(work).await.map(with_permit)
     }
 
     type SubscribeStream = BoxStream<v1::SubscribeResponse>;

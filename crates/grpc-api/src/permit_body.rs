@@ -24,6 +24,14 @@ impl ResponsePermit {
     }
 }
 
+/// Moves the permit from a handler's result into the extensions, where [`hold`] finds it.
+pub(crate) fn with_permit<T>(answer: tonic::Response<(T, ResponsePermit)>) -> tonic::Response<T> {
+    let (message, permit) = answer.into_inner();
+    let mut response = tonic::Response::new(message);
+    response.extensions_mut().insert(permit);
+    response
+}
+
 /// The response, holding on to its permit until its body is sent or dropped.
 pub(crate) fn hold(mut response: Response<Body>) -> Response<Body> {
     match response.extensions_mut().remove::<ResponsePermit>() {

@@ -148,9 +148,7 @@ impl ProducerService {
         }
         Ok(v1::ProduceResponse { results })
     }
-}
 
-impl ProducerService {
     /// One stream of batches, and their results.
     pub(crate) fn stream<R>(
         &self,

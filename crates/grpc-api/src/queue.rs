@@ -19,9 +19,7 @@ use std::time::Duration;
 
 use broker::Broker;
 use model::access::Operation;
-use queue_service::QueueDefinition;
-use queue_service::QueueRights;
-use queue_service::QueueService;
+use queue_service::{QueueDefinition, QueueRights, QueueService};
 use rpc::v1::queue_server::Queue;
 use rpc::{Reason, v1};
 use tonic::codegen::BoxStream;
@@ -30,7 +28,7 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
 use crate::meters::Meter;
-use crate::permit_body::ResponsePermit;
+use crate::permit_body::with_permit;
 use crate::served;
 use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 use crate::stop::StopSignal;
@@ -98,13 +96,6 @@ pub fn check_not_exclusive(queue: &QueueDefinition) -> Result<(), v1::Error> {
 fn check_still_readable(caller: &GrpcCaller, queue: &QueueDefinition) -> Result<(), v1::Error> {
     caller.require(|who| who.check_queue(Operation::Read, queue.path()))?;
     caller.require(|who| who.check_queue_topic(Operation::Read, queue))
-}
-
-fn with_permit<T>(answer: Response<(T, ResponsePermit)>) -> Response<T> {
-    let (message, permit) = answer.into_inner();
-    let mut response = Response::new(message);
-    response.extensions_mut().insert(permit);
-    response
 }
 
 served! {

@@ -16,7 +16,7 @@ const HEADER_BYTES_MAX: u32 = 16 << 10;
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A server with these windows, for [`crate::GrpcApi::routes`]. `streams_max` bounds the open calls of one connection.
+/// A server with these windows, for [`crate::GuardedRoutes::finish`]. `streams_max` bounds the open calls of one connection.
 pub fn tuned(server: Server, streams_max: u32) -> Server {
     server
         .initial_stream_window_size(STREAM_WINDOW_BYTES)

@@ -16,18 +16,17 @@ use futures_util::{Stream, StreamExt, TryFutureExt};
 use model::access::{Operation, QuotaKey};
 use prost::Message as _;
 use rpc::v1;
-use rpc::v1::subscribe_request::Request as Wish;
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Response, Status};
 
 use super::gather::{failed_fetch, results_of};
+use super::grants::UpstreamGrants;
 use super::subscribe::{
     SubscribeRequests, SubscriptionCursor, SubscriptionEnd, SubscriptionMessage, SubscriptionTask,
-    grant, pause,
+    later_request, pause,
 };
 use crate::access::GrpcCaller;
-use crate::broken_message::explained;
 use crate::forward::{ForwardTarget, Forwarder, TargetParts, groups};
 use crate::stop::{StopSignal, shutting_down};
 
@@ -59,7 +58,7 @@ struct RelayUpstream {
     left: Vec<v1::LeftPartition>,
     /// Topics that the caller may no longer read. The leader may have sent more of them.
     refused: HashSet<String>,
-    requests: mpsc::UnboundedSender<v1::SubscribeRequest>,
+    grants: UpstreamGrants,
     messages: Messages,
 }
 
@@ -118,14 +117,8 @@ impl SubscriptionTask {
         start: v1::SubscribeStart,
         forward: &Forwarder,
     ) -> RelayUpstream {
-        let (requests, queue) = mpsc::unbounded_channel();
         let partitions = start.partitions.clone();
-        // Cannot fail: `queue` is in scope.
-        let _ = requests.send(v1::SubscribeRequest {
-            request: Some(Wish::Start(start)),
-            leave: Vec::new(),
-        });
-        let queue = UnboundedReceiverStream::new(queue);
+        let (grants, queue) = UpstreamGrants::open(start);
         let messages: Messages = match &target {
             None => {
                 let (sender, messages) = mpsc::channel(1);
@@ -151,7 +144,7 @@ impl SubscriptionTask {
             partitions,
             left: Vec::new(),
             refused: HashSet::new(),
-            requests,
+            grants,
             messages,
         }
     }
@@ -245,36 +238,24 @@ impl Relay {
         &mut self,
         wish: Result<Option<v1::SubscribeRequest>, Status>,
     ) -> Result<(), SubscriptionEnd> {
-        match wish.map_err(|status| SubscriptionEnd::Failed(explained(status)))? {
-            None => {
-                self.grants = false;
-                if self.hands_credit_through {
-                    // The leader ends it once the credit is used up.
-                    for lane in &mut self.lanes {
-                        lane.end_requests();
-                    }
-                }
+        let Some((bytes, leave)) = later_request(wish)? else {
+            self.grants = false;
+            if self.hands_credit_through {
+                // The leader ends it once the credit is used up.
+                self.lanes.iter_mut().for_each(|lane| lane.grants.end());
             }
-            Some(v1::SubscribeRequest {
-                request: Some(Wish::CreditBytes(bytes)),
-                leave,
-            }) => {
-                if !leave.is_empty() {
-                    let leave = leave
-                        .iter()
-                        .map(|one| (one.topic.as_str(), one.partition))
-                        .collect();
-                    self.lanes.retain_mut(|lane| lane.leave(&leave));
-                }
-                self.credit = self.credit.saturating_add(grant(bytes)?);
-                if self.hands_credit_through {
-                    self.lanes.iter_mut().for_each(|lane| lane.grant(bytes));
-                }
-            }
-            Some(_) => {
-                let expected = "more credit; only the first message selects partitions";
-                return Err(rpc::InvalidField::missing("credit_bytes", expected).into());
-            }
+            return Ok(());
+        };
+        if !leave.is_empty() {
+            let leave = leave
+                .iter()
+                .map(|one| (one.topic.as_str(), one.partition))
+                .collect();
+            self.lanes.retain_mut(|lane| lane.leave(&leave));
+        }
+        self.credit = self.credit.saturating_add(bytes);
+        if self.hands_credit_through {
+            self.lanes.iter_mut().for_each(|lane| lane.grant(bytes));
         }
         Ok(())
     }
@@ -367,15 +348,6 @@ impl RelayUpstream {
     }
 
     fn grant(&mut self, bytes: i64) {
-        // If the stream has ended, the next poll reports it.
-        let _ = self.requests.send(v1::SubscribeRequest {
-            request: Some(Wish::CreditBytes(bytes)),
-            leave: std::mem::take(&mut self.left),
-        });
-    }
-
-    fn end_requests(&mut self) {
-        let (closed, _) = mpsc::unbounded_channel();
-        self.requests = closed;
+        self.grants.add(bytes, std::mem::take(&mut self.left));
     }
 }

@@ -154,10 +154,8 @@ impl Responder {
 /// Whether any batch of a run is compressed.
 fn is_compressed(run: &bytes::Bytes) -> bool {
     let mut rest = run.clone();
-    let batches = std::iter::from_fn(|| Batch::split_off(&mut rest).ok());
-    batches
-        .into_iter()
-        .any(|batch| batch.header().codec() != Ok(Codec::None))
+    let mut batches = std::iter::from_fn(|| Batch::split_off(&mut rest).ok());
+    batches.any(|batch| batch.header().codec() != Ok(Codec::None))
 }
 
 fn plain_error(asked: &RequestedPosition, error: PlainError) -> v1::Error {

@@ -134,7 +134,11 @@ impl SubscriptionTask {
         let asked = &mut start.partitions;
         let refused = caller.take_refused(Operation::Read, asked, |part| part.topic.as_str());
         let results = refused.await?.merge(Vec::new(), failed_fetch);
-        if let Some(refusals) = error_message(results) {
+        if !results.is_empty() {
+            let refusals = v1::SubscribeResponse {
+                results,
+                used_bytes: 0,
+            };
             let sent = sender.send(Ok((refusals, None))).await;
             if sent.is_err() || start.partitions.is_empty() {
                 return Err(SubscriptionEnd::Done);
@@ -326,26 +330,18 @@ impl SubscriptionCursor {
         &mut self,
         wish: Result<Option<v1::SubscribeRequest>, Status>,
     ) -> Result<(), SubscriptionEnd> {
-        match wish.map_err(|status| SubscriptionEnd::Failed(explained(status)))? {
-            None => self.grants = false,
-            Some(v1::SubscribeRequest {
-                request: Some(Wish::CreditBytes(bytes)),
-                leave,
-            }) => {
-                self.credit = self.credit.saturating_add(grant(bytes)?);
-                // Bound the memory a client can claim while a read waits.
-                let named = leave
-                    .into_iter()
-                    .filter(|one| one.topic.len() <= TOPIC_NAME_BYTES_MAX);
-                let named = named.take(LEFT_MAX.saturating_sub(self.left.len()));
-                self.left
-                    .extend(named.map(|one| (one.topic, one.partition)));
-            }
-            Some(_) => {
-                let expected = "more credit; only the first message selects partitions";
-                return Err(InvalidField::missing("credit_bytes", expected).into());
-            }
-        }
+        let Some((bytes, leave)) = later_request(wish)? else {
+            self.grants = false;
+            return Ok(());
+        };
+        self.credit = self.credit.saturating_add(bytes);
+        // Bound the memory a client can claim while a read waits.
+        let named = leave
+            .into_iter()
+            .filter(|one| one.topic.len() <= TOPIC_NAME_BYTES_MAX);
+        let named = named.take(LEFT_MAX.saturating_sub(self.left.len()));
+        self.left
+            .extend(named.map(|one| (one.topic, one.partition)));
         Ok(())
     }
 
@@ -386,14 +382,6 @@ fn follow(followed: &mut FollowedPartitions, partitions: Vec<PartitionFetch>) {
     }
 }
 
-/// `None` if there are no errors to send.
-fn error_message(results: Vec<v1::FetchResult>) -> Option<v1::SubscribeResponse> {
-    (!results.is_empty()).then_some(v1::SubscribeResponse {
-        results,
-        used_bytes: 0,
-    })
-}
-
 fn position(wanted: &PartitionFetch) -> RequestedPosition {
     RequestedPosition {
         topic: wanted.topic.clone(),
@@ -416,7 +404,21 @@ pub(super) fn pause(
     }
 }
 
-pub(super) fn grant(bytes: i64) -> Result<i64, InvalidField> {
+/// The credit and the left partitions of a request after the first; `None` at the end of the requests.
+pub(super) fn later_request(
+    wish: Result<Option<v1::SubscribeRequest>, Status>,
+) -> Result<Option<(i64, Vec<v1::LeftPartition>)>, SubscriptionEnd> {
+    let Some(wish) = wish.map_err(|status| SubscriptionEnd::Failed(explained(status)))? else {
+        return Ok(None);
+    };
+    let Some(Wish::CreditBytes(bytes)) = wish.request else {
+        let expected = "more credit; only the first message selects partitions";
+        return Err(InvalidField::missing("credit_bytes", expected).into());
+    };
+    Ok(Some((grant(bytes)?, wish.leave)))
+}
+
+fn grant(bytes: i64) -> Result<i64, InvalidField> {
     if bytes >= 1 {
         Ok(bytes)
     } else {

@@ -68,26 +68,8 @@ impl LeaderStream {
         self.queue.is_closed()
     }
 
+    /// Queues a batch. One that needs no acknowledgement has no `answer`; sending it releases its window `share`.
     pub(crate) fn send(
-        &self,
-        target: &ForwardTarget,
-        request: v1::ProduceStreamRequest,
-        answer: ForwardCallback,
-    ) {
-        self.queue(target, request, Some(answer), None);
-    }
-
-    /// Queues a batch that needs no acknowledgement. Sending it releases its window share.
-    pub(crate) fn send_only(
-        &self,
-        target: &ForwardTarget,
-        request: v1::ProduceStreamRequest,
-        share: Option<OwnedSemaphorePermit>,
-    ) {
-        self.queue(target, request, None, share);
-    }
-
-    fn queue(
         &self,
         target: &ForwardTarget,
         request: v1::ProduceStreamRequest,

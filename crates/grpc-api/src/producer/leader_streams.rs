@@ -56,7 +56,7 @@ impl LeaderStreams {
             }
         };
         if request.acks == i32::from(v1::Acks::None) {
-            return lane.send_only(&leader, request, share);
+            return lane.send(&leader, request, None, share);
         }
         let slot = session
             .own_slot(ProduceSlotTag::Pending(asked.clone()))
@@ -68,7 +68,7 @@ impl LeaderStreams {
             )));
             drop(share);
         };
-        lane.send(&leader, request, Box::new(answered));
+        lane.send(&leader, request, Some(Box::new(answered)), None);
     }
 
     /// The partition's leader, if it is known and remote.

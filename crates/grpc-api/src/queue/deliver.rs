@@ -9,8 +9,10 @@ use broker::FetchPermit;
 use model::access::QuotaKey;
 use model::batch::Record;
 use prost::Message as _;
-use queue_service::QueueService;
-use queue_service::{AmqpMessage, MessageLease, QueueDefinition, QueueDelivery, Settlement};
+use queue_service::{
+    AmqpMessage, MessageLease, QueueDefinition, QueueDelivery, QueueService, Settlement,
+    is_amqp_record_header,
+};
 use rpc::{Reason, v1};
 
 use super::describe::millis;
@@ -148,7 +150,9 @@ fn show_message(id: String, mut record: Record, queue: &str) -> (v1::QueueMessag
     if AmqpMessage::is_in(&record) {
         let published = AmqpMessage::from_record(&record, queue);
         if let Some(properties) = show_properties(&published.properties) {
-            record.headers.retain(|header| !is_amqp_header(&header.key));
+            record
+                .headers
+                .retain(|header| !is_amqp_record_header(&header.key));
             property_bytes = published.properties.len();
             amqp = Some(v1::AmqpEnvelope {
                 exchange: lossy(&published.exchange),
@@ -159,11 +163,6 @@ fn show_message(id: String, mut record: Record, queue: &str) -> (v1::QueueMessag
     }
     let record = Some(record.into());
     (v1::QueueMessage { id, record, amqp }, property_bytes)
-}
-
-/// Whether a record header holds a part of an AMQP message.
-pub(super) fn is_amqp_header(key: &[u8]) -> bool {
-    queue_service::is_amqp_record_header(key)
 }
 
 /// The most record bytes to read for a caller at once.

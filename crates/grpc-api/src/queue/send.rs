@@ -5,10 +5,9 @@ use std::sync::Arc;
 use model::access::{Operation, QuotaKey};
 use model::batch::RecordHeader;
 use prost::Message as _;
-use queue_service::{Publication, QueueDefinition, QueueError};
+use queue_service::{Publication, QueueDefinition, QueueError, is_amqp_record_header};
 use rpc::{InvalidField, v1};
 
-use super::deliver::is_amqp_header;
 use super::{QueueRpcService, fields};
 use crate::access::GrpcCaller;
 use crate::{amqp_fields, failure};
@@ -64,7 +63,11 @@ fn publication(
 ) -> Result<Publication, v1::Error> {
     let missing = || InvalidField::missing("record", "a record, which may be empty");
     let record = entry.record.ok_or_else(missing)?;
-    if let Some(header) = record.headers.iter().find(|one| is_amqp_header(&one.key)) {
+    if let Some(header) = record
+        .headers
+        .iter()
+        .find(|one| is_amqp_record_header(&one.key))
+    {
         let expected = "another key, or Exchange.Publish for AMQP's properties";
         return Err(
             InvalidField::new("record.headers.key", header.key.escape_ascii(), expected).into(),
