@@ -92,8 +92,9 @@ impl DecodedRecords {
     /// Adds a batch's records. Returns false if one does not fit or cannot be decoded.
     fn add(&mut self, batch: &Batch, budget: &mut RecordBudget) -> bool {
         let had = self.records.len();
+        let begins_inside = batch.header().base_offset() < self.next_offset;
         let whole = self.add_records(batch, budget);
-        if !whole && batch.header().codec() != Ok(Codec::None) {
+        if (begins_inside || !whole) && batch.header().codec() != Ok(Codec::None) {
             // Slices would keep the whole decompressed batch in memory.
             self.records.iter_mut().skip(had).for_each(unshare);
         }
@@ -192,6 +193,21 @@ mod tests {
         );
         assert_eq!(offsets(&plain), [1, 2]);
         assert_eq!(plain.next_offset, Offset::new(3));
+    }
+
+    #[test]
+    fn the_end_of_a_compressed_batch_does_not_keep_its_beginning_in_memory() {
+        let record = v1::Record {
+            key: Some(Bytes::from_static(b"key")),
+            value: Some(Bytes::from_static(b"value")),
+            ..v1::Record::default()
+        };
+        let batch = rpc::encode(&vec![record; 2], Codec::Zstd, None, Timestamp::default());
+        let (runs, from) = (vec![batch.unwrap().to_bytes()], Offset::new(1));
+        let plain = decode(runs, from, &mut RecordBudget::new(1 << 20, 1 << 20));
+        assert_eq!(offsets(&plain), [1]);
+        // As slices, key and value would share the decompressed block.
+        assert!(plain.records[0].value.as_ref().unwrap().is_unique());
     }
 
     #[test]
