@@ -142,7 +142,9 @@ impl GroupService {
             requests::topic_partitions("partitions", asked)?
                 .into_iter()
                 .collect();
-        for whole in asked.iter().filter(|topic| topic.partitions.is_empty()) {
+        let mut seen = BTreeSet::new();
+        let wholes = asked.iter().filter(|topic| topic.partitions.is_empty());
+        for whole in wholes.filter(|&whole| seen.insert(&whole.topic)) {
             let name = TopicName::new(&whole.topic)?;
             caller.check_now(Operation::Read, Resource::topic(name.as_str()))?;
             let topic = self

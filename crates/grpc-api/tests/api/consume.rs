@@ -1,8 +1,9 @@
-//! Fetch and ListOffsets.
+//! Fetch, ListOffsets and ResetOffsets.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rpc::v1;
+use rpc::v1::group_client::GroupClient;
 use rpc::v1::offset_query::Position;
 use tonic::Request;
 
@@ -224,4 +225,26 @@ async fn malformed_requests_are_refused_as_a_whole() {
         reason(stage.consumer().list_offsets(request).await),
         "INVALID_FIELD"
     );
+}
+
+#[tokio::test]
+async fn a_reset_looks_up_a_repeated_topic_once() {
+    let stage = Stage::open().await;
+    stage.create("t", 64, &[]).await;
+    let whole = v1::TopicPartitions {
+        topic: "t".to_owned(),
+        partitions: Vec::new(),
+    };
+    let request = v1::ResetOffsetsRequest {
+        group: "g".to_owned(),
+        partitions: vec![whole; 240_000],
+        to: Some(v1::reset_offsets_request::To::Offset(0)),
+        dry_run: true,
+    };
+    let (mut groups, began) = (GroupClient::new(stage.channel.clone()), Instant::now());
+    let reset = groups.reset_offsets(request).await.unwrap().into_inner();
+    assert_eq!(reset.results.len(), 64);
+    // The look-ups block the thread, so a timeout would not fire.
+    let took = began.elapsed();
+    assert!(took < Duration::from_secs(20), "{took:?}");
 }
