@@ -65,7 +65,11 @@ pub use users::{TokenDescription, UserDescription, UserUpdate};
 pub use versions::{BrokerVersion, ClusterVersions};
 pub use vhosts::{ConnectionDescription, PolicyDescription, VhostOptions};
 
+use tonic::{Request, Response, Status};
+
+use crate::call_error::CallError;
 use crate::client::Client;
+use crate::unary::{RetryPolicy, ServiceClient};
 
 /// Manages topics, consumer groups, queues, exchanges and the cluster. If a broker is unavailable, a call tries others
 /// until the request timeout. A non-idempotent change that may already have been applied is not retried.
@@ -109,5 +113,30 @@ impl Admin {
     pub fn in_vhost(self, vhost: &str) -> Self {
         let vhost = vhost.to_owned();
         Self { vhost, ..self }
+    }
+
+    /// Makes a call with [`RetryPolicy::Always`].
+    async fn idempotent<A: ServiceClient, M: Clone, R>(
+        &self,
+        message: M,
+        send: impl AsyncFn(&mut A, Request<M>) -> Result<Response<R>, Status>,
+    ) -> Result<R, CallError> {
+        self.client.call(RetryPolicy::Always, message, send).await
+    }
+
+    /// Makes a call with [`RetryPolicy::IfNotDone`].
+    async fn at_most_once<A: ServiceClient, M: Clone, R>(
+        &self,
+        message: M,
+        send: impl AsyncFn(&mut A, Request<M>) -> Result<Response<R>, Status>,
+    ) -> Result<R, CallError> {
+        self.client
+            .call(RetryPolicy::IfNotDone, message, send)
+            .await
+    }
+
+    /// Reports an invalid part of a response as malformed.
+    fn checked<T>(&self, read: Result<T, impl ToString>) -> Result<T, CallError> {
+        read.map_err(|problem| self.client.malformed(problem.to_string()))
     }
 }

@@ -9,7 +9,7 @@ use rpc::{InvalidField, v1};
 
 use super::Admin;
 use crate::call_error::CallError;
-use crate::unary::{RetryPolicy, SecurityApi};
+use crate::unary::SecurityApi;
 use crate::wire::{self, Problem};
 
 /// The caller, and what a client needs to connect.
@@ -99,10 +99,7 @@ impl Admin {
     /// Returns this client's principal and the cluster's security state. Needs no right.
     pub async fn who_am_i(&self) -> Result<SecurityStatus, CallError> {
         let request = v1::WhoAmIRequest {};
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, SecurityApi::who_am_i)
-            .await?;
+        let answer = self.idempotent(request, SecurityApi::who_am_i).await?;
         Ok(SecurityStatus {
             principal: self.checked(answer.principal.parse::<Principal>())?,
             roles: answer.roles,
@@ -117,10 +114,7 @@ impl Admin {
     /// Closes or opens the cluster. Repeat the call to check pending brokers again.
     pub async fn set_closed(&self, closed: bool) -> Result<ClosedChanged, CallError> {
         let request = v1::SetClosedRequest { closed };
-        let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, SecurityApi::set_closed)
-            .await?;
+        let answer = self.at_most_once(request, SecurityApi::set_closed).await?;
         Ok(ClosedChanged {
             is_changed: answer.changed,
             pending_brokers: self.checked(wire::brokers(answer.pending_brokers))?,
@@ -130,10 +124,7 @@ impl Admin {
     /// Lists anonymous and plaintext clients, failed logins, and requests that the rules do not allow.
     pub async fn get_report(&self) -> Result<AccessReport, CallError> {
         let request = v1::GetReportRequest {};
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, SecurityApi::get_report)
-            .await?;
+        let answer = self.idempotent(request, SecurityApi::get_report).await?;
         self.checked(read_report(answer))
     }
 
@@ -152,10 +143,7 @@ impl Admin {
             resource_type: i32::from(resource.kind.code()),
             name: resource.name.to_owned(),
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, SecurityApi::check_access)
-            .await?;
+        let answer = self.idempotent(request, SecurityApi::check_access).await?;
         Ok(AccessVerdict {
             is_allowed: answer.allowed,
             rule: self.checked(answer.rule.as_ref().map(v1::Rule::to_model).transpose())?,
@@ -178,8 +166,7 @@ impl Admin {
             queries: vec![query],
         };
         let answer = self
-            .client
-            .call(RetryPolicy::Always, request, SecurityApi::check_own_access)
+            .idempotent(request, SecurityApi::check_own_access)
             .await?;
         self.checked(
             answer
@@ -204,8 +191,7 @@ impl Admin {
             remove: remove.iter().map(v1::Rule::from).collect(),
         };
         let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, SecurityApi::update_rules)
+            .at_most_once(request, SecurityApi::update_rules)
             .await?;
         self.set_pending(answer.pending_brokers)?;
         Ok(RulesChanged {
@@ -225,10 +211,7 @@ impl Admin {
         loop {
             let principal = grantee.map(Grantee::to_string).unwrap_or_default();
             let request = v1::ListRulesRequest { principal, after };
-            let mut page = self
-                .client
-                .call(RetryPolicy::Always, request, SecurityApi::list_rules)
-                .await?;
+            let mut page = self.idempotent(request, SecurityApi::list_rules).await?;
             for rule in &page.rules {
                 rules.extend(self.checked(rule.to_model_with_mark())?);
             }
@@ -243,27 +226,16 @@ impl Admin {
     pub async fn update_quotas(&self, changes: &[QuotaChange]) -> Result<(), CallError> {
         let quotas = changes.iter().map(v1::Quota::from).collect();
         let request = v1::UpdateQuotasRequest { quotas };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, SecurityApi::update_quotas)
-            .await;
+        let answer = self.idempotent(request, SecurityApi::update_quotas).await;
         answer.map(drop)
     }
 
     /// Lists the quotas, each as the change that sets it.
     pub async fn list_quotas(&self) -> Result<Vec<QuotaChange>, CallError> {
         let request = v1::ListQuotasRequest {};
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, SecurityApi::list_quotas)
-            .await?;
+        let answer = self.idempotent(request, SecurityApi::list_quotas).await?;
         let quotas = answer.quotas.iter().map(v1::Quota::to_model);
         self.checked(quotas.collect::<Result<Vec<_>, InvalidField>>())
-    }
-
-    /// Reports an invalid part of a response as malformed.
-    pub(super) fn checked<T>(&self, read: Result<T, impl ToString>) -> Result<T, CallError> {
-        read.map_err(|problem| self.client.malformed(problem.to_string()))
     }
 }
 

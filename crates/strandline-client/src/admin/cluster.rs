@@ -8,7 +8,7 @@ use rpc::v1;
 use super::Admin;
 use super::description::TopicDescription;
 use crate::call_error::CallError;
-use crate::unary::{Clusters, RetryPolicy};
+use crate::unary::Clusters;
 use crate::wire::{self, Problem};
 
 /// The cluster as one broker sees it.
@@ -107,20 +107,14 @@ impl Admin {
     /// Returns the cluster's id, brokers and limits.
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, CallError> {
         let request = v1::DescribeClusterRequest {};
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Clusters::describe_cluster)
-            .await?;
+        let answer = self.idempotent(request, Clusters::describe_cluster).await?;
         read_cluster(answer).map_err(|problem| self.client.malformed(problem))
     }
 
     /// Lists all brokers.
     pub async fn list_brokers(&self) -> Result<Vec<BrokerDescription>, CallError> {
         let request = v1::ListBrokersRequest {};
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Clusters::list_brokers)
-            .await?;
+        let answer = self.idempotent(request, Clusters::list_brokers).await?;
         read_brokers(answer.brokers).map_err(|problem| self.client.malformed(problem))
     }
 
@@ -169,8 +163,7 @@ impl Admin {
             create_missing,
         };
         let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Clusters::describe_partitions)
+            .idempotent(request, Clusters::describe_partitions)
             .await?;
         Ok(answer.topics)
     }

@@ -60,10 +60,7 @@ impl Admin {
         let request = v1::CompactTopicRequest {
             name: name.to_owned(),
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Topics::compact_topic)
-            .await?;
+        let answer = self.idempotent(request, Topics::compact_topic).await?;
         self.client
             .checked(answer.cleanings.into_iter().map(read_order).collect())
     }
@@ -102,8 +99,7 @@ impl Admin {
             name: name.to_owned(),
         };
         let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Topics::describe_compaction)
+            .idempotent(request, Topics::describe_compaction)
             .await?;
         self.client
             .checked(answer.replicas.into_iter().map(read_replica).collect())

@@ -9,7 +9,7 @@ use super::Admin;
 use crate::amqp::{AmqpProperties, AmqpTable, read_table, table_field};
 use crate::call_error::CallError;
 use crate::refusal::Refusal;
-use crate::unary::{Exchanges, RetryPolicy};
+use crate::unary::Exchanges;
 use crate::wire::{self, Problem};
 
 /// An exchange, as it is created and described.
@@ -94,9 +94,7 @@ impl Admin {
             vhost: self.vhost.clone(),
             exchange: Some(exchange.field()),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::create_exchange);
+        let call = self.idempotent(request, Exchanges::create_exchange);
         Ok(call.await?.created)
     }
 
@@ -107,9 +105,7 @@ impl Admin {
             exchange: name.to_owned(),
             if_unused,
         };
-        let call = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Exchanges::delete_exchange);
+        let call = self.at_most_once(request, Exchanges::delete_exchange);
         call.await.map(drop)
     }
 
@@ -121,10 +117,7 @@ impl Admin {
                 page_size: 0,
                 page_token,
             };
-            let page = self
-                .client
-                .call(RetryPolicy::Always, request, Exchanges::list_exchanges)
-                .await?;
+            let page = self.idempotent(request, Exchanges::list_exchanges).await?;
             Ok((page.exchanges, page.next_page_token))
         };
         let all = self.client.all_pages(page).await?;
@@ -141,8 +134,7 @@ impl Admin {
             exchange: name.to_owned(),
         };
         let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::describe_exchange)
+            .idempotent(request, Exchanges::describe_exchange)
             .await?;
         let bindings = match answer.next_page_token.is_empty() {
             true => (answer.bindings.into_iter().map(BindingDescription::read)).collect(),
@@ -158,9 +150,7 @@ impl Admin {
             vhost: self.vhost.clone(),
             binding: Some(binding.field()),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::bind);
+        let call = self.idempotent(request, Exchanges::bind);
         Ok(call.await?.created)
     }
 
@@ -170,9 +160,7 @@ impl Admin {
             vhost: self.vhost.clone(),
             binding: Some(binding.field()),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Exchanges::unbind);
+        let call = self.at_most_once(request, Exchanges::unbind);
         Ok(call.await?.removed)
     }
 
@@ -190,10 +178,7 @@ impl Admin {
                 page_size: 0,
                 page_token,
             };
-            let page = self
-                .client
-                .call(RetryPolicy::Always, request, Exchanges::list_bindings)
-                .await?;
+            let page = self.idempotent(request, Exchanges::list_bindings).await?;
             Ok((page.bindings, page.next_page_token))
         };
         let all = self.client.all_pages(page).await?;
@@ -217,9 +202,7 @@ impl Admin {
             exchange: exchange.to_owned(),
             messages: messages.into_iter().map(entry).collect(),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Exchanges::publish);
+        let call = self.at_most_once(request, Exchanges::publish);
         let results = self.client.checked(wire::each(sent, call.await?.results))?;
         let read = |result: v1::PublishResult| match result.error {
             Some(error) => Ok(Err(error.into())),
@@ -244,9 +227,7 @@ impl Admin {
             routing_key: routing_key.to_owned(),
             properties: Some(properties.field()),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::explain_route);
+        let call = self.idempotent(request, Exchanges::explain_route);
         let hops = call.await?.hops.into_iter();
         self.client.checked(hops.map(RouteHop::read).collect())
     }

@@ -9,7 +9,7 @@ use super::summaries::SummaryList;
 use crate::call_error::CallError;
 use crate::consumer::read_topic_partition;
 use crate::topic_partition::TopicPartition;
-use crate::unary::{MonitorApi, RetryPolicy};
+use crate::unary::MonitorApi;
 use crate::wire::{self, Problem};
 
 /// Selects groups. The default selects all, sorted by name.
@@ -172,12 +172,7 @@ impl Admin {
                 page_token,
             };
             let answer = self
-                .client
-                .call(
-                    RetryPolicy::Always,
-                    request,
-                    MonitorApi::list_group_summaries,
-                )
+                .idempotent(request, MonitorApi::list_group_summaries)
                 .await;
             answer.map(|answer| (answer.groups, answer.position, answer.coverage))
         };
@@ -195,8 +190,7 @@ impl Admin {
             span: span.field().into(),
         };
         let answer = self
-            .client
-            .call(RetryPolicy::Always, request, MonitorApi::get_group_history)
+            .idempotent(request, MonitorApi::get_group_history)
             .await?;
         self.checked(read_history(answer))
     }

@@ -113,10 +113,7 @@ impl Admin {
     /// Lists all consumer groups.
     pub async fn list_groups(&self) -> Result<GroupListings, CallError> {
         let request = v1::ListGroupsRequest {};
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Groups::list_groups)
-            .await?;
+        let answer = self.idempotent(request, Groups::list_groups).await?;
         let groups: Result<_, Problem> = answer.groups.into_iter().map(read_listing).collect();
         Ok(GroupListings {
             groups: groups.map_err(|problem| self.client.malformed(problem))?,
@@ -128,10 +125,7 @@ impl Admin {
     pub async fn describe_group(&self, group: &str) -> Result<GroupDescription, CallError> {
         let group = group.to_owned();
         let request = v1::DescribeGroupRequest { group };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Groups::describe_group)
-            .await?;
+        let answer = self.idempotent(request, Groups::describe_group).await?;
         read_group(answer).map_err(|problem| self.client.malformed(problem))
     }
 
@@ -192,10 +186,7 @@ impl Admin {
     pub async fn delete_group(&self, group: &str) -> Result<(), CallError> {
         let group = group.to_owned();
         let request = v1::DeleteGroupRequest { group };
-        let deleted = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Groups::delete_group)
-            .await;
+        let deleted = self.at_most_once(request, Groups::delete_group).await;
         deleted.map(drop)
     }
 }

@@ -7,7 +7,7 @@ use super::Admin;
 use super::cluster::{BrokerDescription, read_broker};
 use super::summaries::{SummaryCoverage, SummaryRates};
 use crate::call_error::CallError;
-use crate::unary::{MonitorApi, RetryPolicy};
+use crate::unary::MonitorApi;
 use crate::wire::{self, Problem};
 
 /// What needs an operator's attention.
@@ -89,10 +89,7 @@ impl Admin {
     /// Lists what needs an operator's attention.
     pub async fn list_findings(&self) -> Result<ClusterFindings, CallError> {
         let request = v1::ListFindingsRequest {};
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, MonitorApi::list_findings)
-            .await?;
+        let answer = self.idempotent(request, MonitorApi::list_findings).await?;
         let findings = answer.findings.into_iter().map(read_finding);
         Ok(ClusterFindings {
             findings: self.checked(findings.collect::<Result<_, _>>())?,
@@ -106,12 +103,7 @@ impl Admin {
     pub async fn broker_usage(&self) -> Result<(Vec<BrokerUsage>, SummaryCoverage), CallError> {
         let request = v1::GetClusterSummaryRequest::default();
         let answer = self
-            .client
-            .call(
-                RetryPolicy::Always,
-                request,
-                MonitorApi::get_cluster_summary,
-            )
+            .idempotent(request, MonitorApi::get_cluster_summary)
             .await?;
         let brokers = answer.brokers.into_iter().map(read_usage);
         let brokers = self.checked(brokers.collect::<Result<_, _>>())?;

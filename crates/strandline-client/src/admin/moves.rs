@@ -142,7 +142,7 @@ impl Admin {
             .client
             .call(repeat, request, Clusters::transfer_leadership)
             .await?;
-        self.read(wire::broker(answer.leader))
+        self.checked(wire::broker(answer.leader))
     }
 
     /// Reassigns the replicas of partitions. The moves continue in the background; see [`Admin::list_moves`].
@@ -163,8 +163,7 @@ impl Admin {
             validate_only,
         };
         let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Clusters::reassign_partitions)
+            .idempotent(request, Clusters::reassign_partitions)
             .await?;
         let read = |result: v1::ReassignmentResult| {
             let outcome = match (result.error, result.r#move) {
@@ -175,48 +174,40 @@ impl Admin {
             let warning = result.warning;
             Ok(Reassigned { outcome, warning })
         };
-        self.read(answer.results.into_iter().map(read).collect())
+        self.checked(answer.results.into_iter().map(read).collect())
     }
 
     /// Spreads replicas and leaderships evenly. `dry_run` only returns the plan.
     pub async fn rebalance(&self, dry_run: bool) -> Result<Rebalance, CallError> {
         let request = v1::RebalanceRequest { dry_run };
-        let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Clusters::rebalance)
-            .await?;
+        let answer = self.at_most_once(request, Clusters::rebalance).await?;
         let leader_moves = answer.leader_moves.into_iter().map(LeaderMove::read);
         Ok(Rebalance {
             moves: self.moves(answer.moves)?,
-            leader_moves: self.read(leader_moves.collect())?,
+            leader_moves: self.checked(leader_moves.collect())?,
         })
     }
 
     /// Transfers all leaderships off a broker until it restarts. Returns how many partitions it still leads.
     pub async fn drain(&self, broker: i32) -> Result<u64, CallError> {
         let request = v1::DrainRequest { broker };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Clusters::drain)
-            .await?;
-        self.read(wire::count("leaders", answer.leaders))
+        let answer = self.idempotent(request, Clusters::drain).await?;
+        self.checked(wire::count("leaders", answer.leaders))
     }
 
     /// Returns what [`Admin::drain`] would do, and changes nothing.
     pub async fn preview_drain(&self, broker: i32) -> Result<PlannedDrain, CallError> {
         let request = v1::PreviewDrainRequest { broker };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, MonitorApi::preview_drain)
-            .await?;
+        let answer = self.idempotent(request, MonitorApi::preview_drain).await?;
         let leader_moves = answer.leader_moves.into_iter().map(LeaderMove::read);
-        let needed_by = self.read(read_partitions(answer.needed_by))?;
+        let needed_by = self.checked(read_partitions(answer.needed_by))?;
         Ok(PlannedDrain {
-            leader_moves: self.read(leader_moves.collect())?,
-            moving: self.read(wire::count("moving", answer.moving))?,
-            staying: self.read(wire::count("staying", answer.staying))?,
+            leader_moves: self.checked(leader_moves.collect())?,
+            moving: self.checked(wire::count("moving", answer.moving))?,
+            staying: self.checked(wire::count("staying", answer.staying))?,
             needed_by: needed_by.into_iter().collect(),
-            needed_by_total: self.read(wire::count("needed_by_total", answer.needed_by_total))?,
+            needed_by_total: self
+                .checked(wire::count("needed_by_total", answer.needed_by_total))?,
             is_needed_by_metadata: answer.is_needed_by_metadata,
         })
     }
@@ -224,19 +215,14 @@ impl Admin {
     /// Ends a drain.
     pub async fn undrain(&self, broker: i32) -> Result<(), CallError> {
         let request = v1::UndrainRequest { broker };
-        self.client
-            .call(RetryPolicy::Always, request, Clusters::undrain)
-            .await?;
+        self.idempotent(request, Clusters::undrain).await?;
         Ok(())
     }
 
     /// Permanently moves all replicas off a broker. Returns the moves.
     pub async fn decommission(&self, broker: i32) -> Result<Vec<Move>, CallError> {
         let request = v1::DecommissionRequest { broker };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Clusters::decommission)
-            .await?;
+        let answer = self.idempotent(request, Clusters::decommission).await?;
         self.moves(answer.moves)
     }
 
@@ -247,16 +233,11 @@ impl Admin {
     ) -> Result<PlannedDecommission, CallError> {
         let request = v1::PreviewDecommissionRequest { broker };
         let answer = self
-            .client
-            .call(
-                RetryPolicy::Always,
-                request,
-                MonitorApi::preview_decommission,
-            )
+            .idempotent(request, MonitorApi::preview_decommission)
             .await?;
         Ok(PlannedDecommission {
             moves: self.moves(answer.moves)?,
-            moving: self.read(wire::count("total", answer.total))?,
+            moving: self.checked(wire::count("total", answer.total))?,
         })
     }
 
@@ -264,19 +245,12 @@ impl Admin {
     pub async fn list_moves(&self, broker: Option<BrokerId>) -> Result<Vec<Move>, CallError> {
         let broker = broker.map(wire::broker_field);
         let request = v1::ListMovesRequest { broker };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Clusters::list_moves)
-            .await?;
+        let answer = self.idempotent(request, Clusters::list_moves).await?;
         self.moves(answer.moves)
     }
 
     fn moves(&self, moves: Vec<v1::Move>) -> Result<Vec<Move>, CallError> {
-        self.read(moves.into_iter().map(Move::read).collect())
-    }
-
-    fn read<T>(&self, read: Result<T, Problem>) -> Result<T, CallError> {
-        read.map_err(|problem| self.client.malformed(problem))
+        self.checked(moves.into_iter().map(Move::read).collect())
     }
 }
 

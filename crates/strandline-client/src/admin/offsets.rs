@@ -9,7 +9,7 @@ use super::Admin;
 use crate::call_error::CallError;
 use crate::refusal::Refusal;
 use crate::topic_partition::TopicPartition;
-use crate::unary::{Consumers, RetryPolicy};
+use crate::unary::Consumers;
 use crate::wire;
 
 /// The offset to look up.
@@ -89,10 +89,7 @@ impl Admin {
             queries: queries.collect(),
             isolation: self.client.isolation.into(),
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Consumers::list_offsets)
-            .await?;
+        let answer = self.idempotent(request, Consumers::list_offsets).await?;
         if answer.results.len() != partitions.len() {
             let (asked, answered) = (partitions.len(), answer.results.len());
             let problem = format!("{answered} offsets for {asked} partitions");

@@ -7,7 +7,7 @@ use rpc::v1;
 
 use super::{Admin, GroupLagSpan, QueueDescription, SummaryCoverage, SummaryList};
 use crate::call_error::CallError;
-use crate::unary::{MonitorApi, RetryPolicy};
+use crate::unary::MonitorApi;
 use crate::wire::{self, Problem};
 
 /// Selects queues. The default selects all of the vhost, sorted by name.
@@ -175,11 +175,7 @@ impl Admin {
                 page_size,
                 page_token,
             };
-            let call = self.client.call(
-                RetryPolicy::Always,
-                request,
-                MonitorApi::list_queue_summaries,
-            );
+            let call = self.idempotent(request, MonitorApi::list_queue_summaries);
             let page = call.await?;
             if let Some(totals) = page.totals.filter(|_| search.state.is_some()) {
                 uncounted.fetch_max(totals.uncounted.unsigned_abs(), Relaxed);
@@ -210,9 +206,7 @@ impl Admin {
             queue: queue.to_owned(),
             span: span.field().into(),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, MonitorApi::get_queue_activity);
+        let call = self.idempotent(request, MonitorApi::get_queue_activity);
         self.checked(read_activity(call.await?))
     }
 }

@@ -13,7 +13,7 @@ use super::queue_description::{QueueDescription, QueueOptions};
 use crate::amqp::{AmqpTable, table_field};
 use crate::call_error::CallError;
 use crate::queue::WorkQueue;
-use crate::unary::{Queues, RetryPolicy};
+use crate::unary::Queues;
 use crate::wire;
 
 /// A queue to create. The broker validates the fields.
@@ -69,10 +69,7 @@ impl Admin {
     /// Creates a queue, unless it exists with these settings. Other settings fail with `DECLARED_DIFFERENTLY`.
     pub async fn create_queue(&self, queue: NewQueue) -> Result<CreatedQueue, CallError> {
         let request = queue.request(self.vhost.clone());
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Queues::create_queue)
-            .await?;
+        let answer = self.idempotent(request, Queues::create_queue).await?;
         let queue = QueueDescription::read(answer.queue, Vec::new());
         Ok(CreatedQueue {
             queue: self.client.checked(queue)?,
@@ -94,10 +91,7 @@ impl Admin {
             vhost: self.vhost.clone(),
             queue: name.to_owned(),
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Queues::describe_queue)
-            .await?;
+        let answer = self.idempotent(request, Queues::describe_queue).await?;
         let dropped = answer.queue.as_ref().and_then(|it| it.dropped.clone());
         let dropped = dropped.map(|dropped| -> Result<_, crate::wire::Problem> {
             let counts = dropped.by_reason.into_iter();
@@ -118,10 +112,7 @@ impl Admin {
                 page_size: 0,
                 page_token,
             };
-            let page = self
-                .client
-                .call(RetryPolicy::Always, request, Queues::list_queues)
-                .await?;
+            let page = self.idempotent(request, Queues::list_queues).await?;
             Ok((page.queues, page.next_page_token))
         };
         let queues = self.client.all_pages(page).await?;
@@ -135,10 +126,7 @@ impl Admin {
             vhost: self.vhost.clone(),
             queue: name.to_owned(),
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Queues::purge_queue)
-            .await?;
+        let answer = self.at_most_once(request, Queues::purge_queue).await?;
         self.client
             .checked(wire::count("messages", answer.messages))
     }
@@ -157,10 +145,7 @@ impl Admin {
             if_unused,
             if_empty,
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Queues::delete_queue)
-            .await?;
+        let answer = self.at_most_once(request, Queues::delete_queue).await?;
         self.client
             .checked(wire::count("messages", answer.messages))
     }

@@ -6,7 +6,7 @@ use rpc::v1;
 use super::Admin;
 use super::summaries::{SummaryList, SummaryRates};
 use crate::call_error::CallError;
-use crate::unary::{MonitorApi, RetryPolicy};
+use crate::unary::MonitorApi;
 use crate::wire::{self, Problem};
 
 /// Selects topics. The default selects all, sorted by name.
@@ -118,12 +118,7 @@ impl Admin {
                 page_token,
             };
             let answer = self
-                .client
-                .call(
-                    RetryPolicy::Always,
-                    request,
-                    MonitorApi::list_topic_summaries,
-                )
+                .idempotent(request, MonitorApi::list_topic_summaries)
                 .await;
             answer.map(|answer| (answer.topics, answer.position, answer.coverage))
         };
@@ -135,8 +130,7 @@ impl Admin {
         let topic = topic.to_owned();
         let request = v1::GetTopicSummaryRequest { topic };
         let answer = self
-            .client
-            .call(RetryPolicy::Always, request, MonitorApi::get_topic_summary)
+            .idempotent(request, MonitorApi::get_topic_summary)
             .await?;
         let topic = self.checked(answer.topic.ok_or("the topic is missing"))?;
         self.checked(read_topic(topic))

@@ -9,7 +9,7 @@ use super::Admin;
 use super::description::TopicDescription;
 use crate::call_error::CallError;
 use crate::refusal::Refusal;
-use crate::unary::{RetryPolicy, Topics};
+use crate::unary::Topics;
 use crate::{MeasuredTopic, wire};
 
 /// A topic to create. The broker validates the fields.
@@ -75,10 +75,7 @@ impl Admin {
             configs: topic.configs.into_iter().collect(),
             validate_only: topic.validate_only,
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Topics::create_topic)
-            .await?;
+        let answer = self.at_most_once(request, Topics::create_topic).await?;
         Ok(CreatedTopic {
             topic: self.topic(answer.topic)?,
             warning: answer.warning,
@@ -95,10 +92,7 @@ impl Admin {
         let request = v1::GetTopicRequest {
             name: name.to_owned(),
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Topics::get_topic)
-            .await?;
+        let answer = self.idempotent(request, Topics::get_topic).await?;
         let info = self.checked(answer.topic.ok_or("the topic is missing"))?;
         self.checked(MeasuredTopic::read(info))
     }
@@ -117,10 +111,7 @@ impl Admin {
                 page_token,
                 prefix: prefix.to_owned(),
             };
-            let page = self
-                .client
-                .call(RetryPolicy::Always, request, Topics::list_topics)
-                .await?;
+            let page = self.idempotent(request, Topics::list_topics).await?;
             Ok((page.topics, page.next_page_token))
         };
         let topics = self.client.all_pages(page).await?.into_iter();
@@ -139,10 +130,7 @@ impl Admin {
             remove: change.remove,
             validate_only: false,
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Topics::update_topic)
-            .await?;
+        let answer = self.idempotent(request, Topics::update_topic).await?;
         self.topic(answer.topic)
     }
 
@@ -151,10 +139,7 @@ impl Admin {
         let request = v1::DeleteTopicRequest {
             name: name.to_owned(),
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Topics::delete_topic)
-            .await?;
+        let answer = self.at_most_once(request, Topics::delete_topic).await?;
         Ok(answer.id)
     }
 
@@ -167,8 +152,7 @@ impl Admin {
         let name = name.to_owned();
         let request = v1::CreatePartitionsRequest { name, total };
         let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Topics::create_partitions)
+            .at_most_once(request, Topics::create_partitions)
             .await?;
         self.topic(answer.topic)
     }
@@ -191,10 +175,7 @@ impl Admin {
         let request = v1::DeleteRecordsRequest {
             partitions: partitions.collect(),
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Topics::delete_records)
-            .await?;
+        let answer = self.idempotent(request, Topics::delete_records).await?;
         self.log_starts(answer.results)
     }
 
@@ -203,10 +184,7 @@ impl Admin {
         let request = v1::ApplyRetentionRequest {
             name: name.to_owned(),
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Topics::apply_retention)
-            .await?;
+        let answer = self.idempotent(request, Topics::apply_retention).await?;
         self.log_starts(answer.results)
     }
 
@@ -226,10 +204,7 @@ impl Admin {
             partition,
             validate_only,
         };
-        let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Topics::accept_loss)
-            .await?;
+        let answer = self.at_most_once(request, Topics::accept_loss).await?;
         let read = |loss: v1::AcceptedLoss| {
             Ok(AcceptedLoss {
                 partition: wire::partition(loss.partition)?,

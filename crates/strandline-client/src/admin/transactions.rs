@@ -11,7 +11,7 @@ use super::Admin;
 use crate::call_error::CallError;
 use crate::consumer::read_partitions;
 use crate::topic_partition::TopicPartition;
-use crate::unary::{RetryPolicy, TransactionApi};
+use crate::unary::TransactionApi;
 use crate::wire::{self, Problem};
 
 /// The transactions that the caller may describe.
@@ -71,12 +71,7 @@ impl Admin {
                 page_token,
             };
             let page = self
-                .client
-                .call(
-                    RetryPolicy::Always,
-                    request,
-                    TransactionApi::list_transactions,
-                )
+                .idempotent(request, TransactionApi::list_transactions)
                 .await?;
             is_current.fetch_and(page.is_current, Ordering::Relaxed);
             Ok((page.transactions, page.next_page_token))
@@ -100,12 +95,7 @@ impl Admin {
             transactional_id: id.to_owned(),
         };
         let found = self
-            .client
-            .call(
-                RetryPolicy::Always,
-                request,
-                TransactionApi::describe_transaction,
-            )
+            .idempotent(request, TransactionApi::describe_transaction)
             .await?;
         let info = found
             .info
@@ -127,11 +117,7 @@ impl Admin {
             transactional_id: transaction.transactional_id.clone(),
             number: Some(wire::number_field(transaction.number)),
         };
-        let aborted = self.client.call(
-            RetryPolicy::Always,
-            request,
-            TransactionApi::abort_transaction,
-        );
+        let aborted = self.idempotent(request, TransactionApi::abort_transaction);
         aborted.await.map(drop)
     }
 
@@ -146,11 +132,7 @@ impl Admin {
             partition: rpc::wire_partition(partition.partition),
             producer_id: wire::number_field(producer_id),
         };
-        let aborted = self.client.call(
-            RetryPolicy::IfNotDone,
-            request,
-            TransactionApi::abort_hanging_transaction,
-        );
+        let aborted = self.at_most_once(request, TransactionApi::abort_hanging_transaction);
         aborted.await.map(drop)
     }
 }

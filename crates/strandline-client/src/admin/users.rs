@@ -101,20 +101,14 @@ impl Admin {
     pub async fn delete_user(&self, name: &UserName) -> Result<(), CallError> {
         let name = name.to_string();
         let request = v1::DeleteUserRequest { name };
-        let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, SecurityApi::delete_user)
-            .await?;
+        let answer = self.at_most_once(request, SecurityApi::delete_user).await?;
         self.set_pending(answer.pending_brokers)
     }
 
     /// Lists the users, sorted by name.
     pub async fn list_users(&self) -> Result<Vec<UserDescription>, CallError> {
         let request = v1::ListUsersRequest {};
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, SecurityApi::list_users)
-            .await?;
+        let answer = self.idempotent(request, SecurityApi::list_users).await?;
         let read = |user: v1::User| UserDescription {
             name: user.name,
             roles: user.roles,
@@ -142,12 +136,7 @@ impl Admin {
             lifetime_ms: lifetime.map(millis),
         };
         let answer = self
-            .client
-            .call(
-                RetryPolicy::Always,
-                request,
-                SecurityApi::create_certificate,
-            )
+            .idempotent(request, SecurityApi::create_certificate)
             .await?;
         Ok((answer.certificate, Secret::new(answer.key)))
     }
@@ -163,8 +152,7 @@ impl Admin {
             lifetime_ms: lifetime.map(millis),
         };
         let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, SecurityApi::create_token)
+            .at_most_once(request, SecurityApi::create_token)
             .await?;
         let token = self.checked(answer.token.ok_or("the token is missing"))?;
         Ok((self.read_token(token)?, Secret::new(answer.secret)))
@@ -174,8 +162,7 @@ impl Admin {
     pub async fn delete_token(&self, id: TokenId) -> Result<(), CallError> {
         let request = v1::DeleteTokenRequest { id: id.to_string() };
         let answer = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, SecurityApi::delete_token)
+            .at_most_once(request, SecurityApi::delete_token)
             .await?;
         self.set_pending(answer.pending_brokers)
     }
@@ -187,10 +174,7 @@ impl Admin {
     ) -> Result<Vec<TokenDescription>, CallError> {
         let user = user.map(UserName::to_string).unwrap_or_default();
         let request = v1::ListTokensRequest { user };
-        let answer = self
-            .client
-            .call(RetryPolicy::Always, request, SecurityApi::list_tokens)
-            .await?;
+        let answer = self.idempotent(request, SecurityApi::list_tokens).await?;
         let tokens = answer.tokens.into_iter();
         tokens.map(|token| self.read_token(token)).collect()
     }

@@ -5,7 +5,7 @@ use rpc::v1;
 
 use super::Admin;
 use crate::call_error::CallError;
-use crate::unary::{Clusters, RetryPolicy};
+use crate::unary::Clusters;
 use crate::wire::{self, Problem};
 
 /// The versions and formats of a cluster.
@@ -43,8 +43,7 @@ impl Admin {
     pub async fn describe_versions(&self) -> Result<ClusterVersions, CallError> {
         let request = v1::DescribeVersionsRequest {};
         let answer = self
-            .client
-            .call(RetryPolicy::Always, request, Clusters::describe_versions)
+            .idempotent(request, Clusters::describe_versions)
             .await?;
         let brokers: Result<_, _> = answer.brokers.into_iter().map(read_version).collect();
         Ok(ClusterVersions {

@@ -84,9 +84,7 @@ impl Admin {
     pub async fn create_vhost(&self, name: &str) -> Result<bool, CallError> {
         let name = name.to_owned();
         let request = v1::CreateVhostRequest { name };
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::create_vhost);
+        let call = self.idempotent(request, Exchanges::create_vhost);
         Ok(call.await?.created)
     }
 
@@ -96,9 +94,7 @@ impl Admin {
             vhost: self.vhost.clone(),
             options: Some(options.into()),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::configure_vhost);
+        let call = self.idempotent(request, Exchanges::configure_vhost);
         Ok(call.await?.changed)
     }
 
@@ -106,9 +102,7 @@ impl Admin {
     pub async fn delete_vhost(&self, name: &str) -> Result<(), CallError> {
         let name = name.to_owned();
         let request = v1::DeleteVhostRequest { name };
-        let call = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Exchanges::delete_vhost);
+        let call = self.at_most_once(request, Exchanges::delete_vhost);
         call.await.map(drop)
     }
 
@@ -120,9 +114,7 @@ impl Admin {
     /// Lists the vhosts with their settings.
     pub async fn describe_vhosts(&self) -> Result<BTreeMap<String, VhostOptions>, CallError> {
         let request = v1::ListVhostsRequest {};
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::list_vhosts);
+        let call = self.idempotent(request, Exchanges::list_vhosts);
         let mut listed = call.await?;
         let read = |name: String| {
             let found = listed.options.remove(&name).unwrap_or_default();
@@ -142,9 +134,7 @@ impl Admin {
             vhost: self.vhost.clone(),
             policy: Some(policy.field()),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::set_policy);
+        let call = self.idempotent(request, Exchanges::set_policy);
         call.await.map(drop)
     }
 
@@ -176,9 +166,7 @@ impl Admin {
                 .map(BindingDescription::field)
                 .collect(),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::check_definitions);
+        let call = self.idempotent(request, Exchanges::check_definitions);
         let verdicts = self
             .client
             .checked(wire::each(sent, call.await?.verdicts))?;
@@ -195,9 +183,7 @@ impl Admin {
             vhost: self.vhost.clone(),
             name: name.to_owned(),
         };
-        let call = self
-            .client
-            .call(RetryPolicy::IfNotDone, request, Exchanges::delete_policy);
+        let call = self.at_most_once(request, Exchanges::delete_policy);
         call.await.map(drop)
     }
 
@@ -205,9 +191,7 @@ impl Admin {
     pub async fn list_policies(&self) -> Result<Vec<PolicyDescription>, CallError> {
         let vhost = self.vhost.clone();
         let request = v1::ListPoliciesRequest { vhost };
-        let call = self
-            .client
-            .call(RetryPolicy::Always, request, Exchanges::list_policies);
+        let call = self.idempotent(request, Exchanges::list_policies);
         let read = |info: v1::PolicyInfo| PolicyDescription {
             name: info.name,
             pattern: info.pattern,
