@@ -13,12 +13,10 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
 use crate::queue::PeerQueue;
+use crate::stream::{COALESCE_BYTES, NextWrite};
 use crate::wakes::take_unless_deferred;
 use crate::wire::{PeerFrame, WireOutcome, write};
 use crate::{Called, PeerCallError, PeerLimits, PeerReply, PeerRequest};
-
-/// Small frames are coalesced into writes of about this many bytes.
-const COALESCE_BYTES: usize = 64 << 10;
 
 /// Bytes that a group may send per round-robin turn.
 const TURN_BYTES: usize = 256 << 10;
@@ -45,17 +43,6 @@ enum LinkState {
     Down(Arc<str>, Option<u64>),
     /// The current stream's id.
     Up(u64),
-}
-
-/// What a request stream does next.
-pub(crate) enum NextRequests {
-    Send(MessageWriter),
-    /// Only heartbeats are queued, and their batching delay has not expired.
-    Gather,
-    /// Nothing is queued.
-    Nothing,
-    /// The stream was replaced or disconnected.
-    Ended,
 }
 
 impl Outbox {
@@ -188,15 +175,15 @@ impl Outbox {
         heartbeats_due: bool,
         mut gossip: impl FnMut() -> Vec<PeerFrame>,
         context: &mut Context<'_>,
-    ) -> NextRequests {
+    ) -> NextWrite {
         let mut state = self.state.lock();
         match state.link {
             LinkState::Up(current) if current == stream => {}
             LinkState::Down(_, Some(dialling)) if dialling == stream => {
                 state.waker = Some(context.waker().clone());
-                return NextRequests::Nothing;
+                return NextWrite::Nothing;
             }
-            LinkState::Up(_) | LinkState::Down(..) => return NextRequests::Ended,
+            LinkState::Up(_) | LinkState::Down(..) => return NextWrite::Ended,
         }
         let mut writer = MessageWriter::default();
         while let Some(note) = state.control.pop_front() {
@@ -232,13 +219,13 @@ impl Outbox {
             }
         }
         if writer.messages() > 0 {
-            return NextRequests::Send(writer);
+            return NextWrite::Send(writer);
         }
         state.waker = Some(context.waker().clone());
         if state.queue.has_heartbeats() {
-            NextRequests::Gather
+            NextWrite::Gather
         } else {
-            NextRequests::Nothing
+            NextWrite::Nothing
         }
     }
 }

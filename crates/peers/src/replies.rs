@@ -10,12 +10,10 @@ use peer_rpc::framing::MessageWriter;
 use tokio::sync::Notify;
 
 use crate::stats::Counters;
+use crate::stream::{COALESCE_BYTES, NextWrite};
 use crate::wakes::take_unless_deferred;
 use crate::wire::{OVERHEAD_BYTES_MAX, PeerFrame, WireOutcome, write};
 use crate::{ReplyOutcome, ReplySlot};
-
-/// Small replies are coalesced into writes of about this many bytes.
-const COALESCE_BYTES: usize = 64 << 10;
 
 /// Overhead charged per request, so that a peer that sends empty requests and reads no replies cannot exhaust memory. A
 /// healthy peer never has enough requests open for this to matter.
@@ -47,16 +45,6 @@ struct RepliesState {
     waker: Option<Waker>,
 }
 
-/// What a reply stream does next.
-pub(crate) enum NextReplies {
-    Send(MessageWriter),
-    /// Only heartbeat replies are queued, and their batching delay has not expired.
-    Gather,
-    /// Nothing is queued.
-    Nothing,
-    Ended,
-}
-
 impl Replies {
     pub(crate) fn new(held_bytes_max: usize, frame_bytes_max: usize) -> Arc<Self> {
         Arc::new(Self {
@@ -74,11 +62,8 @@ impl Replies {
         let _ = self.counters.set(counters);
     }
 
-    /// Counts sent frames.
-    pub(crate) fn counted(&self, frames: u64, bytes: u64) {
-        if let Some(counters) = self.counters.get() {
-            counters.sent(frames, bytes);
-        }
+    pub(crate) fn counters(&self) -> Option<&Counters> {
+        self.counters.get().map(Arc::as_ref)
     }
 
     /// Charges a request against the limit and returns its reply slot.
@@ -165,7 +150,7 @@ impl Replies {
         }
     }
 
-    pub(crate) fn next(&self, heartbeats_due: bool, context: &mut Context<'_>) -> NextReplies {
+    pub(crate) fn next(&self, heartbeats_due: bool, context: &mut Context<'_>) -> NextWrite {
         let mut state = self.state.lock();
         let mut writer = MessageWriter::default();
         while let Some(note) = state.control.pop_front() {
@@ -190,16 +175,16 @@ impl Replies {
         if writer.messages() > 0 {
             drop(state);
             self.capacity_freed.notify_one();
-            return NextReplies::Send(writer);
+            return NextWrite::Send(writer);
         }
         if state.is_closing {
-            return NextReplies::Ended;
+            return NextWrite::Ended;
         }
         state.waker = Some(context.waker().clone());
         if state.heartbeats.is_empty() {
-            NextReplies::Nothing
+            NextWrite::Nothing
         } else {
-            NextReplies::Gather
+            NextWrite::Gather
         }
     }
 
@@ -264,9 +249,9 @@ mod tests {
         replies.slot(3, 0).answer(PeerReply::of_head("vote"));
         let mut context = Context::from_waker(Waker::noop());
         let first = replies.next(false, &mut context);
-        assert!(matches!(first, NextReplies::Send(writer) if writer.messages() == 2));
+        assert!(matches!(first, NextWrite::Send(writer) if writer.messages() == 2));
         assert!(replies.state.lock().ready.is_empty());
-        while let NextReplies::Send(_) = replies.next(false, &mut context) {}
+        while let NextWrite::Send(_) = replies.next(false, &mut context) {}
         assert_eq!(replies.state.lock().held, 0);
     }
 
@@ -284,7 +269,7 @@ mod tests {
             assert!(count > 1_000, "{way}: {count}");
             let is_answered = way < 3;
             let mut context = Context::from_waker(Waker::noop());
-            while let NextReplies::Send(_) = replies.next(true, &mut context) {}
+            while let NextWrite::Send(_) = replies.next(true, &mut context) {}
             let has_room = replies.wait_for_capacity().now_or_never().is_some();
             assert_eq!(has_room, is_answered, "{way}");
             let held = replies.state.lock().held;

@@ -13,12 +13,26 @@ use tokio::time::{Sleep, sleep};
 use tonic::body::Body;
 
 use crate::leader_table::LeaderTable;
-use crate::outbox::{NextRequests, Outbox};
-use crate::replies::{NextReplies, Replies};
+use crate::outbox::Outbox;
+use crate::replies::Replies;
 use crate::stats::Counters;
 use crate::wire::{Malformed, PeerFrame, decode};
 
 const LEADERS_PER_FRAME: usize = 1_000;
+
+/// Small frames are coalesced into writes of about this many bytes.
+pub(crate) const COALESCE_BYTES: usize = 64 << 10;
+
+/// What a stream does next.
+pub(crate) enum NextWrite {
+    Send(MessageWriter),
+    /// Only heartbeats or their replies are queued, and their batching delay has not expired.
+    Gather,
+    /// Nothing is queued.
+    Nothing,
+    /// The stream was replaced, disconnected or closed.
+    Ended,
+}
 
 /// The frames of a request stream after its `Hello`.
 pub(crate) struct RequestStream {
@@ -67,77 +81,61 @@ impl HeartbeatTimer {
         self.until.get_or_insert_with(|| Box::pin(sleep(duration)));
         self.is_due(context)
     }
-}
 
-impl RequestStream {
-    fn poll_writer(&mut self, context: &mut Context<'_>) -> Poll<Option<MessageWriter>> {
-        let mut due = self.gather.is_due(context);
-        loop {
-            let (leaders, peer) = (&self.leaders, self.peer);
-            let gossip = || match leaders.next_for(peer, LEADERS_PER_FRAME) {
-                None => Vec::new(),
-                Some(update) => {
-                    let mut frames = Vec::new();
-                    if update.begins || !update.leaders.is_empty() {
-                        frames.push(PeerFrame::Leaders {
-                            begins: update.begins,
-                            leaders: update.leaders,
-                        });
-                    }
-                    frames.extend(update.numbers.map(PeerFrame::Numbers));
-                    frames
-                }
-            };
-            match self.outbox.next(self.stream, due, gossip, context) {
-                NextRequests::Send(writer) => return Poll::Ready(Some(writer)),
-                NextRequests::Ended => return Poll::Ready(None),
-                NextRequests::Nothing => return Poll::Pending,
-                NextRequests::Gather if self.gather.begin(context) => due = true,
-                NextRequests::Gather => return Poll::Pending,
+    /// Polls for a stream's next write and counts it. `next` is told whether the heartbeats are due.
+    fn poll_write(
+        &mut self,
+        context: &mut Context<'_>,
+        counters: Option<&Counters>,
+        next: impl Fn(bool, &mut Context<'_>) -> NextWrite,
+    ) -> Poll<Option<Pieces>> {
+        let mut due = self.is_due(context);
+        let writer = loop {
+            match next(due, context) {
+                NextWrite::Send(writer) => break writer,
+                NextWrite::Ended => return Poll::Ready(None),
+                NextWrite::Gather if self.begin(context) => due = true,
+                NextWrite::Gather | NextWrite::Nothing => return Poll::Pending,
             }
+        };
+        if let Some(counters) = counters {
+            counters.sent(writer.messages() as u64, writer.bytes() as u64);
         }
+        Poll::Ready(Some(writer.finish()))
     }
 }
 
 impl Stream for RequestStream {
     type Item = Pieces;
 
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Pieces>> {
-        let writer = self.poll_writer(context);
-        writer.map(|writer| {
-            let writer = writer?;
-            let (frames, bytes) = (writer.messages() as u64, writer.bytes() as u64);
-            self.counters.sent(frames, bytes);
-            Some(writer.finish())
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Pieces>> {
+        let this = self.get_mut();
+        let gossip = || next_gossip(&this.leaders, this.peer);
+        let counters = Some(&*this.counters);
+        this.gather.poll_write(context, counters, |due, context| {
+            this.outbox.next(this.stream, due, gossip, context)
         })
     }
 }
 
-impl ReplyStream {
-    fn poll_writer(&mut self, context: &mut Context<'_>) -> Poll<Option<MessageWriter>> {
-        let mut due = self.gather.is_due(context);
-        loop {
-            match self.replies.next(due, context) {
-                NextReplies::Send(writer) => return Poll::Ready(Some(writer)),
-                NextReplies::Ended => return Poll::Ready(None),
-                NextReplies::Nothing => return Poll::Pending,
-                NextReplies::Gather if self.gather.begin(context) => due = true,
-                NextReplies::Gather => return Poll::Pending,
-            }
-        }
-    }
+/// The frames of a peer's next gossip update.
+fn next_gossip(table: &LeaderTable, peer: BrokerId) -> Vec<PeerFrame> {
+    let Some(update) = table.next_for(peer, LEADERS_PER_FRAME) else {
+        return Vec::new();
+    };
+    let (begins, leaders) = (update.begins, update.leaders);
+    let leaders = (begins || !leaders.is_empty()).then_some(PeerFrame::Leaders { begins, leaders });
+    let load = update.numbers.map(PeerFrame::Numbers);
+    leaders.into_iter().chain(load).collect()
 }
 
 impl Stream for ReplyStream {
     type Item = Pieces;
 
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Pieces>> {
-        let writer = self.poll_writer(context);
-        writer.map(|writer| {
-            let writer = writer?;
-            let (frames, bytes) = (writer.messages() as u64, writer.bytes() as u64);
-            self.replies.counted(frames, bytes);
-            Some(writer.finish())
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Pieces>> {
+        let Self { replies, gather } = self.get_mut();
+        gather.poll_write(context, replies.counters(), |due, context| {
+            replies.next(due, context)
         })
     }
 }
