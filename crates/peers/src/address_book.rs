@@ -20,6 +20,7 @@ pub struct RegisteredBroker {
 }
 
 /// Maps brokers to their peer addresses, and replicas to brokers.
+#[derive(Default)]
 pub struct AddressBook {
     entries: RwLock<AddressMaps>,
     changed: watch::Sender<u64>,
@@ -35,15 +36,6 @@ struct AddressMaps {
     advertised: BTreeMap<BrokerId, String>,
     /// The seed address at which each broker last answered.
     discovered: BTreeMap<BrokerId, String>,
-}
-
-impl Default for AddressBook {
-    fn default() -> Self {
-        Self {
-            entries: RwLock::default(),
-            changed: watch::channel(0).0,
-        }
-    }
 }
 
 impl AddressBook {

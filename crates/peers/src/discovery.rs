@@ -3,7 +3,7 @@
 //! Each pass resolves the names again. An address that answers goes into the address book, and that broker's link
 //! connects to it.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ struct SeedProber {
     /// This broker's own addresses.
     mine: HashSet<SocketAddr>,
     /// The broker that last answered at each address.
-    found: std::collections::HashMap<SocketAddr, BrokerId>,
+    found: HashMap<SocketAddr, BrokerId>,
 }
 
 /// Runs discovery until the network stops.
@@ -35,7 +35,7 @@ pub(crate) async fn run(shared: Arc<PeerContext>) {
         let mut scout = SeedProber {
             shared: shared.clone(),
             mine: HashSet::new(),
-            found: std::collections::HashMap::new(),
+            found: HashMap::new(),
         };
         let mut wait = limits.backoff_min;
         loop {

@@ -183,14 +183,6 @@ impl LeaderTable {
         state.groups.get(&group).map(|report| state.show(report))
     }
 
-    /// The latest report about every group.
-    pub fn leaders(&self) -> Vec<(GroupId, ReportedLeadership)> {
-        let state = self.state.lock();
-        let all = state.groups.iter();
-        all.map(|(group, report)| (*group, state.show(report)))
-            .collect()
-    }
-
     /// A broker's load and, if it is disconnected, for how long.
     pub fn load_of(&self, broker: BrokerId) -> Option<(GossipedLoad, Option<Duration>)> {
         let state = self.state.lock();

@@ -29,7 +29,7 @@ use crate::admission::{self, DuplicateBrokers};
 use crate::authentication::KeyRefusalLog;
 use crate::closed::ClosedReports;
 use crate::discovery;
-use crate::forming::{BootstrapEvent, PromiseRound};
+use crate::forming::PromiseRound;
 use crate::inboxes::Inboxes;
 use crate::link::PeerLink;
 use crate::roster::{KnownPeer, Roster};
@@ -98,15 +98,6 @@ pub(crate) struct PeerContext {
 struct Links {
     by_broker: BTreeMap<BrokerId, Arc<PeerLink>>,
     by_replica: HashMap<ReplicaId, Arc<PeerLink>>,
-}
-
-/// The events that feed the bootstrap state machine.
-pub(crate) struct BootstrapEvents<'a>(&'a Roster);
-
-impl BootstrapEvents<'_> {
-    pub(crate) async fn next(&mut self) -> Option<BootstrapEvent> {
-        Some(self.0.next().await)
-    }
 }
 
 impl PeerNetwork {
@@ -235,9 +226,10 @@ impl PeerNetwork {
         Some(hello.standing.member()?.replica)
     }
 
-    pub(crate) fn forming_events(&self) -> BootstrapEvents<'_> {
+    /// The source of the events that feed the bootstrap state machine.
+    pub(crate) fn forming_events(&self) -> &Roster {
         self.shared.roster.begin();
-        BootstrapEvents(&self.shared.roster)
+        &self.shared.roster
     }
 
     /// Sets and broadcasts this broker's membership status, which must already be durable.

@@ -35,8 +35,8 @@ struct Inbound {
 /// Why a stream ends.
 enum InboundEnd {
     Refused(String),
-    /// The peer violated the protocol.
-    ProtocolViolation(String),
+    /// The connection ended, or the peer violated the protocol.
+    Broken(String),
     /// The same broker opened a newer stream.
     Replaced,
 }
@@ -104,7 +104,7 @@ async fn serve(
             shared.log_refusal(inbound.hello.broker, &reason);
             replies.send_control(PeerFrame::Refusal { reason });
         }
-        InboundEnd::ProtocolViolation(reason) => {
+        InboundEnd::Broken(reason) => {
             tracing::debug!(broker = %inbound.hello.broker, reason, "inbound peer stream ended");
         }
         InboundEnd::Replaced => {}
@@ -139,7 +139,7 @@ impl Inbound {
                         count_work(incoming.frame_bytes);
                         taken
                     }
-                    Err(error) => return wrong(&error),
+                    Err(error) => return InboundEnd::Broken(error.to_string()),
                 },
                 me = self.closed.next_hello() => {
                     replies.send_control(PeerFrame::Hello(me));
@@ -229,7 +229,7 @@ fn take(
         | PeerFrame::Refusal { .. }
         | PeerFrame::Reply(..)
         | PeerFrame::HeartbeatReplies(_) => {
-            return Err(InboundEnd::ProtocolViolation(
+            return Err(InboundEnd::Broken(
                 "unexpected frame on a request stream".to_owned(),
             ));
         }
@@ -265,8 +265,4 @@ fn sender(shared: &PeerContext, standing: MembershipStatus) -> Option<ReplicaId>
 
 fn is_of_my_cluster(shared: &PeerContext, hello: &Hello) -> bool {
     sender(shared, hello.standing).is_some()
-}
-
-fn wrong(error: &PeerStreamError) -> InboundEnd {
-    InboundEnd::ProtocolViolation(error.to_string())
 }

@@ -85,7 +85,7 @@ impl BootstrapDriver<'_> {
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut said = Instant::now();
-        let mut heard = self.network.forming_events();
+        let heard = self.network.forming_events();
         let mut asking = None;
         loop {
             let event = tokio::select! {
@@ -93,7 +93,7 @@ impl BootstrapDriver<'_> {
                     self.network.rebroadcast_status();
                     BootstrapEvent::Tick
                 }
-                Some(event) = heard.next() => event,
+                event = heard.next() => event,
                 given = answer(&mut asking) => {
                     asking = None;
                     BootstrapEvent::ReplicaIdAssigned(given)

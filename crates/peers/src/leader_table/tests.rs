@@ -113,13 +113,8 @@ async fn sweep_removes_a_late_report_of_a_deleted_group_and_keeps_one_of_a_new_g
     table.merge_leaders(OTHER, false, [(new, led(3, 1))]);
     table.begin(OTHER);
     table.sweep(age, |group| group == kept);
-    let mut left: Vec<_> = table
-        .leaders()
-        .into_iter()
-        .map(|(group, _)| group)
-        .collect();
-    left.sort();
-    assert_eq!(left, [kept, new]);
+    let is_left = [deleted, own, kept, new].map(|group| table.leader_of(group).is_some());
+    assert_eq!(is_left, [false, false, true, true]);
     let update = table.next_for(OTHER, 10).unwrap();
     assert_eq!(update.leaders, [], "a swept group is not gossiped");
 }
