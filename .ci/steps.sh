@@ -75,7 +75,7 @@ step_script_lints() {
   if ensure_tool actionlint actionlint=1.7.12 github.com/rhysd/actionlint/cmd/actionlint; then
     actionlint .github/workflows/*.yml
   else
-    skip actionlint "it cannot be installed"
+    list_skip actionlint "installing it needs micromamba or a recent Go"
   fi
 }
 

@@ -29,5 +29,10 @@ jobs:
           fetch-depth: 0
       # The checkout belongs to the runner's user, and the container runs as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # For kustomize, Helm and actionlint.
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
       - run: rustup component add clippy rustfmt
       - run: .ci/run

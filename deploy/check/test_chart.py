@@ -149,11 +149,17 @@ class Chart(unittest.TestCase):
         for kind in ("ServiceMonitor", "PrometheusRule"):
             self.assertEqual(objects[kind, "strandline"]["metadata"]["labels"]["release"], "metrics")
 
+    def test_a_long_name_gives_a_dashboard_that_grafana_takes(self):
+        objects = rendered({"dashboard": {"enabled": True}}, release="q" * 41)
+        (text,) = objects["ConfigMap", "q" * 41 + "-strandline-dashboard"]["data"].values()
+        self.assertLessEqual(len(json.loads(text)["uid"]), 40)
+
     def test_wrong_values_are_refused_by_name(self):
         for values, wanted in (
             ({"replica": 5}, "replica"),
             ({"replicas": 0}, "replicas"),
             ({"replicas": 1}, "set initialBrokers=1"),
+            ({"initialBrokers": 1}, "set initialBrokers=3"),
             ({"storage": {"size": "10GB"}}, "size"),
             ({"requireTls": "yes"}, "requireTls"),
             ({"settings": {"cluster_name": "mine"}}, "cluster_name"),

@@ -5,9 +5,10 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Before you lower this, decommission the brokers with the highest ids.
 replicas: 3
-# The brokers that form the cluster. Do not change it when you add brokers.
+# The ids that you have decommissioned. An upgrade that would stop another broker for good is refused.
+decommissioned: []
+# The brokers that form the cluster. Leave it when you add brokers, unless it is 1.
 initialBrokers: 3
 # How long an update pauses after each broker is ready.
 minReadySeconds: 10

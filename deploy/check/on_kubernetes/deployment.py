@@ -37,6 +37,8 @@ class Overlay:
     settings: dict[str, object] = field(default_factory=dict)
     components: tuple[str, ...] = ()
     storage: str = "10Gi"
+    # More values for Helm.
+    values: dict[str, object] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

@@ -26,9 +26,19 @@ class Release(Deployment):
             "resources": {"requests": {"memory": "1Gi"}, "limits": {"memory": "1Gi"}},
             "settings": PATIENT_SETTINGS | overlay.settings,
             "requireTls": "require-tls" in overlay.components,
+            **overlay.values,
         }
         upgrade = ["upgrade", "--install", self.release, str(MANIFESTS), "--create-namespace", "--values=-"]
         self.helm(*upgrade, *options, values=values)
+
+    def check_refused(self, overlay: Overlay, words: str) -> None:
+        try:
+            self.submit(overlay)
+        except Failure as failure:
+            if words not in str(failure):
+                raise
+        else:
+            raise Failure(f"Helm has not refused {overlay} with '{words}'")
 
     def uninstall(self) -> None:
         """Waits until the pods have ended by themselves: no drain may wait for brokers that have stopped."""

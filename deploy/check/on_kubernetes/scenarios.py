@@ -34,6 +34,7 @@ def main(program: str, directory: Path, chosen: list[str]) -> int:
         "fresh": (fresh_cluster, Deployment("fresh", program, directory)),
         "upgraded": (upgraded_cluster, Deployment("upgraded", program, directory)),
         "helm-fresh": (fresh_release, Release("helm-fresh", program, directory, release="queue")),
+        "helm-grown": (grown_release, Release("helm-grown", program, directory)),
         "helm-upgraded": (upgraded_release, Release("helm-upgraded", program, directory)),
     }
     for scenario, deployment in [scenarios[name] for name in chosen or scenarios]:
@@ -116,10 +117,45 @@ def fresh_release(release: Release) -> None:
         security.log_in_as_new_admin(release)
         security.check_scrape(release)
         records.write(release, "numbers", 1000)
-    with step("helm upgrade with a setting"):
-        release.apply(replace(overlay, settings={"default_partitions": 2}))
+    with step("helm upgrade with a setting, on the last broker first"):
+        release.check_refused(replace(overlay, replicas=2), "would stop broker 2")
+        update_last_first(release, replace(overlay, settings={"default_partitions": 2}))
         check_default_partitions(release, 2)
     reinstall(release, overlay, 1000)
+    with step("refuse a new key for these volumes"):
+        release.uninstall()
+        release.kubectl("delete", "secret", f"{release.name}-cluster-key", "--ignore-not-found")
+        release.check_refused(overlay, "holds an earlier cluster")
+
+
+def update_last_first(deployment: Deployment, overlay: Overlay) -> None:
+    def set_partition(partition: int) -> None:
+        patch = {"spec": {"updateStrategy": {"rollingUpdate": {"partition": partition}}}}
+        deployment.kubectl("patch", "statefulset", deployment.name, f"--patch={json.dumps(patch)}")
+
+    set_partition(2)
+    deployment.submit(overlay)
+    deployment.kubectl("rollout", "status", f"statefulset/{deployment.name}")
+    updated = deployment.kubectl("get", "statefulset", deployment.name, "--output=jsonpath={.status.updatedReplicas}")
+    expect("the brokers that are updated first", updated, "1")
+    set_partition(0)
+    deployment.settled()
+
+
+def grown_release(release: Release) -> None:
+    """A single broker gets two more. Then it loses its volume, and rejoins them instead of founding another cluster."""
+    with step("helm install one broker, and add two"):
+        release.apply(Overlay(CURRENT, replicas=1, values={"initialBrokers": 1}))
+        first = release.apply(Overlay(CURRENT))[0]
+        security.log_in_as_new_admin(release)
+        release.create_topic("numbers", "--replication-factor=3")
+        records.write(release, "numbers", 100)
+    with step("replace the volume of broker 0"):
+        release.kubectl("delete", "pvc", f"data-{first.name}", "--wait=false")
+        release.kubectl("delete", "pod", first.name, "--wait=false")
+        first = release.settled(replacing=frozenset([first.container_id]))[0]
+        release.server = f"{release.host_of(first)}:7700"
+        records.read_back(release, "numbers", 100)
 
 
 def upgraded_release(release: Release) -> None:
@@ -227,7 +263,7 @@ def scale(deployment: Deployment, overlay: Overlay) -> None:
     deployment.apply(replace(overlay, replicas=4))
     eventually(rebalance)
     deployment.strand("cluster", "decommission", "3", "--yes", "--wait")
-    deployment.apply(overlay)
+    deployment.apply(replace(overlay, values={"decommissioned": [3]}))
     deployment.kubectl("delete", "pvc", "data-strandline-3", "--ignore-not-found")
 
 

@@ -10,9 +10,7 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
-    rollingUpdate:
-      # Brokers below this ordinal keep their version. Raise it to try a new version on the last broker first.
-      partition: 0
+    # No `partition`: applying this file would undo an operator's patch of it.
   # A ready broker has caught up; the update continues this long afterwards. Older clusters ignore this with `Parallel`
   # (kubernetes/kubernetes#119234; 1.34 honours it) and stop the next broker as soon as this one is ready, which is safe.
   minReadySeconds: 10

@@ -5,6 +5,10 @@ and would make another each time, so it makes none: there even the list of Secre
 {{- $name := include "strandline.keySecret" . }}
 {{- $secret := lookup "v1" "Secret" .Release.Namespace $name }}
 {{- if and .Release.IsInstall (not .Values.clusterKeySecret) (not $secret) (lookup "v1" "Secret" .Release.Namespace "") }}
+{{- $claim := printf "data-%s-0" (include "strandline.name" .) }}
+{{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim }}
+{{- fail (printf "the claim %s holds an earlier cluster, whose clients would not trust a new key: create the Secret %s, name another in clusterKeySecret, or delete the claims" $claim $name) }}
+{{- end }}
 {{- $authority := genCAWithKey (print "Strandline cluster " (randAlphaNum 16)) 36525 (genPrivateKey "ecdsa") }}
 {{- /* Helm writes a P-256 key in the form of RFC 5915, 121 bytes. Brokers read PKCS #8: the same bytes after this header. */}}
 {{- $header := b64dec "MIGTAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBHk=" }}

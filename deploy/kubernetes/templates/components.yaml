@@ -18,7 +18,12 @@
 {{- end }}
 
 {{- if .Values.dashboard.enabled }}
-{{- $data := dict (print $name ".json") (include "strandline.file" (list . "components/dashboard/strandline.json")) }}
+{{- $text := include "strandline.file" (list . "components/dashboard/strandline.json") }}
+{{- /* Grafana's limit for the id of a dashboard. */}}
+{{- if gt (len $name) 40 }}
+{{- $text = replace (printf `"uid": "%s"` $name) (printf `"uid": "%s"` (sha1sum $name)) $text }}
+{{- end }}
+{{- $data := dict (print $name ".json") $text }}
 {{- $metadata := dict "name" (print $name "-dashboard") "labels" (dict "grafana_dashboard" "1") }}
 {{- include "strandline.print" (list . (dict "apiVersion" "v1" "kind" "ConfigMap" "metadata" $metadata "data" $data)) }}
 {{- end }}

@@ -1,7 +1,16 @@
 {{- if and .Release.IsInstall (lt (int .Values.replicas) (int .Values.initialBrokers)) }}
 {{- fail (printf "the cluster forms only once %d brokers run, but replicas is %d: set initialBrokers=%[2]d" (int .Values.initialBrokers) (int .Values.replicas)) }}
 {{- end }}
+{{- if and (eq (int .Values.initialBrokers) 1) (gt (int .Values.replicas) 1) }}
+{{- fail (printf "with initialBrokers=1, broker 0 would found a second cluster if it lost its volume: set initialBrokers=%d" (int .Values.replicas)) }}
+{{- end }}
 {{- $name := include "strandline.name" . }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
+{{- range $id := untilStep (int .Values.replicas) (int $running) 1 }}
+{{- if not (has (toString $id) (toStrings $.Values.decommissioned)) }}
+{{- fail (printf "replicas=%d would stop broker %d: raise replicas, or run `strand cluster decommission %[2]d --wait` and list it in the value decommissioned" (int $.Values.replicas) $id) }}
+{{- end }}
+{{- end }}
 {{- $statefulSet := include "strandline.file" (list . "base/stateful-set.yaml") | fromYaml }}
 {{- $_ := set $statefulSet.spec "replicas" .Values.replicas }}
 {{- $_ = set $statefulSet.spec "minReadySeconds" .Values.minReadySeconds }}
