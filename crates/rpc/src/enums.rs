@@ -7,33 +7,20 @@ use crate::InvalidField;
 use crate::v1;
 
 macro_rules! one_to_one {
-    ($wire:ty, $model:ty, $($wire_variant:ident = $model_variant:ident),+) => {
+    ($wire:ty, $model:ty, $($variant:ident),+) => {
         impl From<$model> for $wire {
             fn from(value: $model) -> Self {
                 match value {
-                    $(<$model>::$model_variant => Self::$wire_variant,)+
+                    $(<$model>::$variant => Self::$variant,)+
                 }
             }
         }
     };
 }
 
-one_to_one!(
-    v1::Compression,
-    Codec,
-    None = None,
-    Gzip = Gzip,
-    Snappy = Snappy,
-    Lz4 = Lz4,
-    Zstd = Zstd
-);
-one_to_one!(
-    v1::Durability,
-    Durability,
-    Fsync = Fsync,
-    PageCache = PageCache
-);
-one_to_one!(v1::Acks, Acks, Quorum = Quorum, None = None);
+one_to_one!(v1::Compression, Codec, None, Gzip, Snappy, Lz4, Zstd);
+one_to_one!(v1::Durability, Durability, Fsync, PageCache);
+one_to_one!(v1::Acks, Acks, Quorum, None);
 
 impl From<v1::Compression> for Codec {
     fn from(compression: v1::Compression) -> Self {
