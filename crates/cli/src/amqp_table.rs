@@ -6,7 +6,7 @@ use serde_json::Value;
 use strandline_client::{AmqpTable, AmqpValue};
 
 use crate::arguments::KeyValueArg;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::escaped;
 
 /// A value that is valid JSON has that type, and any other is text.
@@ -27,7 +27,7 @@ pub(crate) fn insert_option(
 ) -> Result<(), CliError> {
     if table.get(key).is_some_and(|given| *given != value) {
         let message = format!("{option} and `{key}` give two values; keep one");
-        return Err(CliError::new(ExitKind::Usage, "USAGE", message));
+        return Err(CliError::usage(message));
     }
     table.insert(key.to_owned(), value);
     Ok(())

@@ -13,14 +13,15 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 pub(crate) use global::{GlobalArgs, OutputFormat};
 pub(crate) use model::vocabulary::size as byte_count;
 pub(crate) use parsers::{
-    KeyValueArg, Separator, assignment, broker, brokers, distinct_keys, duration, one_of, separator,
+    KeyValueArg, Separator, assignment, broker, brokers, distinct_keys, duration, one_of,
+    separator, topic_name,
 };
 
 use crate::commands::{
     bench, broker, cluster, completions, consume, dev, exchange, group, log, manual, produce,
     queue, schema, security, topic, transaction, transform,
 };
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::notice;
 
 const AFTER_HELP: &str = "\
@@ -94,7 +95,7 @@ pub(crate) fn parse() -> Result<Cli, ExitCode> {
         }
         let text = error.render().to_string();
         let text = text.strip_prefix("error: ").unwrap_or(&text).trim_end();
-        CliError::new(ExitKind::Usage, "USAGE", text).report(OutputFormat::Json)
+        CliError::usage(text).report(OutputFormat::Json)
     })
 }
 

@@ -22,7 +22,7 @@ use strandline_client::Operation;
 use tokio::runtime::Builder;
 
 use crate::arguments::{Cli, CliCommand, GlobalArgs};
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::retry::report_refusals;
 use crate::session::CliSession;
 use crate::target::{self, AdminSocketUse};
@@ -55,13 +55,7 @@ fn with_session(global: &GlobalArgs, command: CliCommand) -> Result<(), CliError
     let runtime = Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(|error| {
-            CliError::new(
-                ExitKind::Failed,
-                "NO_RUNTIME",
-                format!("cannot start: {error}"),
-            )
-        })?;
+        .map_err(|error| CliError::failed("NO_RUNTIME", format!("cannot start: {error}")))?;
     let outcome = runtime.block_on(async {
         let session = CliSession::open(profile, global.format()).await?;
         // These report their retries themselves, and a script may read all of stderr as one JSON error.

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 
 /// Asks on a terminal, unless `--yes` was given. Any other answer than yes fails with the message `otherwise`.
 pub(crate) fn require_confirmation(
@@ -11,7 +11,7 @@ pub(crate) fn require_confirmation(
     otherwise: &str,
 ) -> Result<(), CliError> {
     if !yes && io::stdin().is_terminal() && !is_confirmed(question)? {
-        return Err(CliError::new(ExitKind::Failed, "NOT_CONFIRMED", otherwise));
+        return Err(CliError::failed("NOT_CONFIRMED", otherwise));
     }
     Ok(())
 }
@@ -20,12 +20,8 @@ pub(crate) fn require_confirmation(
 pub(crate) fn is_confirmed(question: &str) -> Result<bool, CliError> {
     eprint!("{} [y/N] ", readable::visible_lines(question));
     let mut answer = String::new();
-    io::stdin().read_line(&mut answer).map_err(|error| {
-        CliError::new(
-            ExitKind::Failed,
-            "INPUT",
-            format!("cannot read the answer: {error}"),
-        )
-    })?;
+    io::stdin()
+        .read_line(&mut answer)
+        .map_err(|error| CliError::failed("INPUT", format!("cannot read the answer: {error}")))?;
     Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
 }

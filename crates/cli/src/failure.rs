@@ -58,6 +58,16 @@ impl CliError {
         }
     }
 
+    /// An invalid command line.
+    pub(crate) fn usage(message: impl Into<String>) -> Self {
+        Self::new(ExitKind::Usage, "USAGE", message)
+    }
+
+    /// A failure with the exit code 1.
+    pub(crate) fn failed(reason: &str, message: impl Into<String>) -> Self {
+        Self::new(ExitKind::Failed, reason, message)
+    }
+
     /// Adds a metadata entry.
     #[must_use]
     pub(crate) fn with(mut self, name: &str, value: impl ToString) -> Self {

@@ -6,14 +6,19 @@ use comfy_table::{ContentArrangement, Table, presets};
 use readable::{visible, visible_json, visible_lines};
 use serde::Serialize;
 
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 
 pub(crate) fn write_bytes(bytes: &[u8]) -> Result<(), CliError> {
     let mut stdout = io::stdout().lock();
-    match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
+    checked_write(stdout.write_all(bytes).and_then(|()| stdout.flush()))
+}
+
+/// The outcome of a write to stdout, for the command.
+pub(crate) fn checked_write(written: io::Result<()>) -> Result<(), CliError> {
+    match written {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
             let message = format!("cannot write to stdout: {error}");
-            Err(CliError::new(ExitKind::Failed, "OUTPUT", message))
+            Err(CliError::failed("OUTPUT", message))
         }
         _ => Ok(()),
     }
@@ -26,13 +31,8 @@ pub(crate) fn write_line(line: &str) -> Result<(), CliError> {
 
 /// Writes a JSON value on a line of its own.
 pub(crate) fn write_json(value: &impl Serialize) -> Result<(), CliError> {
-    let line = serde_json::to_string(value).map_err(|error| {
-        CliError::new(
-            ExitKind::Failed,
-            "OUTPUT",
-            format!("cannot write JSON: {error}"),
-        )
-    })?;
+    let line = serde_json::to_string(value)
+        .map_err(|error| CliError::failed("OUTPUT", format!("cannot write JSON: {error}")))?;
     write_line(&visible_json(&line))
 }
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use strandline_client::{DEFAULT_SERVER, Profile};
 
 use crate::arguments::GlobalArgs;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::notice;
 
 /// The admin socket of a broker that runs under `deploy/systemd/strand.service`.
@@ -36,7 +36,7 @@ pub(crate) fn choose(global: &GlobalArgs, socket_use: AdminSocketUse) -> Result<
     if socket_use == AdminSocketUse::BeforeProfile && server.is_none() && profile.server.len() > 1 {
         let message = "the profile names several brokers, and none has its admin socket here; name the one that \
                        --self means with --server";
-        return Err(CliError::new(ExitKind::Usage, "USAGE", message));
+        return Err(CliError::usage(message));
     }
     Ok(profile)
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use model::TopicName;
 use model::vocabulary::{self, WordError};
 use strandline_client::admin_socket_path;
 
@@ -93,11 +94,17 @@ pub(crate) fn distinct_keys(
     for KeyValueArg { key, value } in pairs {
         if values.get(&key).is_some_and(|earlier| *earlier != value) {
             let message = format!("{option} gives `{key}` two values; keep one");
-            return Err(CliError::new(ExitKind::Usage, "USAGE", message));
+            return Err(CliError::usage(message));
         }
         values.insert(key, value);
     }
     Ok(values)
+}
+
+/// Not a parser for clap: an invalid name exits with 4, as when a broker refuses it.
+pub(crate) fn topic_name(text: &str) -> Result<TopicName, CliError> {
+    TopicName::new(text)
+        .map_err(|error| CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string()))
 }
 
 /// Parses a duration; a bare number counts seconds. It is cut to what the API carries, which a deadline can also hold.

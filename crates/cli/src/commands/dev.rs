@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use clap::Args;
 use tokio::runtime::Builder;
 
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 
 use layout::DevDataRoot;
 use supervisor::Supervisor;
@@ -52,5 +52,5 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), CliError> {
 }
 
 fn failed(message: impl Into<String>) -> CliError {
-    CliError::new(ExitKind::Failed, "DEV_CLUSTER_FAILED", message)
+    CliError::failed("DEV_CLUSTER_FAILED", message)
 }

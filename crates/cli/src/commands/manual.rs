@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, CommandFactory};
 
 use crate::arguments::Cli;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -25,6 +25,6 @@ pub(crate) fn run(ManualArgs { directory }: &ManualArgs) -> Result<(), CliError>
         .and_then(|()| clap_mangen::generate_to(Cli::command(), directory))
         .map_err(|error| {
             let message = format!("cannot write to {}: {error}", directory.display());
-            CliError::new(ExitKind::Failed, "OUTPUT", message)
+            CliError::failed("OUTPUT", message)
         })
 }

@@ -18,7 +18,7 @@ use clap::{Args, ValueEnum};
 use indicatif::ProgressBar;
 use model::batch::Codec;
 use model::limits::{BATCH_BYTES_DEFAULT, DECOMPRESSED_BYTES_MAX};
-use model::{Acks, Offset, PartitionIndex, TopicName};
+use model::{Acks, Offset, PartitionIndex};
 use strandline_client::{
     BatchProducer, BatchProducerSettings, CallError, Reason, TopicDescription,
 };
@@ -32,8 +32,10 @@ use tally::Tally;
 use text::TextArgs;
 use writer::{BatchLimits, LineProducer};
 
-use crate::arguments::{KeyValueArg, Separator, assignment, byte_count, duration, separator};
-use crate::failure::{CliError, ExitKind};
+use crate::arguments::{
+    KeyValueArg, Separator, assignment, byte_count, duration, separator, topic_name,
+};
+use crate::failure::CliError;
 use crate::output;
 use crate::progress;
 use crate::retry::retry_transient;
@@ -136,13 +138,11 @@ enum AcksChoice {
 const MESSAGE_OVERHEAD_BYTES: u64 = 1024;
 
 pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), CliError> {
-    let name = TopicName::new(&args.topic).map_err(|error| {
-        CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string())
-    })?;
+    let name = topic_name(&args.topic)?;
     if args.expect_offset.is_some() && args.acks == AcksChoice::None {
         let message =
             "--expect-offset needs --acks quorum: otherwise a refused write would go unnoticed";
-        return Err(CliError::new(ExitKind::Usage, "USAGE", message));
+        return Err(CliError::usage(message));
     }
     let input = InputReader::open(args.file.as_deref(), args.text)?;
     let ask = async || fetch_topic_and_limits(session, &args.topic).await;

@@ -21,7 +21,7 @@ use clap::{Args, Subcommand};
 use strandline_client::{Admin, Permission};
 
 use crate::arguments::OutputFormat;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::notice;
 use crate::session::CliSession;
 
@@ -125,10 +125,6 @@ fn warn_of_pending(admin: &Admin) {
              caught up"
         ));
     }
-}
-
-fn usage(message: impl Into<String>) -> CliError {
-    CliError::new(ExitKind::Usage, "USAGE", message)
 }
 
 #[cfg(test)]

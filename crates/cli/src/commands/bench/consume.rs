@@ -16,7 +16,7 @@ use super::pace::Quota;
 
 use crate::arguments::duration;
 use crate::commands::consume::plan::{ConsumePlan, ConsumeSelection, ConsumeStart};
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::progress;
 use crate::session::CliSession;
 
@@ -71,7 +71,7 @@ pub(crate) async fn run(args: BenchConsumeArgs, session: &CliSession) -> Result<
     });
     let measured = tokio::select! {
         measured = join_all(running) => measured,
-        _ = tokio::signal::ctrl_c() => return Err(CliError::new(ExitKind::Failed, "INTERRUPTED", "interrupted")),
+        _ = tokio::signal::ctrl_c() => return Err(CliError::failed("INTERRUPTED", "interrupted")),
     };
     let mut total = BenchResult::new()?;
     for stream in measured {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
 
@@ -20,7 +20,7 @@ impl Latencies {
     pub(super) fn new() -> Result<Self, CliError> {
         Histogram::new_with_bounds(1, NANOS_MAX, DIGITS)
             .map(Self)
-            .map_err(|error| CliError::new(ExitKind::Failed, "NO_HISTOGRAM", error.to_string()))
+            .map_err(|error| CliError::failed("NO_HISTOGRAM", error.to_string()))
     }
 
     pub(super) fn record(&mut self, latency: Duration) {

@@ -20,9 +20,9 @@ use super::latency::BenchResult;
 use super::load::BatchShape;
 use super::pace::{Quota, SendSchedule};
 
-use crate::arguments::{byte_count, duration};
+use crate::arguments::{byte_count, duration, topic_name};
 use crate::commands::produce::Compression;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::notice;
 use crate::progress;
 use crate::session::CliSession;
@@ -95,9 +95,7 @@ impl From<DurabilityChoice> for Durability {
 const RECORDS_DEFAULT: u64 = 1_000_000;
 
 pub(crate) async fn run(args: BenchProduceArgs, session: &CliSession) -> Result<(), CliError> {
-    let name = TopicName::new(&args.topic).map_err(|error| {
-        CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string())
-    })?;
+    let name = topic_name(&args.topic)?;
     let partitions = open_topic(&args, session).await?;
     let record_bytes = usize::try_from(args.record_bytes).unwrap_or(usize::MAX);
     let shape = match args.batch_records {
@@ -139,7 +137,7 @@ pub(crate) async fn run(args: BenchProduceArgs, session: &CliSession) -> Result<
     });
     let measured = tokio::select! {
         measured = join_all(running) => measured,
-        _ = tokio::signal::ctrl_c() => return Err(CliError::new(ExitKind::Failed, "INTERRUPTED", "interrupted")),
+        _ = tokio::signal::ctrl_c() => return Err(CliError::failed("INTERRUPTED", "interrupted")),
     };
     let mut total = BenchResult::new()?;
     for stream in measured {
@@ -231,7 +229,7 @@ async fn send(
     let delivery = producer
         .send(outgoing)
         .await
-        .map_err(|error| CliError::new(ExitKind::Failed, "ABANDONED", error.to_string()))?;
+        .map_err(|error| CliError::failed("ABANDONED", error.to_string()))?;
     Ok((batch.total_bytes() as u64, delivery))
 }
 
@@ -294,8 +292,7 @@ async fn open_topic(args: &BenchProduceArgs, session: &CliSession) -> Result<Non
     }
     let partitions = u32::try_from(count).ok().and_then(NonZeroU32::new);
     partitions.ok_or_else(|| {
-        CliError::new(
-            ExitKind::Failed,
+        CliError::failed(
             "MALFORMED_ANSWER",
             format!("{} has no partition", args.topic),
         )

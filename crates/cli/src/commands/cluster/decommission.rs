@@ -1,7 +1,5 @@
 //! `strand cluster decommission`.
 
-use std::io::{self, IsTerminal};
-
 use clap::Args;
 use model::BrokerId;
 use serde::Serialize;
@@ -13,8 +11,8 @@ use super::moves::show_decided;
 use super::settled::progress_note;
 use super::stuck::{StallDetector, explain_stall, unreachable};
 use crate::arguments::broker;
-use crate::confirm::is_confirmed;
-use crate::failure::{CliError, ExitKind};
+use crate::confirm::require_confirmation;
+use crate::failure::CliError;
 use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, until_done};
@@ -49,10 +47,11 @@ pub(crate) async fn run(args: DecommissionArgs, session: &CliSession) -> Result<
         return dry_run::decommission(broker, session).await;
     }
     let question = format!("Permanently move all replicas off broker {broker}?");
-    if !args.yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
-        let message = format!("broker {broker} was not decommissioned");
-        return Err(CliError::new(ExitKind::Failed, "NOT_CONFIRMED", message));
-    }
+    require_confirmation(
+        args.yes,
+        &question,
+        &format!("broker {broker} was not decommissioned"),
+    )?;
     let began = Instant::now();
     session.discover_brokers().await;
     let moves = args

@@ -156,7 +156,7 @@ fn progress(
                 let message = format!(
                     "the drain has ended: broker {broker} was restarted or undrained; drain it again"
                 );
-                return Err(CliError::new(ExitKind::Failed, "DRAIN_ENDED", message));
+                return Err(CliError::failed("DRAIN_ENDED", message));
             }
         }
     }

@@ -6,7 +6,7 @@ use readable::{counted, visible};
 use serde_json::{Value, json};
 use strandline_client::{ClusterFinding, ClusterFindings};
 
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::notice;
 use crate::session::CliSession;
 use crate::stats::{beginning, warn_of_gaps};
@@ -36,7 +36,7 @@ pub(crate) async fn run(_args: ClusterHealthArgs, session: &CliSession) -> Resul
     match found.findings.iter().any(|finding| finding.is_urgent) {
         true => {
             let message = "the cluster has urgent findings";
-            Err(CliError::new(ExitKind::Failed, "UNHEALTHY", message))
+            Err(CliError::failed("UNHEALTHY", message))
         }
         false => Ok(()),
     }

@@ -5,7 +5,7 @@ use serde::Serialize;
 use strandline_client::CallError;
 
 use crate::arguments::broker;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, answered, until_done};
@@ -86,7 +86,7 @@ fn failure(error: CallError, to: Option<i32>) -> CliError {
     };
     if may_be_done && to.is_none() {
         let message = format!("{error}; `strand topic describe` shows the current leader");
-        return CliError::new(ExitKind::Failed, "OUTCOME_UNKNOWN", message);
+        return CliError::failed("OUTCOME_UNKNOWN", message);
     }
     error.into()
 }

@@ -18,6 +18,7 @@ use super::decode::{self, FrameDecoder};
 use super::format::put_record;
 use super::sink::Sink;
 use super::{ConsumeArgs, RecordFormat};
+use crate::arguments::topic_name;
 use crate::failure::{CliError, ExitKind};
 use crate::retry::{report_retries, retry_transient};
 use crate::session::CliSession;
@@ -48,9 +49,7 @@ pub(super) async fn run(
     format: RecordFormat,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    let topic = TopicName::new(&args.topic).map_err(|error| {
-        CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string())
-    })?;
+    let topic = topic_name(&args.topic)?;
     let ends = ends(&args, &topic, session).await?;
     let settings = ConsumerSettings {
         commit_interval: Some(COMMIT_INTERVAL),
@@ -90,13 +89,7 @@ pub(super) async fn run(
             return Err(CliError::new(ExitKind::Unavailable, "TIMED_OUT", message));
         }
     }
-    written.unwrap_or(Ok(())).map_err(|error| {
-        CliError::new(
-            ExitKind::Failed,
-            "OUTPUT",
-            format!("cannot write to stdout: {error}"),
-        )
-    })
+    written.unwrap_or(Ok(()))
 }
 
 /// Returns the current end offsets for `--until-end`. Fails if the topic does not exist.

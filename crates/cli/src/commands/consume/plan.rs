@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{Offset, PartitionIndex, Timestamp, TopicName};
+use model::{Offset, PartitionIndex, Timestamp};
 use strandline_client::{CallError, OffsetPosition, OffsetsError, TopicPartition};
 
-use crate::failure::{CliError, ExitKind};
+use crate::arguments::topic_name;
+use crate::failure::CliError;
 use crate::retry::retry_transient;
 use crate::session::CliSession;
 
@@ -122,9 +123,7 @@ async fn partitions(
     session: &CliSession,
     wanted: ConsumeSelection<'_>,
 ) -> Result<Vec<TopicPartition>, CliError> {
-    let name = TopicName::new(wanted.topic).map_err(|error| {
-        CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string())
-    })?;
+    let name = topic_name(wanted.topic)?;
     let of = |partition| TopicPartition {
         topic: name.clone(),
         partition,

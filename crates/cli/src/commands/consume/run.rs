@@ -12,7 +12,7 @@ use super::format::put_record;
 use super::plan::ConsumePlan;
 use super::sink::Sink;
 use super::{ConsumeArgs, RecordFormat};
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::progress;
 use crate::retry::report_retries;
 use crate::session::CliSession;
@@ -90,13 +90,7 @@ impl RecordPrinter {
             sink.close().await
         };
         outcome?;
-        written.map_err(|error| {
-            CliError::new(
-                ExitKind::Failed,
-                "OUTPUT",
-                format!("cannot write to stdout: {error}"),
-            )
-        })
+        written
     }
 
     async fn copy(&mut self, consumer: &mut BatchConsumer, sink: &Sink) -> Result<(), CliError> {

@@ -6,6 +6,8 @@ use std::thread::JoinHandle;
 use tokio::sync::{mpsc, oneshot};
 
 use super::pipe::PipeReader;
+use crate::failure::CliError;
+use crate::output::checked_write;
 
 /// Capacity of the write queue.
 const PIECES_AHEAD: usize = 4;
@@ -48,14 +50,11 @@ impl Sink {
     }
 
     /// Waits until everything is written. A closed pipe is not an error.
-    pub(crate) async fn close(self) -> io::Result<()> {
+    pub(crate) async fn close(self) -> Result<(), CliError> {
         drop(self.pieces);
         let joined = tokio::task::spawn_blocking(|| self.writer.join()).await;
-        match joined {
-            Ok(Ok(Err(error))) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) | Err(_) => Err(io::Error::other("the output thread ended unexpectedly")),
-        }
+        let ended = || Err(io::Error::other("the output thread ended unexpectedly"));
+        checked_write(joined.ok().and_then(Result::ok).unwrap_or_else(ended))
     }
 }
 

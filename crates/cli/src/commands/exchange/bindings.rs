@@ -81,7 +81,7 @@ impl DestinationArgs {
 
 impl BindingArgs {
     fn into_binding(self) -> Result<BindingDescription, CliError> {
-        let missing = || CliError::new(ExitKind::Usage, "USAGE", "give --queue or --exchange");
+        let missing = || CliError::usage("give --queue or --exchange");
         distinct_keys("--argument", self.arguments.clone())?;
         Ok(BindingDescription {
             source: self.source,

@@ -1,12 +1,10 @@
 //! `strand group delete`.
 
-use std::io::{self, IsTerminal};
-
 use clap::Args;
 use serde::Serialize;
 
-use crate::confirm::is_confirmed;
-use crate::failure::{CliError, ExitKind};
+use crate::confirm::require_confirmation;
+use crate::failure::CliError;
 use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 
@@ -34,10 +32,7 @@ struct DeletedGroupJson<'a> {
 pub(crate) async fn run(args: DeleteGroupArgs, session: &CliSession) -> Result<(), CliError> {
     let group = args.group.as_str();
     let question = format!("Delete the group {group} and its committed offsets?");
-    if !args.yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
-        let message = format!("{group} was not deleted");
-        return Err(CliError::new(ExitKind::Failed, "NOT_CONFIRMED", message));
-    }
+    require_confirmation(args.yes, &question, &format!("{group} was not deleted"))?;
     session.admin().delete_group(group).await?;
     match session.json() {
         true => write_json(&DeletedGroupJson { group }),

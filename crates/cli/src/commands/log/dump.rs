@@ -68,7 +68,7 @@ fn failure(error: &DumpError) -> CliError {
         DumpError::Io { source, .. } if source.kind() == ErrorKind::NotFound => {
             CliError::new(ExitKind::NotFound, "FILE_NOT_FOUND", message)
         }
-        DumpError::Io { .. } => CliError::new(ExitKind::Failed, "INPUT", message),
+        DumpError::Io { .. } => CliError::failed("INPUT", message),
         DumpError::Damaged { path, position, .. } => {
             CliError::new(ExitKind::DataUnusable, "DATA_DAMAGED", message)
                 .with("file", path.display())

@@ -73,7 +73,7 @@ pub(crate) fn run(args: &RepairDirectoryArgs, format: OutputFormat) -> Result<()
             "the directory is repaired and the broker can start, but what is listed is lost"
         }
     };
-    Err(CliError::new(ExitKind::Failed, "DATA_LOST", message))
+    Err(CliError::failed("DATA_LOST", message))
 }
 
 fn write_text(args: &RepairDirectoryArgs, report: &RepairReport) -> Result<(), CliError> {

@@ -71,7 +71,7 @@ impl LineProducer<'_> {
             biased;
             _ = &mut interrupt => {
                 self.is_interrupted = true;
-                self.give_up(CliError::new(ExitKind::Failed, "INTERRUPTED", "interrupted before all of the input was sent"));
+                self.give_up(CliError::failed("INTERRUPTED", "interrupted before all of the input was sent"));
             }
             sent = self.send_all(input, splitter, progress) => sent?,
         }
@@ -104,7 +104,7 @@ impl LineProducer<'_> {
                     }
                     Some(Err(error)) => {
                         let message = format!("cannot read the input: {error}");
-                        self.give_up(CliError::new(ExitKind::Failed, "INPUT", message));
+                        self.give_up(CliError::failed("INPUT", message));
                     }
                     None => {
                         if let Some(line) = splitter.finish() {
@@ -132,7 +132,7 @@ impl LineProducer<'_> {
                 _ = &mut interrupt, if !self.is_interrupted => {
                     self.is_interrupted = true;
                     give_up_at = Some(Instant::now() + LAST_WAIT);
-                    self.give_up(CliError::new(ExitKind::Failed, "INTERRUPTED", "interrupted before every record was acknowledged"));
+                    self.give_up(CliError::failed("INTERRUPTED", "interrupted before every record was acknowledged"));
                 }
                 () = give_up_timer, if give_up_at.is_some() => {
                     self.tally.abandon();
@@ -294,7 +294,7 @@ impl LineProducer<'_> {
             .producer
             .send(batch)
             .await
-            .map_err(|error| CliError::new(ExitKind::Failed, "ABANDONED", error.to_string()))?;
+            .map_err(|error| CliError::failed("ABANDONED", error.to_string()))?;
         self.waiting = None;
         self.tally.expect(first_line, records, delivery);
         Ok(())

@@ -142,7 +142,7 @@ fn settings(
     args: &ImportMessagesArgs,
     vhost: Option<String>,
 ) -> Result<QueueImportSettings, CliError> {
-    let usage = |fault| CliError::new(ExitKind::Usage, "USAGE", format!("invalid --from: {fault}"));
+    let usage = |fault| CliError::usage(format!("invalid --from: {fault}"));
     let mut source: SourceAddress = args.from.parse().map_err(usage)?;
     if args.from_ca.is_some() && !source.is_encrypted {
         return Err(usage("with --from-ca it must start with amqps://"));
@@ -163,13 +163,7 @@ fn settings(
 
 /// The first signal ends the import in order, the second at once.
 async fn moved(import: &QueueImport, planned: u64, follows: bool) -> Result<(), CliError> {
-    let cut_short = || {
-        Err(CliError::new(
-            ExitKind::Failed,
-            "INTERRUPTED",
-            "interrupted",
-        ))
-    };
+    let cut_short = || Err(CliError::failed("INTERRUPTED", "interrupted"));
     let bar = progress::counting(planned, "messages");
     let mut running = pin!(async {
         tokio::select! {

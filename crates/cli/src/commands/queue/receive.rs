@@ -12,7 +12,7 @@ use strandline_client::{Admin, LeasedMessage, TakeOptions, WorkQueue};
 use super::message::{QueueMessageJson, body, preview};
 use crate::arguments::duration;
 use crate::commands::consume::sink::Sink;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::{notice, table_text};
 use crate::retry::retry_quietly;
 use crate::session::CliSession;
@@ -96,13 +96,7 @@ pub(super) async fn run(
     if outcome? == Some(0) && !session.json() {
         notice(&format!("no message is ready in {}", args.queue));
     }
-    closed.map_err(|error| {
-        CliError::new(
-            ExitKind::Failed,
-            "OUTPUT",
-            format!("cannot write to stdout: {error}"),
-        )
-    })
+    closed
 }
 
 /// Returns the number of messages taken, or `None` after a signal.

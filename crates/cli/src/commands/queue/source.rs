@@ -73,11 +73,7 @@ impl LineBatches {
             match chunk {
                 Some(chunk) => {
                     let mut chunk = chunk.map_err(|error| {
-                        CliError::new(
-                            ExitKind::Failed,
-                            "INPUT",
-                            format!("cannot read the input: {error}"),
-                        )
+                        CliError::failed("INPUT", format!("cannot read the input: {error}"))
                     })?;
                     while let Some(line) = splitter.next(&mut chunk).map_err(|error| {
                         CliError::new(ExitKind::OverLimit, "MESSAGE_TOO_LARGE", error.to_string())

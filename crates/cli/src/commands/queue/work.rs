@@ -114,7 +114,7 @@ pub(super) async fn run(
         biased;
         () = interrupted_twice => {
             let message = "interrupted again: any running commands were killed; their messages return when the leases end";
-            return Err(CliError::new(ExitKind::Failed, "INTERRUPTED", message));
+            return Err(CliError::failed("INTERRUPTED", message));
         }
         outcome = consumer.run_until(runner.stop.notified(), handler) => outcome?,
     }

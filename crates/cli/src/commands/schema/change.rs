@@ -9,7 +9,7 @@ use strandline_client::{CallError, ExtendedReason};
 
 use crate::commands::produce::input::read_text;
 use crate::confirm::require_confirmation;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::{escaped, quantity};
 use crate::session::CliSession;
 
@@ -89,9 +89,7 @@ pub(super) async fn add(
         (_, Some("avsc" | "avro")) => "avro",
         (_, Some("proto")) => "protobuf",
         _ => {
-            return Err(CliError::new(
-                ExitKind::Usage,
-                "USAGE",
+            return Err(CliError::usage(
                 "the file's name does not tell its format; add --type avro, protobuf or json",
             ));
         }

@@ -162,9 +162,7 @@ impl ForeignRegistry {
         if !args.url.starts_with("http://") && !args.url.starts_with("https://")
             || args.url.contains('@')
         {
-            return Err(CliError::new(
-                ExitKind::Usage,
-                "USAGE",
+            return Err(CliError::usage(
                 "the address must begin with http:// or https://, and have no password; see --credentials-file",
             ));
         }

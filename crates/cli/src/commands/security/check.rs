@@ -7,7 +7,7 @@ use serde_json::json;
 use strandline_client::{Grantee, Operation, Principal, Reason, Resource, ResourceType};
 
 use super::rules::rule_json;
-use super::{usage, words};
+use super::words;
 use crate::failure::{CliError, ExitKind};
 use crate::output::{write_json, write_line};
 use crate::queue_rights::QueueResourceArgs;
@@ -55,10 +55,12 @@ fn principal(text: &str) -> Result<Principal, String> {
 
 pub(super) async fn run(args: CheckAccessArgs, session: &CliSession) -> Result<(), CliError> {
     let (principal, operation) = (&args.principal, args.operation);
-    let resources =
-        words::resources(args.kind, args.name.as_slice(), &args.queueing).map_err(usage)?;
+    let resources = words::resources(args.kind, args.name.as_slice(), &args.queueing)
+        .map_err(CliError::usage)?;
     let [(kind, name)] = resources.as_slice() else {
-        return Err(usage("a request has one resource; check each on its own"));
+        return Err(CliError::usage(
+            "a request has one resource; check each on its own",
+        ));
     };
     let resource = Resource {
         kind: *kind,

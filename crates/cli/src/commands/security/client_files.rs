@@ -8,7 +8,6 @@ use clap::Args;
 use strandline_client::{Reason, Secret, SecretSource, SecurityStatus, UserName};
 
 use super::secret_file::{SecretFile, is_stdout, with_suffix};
-use super::usage;
 use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
 use crate::session::CliSession;
@@ -93,14 +92,14 @@ impl ClientFileArgs {
         let mut prepared = ClientFiles::default();
         if wanted.is_empty() {
             return match self.ca_file {
-                Some(_) => Err(usage(
+                Some(_) => Err(CliError::usage(
                     "--ca-file has no effect without a client file, such as --profile-to FILE",
                 )),
                 None => Ok(prepared),
             };
         }
         if wanted.iter().filter(|(_, path)| is_stdout(path)).count() > 1 {
-            return Err(usage("only one client file can go to stdout"));
+            return Err(CliError::usage("only one client file can go to stdout"));
         }
         let status = answered(session.admin().who_am_i()).await?;
         self.check(user, method, &status)?;
@@ -184,7 +183,7 @@ impl ClientFileArgs {
             return Ok(None);
         };
         let pem = formats::certificates_of(source.read()?.expose());
-        let none = || usage("the CA file has no certificate in PEM format");
+        let none = || CliError::usage("the CA file has no certificate in PEM format");
         pem.map(Some).ok_or_else(none)
     }
 }
@@ -199,7 +198,7 @@ impl ClientFiles {
         let has_ca = self.facts.ca.is_some();
         let mut prepare = |kind: ClientFileKind, suffix: &str| -> Result<PathBuf, CliError> {
             if is_stdout(beside) {
-                return Err(usage(
+                return Err(CliError::usage(
                     "--librdkafka-to needs a file, because PEM files are written beside it",
                 ));
             }

@@ -143,5 +143,5 @@ async fn warn_of_lockout(session: &CliSession) -> Result<(), CliError> {
 }
 
 fn not_confirmed(message: &str) -> CliError {
-    CliError::new(ExitKind::Failed, "NOT_CONFIRMED", message)
+    CliError::failed("NOT_CONFIRMED", message)
 }

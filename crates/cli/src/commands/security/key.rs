@@ -31,7 +31,7 @@ pub(super) struct ClusterKeyArgs {
 
 pub(super) fn run(args: &ClusterKeyArgs, format: OutputFormat) -> Result<(), CliError> {
     let key = ClusterKey::generate()
-        .map_err(|error| CliError::new(ExitKind::Failed, "KEY_FAILED", error.to_string()))?;
+        .map_err(|error| CliError::failed("KEY_FAILED", error.to_string()))?;
     let Some(path) = args.to.as_deref().filter(|path| !is_stdout(path)) else {
         restrict_stdout()?;
         return match format {

@@ -9,7 +9,7 @@ use ring::rand::{SecureRandom, SystemRandom};
 use strandline_client::{Secret, SecretSource};
 
 use super::secret_file::is_stdout;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 
 /// More than any password that a broker accepts.
 const STDIN_BYTES_MAX: u64 = 64 << 10;
@@ -38,9 +38,7 @@ impl PasswordArgs {
             Some(path) => Ok(SecretSource::File(path.clone()).read()?),
         };
         let password = password.and_then(one_line);
-        password.map_err(|error| {
-            CliError::new(ExitKind::Failed, "INPUT", format!("no password: {error}"))
-        })
+        password.map_err(|error| CliError::failed("INPUT", format!("no password: {error}")))
     }
 }
 

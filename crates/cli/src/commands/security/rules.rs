@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use strandline_client::{AccessRule, Grantee, Operation, PatternType, Permission, ResourceType};
 
-use super::{usage, warn_of_pending, words};
+use super::{warn_of_pending, words};
 use crate::failure::{CliError, ExitKind};
 use crate::output::{notice, write_json, write_line, write_table};
 use crate::queue_rights::QueueResourceArgs;
@@ -127,7 +127,7 @@ pub(super) async fn add(
     permission: Permission,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    let rules = args.rules(permission, false).map_err(usage)?;
+    let rules = args.rules(permission, false).map_err(CliError::usage)?;
     let marks = rules.iter().filter_map(AccessRule::topics_only_mark);
     let marks: BTreeSet<_> = marks.filter(|_| args.topics_only).collect();
     let with_marks: Vec<_> = rules.iter().chain(&marks).cloned().collect();
@@ -172,7 +172,7 @@ pub(super) async fn revoke(args: RevokeRuleArgs, session: &CliSession) -> Result
     } else {
         Permission::Allow
     };
-    let rules = args.rule.rules(permission, true).map_err(usage)?;
+    let rules = args.rule.rules(permission, true).map_err(CliError::usage)?;
     let admin = session.admin();
     if args.rule.topics_only {
         let stored = answered(admin.list_rules(Some(&args.rule.grantee))).await?;

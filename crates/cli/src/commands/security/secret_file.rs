@@ -6,7 +6,7 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::notice;
 
 const OWNER_ONLY: u32 = 0o600;
@@ -129,7 +129,7 @@ fn private_stdout() -> io::Result<File> {
 
 pub(super) fn unwritable(path: &Path, cause: &dyn std::fmt::Display) -> CliError {
     let message = format!("cannot write {}: {cause}", path.display());
-    CliError::new(ExitKind::Failed, "OUTPUT", message)
+    CliError::failed("OUTPUT", message)
 }
 
 #[cfg(test)]

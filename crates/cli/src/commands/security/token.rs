@@ -10,7 +10,7 @@ use strandline_client::{Timestamp, TokenDescription, TokenId, UserName};
 
 use super::client_files::{ClientFileArgs, ClientLogin, LoginMethod};
 use super::secret_file::restrict_stdout;
-use super::{usage, warn_of_pending, words};
+use super::{warn_of_pending, words};
 use crate::failure::CliError;
 use crate::output::{notice, write_json, write_line, write_table};
 use crate::session::CliSession;
@@ -75,7 +75,9 @@ struct TokenJson<'a> {
 pub(super) async fn run(command: TokenCommand, session: &CliSession) -> Result<(), CliError> {
     match command.action {
         TokenAction::Create(args) => create(args, session).await,
-        TokenAction::Revoke { id } => revoke(id.parse::<TokenId>().map_err(usage)?, session).await,
+        TokenAction::Revoke { id } => {
+            revoke(id.parse::<TokenId>().map_err(CliError::usage)?, session).await
+        }
         TokenAction::List { user } => list(user.as_ref(), session).await,
     }
 }

@@ -1,7 +1,5 @@
 //! `strand security user`.
 
-use std::io::{self, IsTerminal};
-
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::json;
@@ -15,8 +13,8 @@ use super::password::PasswordArgs;
 use super::secret_file::restrict_stdout;
 use super::warn_of_pending;
 use super::words::listed;
-use crate::confirm::is_confirmed;
-use crate::failure::{CliError, ExitKind};
+use crate::confirm::require_confirmation;
+use crate::failure::CliError;
 use crate::output::{notice, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
@@ -272,10 +270,7 @@ fn admin_rules(name: &UserName) -> [AccessRule; 4] {
 
 async fn delete(name: &UserName, yes: bool, session: &CliSession) -> Result<(), CliError> {
     let question = format!("Delete the user {name} with its tokens, rules and quotas?");
-    if !yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
-        let message = format!("{name} was not deleted");
-        return Err(CliError::new(ExitKind::Failed, "NOT_CONFIRMED", message));
-    }
+    require_confirmation(yes, &question, &format!("{name} was not deleted"))?;
     let admin = session.admin();
     answered(admin.delete_user(name)).await?;
     warn_of_pending(&admin);

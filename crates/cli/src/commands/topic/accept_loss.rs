@@ -7,7 +7,7 @@ use serde::Serialize;
 use strandline_client::AcceptedLoss;
 
 use crate::confirm::is_confirmed;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 
@@ -41,8 +41,7 @@ pub(crate) async fn run(args: AcceptLossArgs, session: &CliSession) -> Result<()
     if !args.yes {
         let at_stake = admin.accept_loss(&args.name, args.partition, true).await?;
         if !io::stdin().is_terminal() || !confirmed(&args.name, &at_stake)? {
-            return Err(CliError::new(
-                ExitKind::Failed,
+            return Err(CliError::failed(
                 "NOT_CONFIRMED",
                 format!(
                     "no loss of {} was accepted; use --yes to skip the confirmation",

@@ -5,7 +5,7 @@ use strandline_client::TopicChange;
 
 use super::show;
 use crate::arguments::{KeyValueArg, assignment, distinct_keys};
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::write_line;
 use crate::session::CliSession;
 
@@ -44,7 +44,7 @@ pub(crate) async fn run(args: AlterArgs, session: &CliSession) -> Result<(), Cli
         .find(|key| change.set.contains_key(*key))
     {
         let message = format!("`{key}` is given with both --config and --unset; keep one");
-        return Err(CliError::new(ExitKind::Usage, "USAGE", message));
+        return Err(CliError::usage(message));
     }
     let changes_configs = !(change.set.is_empty() && change.remove.is_empty());
     if changes_configs {

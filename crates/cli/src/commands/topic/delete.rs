@@ -1,12 +1,10 @@
 //! `strand topic delete`.
 
-use std::io::{self, IsTerminal};
-
 use clap::Args;
 use serde::Serialize;
 
-use crate::confirm::is_confirmed;
-use crate::failure::{CliError, ExitKind};
+use crate::confirm::require_confirmation;
+use crate::failure::CliError;
 use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 
@@ -28,13 +26,11 @@ pub(crate) struct DeleteTopicArgs {
 
 pub(crate) async fn run(args: DeleteTopicArgs, session: &CliSession) -> Result<(), CliError> {
     let question = format!("Delete the topic {} with all its records?", args.name);
-    if !args.yes && io::stdin().is_terminal() && !is_confirmed(&question)? {
-        return Err(CliError::new(
-            ExitKind::Failed,
-            "NOT_CONFIRMED",
-            format!("{} was not deleted", args.name),
-        ));
-    }
+    require_confirmation(
+        args.yes,
+        &question,
+        &format!("{} was not deleted", args.name),
+    )?;
     let id = session.admin().delete_topic(&args.name).await?;
     if session.json() {
         return write_json(&DeletedTopicJson {

@@ -1,10 +1,11 @@
 //! `strand transaction abort`.
 
 use clap::Args;
-use model::{PartitionIndex, TopicName};
+use model::PartitionIndex;
 use serde_json::json;
 use strandline_client::{ExtendedReason, TopicPartition};
 
+use crate::arguments::topic_name;
 use crate::confirm::require_confirmation;
 use crate::failure::{CliError, ExitKind};
 use crate::output::escaped;
@@ -48,9 +49,7 @@ pub(crate) async fn run(args: AbortTransactionArgs, session: &CliSession) -> Res
         (args.topic, args.partition, args.producer_id)
     {
         let of = TopicPartition {
-            topic: TopicName::new(&topic).map_err(|error| {
-                CliError::new(ExitKind::Refused, "INVALID_TOPIC_NAME", error.to_string())
-            })?,
+            topic: topic_name(&topic)?,
             partition: PartitionIndex::new(partition),
         };
         let what = format!("the transaction of producer {producer} in {of}");

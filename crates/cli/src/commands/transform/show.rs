@@ -3,7 +3,7 @@
 use rpc::v1;
 use serde_json::{Value, json};
 
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::{escaped, table_text, write_json, write_line, write_table};
 use crate::session::CliSession;
 
@@ -18,7 +18,7 @@ pub(super) async fn find(name: &str, session: &CliSession) -> Result<v1::Transfo
         .pop();
     found
         .filter(|_| !name.is_empty())
-        .ok_or_else(|| CliError::new(ExitKind::Usage, "USAGE", "a transform's name is not empty"))
+        .ok_or_else(|| CliError::usage("a transform's name is not empty"))
 }
 
 pub(super) async fn list(session: &CliSession) -> Result<(), CliError> {

@@ -16,13 +16,7 @@ pub(super) async fn read(path: &Path) -> Result<DefinitionsFile, CliError> {
     let name = file.map_or_else(|| "stdin".to_owned(), |path| path.display().to_string());
     let (mut input, mut bytes) = (InputReader::open_raw(file)?, Vec::new());
     while let Some(chunk) = input.next().await {
-        let unreadable = |error| {
-            CliError::new(
-                ExitKind::Failed,
-                "INPUT",
-                format!("cannot read {name}: {error}"),
-            )
-        };
+        let unreadable = |error| CliError::failed("INPUT", format!("cannot read {name}: {error}"));
         bytes.extend_from_slice(&chunk.map_err(unreadable)?);
         if bytes.len() > FILE_BYTES_MAX {
             let message = format!(
