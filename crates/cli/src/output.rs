@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind, Write};
 
 use comfy_table::{ContentArrangement, Table, presets};
+use model::BrokerId;
 use readable::{visible, visible_json, visible_lines};
 use serde::Serialize;
 
@@ -36,7 +37,12 @@ pub(crate) fn write_json(value: &impl Serialize) -> Result<(), CliError> {
     write_line(&visible_json(&line))
 }
 
-/// Writes rows under headings, in columns as wide as they need to be.
+/// Writes each value on a line of its own.
+pub(crate) fn write_json_lines(values: impl IntoIterator<Item: Serialize>) -> Result<(), CliError> {
+    values.into_iter().try_for_each(|value| write_json(&value))
+}
+
+/// Writes rows under headings, in columns as wide as they need to be. Each cell is [`escaped`].
 pub(crate) fn write_table<const COLUMNS: usize>(
     headings: [&str; COLUMNS],
     rows: impl IntoIterator<Item = [String; COLUMNS]>,
@@ -74,6 +80,15 @@ pub(crate) fn quantity(number: u64, noun: &str) -> String {
         1 => format!("1 {noun}"),
         _ => format!("{number} {noun}s"),
     }
+}
+
+pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
+/// `1,2,3`
+pub(crate) fn broker_list(brokers: &[BrokerId]) -> String {
+    Vec::from_iter(brokers.iter().map(BrokerId::to_string)).join(",")
 }
 
 /// Text that others wrote, with the characters escaped that would deceive a terminal's reader.

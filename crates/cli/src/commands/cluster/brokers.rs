@@ -5,7 +5,7 @@ use serde::Serialize;
 use strandline_client::BrokerDescription;
 
 use crate::failure::CliError;
-use crate::output::{write_json, write_table};
+use crate::output::{write_json_lines, write_table};
 use crate::session::CliSession;
 use crate::stats::known_number;
 use crate::waiting::answered;
@@ -27,9 +27,7 @@ pub(crate) struct BrokersArgs {}
 pub(crate) async fn run(_args: BrokersArgs, session: &CliSession) -> Result<(), CliError> {
     let brokers = answered(session.admin().list_brokers()).await?;
     if session.json() {
-        return brokers
-            .iter()
-            .try_for_each(|broker| write_json(&BrokerJson::of(broker)));
+        return write_json_lines(brokers.iter().map(BrokerJson::of));
     }
     write_table(BROKER_HEADINGS, brokers.iter().map(broker_cells))
 }

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use model::BrokerId;
-use serde::Serialize;
+use serde_json::json;
 use strandline_client::{BrokerDescription, BrokerState, Move, MoveState};
 use tokio::time::Instant;
 
@@ -13,7 +13,6 @@ use super::stuck::{StallDetector, explain_stall, unreachable};
 use crate::arguments::broker;
 use crate::confirm::require_confirmation;
 use crate::failure::CliError;
-use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
@@ -75,12 +74,8 @@ pub(crate) async fn run(args: DecommissionArgs, session: &CliSession) -> Result<
     };
     let rest = args.waiting.after(began.elapsed());
     until_done(&rest, session, "replicas moved", ask).await?;
-    if session.json() {
-        return write_json(&Decommissioned { broker });
-    }
-    write_line(&format!(
-        "broker {broker} is decommissioned: it may be stopped"
-    ))
+    let line = format!("broker {broker} is decommissioned: it may be stopped");
+    session.write(&json!({"broker": broker}), &line)
 }
 
 /// The remaining work of a decommission.
@@ -144,9 +139,4 @@ fn replicas_left(count: u64) -> String {
         1 => "1 replica is left".to_owned(),
         count => format!("{count} replicas are left"),
     }
-}
-
-#[derive(Serialize)]
-struct Decommissioned {
-    broker: i32,
 }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use clap::Args;
-use serde::Serialize;
 use serde_json::json;
 use strandline_client::{
     BrokerDescription, BrokerState, CallError, Client, ClientSettings, ClusterDescription, Reason,
@@ -14,7 +13,6 @@ use super::dry_run;
 use super::stuck::StallDetector;
 use crate::arguments::broker;
 use crate::failure::{CliError, ExitKind};
-use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, until_done};
 
@@ -56,10 +54,10 @@ pub(crate) async fn run(args: DrainArgs, session: &CliSession) -> Result<(), Cli
         Some(broker) => broker,
         None => match own_broker_id(&args.waiting, session).await? {
             Ok(broker) => broker,
-            Err(reason) if session.json() => {
-                return write_json(&json!({"broker": null, "leaders": 0, "note": reason}));
+            Err(reason) => {
+                let json = json!({"broker": null, "leaders": 0, "note": reason});
+                return session.write(&json, &format!("nothing to drain: {reason}"));
             }
-            Err(reason) => return write_line(&format!("nothing to drain: {reason}")),
         },
     };
     if args.dry_run {
@@ -84,17 +82,14 @@ pub(crate) async fn run(args: DrainArgs, session: &CliSession) -> Result<(), Cli
         let rest = args.waiting.after(began.elapsed());
         until_done(&rest, session, "leaderships moved", ask).await?;
     }
-    if session.json() {
-        let leaders = left;
-        return write_json(&Drained { broker, leaders });
-    }
-    write_line(&match left {
+    let line = match left {
         0 => format!("broker {broker} is drained: it leads nothing"),
         left if left == alone => format!(
             "broker {broker} is drained: it leads nothing but {left} partitions that no other broker can take over"
         ),
         left => format!("broker {broker} is being drained: it still leads {left} partitions"),
-    })
+    };
+    session.write(&json!({"broker": broker, "leaders": left}), &line)
 }
 
 /// Returns the responding broker's id, or why it has nothing to drain.
@@ -188,10 +183,4 @@ fn until_not_needed(step: WaitProgress, drained: &BrokerDescription) -> WaitProg
         is_over: false,
         ..step
     }
-}
-
-#[derive(Serialize)]
-struct Drained {
-    broker: i32,
-    leaders: u64,
 }

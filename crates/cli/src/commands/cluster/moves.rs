@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::settled::wait_for_moves;
 use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
+use crate::output::{broker_list, write_json_lines, write_line, write_table};
 use crate::session::CliSession;
 use crate::stats::known_number;
 use crate::waiting::WaitArgs;
@@ -45,9 +45,7 @@ pub(crate) async fn run(args: MovesArgs, session: &CliSession) -> Result<(), Cli
         return wait_for_moves(&rest, session, &moves).await;
     }
     if session.json() {
-        return moves
-            .iter()
-            .try_for_each(|under_way| write_json(&MoveJson::of(under_way)));
+        return write_json_lines(moves.iter().map(MoveJson::of));
     }
     match moves.as_slice() {
         [] => write_line("nothing moves"),
@@ -58,9 +56,7 @@ pub(crate) async fn run(args: MovesArgs, session: &CliSession) -> Result<(), Cli
 /// Prints committed moves without waiting for them.
 pub(crate) fn show_decided(moves: &[Move], session: &CliSession) -> Result<(), CliError> {
     if session.json() {
-        return moves
-            .iter()
-            .try_for_each(|decided| write_json(&MoveJson::of(decided)));
+        return write_json_lines(moves.iter().map(MoveJson::of));
     }
     if moves.is_empty() {
         return write_line("nothing to move");
@@ -86,8 +82,8 @@ pub(crate) fn write_moves(moves: &[Move]) -> Result<(), CliError> {
         [
             one.topic.clone(),
             one.partition.to_string(),
-            listed(&one.from),
-            listed(&one.to),
+            broker_list(&one.from),
+            broker_list(&one.to),
             one.state.as_str().to_owned(),
             known_number(one.lag),
             known_number(one.bytes),
@@ -95,11 +91,6 @@ pub(crate) fn write_moves(moves: &[Move]) -> Result<(), CliError> {
         ]
     });
     write_table(headings, rows)
-}
-
-fn listed(brokers: &[BrokerId]) -> String {
-    let ids: Vec<_> = brokers.iter().map(BrokerId::to_string).collect();
-    ids.join(",")
 }
 
 /// A move as JSON. The names are part of the command line's contract.

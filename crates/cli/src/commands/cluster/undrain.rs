@@ -2,14 +2,13 @@
 
 use clap::Args;
 use model::BrokerId;
-use serde::Serialize;
+use serde_json::json;
 use strandline_client::{LeaderMove, TopicDescription};
 use tokio::time::Instant;
 
 use super::settled::wait_for_leaders;
 use crate::arguments::broker;
 use crate::failure::CliError;
-use crate::output::{write_json, write_line};
 use crate::session::CliSession;
 use crate::waiting::WaitArgs;
 
@@ -42,13 +41,11 @@ pub(crate) async fn run(args: UndrainArgs, session: &CliSession) -> Result<(), C
         let rest = args.waiting.after(began.elapsed());
         wait_for_leaders(&rest, session, &drifting_to(id, &topics)).await?;
     }
-    if session.json() {
-        return write_json(&Undrained { broker });
-    }
-    write_line(&match args.waiting.wait {
+    let line = match args.waiting.wait {
         true => format!("broker {broker} leads again what it is preferred to lead"),
         false => format!("broker {broker} may lead again"),
-    })
+    };
+    session.write(&json!({"broker": broker}), &line)
 }
 
 /// The partitions that prefer this broker but are not led by it.
@@ -69,9 +66,4 @@ fn drifting_to(broker: BrokerId, topics: &[TopicDescription]) -> Vec<LeaderMove>
             epoch: partition.epoch,
         })
         .collect()
-}
-
-#[derive(Serialize)]
-struct Undrained {
-    broker: i32,
 }

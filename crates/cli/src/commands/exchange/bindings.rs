@@ -9,7 +9,7 @@ use super::{shown_destination, shown_name, type_and_name};
 use crate::amqp_table;
 use crate::arguments::{KeyValueArg, assignment, distinct_keys};
 use crate::failure::{CliError, ExitKind};
-use crate::output::{escaped, notice, write_json, write_line, write_table};
+use crate::output::{notice, write_json_lines, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -142,9 +142,7 @@ pub(super) async fn list(
         }
     }
     match session.json() {
-        true => bindings
-            .iter()
-            .try_for_each(|binding| write_json(&binding_json(binding))),
+        true => write_json_lines(bindings.iter().map(binding_json)),
         false => write_bindings(&bindings),
     }
 }
@@ -168,7 +166,7 @@ pub(super) fn write_bindings(bindings: &[BindingDescription]) -> Result<(), CliE
         [
             shown_name(&binding.source),
             shown_destination(&binding.destination),
-            escaped(&binding.key),
+            binding.key.clone(),
             amqp_table::to_text(&binding.arguments),
         ]
     });

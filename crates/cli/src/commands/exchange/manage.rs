@@ -11,7 +11,7 @@ use crate::amqp_table;
 use crate::arguments::{KeyValueArg, assignment, distinct_keys};
 use crate::confirm::require_confirmation;
 use crate::failure::CliError;
-use crate::output::{notice, write_json, write_line, write_table};
+use crate::output::{notice, write_json, write_json_lines, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -129,9 +129,7 @@ pub(super) async fn create(
 pub(super) async fn list(admin: &Admin, session: &CliSession) -> Result<(), CliError> {
     let exchanges = answered(admin.list_exchanges()).await?;
     if session.json() {
-        return exchanges
-            .iter()
-            .try_for_each(|exchange| write_json(&exchange_json(exchange)));
+        return write_json_lines(exchanges.iter().map(exchange_json));
     }
     write_table(HEADINGS, exchanges.iter().map(row))
 }

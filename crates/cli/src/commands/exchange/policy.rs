@@ -7,7 +7,7 @@ use strandline_client::{Admin, PolicyDescription};
 use crate::amqp_table;
 use crate::arguments::{KeyValueArg, assignment, distinct_keys};
 use crate::failure::CliError;
-use crate::output::{escaped, notice, write_json, write_line, write_table};
+use crate::output::{escaped, notice, write_json_lines, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -103,9 +103,7 @@ pub(super) async fn run(
         PolicyAction::List => {
             let policies = answered(admin.list_policies()).await?;
             if session.json() {
-                return policies
-                    .iter()
-                    .try_for_each(|policy| write_json(&policy_json(policy)));
+                return write_json_lines(policies.iter().map(policy_json));
             }
             if policies.is_empty() {
                 return write_line("no policies");
@@ -148,8 +146,8 @@ fn policy_json(policy: &PolicyDescription) -> Value {
 
 fn row(policy: &PolicyDescription) -> [String; 5] {
     [
-        escaped(&policy.name),
-        escaped(&policy.pattern),
+        policy.name.clone(),
+        policy.pattern.clone(),
         policy.apply_to.clone(),
         policy.priority.to_string(),
         amqp_table::to_text(&policy.definition),

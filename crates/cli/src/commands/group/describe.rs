@@ -5,7 +5,7 @@ use serde::Serialize;
 use strandline_client::{GroupDescription, GroupPartition};
 
 use crate::failure::CliError;
-use crate::output::{escaped, notice, quantity, write_json, write_line, write_table};
+use crate::output::{escaped, notice, or_dash, quantity, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::stats::{known, known_number};
 use crate::waiting::answered;
@@ -123,8 +123,7 @@ fn row(one: &GroupPartition) -> [String; 7] {
     [
         one.partition.topic.to_string(),
         one.partition.partition.to_string(),
-        one.committed
-            .map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
+        or_dash(one.committed),
         known_number(one.end.map(|offset| offset.get())),
         known_number(one.lag),
         known(one.lag_seconds, |seconds| format!("{seconds:.1} s")),

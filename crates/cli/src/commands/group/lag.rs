@@ -1,11 +1,11 @@
 //! Prints the lag of consumer groups.
 
-use readable::{span, visible};
+use readable::span;
 use serde_json::{Value, json};
 use strandline_client::{ConsumerProgress, GroupLagSummary, SummaryList, Timestamp};
 
 use crate::failure::CliError;
-use crate::output::{write_json, write_line, write_table};
+use crate::output::{or_dash, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::stats::{beginning, known, known_count, note_omissions};
 
@@ -26,13 +26,13 @@ pub(super) fn write_list(
     let rows = found.entries.iter().map(|group| {
         let since = |since| beginning(since, group.is_since_bound, found.coverage.as_of);
         [
-            visible(&group.listing.group).into_owned(),
+            group.listing.group.clone(),
             group.listing.state.clone(),
             group.listing.members.to_string(),
             known(group.progress, |progress| progress.as_str().to_owned()),
             known(group.lag_seconds, span),
             known_count(group.lag),
-            group.behind_since.map_or_else(|| "-".to_owned(), since),
+            or_dash(group.behind_since.map(since)),
             stuck_position(group).unwrap_or_default(),
         ]
     });

@@ -7,7 +7,7 @@ use serde::Serialize;
 use strandline_client::{ResetOffset, ResetTo};
 
 use crate::failure::CliError;
-use crate::output::{notice, write_json, write_line, write_table};
+use crate::output::{notice, or_dash, write_json, write_line, write_table};
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
@@ -130,18 +130,11 @@ fn show(
         ));
     }
     let rows = results.iter().map(|one| {
-        let before = one
-            .before
-            .map_or_else(|| "-".to_owned(), |offset| offset.to_string());
-        let now = match &one.outcome {
-            Ok(offset) => offset.to_string(),
-            Err(_) => "-".to_owned(),
-        };
         [
             one.partition.topic.to_string(),
             one.partition.partition.to_string(),
-            before,
-            now,
+            or_dash(one.before),
+            or_dash(one.outcome.as_ref().ok()),
         ]
     });
     write_table(

@@ -6,6 +6,8 @@ use readable::format_millis;
 use segment_log::DumpedBatch;
 use serde::Serialize;
 
+use crate::output::or_dash;
+
 #[derive(Debug, Serialize)]
 pub(super) struct DumpRow {
     position: u64,
@@ -80,8 +82,7 @@ impl DumpRow {
             Some(last) if self.records > 0 => format!("{}-{last}", self.base_offset),
             _ => "-".to_owned(),
         };
-        let [index, term] = [self.index, self.term]
-            .map(|it| it.map_or_else(|| "-".to_owned(), |it| it.to_string()));
+        let [index, term] = [self.index, self.term].map(or_dash);
         let line = format!(
             "{:<14} {index:<5} {term:<9} {offsets:<23} {:<7} {:<9} {:<6} {:<10} {:<24} {}",
             self.position,

@@ -7,7 +7,7 @@ use serde::Serialize;
 use strandline_client::{Acknowledgement, BatchDelivery, Delivered, ProduceError};
 
 use crate::failure::CliError;
-use crate::output;
+use crate::output::{quantity, write_json};
 
 /// An acknowledged batch as JSON. The names are part of the command line's contract.
 #[derive(Serialize)]
@@ -121,7 +121,7 @@ impl Tally {
         if !self.prints_json {
             return Ok(());
         }
-        output::write_json(&AcknowledgedJson {
+        write_json(&AcknowledgedJson {
             partition: acknowledgement.partition.get(),
             base_offset: acknowledgement.base_offset.get(),
             records: acknowledgement.records,
@@ -134,10 +134,16 @@ impl Tally {
         let Some(failure) = self.failure else {
             return Ok(match self.durability {
                 Some(durability) => {
-                    format!("{} acknowledged ({durability})", records(self.acknowledged))
+                    format!(
+                        "{} acknowledged ({durability})",
+                        quantity(self.acknowledged, "record")
+                    )
                 }
                 None if self.sent > 0 => {
-                    format!("{} sent, no acknowledgement asked for", records(self.sent))
+                    format!(
+                        "{} sent, no acknowledgement asked for",
+                        quantity(self.sent, "record")
+                    )
                 }
                 None => "no record".to_owned(),
             });
@@ -145,19 +151,12 @@ impl Tally {
         let (acknowledged, line) = (self.acknowledged, self.first_missing.unwrap_or(1));
         let missing = format!(
             "acknowledged before: {}; line {line} is the first that was not",
-            records(acknowledged),
+            quantity(acknowledged, "record"),
         );
         Err(failure
             .followed_by(&missing)
             .with("acknowledged", acknowledged)
             .with("first_unacknowledged_line", line))
-    }
-}
-
-fn records(number: u64) -> String {
-    match number {
-        1 => "1 record".to_owned(),
-        _ => format!("{number} records"),
     }
 }
 

@@ -7,9 +7,8 @@ use strandline_client::{
     Admin, ConsumerDescription, GroupLagSpan, MessageRates, QueueHistoryPoint,
 };
 
-use super::show::or_dash;
 use crate::failure::CliError;
-use crate::output::{escaped, notice, write_json, write_line, write_table};
+use crate::output::{notice, or_dash, write_json, write_json_lines, write_line, write_table};
 use crate::session::CliSession;
 use crate::stats::{known, known_number, warn_of_gaps};
 use crate::waiting::answered;
@@ -112,10 +111,7 @@ pub(super) async fn consumers(
         ));
     }
     if session.json() {
-        return found
-            .consumers
-            .iter()
-            .try_for_each(|one| write_json(&consumer_json(one)));
+        return write_json_lines(found.consumers.iter().map(consumer_json));
     }
     if found.consumers.is_empty() {
         return write_line(if found.coverage.is_complete() {
@@ -126,7 +122,7 @@ pub(super) async fn consumers(
     }
     let rows = found.consumers.iter().map(|one| {
         [
-            or_dash(Some(escaped(&one.name)).filter(|name| !name.is_empty())),
+            or_dash(Some(&one.name).filter(|name| !name.is_empty())),
             known(one.is_active, |it| {
                 if it { "active" } else { "waiting" }.to_owned()
             }),
@@ -135,7 +131,7 @@ pub(super) async fn consumers(
                 true => or_dash(one.prefetch),
                 false => "auto-ack".to_owned(),
             },
-            escaped(&one.user),
+            one.user.clone(),
             one.host.clone(),
             one.broker.to_string(),
             one.connection

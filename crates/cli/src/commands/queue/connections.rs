@@ -8,7 +8,7 @@ use strandline_client::{
 
 use crate::amqp_table;
 use crate::failure::{CliError, ExitKind};
-use crate::output::{escaped, notice, write_json, write_line, write_table};
+use crate::output::{notice, write_json, write_json_lines, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -80,9 +80,7 @@ pub(super) async fn run(
     }
     let connections = answered(admin.list_connections(vhost)).await?;
     if session.json() {
-        return connections
-            .iter()
-            .try_for_each(|connection| write_json(&connection_json(connection)));
+        return write_json_lines(connections.iter().map(connection_json));
     }
     if connections.is_empty() {
         return write_line(&format!(
@@ -148,13 +146,13 @@ fn connection_json(connection: &ConnectionDescription) -> Value {
 
 fn row(connection: &ConnectionDescription) -> [String; 6] {
     let property = |key: &str| match connection.client_properties.get(key) {
-        Some(AmqpValue::Text(text)) => escaped(text),
+        Some(AmqpValue::Text(text)) => text.clone(),
         _ => String::new(),
     };
     [
         connection.id.to_string(),
-        escaped(&connection.user),
-        escaped(&connection.vhost),
+        connection.user.clone(),
+        connection.vhost.clone(),
         connection.peer_address.clone(),
         format!("{} {}", property("product"), property("version")),
         property("connection_name"),

@@ -16,10 +16,13 @@ use tokio::time::{Instant, sleep};
 
 use crate::confirm::require_confirmation;
 use crate::failure::{CliError, ExitKind};
-use crate::output::{escaped, notice, quantity, table_text, write_json, write_line, write_table};
+use crate::output::{
+    escaped, notice, quantity, table_text, write_json_lines, write_line, write_table,
+};
 use crate::progress;
 use crate::session::CliSession;
 use crate::signals::interrupted;
+use crate::stats::known_number;
 
 const AFTER_HELP: &str = "\
 Moves the messages of one vhost into the queues of the same names, which `strand exchange import` creates. They keep their \
@@ -105,10 +108,7 @@ pub(super) async fn run(
         ended = moved(&import, planned, args.follow).await;
     }
     match (session.json(), args.dry_run) {
-        (true, _) => import
-            .queues
-            .iter()
-            .try_for_each(|it| write_json(&queue_json(it)))?,
+        (true, _) => write_json_lines(import.queues.iter().map(queue_json))?,
         (false, true) => write_line(&format!("{plan}\ndry run: nothing was changed"))?,
         (false, false) => write_table(
             ["QUEUE", "MOVED", "LEFT", "NOTE"],
@@ -289,8 +289,8 @@ fn plan_row(queue: &ImportedQueue) -> [String; 5] {
     [
         here.name.clone(),
         here.amqp_type.clone(),
-        known(messages),
-        known(consumers.map(u64::from)),
+        known_number(messages),
+        known_number(consumers.map(u64::from)),
         note(queue),
     ]
 }
@@ -299,7 +299,7 @@ fn result_row(queue: &ImportedQueue) -> [String; 4] {
     let left = if queue.is_stream() {
         "-".to_owned()
     } else {
-        known(queue.left.get())
+        known_number(queue.left.get())
     };
     [
         queue.described.name.clone(),
@@ -307,10 +307,6 @@ fn result_row(queue: &ImportedQueue) -> [String; 4] {
         left,
         note(queue),
     ]
-}
-
-fn known(count: Option<u64>) -> String {
-    count.map_or_else(|| "?".to_owned(), |count| count.to_string())
 }
 
 fn queue_json(queue: &ImportedQueue) -> Value {

@@ -6,7 +6,6 @@ use strandline_client::{AmqpEnvelope, QueueMessage};
 
 use crate::amqp_table;
 use crate::commands::consume::format::ContentsJson;
-use crate::output::escaped;
 
 /// How much of a body a table shows.
 const PREVIEW_BYTES: usize = 200;
@@ -72,11 +71,9 @@ pub(super) fn body(message: &QueueMessage) -> &[u8] {
 /// The start of a body, for a table.
 pub(super) fn preview(message: &QueueMessage) -> String {
     let body = body(message);
-    let shown = escaped(&String::from_utf8_lossy(
-        body.get(..PREVIEW_BYTES).unwrap_or(body),
-    ));
+    let shown = String::from_utf8_lossy(body.get(..PREVIEW_BYTES).unwrap_or(body));
     match body.len() > PREVIEW_BYTES {
         true => format!("{shown}… ({} bytes)", body.len()),
-        false => shown,
+        false => shown.into_owned(),
     }
 }

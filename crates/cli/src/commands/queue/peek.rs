@@ -6,10 +6,9 @@ use serde_json::json;
 use strandline_client::{Admin, PeekState, Timestamp};
 
 use super::message::{QueueMessageJson, preview};
-use super::show::or_dash;
 use crate::arguments::one_of;
 use crate::failure::CliError;
-use crate::output::{notice, write_json, write_line, write_table};
+use crate::output::{notice, or_dash, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::waiting::answered;
 

@@ -11,7 +11,7 @@ use super::activity::{RATE_HEADINGS, rate_cells, rates_json};
 use super::show::{HEADINGS, queue_json, queue_row};
 use crate::arguments::one_of;
 use crate::failure::{CliError, ExitKind};
-use crate::output::{escaped, notice, quantity, write_json, write_line, write_table};
+use crate::output::{notice, quantity, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::stats::{known, known_count, note_omissions};
 use crate::waiting::answered;
@@ -97,7 +97,7 @@ impl QueueSearchArgs {
             joined(
                 queue_row(&it.queue),
                 rate_cells(it.rates),
-                escaped(&it.queue.vhost),
+                it.queue.vhost.clone(),
             )
         });
         write_table(joined(HEADINGS, RATE_HEADINGS, "VHOST"), rows)?;

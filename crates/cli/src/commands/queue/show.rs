@@ -14,7 +14,7 @@ use strandline_client::{
 use super::search::QueueSearchArgs;
 use crate::amqp_table;
 use crate::failure::CliError;
-use crate::output::{escaped, notice, write_json, write_line, write_table};
+use crate::output::{notice, or_dash, write_json, write_json_lines, write_line, write_table};
 use crate::session::CliSession;
 use crate::stats::{known, known_number};
 use crate::waiting::answered;
@@ -75,9 +75,7 @@ pub(super) async fn list(
         notice("warning: some counts are missing, because a leader did not answer");
     }
     if session.json() {
-        return queues
-            .iter()
-            .try_for_each(|queue| write_json(&queue_json(queue)));
+        return write_json_lines(queues.iter().map(queue_json));
     }
     if queues.is_empty() {
         return write_line("no queues");
@@ -145,7 +143,7 @@ pub(super) fn queue_row(queue: &QueueDescription) -> [String; 8] {
     let oldest =
         |counts: MessageCounts| or_dash(counts.oldest_age.map(|age| format!("{}s", age.as_secs())));
     [
-        escaped(&queue.name),
+        queue.name.clone(),
         queue.kind.clone(),
         count(|counts| counts.ready),
         leased(|counts| counts.delayed),
@@ -170,10 +168,6 @@ fn partition_row(partition: &QueuePartitionDescription) -> [String; 6] {
         partition.counts.held.to_string(),
         partition.counts.dead.to_string(),
     ]
-}
-
-pub(super) fn or_dash(value: Option<impl ToString>) -> String {
-    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
 /// The settings that have a value, named as the options of `create`.
@@ -228,7 +222,7 @@ fn setting_rows(queue: &QueueDescription) -> Vec<[String; 2]> {
     ];
     let settings = settings.into_iter();
     settings
-        .filter_map(|(name, value)| Some([name.to_owned(), escaped(&value?)]))
+        .filter_map(|(name, value)| Some([name.to_owned(), value?]))
         .collect()
 }
 

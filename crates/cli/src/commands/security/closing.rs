@@ -10,7 +10,7 @@ use super::report;
 use super::words::listed;
 use crate::confirm::is_confirmed;
 use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, write_json, write_line};
+use crate::output::{notice, write_line};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -72,11 +72,8 @@ async fn set_closed(closed: bool, session: &CliSession) -> Result<(), CliError> 
     let outcome = answered(session.admin().set_closed(closed)).await?;
     let pending: Vec<_> = outcome.pending_brokers.iter().map(|id| id.get()).collect();
     let changed = outcome.is_changed;
-    if session.json() {
-        write_json(&json!({"closed": closed, "changed": changed, "pending_brokers": pending}))?;
-    } else {
-        write_line(outcome_text(closed, changed))?;
-    }
+    let json = json!({"closed": closed, "changed": changed, "pending_brokers": pending});
+    session.write(&json, outcome_text(closed, changed))?;
     if pending.is_empty() {
         return Ok(());
     }

@@ -9,7 +9,7 @@ use strandline_client::{AccessRule, Grantee, Operation, PatternType, Permission,
 
 use super::{warn_of_pending, words};
 use crate::failure::{CliError, ExitKind};
-use crate::output::{notice, write_json, write_line, write_table};
+use crate::output::{notice, quantity, write_json, write_line, write_table};
 use crate::queue_rights::QueueResourceArgs;
 use crate::session::CliSession;
 use crate::waiting::answered;
@@ -161,8 +161,11 @@ pub(super) async fn add(
     }
     let existing = (rules.len() as u64).saturating_sub(added);
     write_line(&match existing {
-        0 => format!("{} added", counted(added)),
-        _ => format!("{} added, {existing} existed already", counted(added)),
+        0 => format!("{} added", quantity(added, "rule")),
+        _ => format!(
+            "{} added, {existing} existed already",
+            quantity(added, "rule")
+        ),
     })
 }
 
@@ -198,10 +201,10 @@ pub(super) async fn revoke(args: RevokeRuleArgs, session: &CliSession) -> Result
         return write_json(&json!({"removed": removed}));
     }
     write_line(&match (rules.len() as u64).saturating_sub(removed) {
-        0 => format!("{} removed", counted(removed)),
+        0 => format!("{} removed", quantity(removed, "rule")),
         missing => format!(
             "{} removed, {missing} did not exist; {hint}",
-            counted(removed)
+            quantity(removed, "rule")
         ),
     })
 }
@@ -255,13 +258,6 @@ pub(super) fn rule_json(rule: &AccessRule) -> Value {
         "name": rule.name,
         "host": rule.host,
     })
-}
-
-fn counted(rules: u64) -> String {
-    match rules {
-        1 => "1 rule".to_owned(),
-        _ => format!("{rules} rules"),
-    }
 }
 
 #[cfg(test)]

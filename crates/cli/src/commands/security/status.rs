@@ -50,8 +50,5 @@ pub(super) async fn ca(session: &CliSession) -> Result<(), CliError> {
         };
         return Err(CliError::new(ExitKind::NotFound, "NO_CA", message));
     };
-    match session.json() {
-        true => write_json(&json!({"ca": pem})),
-        false => write_line(pem.trim_end()),
-    }
+    session.write(&json!({"ca": pem}), pem.trim_end())
 }

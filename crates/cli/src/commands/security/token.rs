@@ -114,10 +114,10 @@ async fn revoke(id: TokenId, session: &CliSession) -> Result<(), CliError> {
     let admin = session.admin();
     answered(admin.delete_token(id)).await?;
     warn_of_pending(&admin);
-    match session.json() {
-        true => write_json(&json!({"id": id.to_string()})),
-        false => write_line(&format!("token {id} revoked")),
-    }
+    session.write(
+        &json!({"id": id.to_string()}),
+        &format!("token {id} revoked"),
+    )
 }
 
 async fn list(user: Option<&UserName>, session: &CliSession) -> Result<(), CliError> {

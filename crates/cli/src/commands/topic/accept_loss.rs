@@ -8,7 +8,7 @@ use strandline_client::AcceptedLoss;
 
 use crate::confirm::is_confirmed;
 use crate::failure::CliError;
-use crate::output::{write_json, write_line};
+use crate::output::{write_json_lines, write_line};
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
@@ -52,9 +52,7 @@ pub(crate) async fn run(args: AcceptLossArgs, session: &CliSession) -> Result<()
     }
     let accepted = admin.accept_loss(&args.name, args.partition, false).await?;
     if session.json() {
-        return accepted
-            .iter()
-            .try_for_each(|loss| write_json(&LossJson::of(loss)));
+        return write_json_lines(accepted.iter().map(LossJson::of));
     }
     accepted
         .iter()

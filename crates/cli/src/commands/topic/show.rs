@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{BrokerId, Offset};
+use model::BrokerId;
 use serde::Serialize;
 use serde_json::Value;
 use strandline_client::{
@@ -13,7 +13,7 @@ use strandline_client::{
 use super::compaction;
 use super::usage::{usage_json, usage_line};
 use crate::failure::CliError;
-use crate::output::{notice, quantity, write_json, write_line, write_table};
+use crate::output::{broker_list, notice, or_dash, quantity, write_json, write_line, write_table};
 use crate::session::CliSession;
 use crate::stats::known_number;
 
@@ -228,10 +228,7 @@ pub(super) fn log_starts(starts: Vec<LogStart>, session: &CliSession) -> Result<
         }
     } else {
         let rows = starts.iter().map(|start| {
-            let log_start = start
-                .outcome
-                .as_ref()
-                .map_or_else(|_| "-".to_owned(), Offset::to_string);
+            let log_start = or_dash(start.outcome.as_ref().ok());
             [start.partition.to_string(), log_start]
         });
         write_table(["PARTITION", "LOG START"], rows)?;
@@ -307,18 +304,14 @@ fn doubt_json(doubt: &ReplicaDoubt) -> DoubtJson {
 
 fn partition_row(partition: &PartitionDescription, unknown: &UnknownPartitions) -> [String; 9] {
     let [log_start, high_watermark, bytes] = statistics(partition, unknown).map(known_number);
-    let ids = |brokers: &[BrokerId]| {
-        let ids: Vec<_> = brokers.iter().map(BrokerId::to_string).collect();
-        ids.join(",")
-    };
     [
         partition.partition.to_string(),
         partition
             .leader
             .map_or_else(|| "none".to_owned(), |leader| leader.to_string()),
         partition.leader_epoch.to_string(),
-        ids(&partition.replicas),
-        ids(&partition.in_sync),
+        broker_list(&partition.replicas),
+        broker_list(&partition.in_sync),
         log_start,
         high_watermark,
         bytes,
@@ -328,10 +321,6 @@ fn partition_row(partition: &PartitionDescription, unknown: &UnknownPartitions) 
 
 /// Describes a partition's move, replicas in doubt and error.
 fn remark(partition: &PartitionDescription) -> String {
-    let ids = |brokers: &[BrokerId]| {
-        let ids: Vec<_> = brokers.iter().map(BrokerId::to_string).collect();
-        ids.join(",")
-    };
     let moving = [
         ("adding", &partition.adding),
         ("removing", &partition.removing),
@@ -339,7 +328,7 @@ fn remark(partition: &PartitionDescription) -> String {
     let moving = moving
         .iter()
         .filter(|(_, brokers)| !brokers.is_empty())
-        .map(|(what, brokers)| format!("{what} {}", ids(brokers)));
+        .map(|(what, brokers)| format!("{what} {}", broker_list(brokers)));
     let problem = partition
         .problem
         .iter()

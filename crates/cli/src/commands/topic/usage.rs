@@ -1,11 +1,11 @@
 //! Prints the cluster-wide sizes and rates of topics.
 
-use readable::{age, visible};
+use readable::age;
 use serde_json::{Value, json};
 use strandline_client::{SummaryList, Timestamp, TopicUsage};
 
 use crate::failure::CliError;
-use crate::output::{write_json, write_table};
+use crate::output::{write_json_lines, write_table};
 use crate::session::CliSession;
 use crate::stats::{known_count, known_size, note_omissions, rates_json, traffic};
 
@@ -16,8 +16,7 @@ pub(super) fn write_list(
 ) -> Result<(), CliError> {
     note_omissions(found);
     if session.json() {
-        let mut topics = found.entries.iter();
-        return topics.try_for_each(|topic| write_json(&usage_json(topic)));
+        return write_json_lines(found.entries.iter().map(usage_json));
     }
     let headings = [
         "TOPIC",
@@ -40,7 +39,7 @@ pub(super) fn write_list(
             (None, _) => "?".to_owned(),
         };
         [
-            visible(&topic.name).into_owned(),
+            topic.name.clone(),
             topic.partitions.to_string(),
             topic.replication_factor.to_string(),
             known_count(topic.records),
@@ -49,7 +48,7 @@ pub(super) fn write_list(
             read,
             last_record,
             known_count(topic.groups),
-            visible(&topic.trouble).into_owned(),
+            topic.trouble.clone(),
         ]
     });
     write_table(headings, rows)

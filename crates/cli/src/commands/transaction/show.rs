@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use strandline_client::TransactionListing;
 
 use crate::failure::CliError;
-use crate::output::{notice, table_text};
+use crate::output::{notice, or_dash, table_text};
 use crate::session::CliSession;
 use crate::waiting::answered;
 
@@ -105,8 +105,7 @@ fn row(one: &TransactionListing) -> [String; HEADINGS.len()] {
     [
         one.transactional_id.clone(),
         one.state.clone(),
-        one.open_for
-            .map_or_else(|| "-".to_owned(), |time| span(time.as_secs_f64())),
+        or_dash(one.open_for.map(|time| span(time.as_secs_f64()))),
         span(one.timeout.as_secs_f64()),
         format_millis(one.since.as_millis()),
         one.producer_id.to_string(),
