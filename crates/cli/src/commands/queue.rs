@@ -21,6 +21,7 @@ use strandline_client::Admin;
 
 use crate::failure::CliError;
 use crate::session::CliSession;
+use settle::LeaseRequest;
 
 const AFTER_HELP: &str = "\
 A message is held by one worker at a time, under a lease, until it is acknowledged. If the lease ends first, the message \
@@ -102,9 +103,13 @@ pub(crate) async fn run(command: QueueCliCommand, session: &CliSession) -> Resul
         QueueCliAction::Send(args) => send::run(args, admin, session).await,
         QueueCliAction::Receive(args) => receive::run(args, admin, session).await,
         QueueCliAction::Work(args) => work::run(args, admin, session).await,
-        QueueCliAction::Ack(args) => settle::acknowledge(args, admin, session).await,
+        QueueCliAction::Ack(args) => {
+            settle::run(args, LeaseRequest::Acknowledge, admin, session).await
+        }
         QueueCliAction::Release(args) => settle::release(args, admin, session).await,
-        QueueCliAction::Reject(args) => settle::reject(args, admin, session).await,
+        QueueCliAction::Reject(args) => {
+            settle::run(args, LeaseRequest::Reject, admin, session).await
+        }
         QueueCliAction::Extend(args) => settle::extend(args, admin, session).await,
         QueueCliAction::DeadLetters(args) => dead_letters::run(args, admin, session).await,
         QueueCliAction::Redrive(args) => dead_letters::redrive(args, admin, session).await,

@@ -57,3 +57,19 @@ pub(crate) async fn run(command: TopicCommand, session: &CliSession) -> Result<(
         TopicAction::AcceptLoss(args) => accept_loss::run(args, session).await,
     }
 }
+
+/// The one partition that was named, or else all of the topic.
+async fn partitions(
+    topic: &str,
+    named: Option<i32>,
+    session: &CliSession,
+) -> Result<Vec<i32>, CliError> {
+    if let Some(partition) = named {
+        return Ok(vec![partition]);
+    }
+    let all = session.admin().get_topic(topic).await?.partitions;
+    // Each index was an `i32` in the API, so it fits.
+    Ok(Vec::from_iter(
+        all.iter().map(|it| it.partition.get().cast_signed()),
+    ))
+}

@@ -5,7 +5,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clap::Args;
-use futures_util::future::join_all;
 use indicatif::ProgressBar;
 use model::Offset;
 use strandline_client::{BatchConsumer, BatchConsumerSettings, TopicPartition};
@@ -63,21 +62,12 @@ pub(crate) async fn run(args: BenchConsumeArgs, session: &CliSession) -> Result<
     let quota = Quota::new(records, args.duration);
     let ends = Rc::new(plan.ends);
     let streams = args.streams as usize;
-    let began = Instant::now();
     let running = (0..streams).map(|number| {
         let starts = plan.starts.iter().skip(number).step_by(streams).cloned();
         let consumer = BatchConsumer::subscribe(&session.client, starts, settings.clone());
         stream(consumer, Rc::clone(&ends), quota.clone(), progress.clone())
     });
-    let measured = tokio::select! {
-        measured = join_all(running) => measured,
-        _ = tokio::signal::ctrl_c() => return Err(CliError::failed("INTERRUPTED", "interrupted")),
-    };
-    let mut total = BenchResult::new()?;
-    for stream in measured {
-        total.add(&stream?);
-    }
-    total.took = began.elapsed();
+    let total = BenchResult::of_all(running).await?;
     progress.finish_and_clear();
     total.show(&args.topic, "NEXT CHUNK AFTER", session)
 }

@@ -1,7 +1,8 @@
 //! Latency histograms and benchmark output.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
@@ -28,11 +29,6 @@ impl Latencies {
             .saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(NANOS_MAX));
     }
 
-    pub(super) fn add(&mut self, other: &Self) {
-        // Cannot fail, because both histograms have the same bounds.
-        let _ = self.0.add(&other.0);
-    }
-
     fn quantile_ms(&self, quantile: f64) -> f64 {
         to_ms(self.0.value_at_quantile(quantile))
     }
@@ -43,7 +39,7 @@ pub(super) struct BenchResult {
     pub(super) records: u64,
     pub(super) batches: u64,
     pub(super) bytes: u64,
-    pub(super) took: Duration,
+    took: Duration,
     pub(super) latencies: Latencies,
 }
 
@@ -81,12 +77,25 @@ impl BenchResult {
         })
     }
 
-    /// Merges the results of a concurrent stream.
-    pub(super) fn add(&mut self, other: &Self) {
-        self.records += other.records;
-        self.batches += other.batches;
-        self.bytes += other.bytes;
-        self.latencies.add(&other.latencies);
+    /// Runs the streams together and merges their results.
+    pub(super) async fn of_all(
+        streams: impl Iterator<Item: Future<Output = Result<Self, CliError>>>,
+    ) -> Result<Self, CliError> {
+        let (began, mut total) = (Instant::now(), Self::new()?);
+        let measured = tokio::select! {
+            measured = join_all(streams) => measured,
+            _ = tokio::signal::ctrl_c() => return Err(CliError::failed("INTERRUPTED", "interrupted")),
+        };
+        for stream in measured {
+            let stream = stream?;
+            total.records += stream.records;
+            total.batches += stream.batches;
+            total.bytes += stream.bytes;
+            // Cannot fail, because both histograms have the same bounds.
+            let _ = total.latencies.0.add(&stream.latencies.0);
+        }
+        total.took = began.elapsed();
+        Ok(total)
     }
 
     /// Prints the results. `of` is the heading of the latency column.

@@ -6,7 +6,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use futures_util::future::join_all;
 use indicatif::ProgressBar;
 use model::batch::{Batch, Codec};
 use model::{Durability, PartitionIndex, Timestamp, TopicName};
@@ -128,22 +127,13 @@ pub(crate) async fn run(args: BenchProduceArgs, session: &CliSession) -> Result<
         ..BatchProducerSettings::default()
     };
     let streams = args.streams;
-    let began = Instant::now();
     let running = (0..streams).map(|number| {
         let pace = args
             .rate
             .map(|rate| SendSchedule::new(rate, shape.records, number, streams));
         stream(Rc::clone(&plan), settings.clone(), number, pace)
     });
-    let measured = tokio::select! {
-        measured = join_all(running) => measured,
-        _ = tokio::signal::ctrl_c() => return Err(CliError::failed("INTERRUPTED", "interrupted")),
-    };
-    let mut total = BenchResult::new()?;
-    for stream in measured {
-        total.add(&stream?);
-    }
-    total.took = began.elapsed();
+    let total = BenchResult::of_all(running).await?;
     progress.finish_and_clear();
     total.show(&args.topic, "BATCH ACKNOWLEDGED AFTER", session)
 }

@@ -33,12 +33,6 @@ pub(super) struct RecordPrinter {
     decoder: FrameDecoder,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum AfterChunk {
-    Chunk,
-    End,
-}
-
 impl RecordPrinter {
     pub(super) fn new(
         args: ConsumeArgs,
@@ -97,7 +91,7 @@ impl RecordPrinter {
         while self.wanted > 0
             && let Some(chunk) = consumer.next().await?
         {
-            if self.copy_chunk(&chunk, sink).await? == AfterChunk::End {
+            if !self.copy_chunk(&chunk, sink).await? {
                 return Ok(());
             }
             if self
@@ -110,7 +104,8 @@ impl RecordPrinter {
         Ok(())
     }
 
-    async fn copy_chunk(&mut self, chunk: &Chunk, sink: &Sink) -> Result<AfterChunk, CliError> {
+    /// False if stdout is closed.
+    async fn copy_chunk(&mut self, chunk: &Chunk, sink: &Sink) -> Result<bool, CliError> {
         let end = self.end_of(chunk).unwrap_or(Offset::new(u64::MAX));
         let (mut records, mut bytes, mut damage) = (Vec::new(), 0, None);
         for record in chunk.records() {
@@ -128,7 +123,7 @@ impl RecordPrinter {
             if bytes >= PIECE_BYTES || records.len() == decode::RECORDS_MAX {
                 bytes = 0;
                 if !self.print(chunk, &mut records, sink).await? {
-                    return Ok(AfterChunk::End);
+                    return Ok(false);
                 }
             }
             if self.wanted == 0 {
@@ -136,9 +131,9 @@ impl RecordPrinter {
             }
         }
         if !records.is_empty() && !self.print(chunk, &mut records, sink).await? {
-            return Ok(AfterChunk::End);
+            return Ok(false);
         }
-        damage.map_or(Ok(AfterChunk::Chunk), |error| Err(error.into()))
+        damage.map_or(Ok(true), |error| Err(error.into()))
     }
 
     /// Takes the records. False if stdout is closed.

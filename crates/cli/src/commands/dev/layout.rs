@@ -13,8 +13,8 @@ use crate::failure::CliError;
 /// The default ports of `strand broker`: gRPC, peers, HTTP, Kafka, AMQP, the registry.
 const DEFAULT_PORTS: [u16; 6] = [GRPC, PEER, HTTP, KAFKA, AMQP, REGISTRY];
 
-/// Port offset between consecutive brokers.
-const STEP: u16 = 10;
+/// Port offset between consecutive brokers. With at most 100 of them, no port overflows.
+const STEP: usize = 10;
 
 /// The parent of all brokers' data directories.
 pub(super) struct DevDataRoot {
@@ -82,14 +82,10 @@ pub(super) fn addresses(brokers: u32) -> Result<Vec<DevBrokerAddresses>, CliErro
     let choose = || {
         // Held until all are chosen, so that none is chosen twice.
         let mut held = Vec::new();
-        let mut choose = |broker: u32, wanted: u16| {
-            let offset = u16::try_from(broker).ok()?.checked_mul(STEP)?;
-            Some(hold(wanted.checked_add(offset)?, &mut held))
-        };
         let mut chosen = Vec::new();
-        for broker in 0..brokers {
-            let [grpc, peer, http, kafka, amqp, registry] = DEFAULT_PORTS
-                .map(|wanted| choose(broker, wanted).unwrap_or_else(|| Err(out_of_ports())));
+        for offset in (0..).step_by(STEP).take(brokers as usize) {
+            let [grpc, peer, http, kafka, amqp, registry] =
+                DEFAULT_PORTS.map(|port| hold(port + offset, &mut held));
             chosen.push(DevBrokerAddresses {
                 grpc: grpc?,
                 peer: peer?,
@@ -102,10 +98,6 @@ pub(super) fn addresses(brokers: u32) -> Result<Vec<DevBrokerAddresses>, CliErro
         Ok(chosen)
     };
     choose().map_err(|error: io::Error| failed(format!("cannot find free ports: {error}")))
-}
-
-fn out_of_ports() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidInput, "the port range is exhausted")
 }
 
 fn hold(wanted: u16, held: &mut Vec<TcpListener>) -> io::Result<SocketAddr> {
@@ -132,9 +124,9 @@ mod tests {
         let chosen = addresses(5).unwrap();
         let all: BTreeSet<_> = chosen
             .iter()
-            .flat_map(|of| [of.grpc, of.peer, of.http, of.kafka, of.amqp])
+            .flat_map(|of| [of.grpc, of.peer, of.http, of.kafka, of.amqp, of.registry])
             .collect();
-        assert_eq!(all.len(), 25);
+        assert_eq!(all.len(), 30);
         assert!(all.iter().all(|address| address.ip().is_loopback()));
     }
 }

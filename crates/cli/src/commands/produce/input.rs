@@ -80,7 +80,7 @@ impl InputReader {
     }
 }
 
-/// A small file, or stdin for `-`. It is not empty.
+/// A small file, or stdin for `-`. Fails if it is empty.
 pub(crate) async fn read_all_of(path: &Path) -> Result<Vec<u8>, CliError> {
     let (mut input, mut bytes) = (
         InputReader::open_raw(Some(path).filter(|it| *it != "-"))?,

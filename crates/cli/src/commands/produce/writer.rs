@@ -108,7 +108,9 @@ impl LineProducer<'_> {
                     }
                     None => {
                         if let Some(line) = splitter.finish() {
-                            self.take_lines(vec![self.shape.take_apart(line)]).await?; } break;
+                            self.take_lines(vec![self.shape.take_apart(line)]).await?;
+                        }
+                        break;
                     }
                 },
                 () = sleep_until(flush_at), if !self.batches.is_empty() => self.flush().await?,
@@ -164,7 +166,7 @@ impl LineProducer<'_> {
         Ok(())
     }
 
-    /// So are lines before one that does not fit the schema.
+    /// Lines before one that does not fit the schema are still sent.
     async fn take_lines(&mut self, mut records: Vec<LineRecord>) -> Result<(), CliError> {
         let encoded = match &self.encoder {
             Some(encoder) => encoder.encode(&mut records, &self.shape).await,

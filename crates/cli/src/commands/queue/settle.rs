@@ -72,7 +72,7 @@ pub(super) struct ExtendLeasesArgs {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum LeaseRequest {
+pub(super) enum LeaseRequest {
     Acknowledge,
     Release(Option<Duration>),
     ReleaseUncounted,
@@ -102,14 +102,6 @@ impl LeaseRequest {
     }
 }
 
-pub(super) async fn acknowledge(
-    args: LeasesArgs,
-    admin: &Admin,
-    session: &CliSession,
-) -> Result<(), CliError> {
-    run(args, LeaseRequest::Acknowledge, admin, session).await
-}
-
 pub(super) async fn release(
     args: ReleaseLeasesArgs,
     admin: &Admin,
@@ -122,30 +114,17 @@ pub(super) async fn release(
     run(args.leases, request, admin, session).await
 }
 
-pub(super) async fn reject(
-    args: LeasesArgs,
-    admin: &Admin,
-    session: &CliSession,
-) -> Result<(), CliError> {
-    run(args, LeaseRequest::Reject, admin, session).await
-}
-
 pub(super) async fn extend(
     args: ExtendLeasesArgs,
     admin: &Admin,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    run(
-        args.leases,
-        LeaseRequest::Extend(args.lease),
-        admin,
-        session,
-    )
-    .await
+    let request = LeaseRequest::Extend(args.lease);
+    run(args.leases, request, admin, session).await
 }
 
 /// Tries every lease. The first refusal fails the command, and later ones are warnings.
-async fn run(
+pub(super) async fn run(
     args: LeasesArgs,
     request: LeaseRequest,
     admin: &Admin,

@@ -35,18 +35,7 @@ pub(crate) struct DeleteRecordsArgs {
 
 pub(crate) async fn run(args: DeleteRecordsArgs, session: &CliSession) -> Result<(), CliError> {
     let admin = session.admin();
-    let partitions = match args.partition {
-        Some(partition) => vec![partition],
-        None => {
-            let topic = admin.get_topic(&args.name).await?;
-            let numbers = topic
-                .partitions
-                .iter()
-                .map(|p| i32::try_from(p.partition.get()));
-            // Each index was an `i32` in the API, so it fits.
-            numbers.flatten().collect()
-        }
-    };
+    let partitions = super::partitions(&args.name, args.partition, session).await?;
     let requests = partitions
         .into_iter()
         .map(|partition| (partition, args.before));

@@ -45,18 +45,7 @@ pub(crate) async fn run(args: ReassignArgs, session: &CliSession) -> Result<(), 
     let began = Instant::now();
     session.discover_brokers().await;
     let admin = session.admin();
-    let partitions: Vec<i32> = match args.partition {
-        Some(partition) => vec![partition],
-        None => {
-            let topic = admin.get_topic(&args.name).await?;
-            let numbers = topic
-                .partitions
-                .iter()
-                .map(|p| i32::try_from(p.partition.get()));
-            // Each index was an `i32` in the API, so it fits.
-            numbers.flatten().collect()
-        }
-    };
+    let partitions = super::partitions(&args.name, args.partition, session).await?;
     let wanted = partitions.into_iter().map(|partition| Reassignment {
         topic: args.name.clone(),
         partition,
