@@ -296,5 +296,5 @@ fn a_closed_pipe_ends_it_quietly() {
         .map(Result::unwrap)
         .collect();
     assert_eq!((first.as_str(), complaints), ("0123456789\n", vec![]));
-    assert!(status.success() || status.code().is_none(), "{status}");
+    assert!(status.success(), "{status}");
 }
