@@ -140,10 +140,10 @@ impl BatchConsumer {
         if self.cursors.remove(partition).is_none() {
             return;
         }
-        let stays_open = |stream: &mut SubscribeStream| {
-            !stream.leave(partition) || !stream.partitions.is_empty()
-        };
-        self.streams.retain(|_, stream| stays_open(stream));
+        self.streams.retain(|_, stream| {
+            stream.leave(partition);
+            !stream.partitions.is_empty()
+        });
         self.ready.retain(|(_, result)| !is_of(result, partition));
     }
 
@@ -399,10 +399,7 @@ impl BatchConsumer {
         let address = stream.address;
         let error = match status {
             Some(status) => self.client.call_error_at(status, &address),
-            None => CallError::Disconnected {
-                address: address.clone(),
-                cause: "the broker ended the stream".to_owned(),
-            },
+            None => CallError::stream_ended(&address),
         };
         if error.should_fail_over() {
             self.client.fail_over_from(&address);

@@ -108,14 +108,14 @@ impl Admin {
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, CallError> {
         let request = v1::DescribeClusterRequest {};
         let answer = self.idempotent(request, Clusters::describe_cluster).await?;
-        read_cluster(answer).map_err(|problem| self.client.malformed(problem))
+        self.client.checked(read_cluster(answer))
     }
 
     /// Lists all brokers.
     pub async fn list_brokers(&self) -> Result<Vec<BrokerDescription>, CallError> {
         let request = v1::ListBrokersRequest {};
         let answer = self.idempotent(request, Clusters::list_brokers).await?;
-        read_brokers(answer.brokers).map_err(|problem| self.client.malformed(problem))
+        self.client.checked(read_brokers(answer.brokers))
     }
 
     /// Returns a topic with its partitions, without configs; `None` if it does not exist.

@@ -61,8 +61,7 @@ impl Admin {
             name: name.to_owned(),
         };
         let answer = self.idempotent(request, Topics::compact_topic).await?;
-        self.client
-            .checked(answer.cleanings.into_iter().map(read_order).collect())
+        self.checked(answer.cleanings.into_iter().map(read_order).collect())
     }
 
     /// Like [`Admin::compact_topic`], after a tombstone in each partition that has a value of the key. The brokers read
@@ -86,8 +85,7 @@ impl Admin {
                 Topics::erase_key,
             )
             .await?;
-        self.client
-            .checked(answer.cleanings.into_iter().map(read_order).collect())
+        self.checked(answer.cleanings.into_iter().map(read_order).collect())
     }
 
     /// How far each replica of a topic is cleaned.
@@ -101,8 +99,7 @@ impl Admin {
         let answer = self
             .idempotent(request, Topics::describe_compaction)
             .await?;
-        self.client
-            .checked(answer.replicas.into_iter().map(read_replica).collect())
+        self.checked(answer.replicas.into_iter().map(read_replica).collect())
     }
 }
 

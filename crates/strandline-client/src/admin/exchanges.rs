@@ -203,7 +203,7 @@ impl Admin {
             messages: messages.into_iter().map(entry).collect(),
         };
         let call = self.at_most_once(request, Exchanges::publish);
-        let results = self.client.checked(wire::each(sent, call.await?.results))?;
+        let results = self.checked(wire::each(sent, call.await?.results))?;
         let read = |result: v1::PublishResult| match result.error {
             Some(error) => Ok(Err(error.into())),
             None => Ok(Ok(RoutedMessage {

@@ -116,7 +116,7 @@ impl Admin {
         let answer = self.idempotent(request, Groups::list_groups).await?;
         let groups: Result<_, Problem> = answer.groups.into_iter().map(read_listing).collect();
         Ok(GroupListings {
-            groups: groups.map_err(|problem| self.client.malformed(problem))?,
+            groups: self.client.checked(groups)?,
             problems: answer.errors.into_iter().map(Refusal::from).collect(),
         })
     }
@@ -126,7 +126,7 @@ impl Admin {
         let group = group.to_owned();
         let request = v1::DescribeGroupRequest { group };
         let answer = self.idempotent(request, Groups::describe_group).await?;
-        read_group(answer).map_err(|problem| self.client.malformed(problem))
+        self.client.checked(read_group(answer))
     }
 
     /// Resets the committed offsets of a group without members. A topic with an empty partition list selects all its
@@ -178,8 +178,8 @@ impl Admin {
                 },
             })
         };
-        let read: Result<_, Problem> = answer.results.into_iter().map(read).collect();
-        read.map_err(|problem| self.client.malformed(problem))
+        self.client
+            .checked(answer.results.into_iter().map(read).collect())
     }
 
     /// Deletes a group without members, and its committed offsets.
@@ -217,7 +217,7 @@ fn read_group(answer: v1::DescribeGroupResponse) -> Result<GroupDescription, Pro
             partition: read_topic_partition(&one.topic, one.partition)?,
             committed: offset("committed", one.committed)?,
             end: offset("end", one.end)?,
-            lag: one.lag.map(|lag| wire::count("lag", lag)).transpose()?,
+            lag: wire::known_count("lag", one.lag)?,
             lag_seconds: one.lag_seconds,
             member: one.member,
             problem: one.error.map(Refusal::from),

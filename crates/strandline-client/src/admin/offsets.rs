@@ -90,11 +90,7 @@ impl Admin {
             isolation: self.client.isolation.into(),
         };
         let answer = self.idempotent(request, Consumers::list_offsets).await?;
-        if answer.results.len() != partitions.len() {
-            let (asked, answered) = (partitions.len(), answer.results.len());
-            let problem = format!("{answered} offsets for {asked} partitions");
-            return Err(self.client.malformed(problem));
-        }
+        let results = self.checked(wire::each(partitions.len(), answer.results))?;
         let read = |(result, partition): (v1::OffsetResult, &TopicPartition)| match result.error {
             Some(error) => Err(OffsetsError::Partition {
                 partition: partition.clone(),
@@ -106,7 +102,7 @@ impl Admin {
                 .transpose()
                 .map_err(|problem| self.client.malformed(problem).into()),
         };
-        let results = answer.results.into_iter().zip(partitions);
+        let results = results.into_iter().zip(partitions);
         let results: Vec<_> = results.map(read).collect();
         let is_for_another = |result: &Result<_, _>| matches!(result, Err(OffsetsError::Partition { refusal, .. }) if refusal.should_fail_over());
         if results.iter().any(is_for_another) {

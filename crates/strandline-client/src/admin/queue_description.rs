@@ -193,20 +193,20 @@ impl QueueOptions {
     fn read(options: v1::QueueOptions) -> Result<Self, Problem> {
         Ok(Self {
             lease: duration("lease_ms", options.lease_ms)?,
-            attempts: count("attempts", options.attempts)?,
+            attempts: wire::known_count("attempts", options.attempts)?,
             backoff: duration("backoff_ms", options.backoff_ms)?,
             backoff_max: duration("backoff_max_ms", options.backoff_max_ms)?,
             message_ttl: duration("message_ttl_ms", options.message_ttl_ms)?,
-            priority_max: count("max_priority", options.max_priority)?,
-            length_max: count("max_length", options.max_length)?,
-            bytes_max: count("max_bytes", options.max_bytes)?,
+            priority_max: wire::known_count("max_priority", options.max_priority)?,
+            length_max: wire::known_count("max_length", options.max_length)?,
+            bytes_max: wire::known_count("max_bytes", options.max_bytes)?,
             overflow: match options.overflow() {
                 v1::Overflow::Unspecified => None,
                 v1::Overflow::DropHead => Some(OverflowAction::DropHead),
                 v1::Overflow::Reject => Some(OverflowAction::Reject),
                 v1::Overflow::RejectAndDeadLetter => Some(OverflowAction::RejectAndDeadLetter),
             },
-            held_max: count("max_held", options.max_held)?,
+            held_max: wire::known_count("max_held", options.max_held)?,
             dead_letters: match options.dead_letters() {
                 v1::DeadLetterAction::Unspecified => None,
                 v1::DeadLetterAction::Keep => Some(DeadLetterAction::Keep),
@@ -249,10 +249,6 @@ impl QueueOptions {
     }
 }
 
-fn count(field: &str, value: Option<i64>) -> Result<Option<u64>, Problem> {
-    value.map(|value| wire::count(field, value)).transpose()
-}
-
 fn duration(field: &str, millis: Option<i64>) -> Result<Option<Duration>, Problem> {
-    Ok(count(field, millis)?.map(Duration::from_millis))
+    Ok(wire::known_count(field, millis)?.map(Duration::from_millis))
 }

@@ -1,7 +1,6 @@
 //! Creates, describes, purges and deletes queues.
 
 use std::collections::BTreeMap;
-
 use std::time::Duration;
 
 use model::Timestamp;
@@ -93,10 +92,10 @@ impl Admin {
         };
         let answer = self.idempotent(request, Queues::describe_queue).await?;
         let dropped = answer.queue.as_ref().and_then(|it| it.dropped.clone());
-        let dropped = dropped.map(|dropped| -> Result<_, crate::wire::Problem> {
+        let dropped = dropped.map(|dropped| -> Result<_, wire::Problem> {
             let counts = dropped.by_reason.into_iter();
             counts
-                .map(|(reason, count)| Ok((reason, crate::wire::count("by_reason", count)?)))
+                .map(|(reason, count)| Ok((reason, wire::count("by_reason", count)?)))
                 .collect()
         });
         let queue = QueueDescription::read(answer.queue, answer.partitions);
@@ -127,8 +126,7 @@ impl Admin {
             queue: name.to_owned(),
         };
         let answer = self.at_most_once(request, Queues::purge_queue).await?;
-        self.client
-            .checked(wire::count("messages", answer.messages))
+        self.checked(wire::count("messages", answer.messages))
     }
 
     /// Deletes a queue, and returns the number of its messages that were not held. With `if_unused` a consumer, and
@@ -146,8 +144,7 @@ impl Admin {
             if_empty,
         };
         let answer = self.at_most_once(request, Queues::delete_queue).await?;
-        self.client
-            .checked(wire::count("messages", answer.messages))
+        self.checked(wire::count("messages", answer.messages))
     }
 }
 

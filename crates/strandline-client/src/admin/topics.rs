@@ -212,13 +212,13 @@ impl Admin {
                 leader: loss.leader.map(wire::broker).transpose()?,
             })
         };
-        let accepted: Result<_, wire::Problem> = answer.accepted.into_iter().map(read).collect();
-        accepted.map_err(|problem| self.client.malformed(problem))
+        self.client
+            .checked(answer.accepted.into_iter().map(read).collect())
     }
 
     pub(super) fn topic(&self, info: Option<v1::TopicInfo>) -> Result<TopicDescription, CallError> {
         let info = info.ok_or_else(|| self.client.malformed("the topic is missing"))?;
-        TopicDescription::read(info).map_err(|problem| self.client.malformed(problem))
+        self.client.checked(TopicDescription::read(info))
     }
 
     fn log_starts(&self, results: Vec<v1::LogStartResult>) -> Result<Vec<LogStart>, CallError> {
@@ -231,7 +231,6 @@ impl Admin {
                 },
             })
         };
-        let starts: Result<_, wire::Problem> = results.into_iter().map(read).collect();
-        starts.map_err(|problem| self.client.malformed(problem))
+        self.client.checked(results.into_iter().map(read).collect())
     }
 }

@@ -9,6 +9,7 @@ use rpc::{Reason, v1};
 use super::{Admin, VhostPermission};
 use crate::call_error::CallError;
 use crate::unary::{RetryPolicy, SecurityApi};
+use crate::wire;
 
 /// A user.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,7 +134,7 @@ impl Admin {
     ) -> Result<(String, Secret), CallError> {
         let request = v1::CreateCertificateRequest {
             user: user.to_string(),
-            lifetime_ms: lifetime.map(millis),
+            lifetime_ms: lifetime.map(wire::millis_field),
         };
         let answer = self
             .idempotent(request, SecurityApi::create_certificate)
@@ -149,7 +150,7 @@ impl Admin {
     ) -> Result<(TokenDescription, Secret), CallError> {
         let request = v1::CreateTokenRequest {
             user: user.to_string(),
-            lifetime_ms: lifetime.map(millis),
+            lifetime_ms: lifetime.map(wire::millis_field),
         };
         let answer = self
             .at_most_once(request, SecurityApi::create_token)
@@ -219,8 +220,4 @@ impl Admin {
 
 fn names(roles: &[RoleName]) -> Vec<String> {
     roles.iter().map(RoleName::to_string).collect()
-}
-
-fn millis(lifetime: Duration) -> i64 {
-    i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX)
 }

@@ -49,7 +49,7 @@ impl Admin {
         Ok(ClusterVersions {
             metadata_format: answer.metadata_format,
             peer_format: answer.peer_format,
-            brokers: brokers.map_err(|problem| self.client.malformed(problem))?,
+            brokers: self.client.checked(brokers)?,
         })
     }
 }

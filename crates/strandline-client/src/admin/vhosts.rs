@@ -167,9 +167,7 @@ impl Admin {
                 .collect(),
         };
         let call = self.idempotent(request, Exchanges::check_definitions);
-        let verdicts = self
-            .client
-            .checked(wire::each(sent, call.await?.verdicts))?;
+        let verdicts = self.checked(wire::each(sent, call.await?.verdicts))?;
         let read = |verdict: v1::DefinitionVerdict| match verdict.error {
             Some(error) => Err(error.into()),
             None => Ok(verdict.created),

@@ -26,9 +26,7 @@ impl LeaderAddressLookup {
         let (client, wanted) = (client.clone(), topics.clone());
         let task = tokio::spawn(async move {
             let found = timeout(WAIT_MAX, leaders_of(&client, wanted)).await;
-            found
-                .unwrap_or_else(|_| Ok(BTreeMap::new()))
-                .unwrap_or_default()
+            found.ok().and_then(Result::ok).unwrap_or_default()
         });
         Self { topics, task }
     }

@@ -47,7 +47,6 @@ impl SubscribeStream {
         rack: Option<&str>,
         isolation: v1::IsolationLevel,
     ) -> Self {
-        let share = share.max(1);
         let partitions = positions.iter().map(|(of, offset)| v1::FetchPartition {
             topic: of.topic.as_str().to_owned(),
             partition: rpc::wire_partition(of.partition),
@@ -97,16 +96,14 @@ impl SubscribeStream {
         response
     }
 
-    /// Unsubscribes one partition. Returns whether this stream carried it.
-    pub(super) fn leave(&mut self, partition: &TopicPartition) -> bool {
-        let was_read = self.partitions.remove(partition);
-        if was_read {
+    /// Unsubscribes one partition, if this stream carries it.
+    pub(super) fn leave(&mut self, partition: &TopicPartition) {
+        if self.partitions.remove(partition) {
             self.left.push(v1::LeftPartition {
                 topic: partition.topic.as_str().to_owned(),
                 partition: rpc::wire_partition(partition.partition),
             });
         }
-        was_read
     }
 
     pub(super) fn share(&self) -> i64 {

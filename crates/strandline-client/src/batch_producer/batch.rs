@@ -190,17 +190,10 @@ impl OutgoingBatch {
 }
 
 fn plain(record: &Record, codec: Codec) -> v1::PlainRecords {
-    let header = |header: &model::batch::RecordHeader| v1::Header {
-        key: header.key.clone(),
-        value: header.value.clone(),
-    };
     v1::PlainRecords {
         records: vec![v1::Record {
-            key: record.key.clone(),
-            value: record.value.clone(),
-            headers: record.headers.iter().map(header).collect(),
-            timestamp_ms: Some(record.timestamp.as_millis()),
             offset: None,
+            ..record.clone().into()
         }],
         compression: v1::Compression::from(codec).into(),
         sequence: None,

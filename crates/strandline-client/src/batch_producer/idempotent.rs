@@ -312,10 +312,7 @@ impl IdempotentDriver {
                 }
                 let error = match status {
                     Some(status) => self.client.call_error_at(&status, &address),
-                    None => CallError::Disconnected {
-                        address: address.clone(),
-                        cause: "the broker ended the stream".to_owned(),
-                    },
+                    None => CallError::stream_ended(&address),
                 };
                 self.client.fail_over_from(&address);
                 if matches!(error, CallError::Unreachable { .. }) {

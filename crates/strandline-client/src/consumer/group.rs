@@ -36,8 +36,6 @@ impl CoordinatorClient {
         wanted: &Subscription,
         settings: &ConsumerSettings,
     ) -> Result<MemberGrant, CallError> {
-        let millis =
-            |time: std::time::Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
         let request = v1::JoinGroupRequest {
             group: self.name.clone(),
             member,
@@ -49,8 +47,8 @@ impl CoordinatorClient {
                 .assignor
                 .map_or("", |assignor| assignor.as_str())
                 .to_owned(),
-            session_timeout_ms: millis(settings.session_timeout),
-            rebalance_timeout_ms: millis(settings.rebalance_timeout),
+            session_timeout_ms: wire::small_field(settings.session_timeout.as_millis()),
+            rebalance_timeout_ms: wire::small_field(settings.rebalance_timeout.as_millis()),
         };
         let answer = self
             .client
@@ -59,7 +57,7 @@ impl CoordinatorClient {
         Ok(MemberGrant {
             member: answer.member,
             generation: answer.generation,
-            assigned: self.read(answer.assigned)?,
+            assigned: self.client.checked(read_partitions(answer.assigned))?,
         })
     }
 
@@ -75,7 +73,7 @@ impl CoordinatorClient {
             member: grant.member.clone(),
             generation: grant.generation,
             holds: by_topic(holds),
-            max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
+            max_wait_ms: wire::small_field(wait.as_millis()),
         };
         let answer = self
             .client
@@ -84,7 +82,7 @@ impl CoordinatorClient {
         Ok(MemberGrant {
             member: grant.member.clone(),
             generation: answer.generation,
-            assigned: self.read(answer.assigned)?,
+            assigned: self.client.checked(read_partitions(answer.assigned))?,
         })
     }
 
@@ -118,8 +116,7 @@ impl CoordinatorClient {
             Ok((of, offset.transpose()?))
         };
         let stable = answer.offsets.into_iter().filter(|one| !one.is_pending);
-        let found: Result<_, Problem> = stable.map(read).collect();
-        found.map_err(|problem| self.client.malformed(problem))
+        self.client.checked(stable.map(read).collect())
     }
 
     pub(super) async fn commit(
@@ -153,14 +150,6 @@ impl CoordinatorClient {
             generation: grant.generation,
             ..commit_request(&self.name, offsets)
         }
-    }
-
-    fn read(
-        &self,
-        topics: Vec<v1::TopicPartitions>,
-    ) -> Result<BTreeSet<TopicPartition>, CallError> {
-        let read = read_partitions(topics);
-        read.map_err(|problem| self.client.malformed(problem))
     }
 }
 
