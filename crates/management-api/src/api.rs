@@ -1,24 +1,22 @@
 //! Admits a request, finds out who sends it, and bounds its memory and time.
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, Bytes, HttpBody, to_bytes};
-use axum::http::header::{AUTHORIZATION, CONTENT_LENGTH, HOST, ORIGIN};
+use axum::body::{Body, Bytes, to_bytes};
+use axum::http::header::{AUTHORIZATION, HOST, ORIGIN};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, Method, Request, StatusCode};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use boxed::boxed;
-use futures_util::stream::poll_fn;
 use model::access::UserTag;
 use model::host::is_own_host;
 use percent_encoding::percent_decode_str;
 use rpc::local::LocalApi;
 use rpc::v1::{self, Operation};
 use serde_json::Value;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tonic::service::Routes;
 
@@ -33,12 +31,6 @@ const SLOT_WAIT_MAX: Duration = Duration::from_secs(15);
 const BODY_BYTES_MAX: usize = 1 << 20;
 const DEFINITIONS_BYTES_MAX: usize = 16 << 20;
 const BODY_TIME_MAX: Duration = Duration::from_secs(10);
-
-/// Every connection may hold a response of this size. A larger one is sent in such pieces.
-const PIECE_BYTES: usize = 64 << 10;
-/// Shorter than [`SLOT_WAIT_MAX`], so that clients that have stopped reading only delay the others.
-const PIECE_TIME_MAX: Duration = Duration::from_secs(10);
-const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);
 
 const PROTECTIVE_HEADERS: [(&str, &str); 4] = [
     (
@@ -75,9 +67,9 @@ pub struct ManagementApi {
     pub(crate) settings: ManagementSettings,
     pub(crate) readings: QueueReadings,
     routes: Routes,
-    requests: Arc<Semaphore>,
+    requests: Semaphore,
     /// A parsed file is large, so one is imported at a time.
-    imports: Arc<Semaphore>,
+    imports: Semaphore,
 }
 
 impl ManagementApi {
@@ -87,8 +79,8 @@ impl ManagementApi {
             settings,
             readings: QueueReadings::default(),
             routes,
-            requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
-            imports: Arc::new(Semaphore::new(1)),
+            requests: Semaphore::new(REQUESTS_MAX),
+            imports: Semaphore::new(1),
         }
     }
 
@@ -131,16 +123,20 @@ impl ManagementApi {
         let path = segments(head.uri.path())?;
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
         let mut call = self.identify(origin, &head).await?;
+        let busy = |_| ManagementError::unavailable("too many requests are in progress; try again");
         if let (&Method::POST, ["definitions", vhost @ ..]) = (&head.method, &path[..])
             && vhost.len() <= 1
         {
             call.require(Operation::Alter).await?;
-            let slot = acquire(&self.imports).await?;
+            let _slot = timeout(SLOT_WAIT_MAX, self.imports.acquire())
+                .await
+                .map_err(busy)?;
             let file = read(body, DEFINITIONS_BYTES_MAX, "use `strand exchange import`").await?;
-            let answer = import::run(&call, &file, vhost.first().copied()).await;
-            return Ok(holding(slot, answer));
+            return import::run(&call, &file, vhost.first().copied()).await;
         }
-        let slot = acquire(&self.requests).await?;
+        let _slot = timeout(SLOT_WAIT_MAX, self.requests.acquire())
+            .await
+            .map_err(busy)?;
         let body = read(body, BODY_BYTES_MAX, "send less, or publish over AMQP").await?;
         if !body.is_empty() {
             let object = serde_json::from_slice(&body).map(Value::Object);
@@ -148,8 +144,7 @@ impl ManagementApi {
                 ManagementError::invalid(format!("the body is no JSON object: {error}"))
             })?;
         }
-        let answer = routes::answer(&call, &head.method, &path).await;
-        Ok(holding(slot, answer))
+        routes::answer(&call, &head.method, &path).await
     }
 
     /// No page is served here, so whatever a page sends comes from another site.
@@ -226,37 +221,6 @@ fn segments(path: &str) -> ApiResult<Vec<String>> {
         .map(decoded)
         .collect();
     parts.map_err(|_| ManagementError::invalid("the path is not UTF-8"))
-}
-
-async fn acquire(slots: &Arc<Semaphore>) -> ApiResult<OwnedSemaphorePermit> {
-    let slot = timeout(SLOT_WAIT_MAX, slots.clone().acquire_owned()).await;
-    slot.ok()
-        .and_then(Result::ok)
-        .ok_or_else(|| ManagementError::unavailable("too many requests are in progress; try again"))
-}
-
-/// A large response keeps its request's slot until it is sent, and is cut short if its client reads too slowly.
-fn holding(slot: OwnedSemaphorePermit, answer: ApiResult) -> Response {
-    let response = answer.unwrap_or_else(ManagementError::respond);
-    let length = response.body().size_hint().lower();
-    if length <= PIECE_BYTES as u64 {
-        return response;
-    }
-    let (head, body) = response.into_parts();
-    let (sender, mut pieces) = mpsc::channel(1);
-    tokio::spawn(timeout(RESPONSE_TIME_MAX, async move {
-        let text = to_bytes(body, usize::MAX).await.unwrap_or_default();
-        for piece in text.chunks(PIECE_BYTES) {
-            // A slice would keep the whole text in memory.
-            let piece = Ok::<_, Infallible>(Bytes::copy_from_slice(piece));
-            if sender.send_timeout(piece, PIECE_TIME_MAX).await.is_err() {
-                break;
-            }
-        }
-        drop(slot);
-    }));
-    let body = Body::from_stream(poll_fn(move |context| pieces.poll_recv(context)));
-    (head, [(CONTENT_LENGTH, length)], body).into_response()
 }
 
 async fn read(body: Body, limit: usize, remedy: &str) -> ApiResult<Bytes> {

@@ -1,7 +1,6 @@
 //! The API in front of canned gRPC responses. `tests/amqp` has it in front of brokers.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -9,7 +8,6 @@ use axum::http::{Extensions, Request, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use prost::Message;
 use rpc::v1;
-use tokio::time::Instant;
 
 use crate::{ManagementApi, ManagementSettings};
 
@@ -55,35 +53,6 @@ async fn read(response: Response) -> (StatusCode, String) {
     let status = response.status();
     let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
     (status, String::from_utf8(body.into()).unwrap())
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_large_response_keeps_its_slot_until_it_is_read_or_cut_short() {
-    let listed = v1::ListVhostsResponse {
-        vhosts: vec!["v".repeat(200); 1_000],
-        ..Default::default()
-    };
-    let api = api(vec![("ListVhosts", listed.encode_to_vec())]);
-    let (began, mut unread) = (Instant::now(), Vec::new());
-    let (_, whole) = read(ask(&api, "GET", "vhosts", "").await).await;
-    assert!(whole.len() > 200_000 && whole.ends_with("}]"));
-    for _ in 0..32 {
-        unread.push(ask(&api, "GET", "vhosts", "").await);
-    }
-    assert_eq!(began.elapsed(), Duration::ZERO);
-
-    let (_, next) = read(ask(&api, "GET", "vhosts", "").await).await;
-    assert_eq!(began.elapsed().as_secs(), 10);
-    assert!(next == whole);
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    for response in unread {
-        // By this the client notices the cut.
-        assert_eq!(
-            response.headers()["content-length"],
-            whole.len().to_string()
-        );
-        assert!(read(response).await.1.len() < whole.len());
-    }
 }
 
 /// The response of ListQueues with so many queues under the policy `p`.

@@ -3,7 +3,6 @@
 //! Source: Confluent's "Schema Registry API Reference", and the requests of its clients.
 
 mod call;
-mod responses;
 mod routes;
 mod schemas;
 mod settings;
@@ -29,7 +28,6 @@ use tokio::time::timeout;
 use tonic::Code;
 
 use self::call::RestCall;
-use self::responses::LargeResponses;
 use crate::SchemaRegistry;
 use crate::error::{CODE, RegistryFault, RegistryResult};
 
@@ -37,7 +35,7 @@ use crate::error::{CODE, RegistryFault, RegistryResult};
 const BODY_BYTES_MAX: usize = 4 << 20;
 /// All bodies in progress.
 const BODIES_BYTES_MAX: usize = 64 << 20;
-/// An error may quote its request, and does not count among the large responses.
+/// An error may quote its request.
 const MESSAGE_CHARS_MAX: usize = 5_000;
 const BODY_TIME_MAX: Duration = Duration::from_secs(10);
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
@@ -61,7 +59,6 @@ pub struct RegistryApi {
     settings: RegistryApiSettings,
     registry: Arc<SchemaRegistry>,
     bodies: Semaphore,
-    responses: LargeResponses,
 }
 
 impl RegistryApi {
@@ -71,7 +68,6 @@ impl RegistryApi {
             settings,
             registry,
             bodies: Semaphore::new(BODIES_BYTES_MAX),
-            responses: LargeResponses::default(),
         }
     }
 
@@ -87,14 +83,14 @@ impl RegistryApi {
         };
         let answered = timeout(REQUEST_TIME_MAX, self.answer(logins, &head, body)).await;
         let (status, body) = match answered.unwrap_or_else(late) {
-            Ok(text) => (StatusCode::OK, self.responses.of(text)),
+            Ok(text) => (StatusCode::OK, text),
             Err(error) => {
                 let code = code_of(&error);
                 let status = StatusCode::from_u16(if code < 1000 { code } else { code / 100 })
                     .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
                 let message = format!("{:.MESSAGE_CHARS_MAX$}", error.message);
                 let text = json!({"error_code": code, "message": message}).to_string();
-                (status, text.into_response())
+                (status, text)
             }
         };
         metrics::counter!("strandline_registry_requests_total", "status" => status.as_str().to_owned()).increment(1);
