@@ -145,7 +145,12 @@ pub(crate) async fn list(call: &ManagementCall, vhost: Option<&str>) -> ApiResul
             "the user may describe no such queue, and others are hidden from it",
         ));
     }
-    let policies = policies_of(call, &queues).await?;
+    let is_policy = |path: &str| path.starts_with("effective_policy_definition");
+    let columns = listing::columns(call)?;
+    let is_asked = columns.is_empty()
+        || columns.into_iter().any(is_policy)
+        || call.parameter("sort").is_some_and(is_policy);
+    let policies = policies_of(call, if is_asked { &queues } else { &[] }).await?;
     // Each queue repeats its policy, which can be far larger than the queue itself.
     call.listed.reset();
     for policy in queues

@@ -90,10 +90,14 @@ async fn a_policy_counts_towards_the_size_of_a_list_with_each_of_its_queues() {
         }],
         ..Default::default()
     };
-    for (count, status, words) in [(1, 200, "ha-params"), (600, 400, "more than 32 MiB")] {
+    for (count, query, status, words) in [
+        (1, "", 200, "ha-params"),
+        (600, "", 400, "more than 32 MiB"),
+        (600, "?columns=policy", 200, r#"{"policy":"p"}"#),
+    ] {
         let policies = ("ListPolicies", listed.encode_to_vec());
         let api = api(vec![queues_under_a_policy(count), policies]);
-        let (found, text) = read(ask(&api, "GET", "queues/%2F", "").await).await;
+        let (found, text) = read(ask(&api, "GET", &format!("queues/%2F{query}"), "").await).await;
         assert_eq!((found.as_u16(), text.contains(words)), (status, true));
     }
 }
