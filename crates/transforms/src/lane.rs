@@ -42,6 +42,8 @@ struct Lane<'a> {
     share: &'a Semaphore,
     /// Before the next attempt.
     pause: Duration,
+    /// A wait for a quota or a full list then does not show that the lane is well again.
+    has_failed_round: bool,
     intakes: intakes::LaneIntakes,
 }
 
@@ -67,6 +69,7 @@ pub(crate) async fn run(
         index,
         share: &share,
         pause: PAUSE_MIN,
+        has_failed_round: false,
         intakes: Default::default(),
     };
     let mut changes = service.registry.catalog.watch();
@@ -108,10 +111,14 @@ impl Lane<'_> {
                 false => view.quota_pause().min(IDLE_CHECK_INTERVAL),
             };
             if wait.is_zero() {
-                self.run_rounds(&mut inputs, &mut producer).await?;
+                let ran = self.run_rounds(&mut inputs, &mut producer).await;
+                self.has_failed_round = ran.is_err();
+                ran?;
             } else {
-                self.pause = PAUSE_MIN;
-                self.report(inputs.lag());
+                if !self.has_failed_round {
+                    self.pause = PAUSE_MIN;
+                    self.report(inputs.lag());
+                }
                 sleep(wait).await;
             }
         }
