@@ -138,8 +138,8 @@ async fn partitions(
 
 /// Renders on a blocking thread: with thousands of partitions this takes milliseconds.
 async fn text(shown: HttpState, render: fn(&HttpState, Vec<GroupLag>) -> String) -> Response {
-    let slot = RENDERING.acquire().await;
     let lags = shown.health.group_lags().await;
+    let slot = RENDERING.acquire().await;
     let render = move || {
         // Rendering goes on if the client leaves.
         let _slot = slot;
