@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
-use model::SpacePriority;
-use queues::{DeadLetterPolicy, QueueOverflow};
+use model::batch::Record;
+use model::{Offset, SpacePriority};
+use queues::{DeadLetterPolicy, DeathReason, QueueOverflow};
 use replication::process::spawn;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::task::unconstrained;
@@ -23,38 +24,64 @@ pub(super) fn queuing(
     copy: Publication,
 ) -> BoxFuture<'static, PendingCopy> {
     let queuing = async move {
-        let target = copy.queues.first().cloned();
-        let ticket = service.publish_as(SpacePriority::Forwarding, &[copy]).await;
-        (service, ticket, target)
+        let ticket = service
+            .publish_as(SpacePriority::Forwarding, std::slice::from_ref(&copy))
+            .await;
+        let rejects =
+            |it: &Arc<QueueDefinition>| it.settings.overflow == QueueOverflow::RejectAndDeadLetter;
+        (
+            service,
+            ticket,
+            copy.queues.iter().any(rejects).then_some(copy),
+        )
     };
     // Otherwise yielding to other tasks would pass for waiting.
     unconstrained(queuing)
-        .map(|(service, ticket, target)| stored(service, ticket, target).boxed())
+        .map(|(service, ticket, copy)| stored(service, ticket, copy).boxed())
         .boxed()
 }
 
+/// `copy` is kept only if its target dead-letters what it refuses.
 async fn stored(
     service: Arc<QueueService>,
     ticket: PublishTicket,
-    target: Option<Arc<QueueDefinition>>,
+    copy: Option<Publication>,
 ) -> Result<(), QueueError> {
     let stored = ticket.wait().await;
-    if let (Err(QueueError::QueueFull { .. }), Some(target)) = (&stored, &target)
-        && keeps_refused(&service, target).await
+    if let (Err(QueueError::QueueFull { .. }), Some(copy)) = (&stored, copy)
+        && keeps_refused(&service, copy).await
     {
         return Ok(());
     }
     stored
 }
 
-/// Whether a full queue has made a dead letter of what it has just refused. Each retry would then add another.
-async fn keeps_refused(service: &QueueService, queue: &QueueDefinition) -> bool {
+/// Whether a full queue has made a dead letter of what it has just refused, and will not drop that. Each retry would then add another.
+async fn keeps_refused(service: &QueueService, copy: Publication) -> bool {
+    let [queue] = &copy.queues[..] else {
+        return false;
+    };
+    let now = service.broker.clock().now();
+    let record = Record {
+        offset: Offset::new(0),
+        timestamp: now,
+        key: copy.key,
+        value: copy.value,
+        headers: copy.headers,
+    };
+    let keeps = match queue.settings.dead_letters {
+        DeadLetterPolicy::Discard => false,
+        DeadLetterPolicy::Keep => true,
+        DeadLetterPolicy::Forward => service.topology(|it| {
+            it.keeps_unroutable_letters(queue)
+                || it
+                    .route_dead(queue, &record, DeathReason::Overflow, now)
+                    .is_ok()
+        }),
+    };
     // The log may have had newer settings, which only a current topology shows.
     let revision = || service.topology(|it| Some(it.queue_by_number(queue.number)?.revision));
-    queue.settings.overflow == QueueOverflow::RejectAndDeadLetter
-        && queue.settings.dead_letters != DeadLetterPolicy::Discard
-        && service.confirm_topology().await.is_ok()
-        && revision() == Some(queue.revision)
+    keeps && service.confirm_topology().await.is_ok() && revision() == Some(queue.revision)
 }
 
 /// Also returns whether the copy was queued in time. If not, it fails, or goes on waiting in a slot of `parked` until it

@@ -86,6 +86,28 @@ async fn a_letter_that_a_full_target_makes_its_own_dead_letter_is_not_sent_again
 }
 
 #[tokio::test]
+async fn a_letter_waits_if_its_full_target_would_only_drop_it_as_a_cycle() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let back_to_retry = [
+        ("x-max-length", number(1)),
+        ("x-overflow", "reject-publish-dlx".into()),
+        ("x-dead-letter-exchange", "".into()),
+        ("x-dead-letter-routing-key", "retry".into()),
+    ];
+    let work = TestQueue::declare(&node.queues, "work", &back_to_retry).await;
+    let free = TestQueue::declare(&node.queues, "free", &[]).await;
+    let retry = relay(&node.queues, "retry", &[]).await;
+    let sent = numbered("m", 2);
+    for body in &sent {
+        pass(&retry, "work", body).await;
+    }
+    pass(&retry, "free", "after the refusal").await;
+    free.consume(1).await;
+    assert_eq!(work.consume(2).await, sent);
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn letters_pass_those_for_a_target_without_a_leader_which_gets_each_once() {
     let mut stage = Stage::calm(3).await;
     stage.create(0, "t", 1, 1).await;
