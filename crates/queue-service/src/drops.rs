@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use boxed::boxed;
 use parking_lot::Mutex;
 use queues::{DeadLetterPolicy, QueueNumber};
 use tokio::time::{Instant, sleep, timeout};
@@ -79,7 +80,8 @@ impl QueueService {
 
     /// Waits briefly for the dead letters of these queues to be forwarded, since a deletion drops them. Returns false if
     /// that takes too long.
-    pub(crate) async fn await_forwarding(self: &Arc<Self>, numbers: &[QueueNumber]) -> bool {
+    #[boxed]
+    pub async fn await_forwarding(self: &Arc<Self>, numbers: &[QueueNumber]) -> bool {
         let forwarded = async {
             for number in numbers {
                 while let Some(queue) = self.topology(|it| it.queue_by_number(*number).cloned())
@@ -91,7 +93,7 @@ impl QueueService {
                 }
             }
         };
-        timeout(FORWARD_WAIT_MAX, Box::pin(forwarded)).await.is_ok()
+        timeout(FORWARD_WAIT_MAX, forwarded).await.is_ok()
     }
 
     /// Deletes queues that are unused, or have lost their connection or their topic, and reports their messages.

@@ -73,6 +73,10 @@ impl QueueService {
     /// Deletes a group that has no members, with all that it has committed, or a share group with its queues.
     #[boxed]
     pub async fn delete_group(self: &Arc<Self>, group: GroupName) -> Result<(), GroupError> {
+        // First, or a member that joins during the wait would lose its queue.
+        let queues = self.topology(|topology| topology.share_queues(group.as_str()));
+        self.await_forwarding(&Vec::from_iter(queues.iter().map(|queue| queue.number)))
+            .await;
         let deleted = self.broker.delete_group_state(group.clone()).await;
         // A failed request may have deleted a share group and left its queues.
         let is_gone = matches!(deleted, Ok(()) | Err(GroupError::UnknownGroup { .. }));
@@ -135,8 +139,7 @@ impl QueueService {
         if queues.is_empty() {
             return Ok(false);
         }
-        let numbers: Vec<_> = queues.iter().map(|queue| queue.number).collect();
-        self.await_forwarding(&numbers).await;
+        let numbers = queues.iter().map(|queue| queue.number).collect();
         match self
             .change_topology(TopologyChange::DeleteQueues(numbers))
             .await

@@ -68,6 +68,7 @@ async fn delete(
             reason,
         ));
     };
+    call.queues.await_forwarding(&[number]).await;
     let change = TopologyChange::DeleteQueues(vec![number]);
     let error = call.queues.change_topology(change).await.err();
     let code = error.as_ref().map_or(ErrorCode::None, failure::queue);
