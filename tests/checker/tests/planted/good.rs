@@ -80,10 +80,10 @@ impl Story {
         op
     }
 
-    pub(crate) fn list_latest(&mut self, process: u32, offset: u64) {
+    pub(crate) fn list(&mut self, process: u32, end: End, offset: u64) {
         let list = |offset| Action::ListOffsets {
             partition: 0,
-            end: End::Latest,
+            end,
             offset,
         };
         let op = self.invoke(process, list(None));
@@ -127,7 +127,7 @@ pub(crate) fn good() -> Story {
     story.send(4, &["refused".to_owned()], Kind::Fail, None);
     story.send(4, &["nobody knows".to_owned()], Kind::Info, None);
     story.invoke(0, Action::Heal);
-    story.list_latest(5, 27);
+    story.list(5, End::Latest, 27);
     story.send(2, &values(BATCHES + 1), Kind::Ok, Some(27));
     story.poll(6, records(0, 20), 30, true);
     story.poll(6, records(20, 30), 30, true);

@@ -1,25 +1,22 @@
 //! One anomaly after the other, planted in a good history.
 
 use checker::Anomaly;
-use checker::history::{Action, BadHistory, Event, Kind, Seen, operations};
+use checker::history::{Action, BadHistory, End, Event, Kind, Seen, operations};
 
 use crate::good::{Story, anomalies, good, records, values};
 
 /// Changes what the `nth` answered poll of the good history saw.
 fn with_poll(nth: usize, change: impl FnOnce(&mut Seen)) -> Vec<Event> {
     let mut events = good().events;
-    let seen = events
-        .iter_mut()
-        .filter_map(|event| match &mut event.action {
-            Action::Poll {
-                seen: Some(seen), ..
-            } => Some(seen),
-            _ => None,
-        })
-        .nth(nth)
-        .unwrap();
-    change(seen);
+    change(events.iter_mut().filter_map(seen).nth(nth).unwrap());
     events
+}
+
+fn seen(event: &mut Event) -> Option<&mut Seen> {
+    match &mut event.action {
+        Action::Poll { seen, .. } => seen.as_mut(),
+        _ => None,
+    }
 }
 
 /// Changes the event that acknowledges batch `number`.
@@ -118,25 +115,14 @@ fn rule_4_demands_a_last_reading() {
 
 #[test]
 fn rule_4_does_not_miss_what_retention_has_removed() {
-    let mut story = good();
-    let list = |offset| Action::ListOffsets {
-        partition: 0,
-        end: checker::history::End::Earliest,
-        offset,
-    };
-    let op = story.invoke(8, list(None));
-    story.push(8, op, Kind::Ok, list(Some(30)));
-    let late = story.events.len();
-    story.send(1, &["new".to_owned()], Kind::Ok, Some(30));
-    story.poll(9, vec![(30, "new".to_owned())], 31, true);
-    for event in &mut story.events[late..] {
-        if let Action::Poll {
-            seen: Some(seen), ..
-        } = &mut event.action
-        {
-            seen.log_start = 30;
-        }
-    }
+    let mut story = Story::default();
+    story.send(1, &values(0), Kind::Ok, Some(0));
+    story.send(1, &values(1), Kind::Ok, Some(3));
+    story.poll(2, records(3, 6), 6, true);
+    assert_found(&story.events, 4, |anomaly| {
+        matches!(anomaly, Anomaly::Lost { offset: 2, .. })
+    });
+    story.list(3, End::Earliest, 3);
     assert_eq!(anomalies(&story.events), []);
 }
 
@@ -288,7 +274,7 @@ fn rule_11_finds_a_value_read_before_it_was_sent() {
 #[test]
 fn rule_12_finds_an_end_that_does_not_cover_an_acknowledgement() {
     let mut story = good();
-    story.list_latest(9, 29);
+    story.list(9, End::Latest, 29);
     assert_found(&story.events, 12, |anomaly| {
         matches!(
             anomaly,
@@ -304,8 +290,8 @@ fn rule_12_finds_an_end_that_does_not_cover_an_acknowledgement() {
 #[test]
 fn rule_12_finds_a_high_watermark_that_goes_back() {
     let mut story = good();
-    story.list_latest(9, 33);
-    story.list_latest(9, 32);
+    story.list(9, End::Latest, 33);
+    story.list(9, End::Latest, 32);
     assert_found(&story.events, 12, |anomaly| {
         matches!(
             anomaly,
@@ -323,16 +309,8 @@ fn rule_12_finds_a_log_start_that_goes_back() {
     let mut story = good();
     for (process, log_start) in [(20, 2), (21, 1)] {
         story.poll(process, records(2, 4), 30, false);
-        let Some(Event {
-            action: Action::Poll {
-                seen: Some(seen), ..
-            },
-            ..
-        }) = story.events.last_mut()
-        else {
-            unreachable!("a poll was answered last");
-        };
-        seen.log_start = log_start;
+        let last = story.events.iter_mut().rev().find_map(seen);
+        last.unwrap().log_start = log_start;
     }
     let went_back = |anomaly: &Anomaly| {
         matches!(
@@ -396,13 +374,10 @@ fn rule_16_finds_an_operation_that_does_not_end() {
             offset: None,
         },
     );
-    let late = story.events.last().unwrap().t + 1_000_000;
-    story.invoke(0, Action::Heal);
-    let heal = story.events.pop().unwrap();
-    story.events.insert(0, Event { t: 0, ..heal });
-    story.list_latest(9, 30);
+    story.list(5, End::Latest, 30);
+    assert_eq!(anomalies(&story.events), []);
     for event in story.events.iter_mut().rev().take(2) {
-        event.t += late;
+        event.t += 1_000_000;
     }
     assert_found(&story.events, 16, |anomaly| {
         matches!(anomaly, Anomaly::Stuck { process: 9, .. })
