@@ -1,7 +1,6 @@
 //! Checks a [history] against the cluster's guarantees.
 //!
-//! It is written from the rules alone and shares no code with the broker. The rules have the numbers that the
-//! project's reliability notes give them:
+//! It is written from the rules alone and shares no code with the broker.
 //!
 //! | rule | anomaly |
 //! |---|---|
@@ -21,7 +20,7 @@
 //! | 15 | a consumer group: a partition with two owners in one generation, a commit by a non-owner, a lost commit, or a commit of unread records |
 //! | 16 | no progress after faults end |
 //!
-//! Rule 17 (cycles) is not checked: transactions may interleave, as in Kafka. [`queues`] has the rules for work queues, and
+//! Cycles are not checked: transactions may interleave, as in Kafka. [`queues`] has the rules for work queues, and
 //! [`transactions`] those for transactions and compacted topics.
 
 pub mod history;

@@ -126,29 +126,21 @@ impl Claim<'_> {
     /// A fetched offset must come from the last commit or a concurrent one. Commits may lower the offset.
     fn forgotten(&self, group: &str, partition: u32) -> Vec<Anomaly> {
         let is_wrong = |(asked, found): &&(&Operation, Option<u64>)| {
-            let mut known = self
-                .acked()
-                .filter(|one| one.operation.ended < asked.invoked);
             let was_there = self.commits.iter().any(|commit| {
                 let began = commit.operation.invoked < asked.ended;
                 commit.offset == *found && began && !self.is_over(commit, asked)
             });
-            let is_untouched = found.is_none() && known.next().is_none();
+            let is_untouched = found.is_none() && self.acked_before(asked).next().is_none();
             !was_there && !is_untouched
         };
         let wrong = self.found.iter().filter(is_wrong);
         wrong
-            .map(|(asked, found)| {
-                let before = self
-                    .acked()
-                    .filter(|one| one.operation.ended < asked.invoked);
-                Anomaly::CommitForgotten {
-                    group: group.to_owned(),
-                    partition,
-                    op: asked.op,
-                    found: *found,
-                    committed: before.last().and_then(|last| last.offset),
-                }
+            .map(|(asked, found)| Anomaly::CommitForgotten {
+                group: group.to_owned(),
+                partition,
+                op: asked.op,
+                found: *found,
+                committed: self.acked_before(asked).last().and_then(|last| last.offset),
             })
             .collect()
     }
@@ -157,10 +149,7 @@ impl Claim<'_> {
     /// unless its member's generation has ended.
     fn is_over(&self, commit: &Commit<'_>, asked: &Operation) -> bool {
         let generation = |of: &Commit<'_>| of.member.map(|member| member.generation);
-        let mut later = self
-            .acked()
-            .filter(|one| one.operation.ended < asked.invoked);
-        later.any(|later| {
+        self.acked_before(asked).any(|later| {
             let is_behind = later.operation.invoked > commit.operation.ended;
             let is_fenced = generation(commit).is_some() && generation(later) > generation(commit);
             (commit.operation.finish == Finish::Ok && is_behind) || is_fenced
@@ -202,6 +191,11 @@ impl Claim<'_> {
             }));
         }
         found
+    }
+
+    fn acked_before(&self, asked: &Operation) -> impl Iterator<Item = &Commit<'_>> {
+        let invoked = asked.invoked;
+        self.acked().filter(move |it| it.operation.ended < invoked)
     }
 
     fn acked(&self) -> impl Iterator<Item = &Commit<'_>> {

@@ -13,18 +13,12 @@ pub(crate) fn check(facts: &Facts<'_>) -> Vec<Anomaly> {
             Some((send.operation.ended, last))
         }));
         found.extend(stale_ends(partition, about, &acked));
-        found.extend(ends_going_back(
-            partition,
-            about,
-            End::Earliest,
-            "log start",
-        ));
-        found.extend(ends_going_back(
-            partition,
-            about,
-            End::Latest,
-            "high watermark",
-        ));
+        for (end, which) in [
+            (End::Earliest, "log start"),
+            (End::Latest, "high watermark"),
+        ] {
+            found.extend(ends_going_back(partition, about, end, which));
+        }
         found.extend(outside_of_ends(partition, about));
         found.extend(order_of_sends(partition, about, &acked));
     }
