@@ -1,11 +1,12 @@
 //! The brokers' environment: disks whose power can be cut, hosts that can be isolated, or just this machine.
 
-use strandline_tests::harness::{Location, LoopDisk, Network, Turn};
+use strandline_tests::harness::{Cluster, Location, LoopDisk, Network, Turn, skip};
 
 use crate::fault::Fault;
+use crate::injection::BROKERS;
 
-/// Three brokers and a spare.
-pub(crate) const LOCATIONS: u32 = 4;
+/// The brokers and a spare.
+const LOCATIONS: u32 = BROKERS + 1;
 
 const MEBIBYTES: u64 = 512;
 
@@ -17,12 +18,22 @@ pub(crate) struct Fixture {
 }
 
 impl Fixture {
-    /// What these faults need. `None` in the process that only waits for the one within the test's network.
-    ///
-    /// # Errors
-    /// What the machine lacks.
+    /// What these faults need. `None` if the test is skipped, or has run in another process within its own network.
+    /// Call it on the test's thread, which has the test's name.
     #[track_caller]
-    pub(crate) fn of(test: &str, faults: &[Fault]) -> Result<Option<Self>, String> {
+    pub(crate) fn of(faults: &[Fault]) -> Option<Self> {
+        let thread = std::thread::current();
+        let test = thread.name().filter(|name| name.contains("::"));
+        let test = test.expect("the thread of a test");
+        Self::make(test, faults).unwrap_or_else(|lacking| {
+            skip(test, &lacking);
+            None
+        })
+    }
+
+    /// Fails with what the machine lacks.
+    #[track_caller]
+    fn make(test: &str, faults: &[Fault]) -> Result<Option<Self>, String> {
         let _turn = Turn::on_a_processor();
         let mut network = None;
         if faults.iter().any(|fault| fault.needs_network()) {
@@ -43,12 +54,22 @@ impl Fixture {
         }))
     }
 
-    /// Where each broker stands.
-    pub(crate) fn locations(&self) -> Vec<Location> {
-        (0..LOCATIONS).map(|id| self.location(id)).collect()
+    /// Starts the brokers, without the spare.
+    #[track_caller]
+    pub(crate) fn start(&self, flags: &[&str]) -> Cluster {
+        Cluster::start_at((0..BROKERS).map(|id| self.location(id)).collect(), flags)
     }
 
-    fn location(&self, id: u32) -> Location {
+    /// Cuts the power of these brokers at once, and restores it. They stay down.
+    #[track_caller]
+    pub(crate) fn cut_power(&self, cluster: &mut Cluster, ids: &[u32]) {
+        ids.iter().for_each(|id| cluster.freeze(*id));
+        ids.iter().for_each(|id| self.disk(*id).cut_power());
+        ids.iter().for_each(|id| cluster.kill(*id));
+        ids.iter().for_each(|id| self.disk(*id).restore_power());
+    }
+
+    pub(crate) fn location(&self, id: u32) -> Location {
         let disk = self.disks.get(id as usize);
         let network = self.network.as_ref();
         Location {

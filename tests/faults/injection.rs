@@ -1,7 +1,7 @@
 //! Fault injection: three brokers, a replicated topic, load, repeated faults and a final check.
 
 use checker::history::Action;
-use strandline_tests::harness::{fault_cycles, skip};
+use strandline_tests::harness::fault_cycles;
 use strandline_tests::load::{PARTITIONS, Workload, judge, read_to_end, verify};
 use tokio::runtime::Runtime;
 use tokio::task::block_in_place;
@@ -14,16 +14,14 @@ use crate::scenario::Scenario;
 /// How many brokers belong to the cluster.
 pub(crate) const BROKERS: u32 = 3;
 
-/// Injects randomly chosen faults into brokers under load, one at a time. `test` is the test's full name.
+/// Injects randomly chosen faults into brokers under load, one at a time.
 #[track_caller]
-pub(crate) fn inject(test: &str, faults: &[Fault]) {
-    let fixture = match Fixture::of(test, faults) {
-        Ok(Some(fixture)) => fixture,
-        Ok(None) => return,
-        Err(lacking) => return skip(test, &lacking),
+pub(crate) fn inject(faults: &[Fault]) {
+    let Some(fixture) = Fixture::of(faults) else {
+        return;
     };
     let runtime = Runtime::new().expect("a runtime starts");
-    let mut scenario = Scenario::set(&fixture, &[], runtime.handle().clone());
+    let mut scenario = Scenario::set(&fixture, &[], &[], runtime.handle().clone());
     runtime.block_on(run(&mut scenario, faults));
     conclude(&mut scenario);
 }

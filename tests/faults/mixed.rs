@@ -20,8 +20,5 @@ fn chosen() -> Vec<Fault> {
 
 #[test]
 fn no_acknowledged_record_is_lost_or_doubled_whatever_happens() {
-    inject(
-        "mixed::no_acknowledged_record_is_lost_or_doubled_whatever_happens",
-        &chosen(),
-    );
+    inject(&chosen());
 }

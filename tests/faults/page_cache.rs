@@ -1,7 +1,7 @@
 //! Power cuts under a topic on `page-cache`: what is acknowledged is written and not synced.
 
 use serde_json::Value;
-use strandline_tests::harness::{Cluster, eventually, skip};
+use strandline_tests::harness::{Cluster, eventually};
 use strandline_tests::load::{PARTITIONS, Workload, verify};
 use tokio::runtime::Runtime;
 use tokio::task::block_in_place;
@@ -15,14 +15,11 @@ const LAX: &str = "durability=page-cache";
 
 #[test]
 fn no_record_on_page_cache_is_lost_when_the_power_of_one_broker_after_the_other_is_cut() {
-    let test = "page_cache::no_record_on_page_cache_is_lost_when_the_power_of_one_broker_after_the_other_is_cut";
-    let fixture = match Fixture::of(test, &[Fault::PowerCut]) {
-        Ok(Some(fixture)) => fixture,
-        Ok(None) => return,
-        Err(lacking) => return skip(test, &lacking),
+    let Some(fixture) = Fixture::of(&[Fault::PowerCut]) else {
+        return;
     };
     let runtime = Runtime::new().expect("a runtime starts");
-    let mut scenario = Scenario::set(&fixture, &[LAX], runtime.handle().clone());
+    let mut scenario = Scenario::set(&fixture, &[], &[LAX], runtime.handle().clone());
     runtime.block_on(async {
         let stage = scenario.stage.clone();
         let load = Workload::start(&stage, &mut scenario.chance);
@@ -86,33 +83,18 @@ fn doubts(cluster: &Cluster, topic: &str) -> Vec<String> {
 
 #[test]
 fn when_the_power_of_all_is_cut_page_cache_topics_wait_for_an_operator_and_others_for_nobody() {
-    let test = "page_cache::when_the_power_of_all_is_cut_page_cache_topics_wait_for_an_operator_and_others_for_nobody";
-    let fixture = match Fixture::of(test, &[Fault::PowerCutOfAll]) {
-        Ok(Some(fixture)) => fixture,
-        Ok(None) => return,
-        Err(lacking) => return skip(test, &lacking),
+    let Some(fixture) = Fixture::of(&[Fault::PowerCutOfAll]) else {
+        return;
     };
-    let mut locations = fixture.locations();
-    locations.truncate(BROKERS as usize);
-    let mut cluster = Cluster::start_at(locations, &[]);
+    let mut cluster = fixture.start(&[]);
     cluster.create_topic("lax", 1, BROKERS, &[LAX]).ok();
     cluster.create_topic("strict", 1, BROKERS, &[]).ok();
     let written = lines(500);
     produce(&cluster, "lax", &written);
     produce(&cluster, "strict", &written);
-    for id in 0..BROKERS {
-        cluster.freeze(id);
-    }
-    for id in 0..BROKERS {
-        fixture.disk(id).cut_power();
-    }
-    for id in 0..BROKERS {
-        cluster.kill(id);
-    }
-    for id in 0..BROKERS {
-        fixture.disk(id).restore_power();
-        cluster.launch(id);
-    }
+    let all = cluster.ids();
+    fixture.cut_power(&mut cluster, &all);
+    all.into_iter().for_each(|id| cluster.launch(id));
     eventually("everybody's doubt is known", || {
         let all = doubts(&cluster, "lax");
         (all == vec!["in-doubt"; BROKERS as usize]).then_some(())
@@ -166,23 +148,14 @@ fn when_the_power_of_all_is_cut_page_cache_topics_wait_for_an_operator_and_other
 
 #[test]
 fn a_power_cut_that_was_got_over_does_not_make_the_next_clean_stop_another() {
-    let test =
-        "page_cache::a_power_cut_that_was_got_over_does_not_make_the_next_clean_stop_another";
-    let fixture = match Fixture::of(test, &[Fault::PowerCut]) {
-        Ok(Some(fixture)) => fixture,
-        Ok(None) => return,
-        Err(lacking) => return skip(test, &lacking),
+    let Some(fixture) = Fixture::of(&[Fault::PowerCut]) else {
+        return;
     };
-    let mut locations = fixture.locations();
-    locations.truncate(BROKERS as usize);
-    let mut cluster = Cluster::start_at(locations, &[]);
+    let mut cluster = fixture.start(&[]);
     cluster.create_topic("lax", 1, BROKERS, &[LAX]).ok();
     produce(&cluster, "lax", &lines(500));
     let (id, disk) = (1, fixture.disk(1));
-    cluster.freeze(id);
-    disk.cut_power();
-    cluster.kill(id);
-    disk.restore_power();
+    fixture.cut_power(&mut cluster, &[id]);
     cluster.restart(id);
     let power_cuts = |cluster: &Cluster| {
         let log = cluster.log(id);

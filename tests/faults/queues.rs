@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, JumpingClock, Turn, fault_cycles, skip};
+use strandline_tests::harness::{Cluster, JumpingClock, Turn, fault_cycles};
 
 use crate::fault::Fault;
 use crate::fixture::Fixture;
@@ -39,15 +39,10 @@ fn no_message_is_lost_or_has_two_holders_while_leaders_are_killed_and_paused() {
 
 #[test]
 fn no_message_is_lost_or_has_two_holders_while_leaders_are_cut_off() {
-    let test = "queues::no_message_is_lost_or_has_two_holders_while_leaders_are_cut_off";
-    let fixture = match Fixture::of(test, &[Fault::CutOff]) {
-        Ok(Some(fixture)) => fixture,
-        Ok(None) => return,
-        Err(lacking) => return skip(test, &lacking),
+    let Some(fixture) = Fixture::of(&[Fault::CutOff]) else {
+        return;
     };
-    let mut locations = fixture.locations();
-    locations.truncate(BROKERS as usize);
-    let mut cluster = Cluster::start_at(locations, &[]);
+    let mut cluster = fixture.start(&[]);
     let network = fixture.network();
     inject_at_leaders(
         &mut cluster,

@@ -35,27 +35,17 @@ pub(crate) struct Scenario<'a> {
 }
 
 impl<'a> Scenario<'a> {
-    /// Brokers that run, and a topic on them.
+    /// Starts brokers with these flags, and creates a topic with this config.
     #[track_caller]
-    pub(crate) fn set(fixture: &'a Fixture, config: &[&str], runtime: Handle) -> Self {
-        Self::set_with(fixture, &[], config, runtime)
-    }
-
-    /// The same, with more flags for the brokers.
-    #[track_caller]
-    pub(crate) fn set_with(
+    pub(crate) fn set(
         fixture: &'a Fixture,
         flags: &[&str],
         config: &[&str],
         runtime: Handle,
     ) -> Self {
         let chance = Chance::seeded();
-        let mut locations = fixture.locations();
-        let spare = locations.split_off(BROKERS as usize);
-        let mut cluster = Cluster::start_at(locations, &[&FLAGS, flags].concat());
-        for location in spare {
-            cluster.add_at(location);
-        }
+        let mut cluster = fixture.start(&[&FLAGS, flags].concat());
+        cluster.add_at(fixture.location(BROKERS));
         let members: BTreeSet<_> = (0..BROKERS).collect();
         let addresses = members.iter().map(|id| cluster.grpc(*id)).collect();
         let stage = Stage::new(TOPIC.to_owned(), addresses).at_pace(pace());

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use strandline_tests::harness::{TIMEOUT, fault_cycles, skip};
+use strandline_tests::harness::{TIMEOUT, fault_cycles};
 use strandline_tests::load::{PARTITIONS, Workload, judge, verify};
 use strandline_tests::transactions::TransactionLoad;
 use strandline_tests::transforms::{RECORD_TIME, TransformLoad};
@@ -23,16 +23,13 @@ const FAULTS: [Fault; 3] = [Fault::Kill, Fault::PowerCut, Fault::Kill];
 
 #[test]
 fn every_kind_of_load_survives_kills_and_power_cuts() {
-    let test = "together::every_kind_of_load_survives_kills_and_power_cuts";
-    let fixture = match Fixture::of(test, &FAULTS) {
-        Ok(Some(fixture)) => fixture,
-        Ok(None) => return,
-        Err(lacking) => return skip(test, &lacking),
+    let Some(fixture) = Fixture::of(&FAULTS) else {
+        return;
     };
     let runtime = Runtime::new().expect("a runtime starts");
     let _entered = runtime.enter();
     let flags = [transactions::FLAGS[0], RECORD_TIME];
-    let mut scenario = Scenario::set_with(&fixture, &flags, &[], runtime.handle().clone());
+    let mut scenario = Scenario::set(&fixture, &flags, &[], runtime.handle().clone());
     let stage = scenario.stage.clone();
     let (cluster, chance) = (&mut scenario.cluster, &mut scenario.chance);
 

@@ -8,9 +8,7 @@ mod transport;
 use std::time::Duration;
 
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{
-    Cluster, TIMEOUT, eventually, fault_cycles, runs_shipped_binary, skip,
-};
+use strandline_tests::harness::{Cluster, TIMEOUT, eventually, fault_cycles, runs_shipped_binary};
 use strandline_tests::transactions::{COMPACTED_TOPIC, LoadSettings, TransactionLoad};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
@@ -24,20 +22,17 @@ pub(crate) const FLAGS: [&str; 1] = ["--retention-check-interval=1s"];
 
 #[test]
 fn transactions_and_last_values_survive_kills() {
-    let test = "transactions::transactions_and_last_values_survive_kills";
-    inject(test, [Fault::Kill, Fault::KillAll]);
+    inject([Fault::Kill, Fault::KillAll]);
 }
 
 #[test]
 fn transactions_and_last_values_survive_power_cuts() {
-    let test = "transactions::transactions_and_last_values_survive_power_cuts";
-    inject(test, [Fault::PowerCut, Fault::PowerCutOfAll]);
+    inject([Fault::PowerCut, Fault::PowerCutOfAll]);
 }
 
 #[test]
 fn transactions_and_last_values_survive_network_cuts() {
-    let test = "transactions::transactions_and_last_values_survive_network_cuts";
-    inject(test, [Fault::CutOff, Fault::OneWay]);
+    inject([Fault::CutOff, Fault::OneWay]);
 }
 
 pub(crate) fn settings() -> LoadSettings {
@@ -68,17 +63,14 @@ pub(crate) fn create_topics(cluster: &Cluster) {
     }
 }
 
-/// Injects the faults in turn. `test` is the test's full name.
+/// Injects the faults in turn.
 #[track_caller]
-fn inject(test: &str, faults: [Fault; 2]) {
-    let fixture = match Fixture::of(test, &faults) {
-        Ok(Some(fixture)) => fixture,
-        Ok(None) => return,
-        Err(lacking) => return skip(test, &lacking),
+fn inject(faults: [Fault; 2]) {
+    let Some(fixture) = Fixture::of(&faults) else {
+        return;
     };
-    let (mut chance, mut locations) = (Chance::seeded(), fixture.locations());
-    locations.truncate(BROKERS as usize);
-    let mut cluster = Cluster::start_at(locations, &FLAGS);
+    let mut chance = Chance::seeded();
+    let mut cluster = fixture.start(&FLAGS);
     create_topics(&cluster);
     let runtime = Runtime::new().expect("a runtime starts");
     let _entered = runtime.enter();
@@ -125,12 +117,12 @@ pub(crate) fn crash(
         Fault::KillAll | Fault::PowerCutOfAll => (0..BROKERS).collect(),
         _ => vec![victim],
     };
-    let disks = victims.iter().filter(|_| fault.needs_disks());
-    let disks: Vec<_> = disks.map(|id| fixture.disk(*id)).collect();
-    victims.iter().for_each(|id| cluster.freeze(*id));
-    disks.iter().for_each(|disk| disk.cut_power());
-    victims.iter().for_each(|id| cluster.kill(*id));
-    disks.iter().for_each(|disk| disk.restore_power());
+    if fault.needs_disks() {
+        fixture.cut_power(cluster, &victims);
+    } else {
+        victims.iter().for_each(|id| cluster.freeze(*id));
+        victims.iter().for_each(|id| cluster.kill(*id));
+    }
     if victims.len() == 1 {
         progress();
     }

@@ -18,27 +18,14 @@ const COPY_STARTS: u32 = 3;
 
 pub(super) fn cut_power(scenario: &mut Scenario<'_>) {
     let victim = scenario.any();
-    let disk = scenario.fixture.disk(victim);
-    scenario.cluster.freeze(victim);
-    disk.cut_power();
-    scenario.cluster.kill(victim);
-    disk.restore_power();
+    scenario.fixture.cut_power(&mut scenario.cluster, &[victim]);
     scenario.cluster.launch(victim);
 }
 
 pub(super) fn cut_power_of_all(scenario: &mut Scenario<'_>) {
     let members = scenario.members();
-    for id in &members {
-        scenario.cluster.freeze(*id);
-    }
-    for id in &members {
-        scenario.fixture.disk(*id).cut_power();
-    }
-    for id in &members {
-        scenario.cluster.kill(*id);
-    }
+    scenario.fixture.cut_power(&mut scenario.cluster, &members);
     for id in members {
-        scenario.fixture.disk(id).restore_power();
         scenario.cluster.launch(id);
     }
 }
