@@ -7,7 +7,7 @@ use strandline_tests::chance::Chance;
 use strandline_tests::harness::{Cluster, TIMEOUT, Turn, example_binary};
 use strandline_tests::transactions::TransactionLoad;
 use tokio::runtime::Runtime;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::{BROKERS, FLAGS, KafkaTransport, create_topics, settings};
 
@@ -59,6 +59,10 @@ fn broken_rules(bug: &'static str, rules: &BTreeSet<u8>, limit: Duration) -> BTr
         let (began, mut broken) = (Instant::now(), BTreeSet::new());
         while !rules.is_subset(&broken) && began.elapsed() < limit {
             broken.extend(load.broken_rules().await);
+        }
+        if broken.is_empty() {
+            let made = timeout(TIMEOUT, load.progress(1)).await;
+            made.expect("transactions are committed");
         }
         broken
     })
