@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use crate::harness::Api;
 use checker::history::{Action, End, Kind, Seen};
 use rpc::Reason;
 use rpc::v1::offset_query::Position;
 use rpc::v1::{Earliest, FetchPartition, FetchResult, Latest, ListOffsetsRequest, OffsetQuery};
-
-use super::payload::name_of;
 use tokio::time::timeout;
 
+use super::payload::name_of;
 use super::stage::{PARTITIONS, Stage};
+use crate::harness::{Api, TIMEOUT};
 
 /// Response timeout. A paused or partitioned broker never responds.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -39,15 +38,21 @@ pub async fn read_to_end(
     last_reading: bool,
 ) -> Vec<(u64, String)> {
     let process = stage.new_process();
-    let mut api = stage.connect().await;
+    let connected = timeout(TIMEOUT, stage.connect()).await;
+    let mut api = connected.expect("a broker accepts connections");
     let mut read = Vec::new();
     let (mut next, mut end) = (from, None);
     while end.is_none_or(|end| next < end) {
-        let Some(result) = poll(stage, &mut api, process, partition, next, last_reading).await
-        else {
-            api = stage.connect().await;
-            continue;
+        let polling = async {
+            loop {
+                match poll(stage, &mut api, process, partition, next, last_reading).await {
+                    Some(result) => return result,
+                    None => api = stage.connect().await,
+                }
+            }
         };
+        let result = timeout(TIMEOUT, polling).await;
+        let result = result.expect("a broker serves the partition");
         end.get_or_insert(result.high_watermark as u64);
         next = result.next_offset as u64;
         read.extend(names(&result));
