@@ -144,7 +144,7 @@ impl<T: TransactionTransport> TransactionLoad<T> {
                 .history
                 .writes
                 .iter()
-                .filter(|it| matches!(it.partition, Partition::Compacted(_)))
+                .filter(|it| it.partition.is_compacted())
                 .map(|it| it.content.clone())
                 .collect(),
         }

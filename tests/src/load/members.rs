@@ -18,9 +18,8 @@ use crate::chance::Chance;
 use crate::harness::Api;
 use crate::members::{Floor, GROUP, MemberTransport, Next, SESSION, Setback, Told, share};
 
-/// Response timeout, on top of the long-poll wait. A paused or partitioned broker never responds.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-const NEWS_WAIT: Duration = Duration::from_secs(1);
+/// Response timeout. A paused or partitioned broker never responds.
+const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
 /// A member that reaches its group over the network.
 struct Remote {
@@ -50,7 +49,7 @@ impl Remote {
         &mut self,
         request: impl Future<Output = Result<Response<T>, Status>>,
     ) -> Result<T, Setback> {
-        let setback = match timeout(NEWS_WAIT + ANSWER_WITHIN, request).await {
+        let setback = match timeout(ANSWER_WITHIN, request).await {
             Ok(Ok(answer)) => return Ok(answer.into_inner()),
             Ok(Err(status)) => setback(&Error::from_status(&status)),
             Err(_) => Setback::Unanswered,

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 /// The bytes of the value with this name.
-pub(super) fn bytes_of(name: &str) -> Vec<u8> {
+pub fn value_of(name: &str) -> Bytes {
     let sum = name.bytes().fold(7_u64, |sum, byte| {
         sum.wrapping_mul(31).wrapping_add(byte.into())
     });
@@ -15,12 +15,7 @@ pub(super) fn bytes_of(name: &str) -> Vec<u8> {
     };
     let mut bytes = format!("{name}|").into_bytes();
     bytes.extend((0..padding).map(|index| (sum.wrapping_add(index * index) % 251) as u8));
-    bytes
-}
-
-/// The same as a record holds it.
-pub fn value_of(name: &str) -> Bytes {
-    bytes_of(name).into()
+    bytes.into()
 }
 
 /// The name of a value; fails where its bytes are not those of that name.
@@ -31,7 +26,7 @@ pub(super) fn name_of(bytes: &[u8]) -> String {
         .expect("a value has a name");
     let name = String::from_utf8(bytes[..end].to_vec()).expect("a name is text");
     assert!(
-        bytes == bytes_of(&name),
+        value_of(&name) == bytes,
         "the value of `{name}` has other bytes than were sent: {bytes:?}"
     );
     name

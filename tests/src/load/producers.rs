@@ -3,8 +3,6 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::chance::Chance;
-use crate::harness::Api;
 use checker::history::{Action, Kind, Open};
 use rpc::Reason;
 use rpc::v1::produce_batch::Payload;
@@ -17,8 +15,10 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Request;
 
-use super::payload::bytes_of;
+use super::payload::value_of;
 use super::stage::Stage;
+use crate::chance::Chance;
+use crate::harness::Api;
 
 /// Response timeout. A paused or partitioned broker never responds.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(15);
@@ -97,7 +97,7 @@ impl Producer {
 
     fn message(&self, pending: &Pending) -> ProduceBatch {
         let record = |name: &String| Record {
-            value: Some(bytes_of(name).into()),
+            value: Some(value_of(name)),
             ..Record::default()
         };
         let records = PlainRecords {

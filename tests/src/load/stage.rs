@@ -1,7 +1,7 @@
 //! State shared by the load's producers and consumers.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use crate::harness::{Api, Login, TIMEOUT};
@@ -27,12 +27,12 @@ pub struct Stage {
     addresses: watch::Sender<Vec<String>>,
     login: Login,
     turn: Arc<AtomicUsize>,
-    pub(super) stopping: watch::Sender<bool>,
+    stopping: watch::Sender<bool>,
     /// How many batches were acknowledged, by partition.
     counts: watch::Sender<[u64; PARTITIONS as usize]>,
     acknowledged: Arc<Mutex<BTreeMap<(u32, u64), String>>>,
     refused: Arc<Mutex<BTreeMap<String, u64>>>,
-    processes: watch::Sender<u32>,
+    processes: Arc<AtomicU32>,
 }
 
 impl Stage {
@@ -49,7 +49,7 @@ impl Stage {
             counts: watch::Sender::new([0; PARTITIONS as usize]),
             acknowledged: Arc::default(),
             refused: Arc::default(),
-            processes: watch::Sender::new(0),
+            processes: Arc::default(),
         }
     }
 
@@ -106,12 +106,7 @@ impl Stage {
 
     /// Allocates a unique process number.
     pub fn new_process(&self) -> u32 {
-        let mut number = 0;
-        self.processes.send_modify(|last| {
-            *last += 1;
-            number = *last;
-        });
-        number
+        self.processes.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     /// Stops the load after in-flight requests finish.
@@ -126,10 +121,7 @@ impl Stage {
 
     /// A batch was acknowledged.
     pub fn acknowledge(&self, partition: u32, base_offset: u64, values: &[String]) {
-        let mut acknowledged = self
-            .acknowledged
-            .lock()
-            .expect("nobody panics with the lock");
+        let mut acknowledged = self.acknowledged.lock().unwrap();
         for (offset, value) in (base_offset..).zip(values) {
             acknowledged.insert((partition, offset), value.clone());
         }
@@ -139,13 +131,13 @@ impl Stage {
 
     /// A batch was refused for this reason.
     pub(super) fn refuse(&self, reason: &str) {
-        let mut refused = self.refused.lock().expect("nobody panics with the lock");
+        let mut refused = self.refused.lock().unwrap();
         *refused.entry(reason.to_owned()).or_default() += 1;
     }
 
     /// How many batches have been refused for this reason.
     pub fn refused(&self, reason: &str) -> u64 {
-        let refused = self.refused.lock().expect("nobody panics with the lock");
+        let refused = self.refused.lock().unwrap();
         refused.get(reason).copied().unwrap_or(0)
     }
 
@@ -156,10 +148,7 @@ impl Stage {
 
     /// What has been acknowledged in a partition from an offset on.
     pub fn acknowledged_from(&self, partition: u32, from: u64) -> Vec<(u64, String)> {
-        let acknowledged = self
-            .acknowledged
-            .lock()
-            .expect("nobody panics with the lock");
+        let acknowledged = self.acknowledged.lock().unwrap();
         let range = acknowledged.range((partition, from)..(partition + 1, 0));
         range
             .map(|((_, offset), value)| (*offset, value.clone()))

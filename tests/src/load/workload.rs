@@ -37,7 +37,7 @@ impl Workload {
 
     /// Stops the load after in-flight requests finish.
     pub async fn stop(mut self) {
-        self.stage.stopping.send_replace(true);
+        self.stage.stop();
         let all = async {
             while let Some(ended) = self.tasks.join_next().await {
                 ended.expect("no part of the load panics");
