@@ -10,21 +10,13 @@ use bytes::BytesMut;
 use metadata::command::FormCluster;
 use metadata::{AccessChange, ClusterLimits, ClusterState, Command, UserChange, UserExpectation};
 use model::access::{AccessRule, Operation, PatternType, Permission, ResourceType};
-use model::batch::control::{self, ControlKind};
+use model::batch::control;
 use model::batch::{Batch, BatchBuilder, BuildError, Codec, ProducerStamp, RecordHeader};
 use model::{ClusterId, ProducerId, Timestamp};
 use prost::Message;
 use rpc::v1;
 use rpc::v1::produce_batch::Payload;
-
-const KINDS: [ControlKind; 6] = [
-    ControlKind::Blank,
-    ControlKind::Membership,
-    ControlKind::LogStart,
-    ControlKind::Answer,
-    ControlKind::Command,
-    ControlKind::Clean,
-];
+use strandline_fuzz::replication_entries::KINDS;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut all = Vec::new();

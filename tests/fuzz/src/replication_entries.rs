@@ -8,7 +8,8 @@ use replication::fuzzing;
 
 use crate::replication_decode::Cluster;
 
-const KINDS: [ControlKind; 6] = [
+/// Every kind of Raft's own entries.
+pub const KINDS: [ControlKind; 6] = [
     ControlKind::Blank,
     ControlKind::Membership,
     ControlKind::LogStart,

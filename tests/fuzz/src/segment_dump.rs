@@ -14,5 +14,6 @@ pub fn run(data: &[u8]) {
         .filter_map(Result::ok)
         .map(|dumped| dumped.batch.total_bytes())
         .sum();
+    fs::remove_dir_all(&directory).expect("the directory is removed");
     assert!(bytes <= data.len(), "more was dumped than there is");
 }
