@@ -30,7 +30,7 @@ use crate::trace::{Trace, note};
 use clients::Client;
 use fleet::{Fleet, World};
 use gossip::FakeGossip;
-use harm::{hand_over, harm, is_calm, operate, wanted};
+use harm::{TRIM_END, hand_over, harm, is_calm, operate, wanted};
 use members::Simulated;
 use pipelined::{Library, Link};
 
@@ -197,7 +197,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
         read_all_copies(&fleet, &mut client, partition).await;
     }
     supervisor.abort();
-    let (found, acknowledged) = judge_history(&recorder, PROGRESS_WITHIN);
+    let (found, acknowledged) = judge_history(&recorder, PROGRESS_WITHIN, TRIM_END);
     found.into_iter().for_each(|what| fleet.violation(what));
     outcome(seed, &fleet, acknowledged)
 }

@@ -33,6 +33,8 @@ pub(crate) struct State {
     pub(crate) producing: BTreeMap<u64, u64>,
     /// Trims that forgot silent producers.
     pub(crate) forgetful_trims: u64,
+    /// The highest log start that was requested.
+    pub(crate) trimmed_to: u64,
     pub(crate) violations: Vec<String>,
     /// Every replica that holds the group, for repairs and readmissions under way.
     holders: Arc<Mutex<BTreeSet<ReplicaId>>>,
@@ -112,6 +114,7 @@ impl Cluster {
             forgetful: BTreeSet::new(),
             producing: BTreeMap::new(),
             forgetful_trims: 0,
+            trimmed_to: 0,
             violations: Vec::new(),
         })))
     }

@@ -126,6 +126,7 @@ pub(crate) async fn trim(
     let trimming = process.spawn(async move {
         let since = {
             let mut state = cluster.lock();
+            state.trimmed_to = state.trimmed_to.max(to.get());
             let since = silent_since(&state, replica, &group, silence);
             state.forgetful_trims += u64::from(group.has_producers_idle_since(since));
             since

@@ -492,8 +492,8 @@ pub(crate) fn judge(
     counts: Counts,
     network: &Network,
 ) -> Outcome {
-    let (found, acknowledged) = judge_history(recorder, PROGRESS_WITHIN);
     let mut state = cluster.lock();
+    let (found, acknowledged) = judge_history(recorder, PROGRESS_WITHIN, state.trimmed_to);
     let trace = state.world.trace.clone();
     state.violations.extend(found);
     let up: Vec<_> = state.up().collect();
@@ -534,10 +534,15 @@ pub(crate) fn judge(
     }
 }
 
-/// Returns the checker's violations and the number of acknowledged batches.
-pub(crate) fn judge_history(recorder: &Recorder, progress_within: Duration) -> (Vec<String>, u64) {
+/// Returns the violations and the number of acknowledged batches. The checker excuses every loss below a reported log
+/// start, so none may exceed `trimmed_to`.
+pub(crate) fn judge_history(
+    recorder: &Recorder,
+    progress_within: Duration,
+    trimmed_to: u64,
+) -> (Vec<String>, u64) {
     let events = recorder.events();
-    let found = match check(&events, Expectations { progress_within }) {
+    let mut found = match check(&events, Expectations { progress_within }) {
         Ok(anomalies) => {
             let anomalies = anomalies.into_iter();
             let found = anomalies.map(|one| format!("{BY_CHECKER}{}: {one}", one.rule()));
@@ -545,6 +550,15 @@ pub(crate) fn judge_history(recorder: &Recorder, progress_within: Duration) -> (
         }
         Err(error) => vec![format!("a bad history: {error}")],
     };
+    let starts = events.iter().filter_map(|event| match &event.action {
+        Action::Poll { seen, .. } => Some(seen.as_ref()?.log_start),
+        _ => None,
+    });
+    if let Some(start) = starts.max().filter(|start| *start > trimmed_to) {
+        found.push(format!(
+            "the log starts at {start}, but no trim exceeded {trimmed_to}"
+        ));
+    }
     let is_ack = |event: &&checker::history::Event| {
         event.kind == Kind::Ok && matches!(event.action, Action::Send { .. })
     };

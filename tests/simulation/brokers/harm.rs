@@ -17,6 +17,9 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// Minimum time between disk replacements: the metadata needs a quorum too.
 const BETWEEN_DISKS: Duration = Duration::from_secs(5);
 
+/// The operator deletes records only below this offset.
+pub(super) const TRIM_END: u64 = 40;
+
 /// Injects faults for `lasts`, but none that topics of this durability need not survive.
 pub(super) async fn harm(fleet: &Fleet, mut chance: Chance, lasts: Duration, topics: Durability) {
     let end = Instant::now() + lasts;
@@ -288,7 +291,7 @@ impl Task {
             6 => Self::Drain(broker),
             7 => Self::Undrain(broker),
             8 => Self::Rebalance,
-            9 => Self::DeleteRecords(partition, Offset::new(chance.below(40))),
+            9 => Self::DeleteRecords(partition, Offset::new(chance.below(TRIM_END))),
             10 => Self::Create(beside(round)),
             _ => Self::Delete(beside(round)),
         }
