@@ -43,8 +43,25 @@ const MEMBERS_LIVE: Duration = Duration::from_secs(15);
 /// Timeout for the cluster to converge.
 const CONVERGE_WITHIN: Duration = Duration::from_secs(120);
 
-/// The number of kinds of faults and operator actions.
-pub(crate) const ACTION_KINDS: usize = 16;
+/// What every few seeds must have done.
+pub(crate) const EXPECTED_ACTIONS: &[&str] = &[
+    "kill",
+    "power cut",
+    "power cut of all",
+    "stop",
+    "pause",
+    "cut",
+    "weather",
+    "new disk",
+    "reassign",
+    "hand over",
+    "drain",
+    "undrain",
+    "rebalance",
+    "delete records",
+    "create a topic",
+    "delete a topic",
+];
 
 /// From this seed on, the only fault is constant leadership transfer, under many producers with poor links.
 pub(crate) const HANDOVER_SEEDS: u64 = 1 << 32;
@@ -52,11 +69,6 @@ pub(crate) const HANDOVER_SEEDS: u64 = 1 << 32;
 /// The topic that clients use.
 fn topic() -> TopicName {
     TopicName::new("t").unwrap()
-}
-
-/// Whether this run simulates whole brokers.
-pub(crate) fn are_wanted() -> bool {
-    std::env::var("STRAND_SIM_BROKERS").is_ok()
 }
 
 /// Starts the brokers and creates the topic. Also returns its number of partitions, and the supervisor.

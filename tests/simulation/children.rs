@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::directed::Schedule;
-use crate::run::Outcome;
+use crate::run::{Outcome, Subject};
 
 /// A run that takes longer than this hangs.
 const RUN_WITHIN: Duration = Duration::from_secs(900);
@@ -24,15 +24,17 @@ pub(crate) struct Wanted {
     pub(crate) aims: Option<String>,
     /// A directed schedule instead of random faults.
     pub(crate) schedule: Option<Schedule>,
-    /// Simulates whole brokers instead of one group.
-    pub(crate) brokers: bool,
-    /// Simulates whole brokers with the clients of queues.
-    pub(crate) queues: bool,
-    /// Simulates whole brokers with transactions and a compacted topic.
-    pub(crate) transactions: bool,
+    pub(crate) subject: Subject,
 }
 
 impl Wanted {
+    pub(crate) fn of(subject: Subject) -> Self {
+        Self {
+            subject,
+            ..Self::default()
+        }
+    }
+
     fn environment(&self) -> impl Iterator<Item = (&'static str, String)> {
         let schedule = self.schedule.map(|schedule| format!("{schedule:?}"));
         let all = [
@@ -40,12 +42,7 @@ impl Wanted {
             ("STRAND_SIM_FAULTS", self.faults.clone()),
             ("STRAND_SIM_AIMS", self.aims.clone()),
             ("STRAND_SIM_SCHEDULE", schedule),
-            ("STRAND_SIM_BROKERS", self.brokers.then(String::new)),
-            ("STRAND_SIM_QUEUES", self.queues.then(String::new)),
-            (
-                "STRAND_SIM_TRANSACTIONS",
-                self.transactions.then(String::new),
-            ),
+            ("STRAND_SIM_SUBJECT", Some(format!("{:?}", self.subject))),
         ];
         all.into_iter()
             .filter_map(|(name, value)| Some((name, value?)))
@@ -69,18 +66,12 @@ pub(crate) fn run_all(
         if running.is_empty() {
             return;
         }
-        let finished = running.iter_mut().position(Running::is_finished);
-        match finished {
-            Some(at) => {
-                if !done(running.swap_remove(at).outcome()) {
-                    for mut other in running {
-                        let _ = other.child.kill();
-                        let _ = other.child.wait();
-                    }
-                    return;
-                }
-            }
-            None => std::thread::sleep(Duration::from_millis(3)),
+        let Some(at) = running.iter_mut().position(Running::is_finished) else {
+            std::thread::sleep(Duration::from_millis(3));
+            continue;
+        };
+        if !done(running.swap_remove(at).outcome()) {
+            return;
         }
     }
 }
@@ -171,5 +162,13 @@ impl Running {
             }],
             ..Outcome::default()
         })
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // Both do nothing if the child has ended.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }

@@ -38,7 +38,9 @@ mod truth;
 
 use std::collections::BTreeMap;
 
+use children::Wanted;
 use directed::Schedule;
+use run::Subject;
 use tally::Tally;
 
 /// How many seeds of one kind run.
@@ -121,24 +123,37 @@ fn limit_memory() {
 
 #[test]
 fn the_same_seed_gives_the_same_run() {
-    for brokers in [false, true] {
-        let wanted = children::Wanted {
-            brokers,
-            ..Default::default()
-        };
-        for seed in [3, 1_000_007] {
-            let once = || children::run_one(seed, &wanted);
-            let (first, second) = (once(), once());
-            assert!(first.events > 1_000, "{first:?}");
-            assert_eq!(first, second, "seed {seed}");
-        }
+    for subject in [Subject::Group, Subject::Brokers] {
+        assert_repeats(subject, 3);
+        assert_repeats(subject, 1_000_007);
     }
+}
+
+#[test]
+fn the_same_seed_gives_the_same_run_with_queues() {
+    assert_repeats(Subject::Queues, 2);
+}
+
+#[test]
+fn the_same_seed_gives_the_same_run_with_transactions() {
+    assert_repeats(Subject::Transactions, 2);
+}
+
+#[track_caller]
+fn assert_repeats(subject: Subject, seed: u64) {
+    let mut runs = Vec::new();
+    children::run_all([seed, seed], &Wanted::of(subject), |outcome| {
+        runs.push(outcome);
+        true
+    });
+    assert!(runs[0].events > 1_000, "{:?}", runs[0]);
+    assert_eq!(runs[0], runs[1], "{subject:?}");
 }
 
 #[test]
 fn no_directed_schedule_breaks_a_promise() {
     for schedule in Schedule::ALL {
-        let wanted = children::Wanted {
+        let wanted = Wanted {
             schedule: Some(schedule),
             ..Default::default()
         };
@@ -153,108 +168,38 @@ fn no_directed_schedule_breaks_a_promise() {
 fn no_seed_of_a_sole_replica_breaks_a_promise() {
     let first = run::SOLE_SEEDS + number("STRAND_SIM_FIRST").unwrap_or(1);
     let mut tally = Tally::begin();
-    tally.run(first..first + SEEDS.count(), &children::Wanted::default());
-    tally.print();
-    let bad = &tally.bad;
-    assert!(bad.is_empty(), "broken promises, to be seen with {bad:#?}");
+    tally.run(first..first + SEEDS.count(), &Wanted::default());
+    tally.conclude();
 }
 
 #[test]
 fn no_seed_of_whole_brokers_breaks_a_promise() {
-    let wanted = children::Wanted {
-        brokers: true,
-        ..Default::default()
-    };
-    if let Some(seed) = number("STRAND_SIM_SEED") {
-        return children::show(seed, &wanted);
-    }
-    let count = BROKER_SEEDS.count();
-    let done = run_brokers(count, &wanted);
-    if count >= BROKER_SEEDS.covering {
-        assert_eq!(
-            done.len(),
-            brokers::ACTION_KINDS,
-            "some were never done: {done:?}"
-        );
-    }
+    run_brokers(Subject::Brokers, &BROKER_SEEDS, brokers::EXPECTED_ACTIONS);
 }
 
 #[test]
 fn no_seed_of_queues_breaks_a_promise() {
-    let wanted = children::Wanted {
-        queues: true,
-        ..Default::default()
-    };
-    run_covering(&QUEUE_SEEDS, &wanted, &brokers::queues::EXPECTED_ACTIONS);
+    let actions = brokers::queues::EXPECTED_ACTIONS;
+    run_brokers(Subject::Queues, &QUEUE_SEEDS, actions);
 }
 
 #[test]
 fn no_seed_of_transactions_breaks_a_promise() {
-    let wanted = children::Wanted {
-        transactions: true,
-        ..Default::default()
-    };
-    run_covering(
-        &TRANSACTION_SEEDS,
-        &wanted,
-        brokers::transactions::EXPECTED_ACTIONS,
-    );
+    let actions = brokers::transactions::EXPECTED_ACTIONS;
+    run_brokers(Subject::Transactions, &TRANSACTION_SEEDS, actions);
 }
 
 /// Runs seeds of whole brokers. If they are enough, each of the actions must happen.
 #[track_caller]
-fn run_covering(seeds: &Seeds, wanted: &children::Wanted, actions: &[&str]) {
+fn run_brokers(subject: Subject, seeds: &Seeds, actions: &[&str]) {
+    let (wanted, count) = (Wanted::of(subject), seeds.count());
     if let Some(seed) = number("STRAND_SIM_SEED") {
-        return children::show(seed, wanted);
+        return children::show(seed, &wanted);
     }
-    let count = seeds.count();
-    let done = run_brokers(count, wanted);
-    if count >= seeds.covering {
-        for &action in actions {
-            assert!(
-                done.contains_key(action),
-                "{action} never happened: {done:?}"
-            );
-        }
-    }
-}
-
-#[test]
-fn the_same_seed_gives_the_same_run_with_queues() {
-    let wanted = children::Wanted {
-        queues: true,
-        ..Default::default()
-    };
-    assert_repeats(&wanted);
-}
-
-#[test]
-fn the_same_seed_gives_the_same_run_with_transactions() {
-    let wanted = children::Wanted {
-        transactions: true,
-        ..Default::default()
-    };
-    assert_repeats(&wanted);
-}
-
-#[track_caller]
-fn assert_repeats(wanted: &children::Wanted) {
-    let mut runs = Vec::new();
-    children::run_all([2, 2], wanted, |outcome| {
-        runs.push(outcome);
-        true
-    });
-    assert!(runs[0].events > 1_000, "{:?}", runs[0]);
-    assert_eq!(runs[0], runs[1]);
-}
-
-/// Runs seeds of whole brokers, and returns how often each fault and action happened.
-#[track_caller]
-fn run_brokers(count: u64, wanted: &children::Wanted) -> BTreeMap<String, u64> {
     let first = number("STRAND_SIM_FIRST").unwrap_or(1);
     let (mut acknowledged, mut bad) = (0, Vec::new());
     let mut done: BTreeMap<String, u64> = BTreeMap::new();
-    children::run_all(first..first + count, wanted, |outcome| {
+    children::run_all(first..first + count, &wanted, |outcome| {
         acknowledged += outcome.acknowledged;
         for (what, count) in outcome.done {
             *done.entry(what).or_default() += count;
@@ -268,27 +213,29 @@ fn run_brokers(count: u64, wanted: &children::Wanted) -> BTreeMap<String, u64> {
     println!("{count} seeds of whole brokers, {acknowledged} batches acknowledged, {done:?}");
     assert!(bad.is_empty(), "broken promises, to be seen with {bad:?}");
     assert!(acknowledged > 20 * count);
-    done
+    if count >= seeds.covering {
+        for &action in actions {
+            assert!(done.contains_key(action), "{action} never happened");
+        }
+    }
 }
 
 #[test]
 fn no_seed_breaks_a_promise_and_every_fault_meets_every_step() {
     if let Some(seed) = number("STRAND_SIM_SEED") {
-        return children::show(seed, &children::Wanted::default());
+        return children::show(seed, &Wanted::default());
     }
     let count = SEEDS.count();
     let first = number("STRAND_SIM_FIRST").unwrap_or(1);
     let mut tally = Tally::begin();
-    tally.run(first..first + count, &children::Wanted::default());
+    tally.run(first..first + count, &Wanted::default());
     // Targeted runs cover the pairs that the random ones have left.
     let is_whole = count >= SEEDS.covering;
     if is_whole {
         tally.run_until_all_is_met(first + count);
         tally.run_until_all_is_harmed(first + count);
     }
-    tally.print();
-    let bad = &tally.bad;
-    assert!(bad.is_empty(), "broken promises, to be seen with {bad:#?}");
+    tally.conclude();
     if is_whole {
         let missing = tally.missing();
         assert!(missing.is_empty(), "never met: {missing:?}");

@@ -20,7 +20,7 @@ use crate::brokers::HANDOVER_SEEDS;
 use crate::children::{self, Wanted};
 use crate::coverage::Fault;
 use crate::directed::Schedule;
-use crate::run::{BY_CHECKER, SOLE_SEEDS};
+use crate::run::{BY_CHECKER, SOLE_SEEDS, Subject};
 
 /// Most seeds that a bug may stay hidden from.
 const SEEDS_MAX: u64 = 300;
@@ -112,24 +112,6 @@ macro_rules! found_by_the_checker {
     };
 }
 
-macro_rules! found {
-    ($($name:ident: $bug:ident in $seed:literal by $($fault:ident)+,)*) => {
-        $(#[test]
-        fn $name() {
-            is_found(Bug::$bug, $seed, By::Anybody, &[$(Fault::$fault),+], None);
-        })*
-    };
-}
-
-macro_rules! found_on_schedule {
-    ($($name:ident: $bug:ident in $seed:literal by $schedule:ident,)*) => {
-        $(#[test]
-        fn $name() {
-            is_found(Bug::$bug, $seed, By::Anybody, &[], Some(Schedule::$schedule));
-        })*
-    };
-}
-
 // The checker alone must find at least this many bugs.
 const _: () = assert!(FOUND_BY_THE_CHECKER.len() >= 10);
 
@@ -152,14 +134,30 @@ found_by_the_checker! {
     }
 }
 
-found! {
-    a_vote_that_is_not_synced_is_found: SkipVoteSync in 1
-        by PowerCut PowerCutOfAll Partition Isolation CrashWhileWriting,
-    a_leader_that_serves_too_early_is_found: ServeBeforeOwnTerm in 2 by Isolation SlowDisk Kill Partition,
+#[test]
+fn a_vote_that_is_not_synced_is_found() {
+    use Fault::{CrashWhileWriting, Isolation, Partition, PowerCut, PowerCutOfAll};
+    let faults = [
+        PowerCut,
+        PowerCutOfAll,
+        Partition,
+        Isolation,
+        CrashWhileWriting,
+    ];
+    is_found(Bug::SkipVoteSync, 1, By::Anybody, &faults, None);
 }
 
-found_on_schedule! {
-    a_stale_journaled_end_is_found: KeepNotedEnd in 1 by CrashAfterTruncation,
+#[test]
+fn a_leader_that_serves_too_early_is_found() {
+    use Fault::{Isolation, Kill, Partition, SlowDisk};
+    let faults = [Isolation, SlowDisk, Kill, Partition];
+    is_found(Bug::ServeBeforeOwnTerm, 2, By::Anybody, &faults, None);
+}
+
+#[test]
+fn a_stale_journaled_end_is_found() {
+    let schedule = Some(Schedule::CrashAfterTruncation);
+    is_found(Bug::KeepNotedEnd, 1, By::Anybody, &[], schedule);
 }
 
 macro_rules! found_in_queues {
@@ -168,7 +166,7 @@ macro_rules! found_in_queues {
 
         $(#[test]
         fn $name() {
-            let wanted = Wanted { queues: true, ..Wanted::default() };
+            let wanted = Wanted::of(Subject::Queues);
             is_found_in(QueueBug::$bug, $seed, By::QueueRule($rule), wanted);
         })*
     };
@@ -187,7 +185,7 @@ macro_rules! found_in_transactions {
     ($($name:ident: $bug:ident in $seed:literal by $rule:literal,)*) => {
         $(#[test]
         fn $name() {
-            let wanted = Wanted { transactions: true, ..Wanted::default() };
+            let wanted = Wanted::of(Subject::Transactions);
             is_found_in(Bug::$bug, $seed, By::TransactionRule($rule), wanted);
         })*
     };
@@ -230,11 +228,7 @@ fn bugs_show_in_whole_brokers_too() {
         (Bug::RestoreLeader, 7),
         (Bug::StaleLatest, 12),
     ] {
-        let wanted = Wanted {
-            brokers: true,
-            ..Wanted::default()
-        };
-        is_found_in(bug, seed, By::Checker, wanted);
+        is_found_in(bug, seed, By::Checker, Wanted::of(Subject::Brokers));
     }
 }
 
@@ -242,8 +236,7 @@ fn bugs_show_in_whole_brokers_too() {
 fn records_are_written_twice_unless_what_follows_a_refused_batch_is_refused_alike() {
     let wanted = |bug: Option<Bug>| Wanted {
         bug: bug.map(|bug| format!("{bug:?}")),
-        brokers: true,
-        ..Wanted::default()
+        ..Wanted::of(Subject::Brokers)
     };
     let seeds = HANDOVER_SEEDS..HANDOVER_SEEDS + 30;
     let found = find(seeds, By::Checker, &wanted(Some(Bug::ProposeBehindRefused)));

@@ -81,6 +81,19 @@ pub(crate) struct Outcome {
     pub(crate) done: BTreeMap<String, u64>,
 }
 
+/// What a run simulates.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum Subject {
+    /// One partition's group, and a state group beside it.
+    #[default]
+    Group,
+    Brokers,
+    /// Whole brokers with the clients of queues.
+    Queues,
+    /// Whole brokers with transactions and a compacted topic.
+    Transactions,
+}
+
 /// Does the run of `seed`. Panics inside of it are violations.
 pub(crate) fn run(seed: u64, prints: bool) -> Outcome {
     let panics: Arc<Mutex<Vec<String>>> = Arc::default();
@@ -100,14 +113,15 @@ pub(crate) fn run(seed: u64, prints: bool) -> Outcome {
         .build()
         .expect("a runtime");
     let mut outcome = runtime.block_on(async {
-        match directed::wanted() {
-            Some(schedule) => directed::play(schedule, seed, prints).await,
-            None if brokers::queues::are_wanted() => brokers::queues::simulate(seed, prints).await,
-            None if brokers::transactions::are_wanted() => {
-                brokers::transactions::simulate(seed, prints).await
-            }
-            None if brokers::are_wanted() => brokers::simulate(seed, prints).await,
-            None => simulate(seed, prints).await,
+        if let Some(schedule) = directed::wanted() {
+            return directed::play(schedule, seed, prints).await;
+        }
+        match std::env::var("STRAND_SIM_SUBJECT").as_deref() {
+            Ok("Group") => simulate(seed, prints).await,
+            Ok("Brokers") => brokers::simulate(seed, prints).await,
+            Ok("Queues") => brokers::queues::simulate(seed, prints).await,
+            Ok("Transactions") => brokers::transactions::simulate(seed, prints).await,
+            other => panic!("STRAND_SIM_SUBJECT is {other:?}"),
         }
     });
     drop(runtime);

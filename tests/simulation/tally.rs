@@ -17,7 +17,7 @@ pub(crate) struct Tally {
     began: Instant,
     finished: u64,
     /// How to see each run again that broke a promise.
-    pub(crate) bad: Vec<String>,
+    bad: Vec<String>,
     counts: Counts,
     acknowledged: u64,
     compared: u64,
@@ -144,7 +144,16 @@ impl Tally {
             .collect()
     }
 
-    pub(crate) fn print(&self) {
+    /// Prints the totals, and fails if a run broke a promise.
+    #[track_caller]
+    pub(crate) fn conclude(&self) {
+        self.print();
+        let bad = &self.bad;
+        assert!(bad.is_empty(), "broken promises, to be seen with {bad:#?}");
+        assert!(self.compared > 0, "no replica's batches were compared");
+    }
+
+    fn print(&self) {
         println!(
             "{} seeds in {:?}, {} batches acknowledged, {} compared, {} trims forgot producers",
             self.finished,

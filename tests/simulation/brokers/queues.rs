@@ -27,7 +27,7 @@ use crate::trace::note;
 use clients::{Phase, QueueClient, message_of};
 
 /// What every few seeds must have done.
-pub(crate) const EXPECTED_ACTIONS: [&str; 8] = [
+pub(crate) const EXPECTED_ACTIONS: &[&str] = &[
     "clock jump",
     "take, timed",
     "take, for the session",
@@ -49,11 +49,6 @@ const DRAINED_WITHIN: Duration = Duration::from_secs(60);
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-
-/// Whether this run simulates queues.
-pub(crate) fn are_wanted() -> bool {
-    std::env::var("STRAND_SIM_QUEUES").is_ok()
-}
 
 pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let mut chance = Chance::new(seed);

@@ -53,11 +53,6 @@ const RETENTION_INTERVAL: Duration = Duration::from_millis(500);
 /// The limit of each step without faults.
 const PATIENCE: Duration = Duration::from_secs(40);
 
-/// Whether this run simulates transactions.
-pub(crate) fn are_wanted() -> bool {
-    std::env::var("STRAND_SIM_TRANSACTIONS").is_ok()
-}
-
 pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
     let mut chance = Chance::new(seed);
     let (fleet, partitions, supervisor) = launch(seed, prints, &mut chance, RETENTION_INTERVAL);
