@@ -43,7 +43,7 @@ async fn run(scenario: &mut Scenario<'_>, faults: &[Fault]) {
     // A mix takes two.
     for cycle in 1..=fault_cycles().max(if faults.len() > 1 { 2 } else { 1 }) {
         stage.acknowledgements(scenario.chance.below(200)).await;
-        let fault = faults[scenario.chance.below(faults.len() as u64) as usize];
+        let fault = faults[scenario.chance.index(faults.len())];
         println!("cycle {cycle}: {fault:?}");
         // Blocks this task only: the load runs on other threads.
         block_in_place(|| fault.strike(scenario));

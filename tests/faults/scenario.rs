@@ -71,7 +71,7 @@ impl<'a> Scenario<'a> {
     /// A random member.
     pub(crate) fn any(&mut self) -> u32 {
         let members = self.members();
-        members[self.chance.below(members.len() as u64) as usize]
+        members[self.chance.index(members.len())]
     }
 
     /// All but one of them.
@@ -84,7 +84,7 @@ impl<'a> Scenario<'a> {
     /// All of them, beginning with any.
     pub(crate) fn shuffled(&mut self) -> Vec<u32> {
         let mut members = self.members();
-        let first = self.chance.below(members.len() as u64) as usize;
+        let first = self.chance.index(members.len());
         members.rotate_left(first);
         members
     }

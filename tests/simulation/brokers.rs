@@ -127,24 +127,12 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
         let (client, pause) = next();
         clients.push(tokio::spawn(client.consume(pause)));
     }
-    for like in [Library::Librdkafka, Library::Java] {
-        let (client, pause) = next();
-        clients.push(tokio::spawn(pipelined::produce(
-            client,
-            like,
-            Link::Good,
-            pause,
-        )));
-    }
     let hands_over = seed >= HANDOVER_SEEDS;
-    for like in [Library::Librdkafka, Library::Java].repeat(if hands_over { 5 } else { 0 }) {
-        let (client, pause) = next();
-        clients.push(tokio::spawn(pipelined::produce(
-            client,
-            like,
-            Link::Poor,
-            pause,
-        )));
+    for (link, pairs) in [(Link::Good, 1), (Link::Poor, 5 * usize::from(hands_over))] {
+        for like in [Library::Librdkafka, Library::Java].repeat(pairs) {
+            let (client, pause) = next();
+            clients.push(tokio::spawn(pipelined::produce(client, like, link, pause)));
+        }
     }
     let (plain, pause) = next();
     clients.push(tokio::spawn(plain.produce_plainly(pause)));

@@ -57,15 +57,11 @@ pub(crate) struct Assignment {
 
 impl Assignment {
     fn start_of(&self, replica: ReplicaId) -> Option<GroupStart> {
-        let has = self.wanted.voters.contains(&replica)
-            || self.wanted.learners.contains(&replica)
-            || self.leaving.contains(&replica);
-        has.then(
-            || match !self.has_moved && self.founders.contains(&replica) {
-                true => GroupStart::Found(self.founders.clone()),
-                false => GroupStart::Join,
-            },
-        )
+        let start = match !self.has_moved && self.founders.contains(&replica) {
+            true => GroupStart::Found(self.founders.clone()),
+            false => GroupStart::Join,
+        };
+        self.holders().contains(&replica).then_some(start)
     }
 
     /// Every replica that holds the group.
@@ -130,19 +126,32 @@ impl Cluster {
         state.watermarks_only_grow(&up);
         let serving: Vec<_> = up.iter().filter(|found| found.status.serves).collect();
         if !serving.is_empty() && chance.below(16) > 0 {
-            return Some(serving[chance.below(serving.len() as u64) as usize].clone());
+            return Some(serving[chance.index(serving.len())].clone());
         }
-        (!up.is_empty()).then(|| up[chance.below(up.len() as u64) as usize].clone())
+        (!up.is_empty()).then(|| up[chance.index(up.len())].clone())
     }
 
     pub(crate) fn violation(&self, what: String) {
-        let mut state = self.lock();
-        note!(state.world.trace, "VIOLATION {what}");
-        state.violations.push(what);
+        self.lock().violation(what);
     }
 }
 
 impl State {
+    fn violation(&mut self, what: String) {
+        note!(self.world.trace, "VIOLATION {what}");
+        self.violations.push(what);
+    }
+
+    /// The first replica that serves.
+    pub(crate) fn leader(&self) -> Option<Found> {
+        self.up().find(|found| found.status.serves)
+    }
+
+    /// The replica of each node.
+    pub(crate) fn replicas(&self) -> Vec<ReplicaId> {
+        self.nodes.iter().map(|node| node.replica).collect()
+    }
+
     /// The replicas whose group is open.
     pub(crate) fn up(&self) -> impl Iterator<Item = Found> + '_ {
         self.nodes.iter().filter_map(|node| {
@@ -169,14 +178,9 @@ impl State {
             let start = self.plan.start_of(self.nodes[at].replica);
             let node = &mut self.nodes[at];
             node.look();
-            for what in node.forgotten.lock().unwrap().drain(..) {
-                note!(self.world.trace, "VIOLATION {what}");
-                self.violations.push(what);
-            }
-            if node.is_paused() {
-                continue;
-            }
-            if self.look_after_ledger(at) {
+            let forgotten = std::mem::take(&mut *node.forgotten.lock().unwrap());
+            forgotten.into_iter().for_each(|what| self.violation(what));
+            if self.nodes[at].is_paused() || self.look_after_ledger(at) {
                 continue;
             }
             let node = &mut self.nodes[at];
@@ -354,8 +358,7 @@ impl State {
     fn refuses(&mut self, at: usize, reason: String) {
         let replica = self.nodes[at].replica;
         let what = format!("replica {replica} does not open: {reason}");
-        note!(self.world.trace, "VIOLATION {what}");
-        self.violations.push(what);
+        self.violation(what);
         self.nodes[at].kill(false);
         self.nodes[at].down_because = Some(reason);
     }
@@ -371,8 +374,7 @@ impl State {
                     "replica {} serves term {term} with high watermark {watermark}, {before} was shown before",
                     found.replica
                 );
-                note!(self.world.trace, "VIOLATION {what}");
-                self.violations.push(what);
+                self.violation(what);
             }
             let shown = self.shown.entry(term).or_default();
             *shown = watermark.max(*shown);
@@ -399,8 +401,7 @@ impl State {
                 "the records below {end} are acknowledged, and {durable} of {} voters have them on disk",
                 voters.len()
             );
-            note!(self.world.trace, "VIOLATION {what}");
-            self.violations.push(what);
+            self.violation(what);
         }
     }
 

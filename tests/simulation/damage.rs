@@ -143,7 +143,7 @@ pub(crate) fn harm(
             ranges.drain(..ranges.len().saturating_sub(1));
         }
     }
-    let range = ranges.get(chance.below(ranges.len() as u64) as usize)?;
+    let range = ranges.get(chance.index(ranges.len()))?;
     let (position, bad) = match misdirected {
         true => misdirected_write(disk, range, chance)?,
         false => {
@@ -177,7 +177,7 @@ fn misdirected_write(
         .into_iter()
         .filter(|file| first_index(&file.name).is_some())
         .collect();
-    let source = sources.get(chance.below(sources.len() as u64) as usize)?;
+    let source = sources.get(chance.index(sources.len()))?;
     let source = disk.bytes(&group_path().join(&source.name))?;
     let sector =
         |bytes: u64, chance: &mut Chance| chance.below(bytes.div_ceil(SECTOR_BYTES)) * SECTOR_BYTES;

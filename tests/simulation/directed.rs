@@ -129,15 +129,15 @@ pub(crate) async fn play(schedule: Schedule, seed: u64, prints: bool) -> Outcome
     read_all(&cluster, &mut stage.client).await;
     looks.abort();
     truth.lock().unwrap().check(&cluster);
-    judge(seed, &cluster, &recorder, &truth, Counts::new(), &network)
+    judge(seed, &cluster, &recorder, &truth, Counts::new())
 }
 
 impl Stage {
     /// Waits for something to be there.
-    async fn when<T>(&self, look: impl Fn(&Cluster) -> Option<T>) -> Option<T> {
+    async fn when<T>(&self, look: impl Fn() -> Option<T>) -> Option<T> {
         let give_up = Instant::now() + PATIENCE;
         while Instant::now() < give_up {
-            if let Some(found) = look(&self.cluster) {
+            if let Some(found) = look() {
                 return Some(found);
             }
             sleep(LOOK).await;
@@ -145,17 +145,22 @@ impl Stage {
         None
     }
 
+    async fn until(&self, holds: impl Fn() -> bool) -> Option<()> {
+        self.when(|| holds().then_some(())).await
+    }
+
+    /// Kills the replica's node, and starts it again.
+    fn crash(&self, replica: ReplicaId, power_cut: bool) {
+        let (at, _) = self.disk(replica);
+        let mut state = self.cluster.lock();
+        state.nodes[at].kill(power_cut);
+        state.start(at);
+    }
+
     /// A replica that serves, but not this one.
     async fn leader(&self, not: Option<ReplicaId>) -> Option<Found> {
-        self.when(|cluster| {
-            let state = cluster.lock();
-            let found = state
-                .up()
-                .find(|found| found.status.serves && Some(found.replica) != not);
-            drop(state);
-            found
-        })
-        .await
+        let is_wanted = |found: &Found| found.status.serves && Some(found.replica) != not;
+        self.when(|| self.cluster.lock().up().find(is_wanted)).await
     }
 
     fn others(&self, than: ReplicaId) -> [Found; 2] {
@@ -202,8 +207,7 @@ impl Stage {
         let before = leader.group.log().ends().end_index;
         self.send(&leader);
         let has = |found: &Found| found.group.log().ends().end_index > before;
-        self.when(|_| (has(&one) && has(&other)).then_some(()))
-            .await?;
+        self.until(|| has(&one) && has(&other)).await?;
         sleep(
             self.chance
                 .duration(Duration::ZERO, Duration::from_millis(20)),
@@ -217,15 +221,11 @@ impl Stage {
         self.network.cut(one.replica, leader.replica);
         let watermark = || leader.group.status().high_watermark;
         let shown = watermark();
-        let commits = self.when(|_| (watermark() > shown).then_some(()));
+        let commits = self.until(|| watermark() > shown);
         // Times out if the followers elect a new leader first.
         let _ = timeout(Duration::from_secs(6), commits).await;
-        for follower in [&one, &other] {
-            let (at, _) = self.disk(follower.replica);
-            let mut state = self.cluster.lock();
-            state.nodes[at].kill(true);
-            state.start(at);
-        }
+        self.crash(one.replica, true);
+        self.crash(other.replica, true);
         let new = self.leader(Some(leader.replica)).await?;
         self.send(&new);
         sleep(Duration::from_millis(300)).await;
@@ -236,7 +236,7 @@ impl Stage {
     async fn committed_beyond_the_disk(&mut self) -> Option<()> {
         let leader = self.leader(None).await?;
         let [one, _] = self.others(leader.replica);
-        let (at, disk) = self.disk(one.replica);
+        let (_, disk) = self.disk(one.replica);
         self.send(&leader);
         sleep(Duration::from_millis(300)).await;
         // The flusher starts a slow flush; later I/O is fast.
@@ -244,7 +244,7 @@ impl Stage {
         let before = one.group.log().ends().end_index;
         self.send(&leader);
         let has = |found: &Found| found.group.log().ends().end_index > before;
-        self.when(|_| has(&one).then_some(())).await?;
+        self.until(|| has(&one)).await?;
         sleep(Duration::from_millis(2)).await;
         self.slow(&[&one], false);
         // The log is synced before a state is stored. That sync fails, and the commit index is journaled.
@@ -259,10 +259,8 @@ impl Stage {
             }
         }
         let failed = || one.group.log().failed().is_some();
-        self.when(|_| failed().then_some(())).await?;
-        let mut state = self.cluster.lock();
-        state.nodes[at].kill(true);
-        state.start(at);
+        self.until(failed).await?;
+        self.crash(one.replica, true);
         Some(())
     }
 
@@ -285,17 +283,14 @@ impl Stage {
         let taken = old.group.log().ends().end_index;
         self.network.mend();
         let was_cut = || old.group.log().ends().end_index < taken;
-        self.when(|_| was_cut().then_some(())).await?;
+        self.until(was_cut).await?;
         sleep(
             self.chance
                 .duration(Duration::ZERO, Duration::from_millis(5)),
         )
         .await;
-        let (at, _) = self.disk(old.replica);
         let power_cut = self.chance.below(2) == 0;
-        let mut state = self.cluster.lock();
-        state.nodes[at].kill(power_cut);
-        state.start(at);
+        self.crash(old.replica, power_cut);
         Some(())
     }
 
@@ -314,7 +309,7 @@ impl Stage {
         let before = new.group.status().high_watermark;
         self.send(&new);
         let takes = || new.group.status().high_watermark > before;
-        self.when(|_| takes().then_some(())).await?;
+        self.until(takes).await?;
         let took = began.elapsed();
         let timeout = ReplicationSettings::new(deaf.replica).election_timeout;
         if took > timeout * TIMEOUTS_MAX {

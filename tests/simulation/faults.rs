@@ -56,15 +56,13 @@ impl Injector {
                 self.hit(aim).await;
                 continue;
             }
-            let fault = self.faults[self.chance.below(self.faults.len() as u64) as usize];
+            let fault = self.faults[self.chance.index(self.faults.len())];
             self.focus = None;
             if self.chance.below(8) == 0 {
                 self.ambush(fault);
                 continue;
             }
-            if let Some(step) =
-                Step::ALL.get(self.chance.below(2 * Step::ALL.len() as u64) as usize)
-            {
+            if let Some(step) = Step::ALL.get(self.chance.index(2 * Step::ALL.len())) {
                 self.wait_for(*step, Duration::from_millis(200)).await;
             }
             self.do_harm(fault).await;
@@ -93,7 +91,7 @@ impl Injector {
             Step::Transfer,
             Step::Readmission,
         ];
-        let step = rare[self.chance.below(rare.len() as u64) as usize];
+        let step = rare[self.chance.index(rare.len())];
         let mut ambush = self.clone();
         ambush.chance = Chance::new(self.chance.next_u64());
         let lies = self.lies_in_wait.clone();
@@ -114,14 +112,10 @@ impl Injector {
 
     /// Isolates the leader until another is elected, so that it must truncate what it wrote meanwhile.
     async fn leave_entries_behind(&self) {
-        let (leader, replicas) = {
-            let state = self.cluster.lock();
-            let mut up = state.up().filter(|found| found.status.serves);
-            let leader = up.next().map(|found| found.replica);
-            let replicas: Vec<_> = state.nodes.iter().map(|node| node.replica).collect();
-            (leader, replicas)
+        let Some(leader) = self.cluster.lock().leader().map(|it| it.replica) else {
+            return;
         };
-        let Some(leader) = leader else { return };
+        let replicas = self.cluster.lock().replicas();
         for other in replicas.into_iter().filter(|other| *other != leader) {
             self.network.cut(leader, other);
             self.network.cut(other, leader);
@@ -221,12 +215,11 @@ impl Injector {
             return focus;
         }
         let state = self.cluster.lock();
-        let leader = state.up().find(|found| found.status.serves);
-        if let Some(leader) = leader.filter(|_| self.chance.below(3) == 0) {
+        if let Some(leader) = state.leader().filter(|_| self.chance.below(3) == 0) {
             let at = state.nodes.iter().position(|n| n.replica == leader.replica);
             return at.unwrap_or(0);
         }
-        self.chance.below(state.nodes.len() as u64) as usize
+        self.chance.index(state.nodes.len())
     }
 
     fn any_replica(&mut self) -> ReplicaId {
@@ -298,10 +291,7 @@ impl Injector {
     }
 
     fn partition(&mut self, fault: Fault) -> bool {
-        let replicas: Vec<_> = {
-            let state = self.cluster.lock();
-            state.nodes.iter().map(|node| node.replica).collect()
-        };
+        let replicas = self.cluster.lock().replicas();
         let one = self.any_replica();
         let split = self.chance.next_u64();
         let side = |replica: ReplicaId| match fault {
@@ -369,7 +359,7 @@ impl Injector {
         tokio::spawn(async move {
             sleep(pause).await;
             process.resume();
-            // The node may have restarted; its current process is not paused either way.
+            // If the node has restarted and was paused again, this clears the flag early.
             if let Some(running) = cluster.lock().nodes[at].running.as_mut() {
                 running.paused = false;
             }

@@ -176,7 +176,7 @@ async fn write_once(
     if found.is_empty() {
         return false;
     }
-    let through = &found[chance.below(found.len() as u64) as usize];
+    let through = &found[chance.index(found.len())];
     let (number, after) = truth.lock().unwrap().begin();
     let mut command = BytesMut::new();
     command.put_u64(number);

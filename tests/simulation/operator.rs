@@ -46,7 +46,7 @@ pub(crate) fn other_members(cluster: &Cluster, chance: &mut Chance) -> Option<Me
     if state.plan.is_moving() {
         return None;
     }
-    let mut pool: Vec<ReplicaId> = state.nodes.iter().map(|node| node.replica).collect();
+    let mut pool = state.replicas();
     let count = match chance.below(4) {
         // Two of them survive the loss of no disk.
         0 if state.damaged.is_empty() => 2 + chance.below(pool.len() as u64 - 1),
@@ -57,7 +57,7 @@ pub(crate) fn other_members(cluster: &Cluster, chance: &mut Chance) -> Option<Me
     for _ in 0..count.min(pool.len() as u64) {
         wanted
             .voters
-            .insert(pool.swap_remove(chance.below(pool.len() as u64) as usize));
+            .insert(pool.swap_remove(chance.index(pool.len())));
     }
     if let Some(learner) = pool.pop().filter(|_| chance.below(3) == 0) {
         wanted.learners.insert(learner);
@@ -80,7 +80,7 @@ pub(crate) async fn transfer(
     if others.is_empty() {
         return;
     }
-    let to = others[chance.below(others.len() as u64) as usize];
+    let to = others[chance.index(others.len())];
     note!(trace, "transfer {} to {to}", found.replica);
     let (going_on, group, trace) = (activity.begin(Step::Transfer), found.group, trace.clone());
     let transferring = found

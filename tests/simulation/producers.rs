@@ -55,10 +55,6 @@ impl Client {
         *self.stop.borrow()
     }
 
-    fn values(&mut self, next: &mut u64) -> Vec<String> {
-        values(self.process, &mut self.chance, next)
-    }
-
     /// Sends each batch until it is acknowledged.
     pub(crate) async fn produce_idempotently(mut self, pause: Duration) {
         let mut id = ProducerId::new(u64::from(self.process));
@@ -75,7 +71,7 @@ impl Client {
             // A broker remembers the last five: the oldest that waits must stay among them.
             let oldest = pending.front().map_or(next_number, |oldest| oldest.number);
             while next_number - oldest < wanted && !self.stops() {
-                let values = self.values(&mut next_value);
+                let values = values(self.process, &mut self.chance, &mut next_value);
                 let open = self.recorder.invoke(self.process, send(&values, None));
                 let sequence = next_sequence;
                 next_sequence += values.len() as i32;
@@ -120,7 +116,6 @@ impl Client {
         let Some(found) = self.cluster.find_leader(&mut self.chance) else {
             return;
         };
-        let mut answers = Vec::new();
         let mut batches = Vec::new();
         for batch in pending.iter() {
             let stamp = ProducerStamp {
@@ -130,9 +125,9 @@ impl Client {
             };
             batches.push(build(&batch.values, Some(stamp)));
         }
-        answers.extend(propose(&found, batches).await);
+        let answers = propose(&found, batches).await;
         let mut earlier_done = true;
-        let mut done = VecDeque::new();
+        let mut unacknowledged = VecDeque::new();
         for (batch, answer) in pending.drain(..).zip(answers) {
             // Simulate a lost response.
             let lost = self.chance.below(25) == 0;
@@ -155,9 +150,9 @@ impl Client {
                 }
             }
             earlier_done = false;
-            done.push_back(batch);
+            unacknowledged.push_back(batch);
         }
-        *pending = done;
+        *pending = unacknowledged;
     }
 
     /// Sends one plain batch to a replica.
@@ -190,7 +185,7 @@ impl Client {
             let Some(found) = self.cluster.find_leader(&mut self.chance) else {
                 continue;
             };
-            let values = self.values(&mut next_value);
+            let values = values(self.process, &mut self.chance, &mut next_value);
             self.send_once(&found, values).await;
         }
     }

@@ -29,10 +29,8 @@ pub(crate) enum Polled {
 
 impl Client {
     /// Tails the partition, skipping to the log start if records were deleted.
-    pub(crate) async fn consume(mut self, pause: Duration, jumpers: u32) {
+    pub(crate) async fn consume(mut self, pause: Duration) {
         let mut from = 0;
-        let mut jumps = 0;
-        let first = self.process;
         while !self.stops() {
             sleep(self.chance.duration(pause / 4, pause)).await;
             let Some(found) = self.cluster.find_leader(&mut self.chance) else {
@@ -48,8 +46,7 @@ impl Client {
                 Polled::Read { next, .. } => from = next,
                 Polled::BelowLogStart(log_start) => {
                     // A consumer that jumps is a new process.
-                    jumps += 1;
-                    self.process = first + jumps * jumpers;
+                    self.process += 100;
                     from = log_start;
                 }
                 Polled::Nothing | Polled::Unreadable(_) => {}

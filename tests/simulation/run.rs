@@ -294,7 +294,7 @@ async fn simulate(seed: u64, prints: bool) -> Outcome {
     compared.abort();
     looks.abort();
     truth.lock().unwrap().check(&cluster);
-    judge(seed, &cluster, &recorder, &truth, counts, &network)
+    judge(seed, &cluster, &recorder, &truth, counts)
 }
 
 /// Supervises nodes and checks what must hold, every now and then.
@@ -334,7 +334,7 @@ fn start_clients(client: &mut Client, chance: &mut Chance, is_sleepy: bool) -> V
     }
     for _ in 0..1 + chance.below(2) {
         let (client, pause) = next(chance);
-        clients.push(tokio::spawn(client.consume(pause, 100)));
+        clients.push(tokio::spawn(client.consume(pause)));
     }
     clients
 }
@@ -470,11 +470,7 @@ pub(crate) async fn read_all(cluster: &Cluster, client: &mut Client) {
     client.process = 99;
     let mut from = 0;
     for _ in 0..10_000 {
-        let serving = {
-            let state = cluster.lock();
-            state.up().find(|found| found.status.serves)
-        };
-        let Some(found) = serving else {
+        let Some(found) = cluster.lock().leader() else {
             sleep(Duration::from_millis(100)).await;
             continue;
         };
@@ -504,7 +500,6 @@ pub(crate) fn judge(
     recorder: &Recorder,
     truth: &Arc<Mutex<Truth>>,
     counts: Counts,
-    network: &Network,
 ) -> Outcome {
     let mut state = cluster.lock();
     let (found, acknowledged) = judge_history(recorder, PROGRESS_WITHIN, state.trimmed_to);
@@ -541,8 +536,8 @@ pub(crate) fn judge(
         compared: truth.lock().unwrap().compared,
         term,
         counts: counts.into_iter().map(|((f, s), n)| (f, s, n)).collect(),
-        delivered: by_name(network.delivered()),
-        harmed: by_name(network.harmed()),
+        delivered: by_name(state.world.network.delivered()),
+        harmed: by_name(state.world.network.harmed()),
         forgetful: state.forgetful_trims,
         done: BTreeMap::new(),
     }

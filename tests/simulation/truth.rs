@@ -20,8 +20,6 @@ pub(crate) struct Truth {
     /// By replica and incarnation: how far its batches were compared, and its ends at the last check.
     seen: BTreeMap<(ReplicaId, u64), Seen>,
     pub(crate) compared: u64,
-    /// Whether the replica that is looked at was damaged.
-    may_be_bad: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -43,8 +41,8 @@ impl Truth {
             up
         };
         for found in &up {
-            self.may_be_bad = cluster.lock().may_be_bad(found.replica);
-            if let Err(what) = self.check_replica(found) {
+            let may_be_bad = cluster.lock().may_be_bad(found.replica);
+            if let Err(what) = self.check_replica(found, may_be_bad) {
                 wrong.push(format!("replica {}: {what}", found.replica));
             }
         }
@@ -54,7 +52,7 @@ impl Truth {
         }
     }
 
-    fn check_replica(&mut self, found: &Found) -> Result<(), String> {
+    fn check_replica(&mut self, found: &Found, may_be_bad: bool) -> Result<(), String> {
         let Found {
             replica,
             group,
@@ -91,13 +89,20 @@ impl Truth {
         seen.high_watermark = watermark;
         seen.log_start = start;
         seen.term = term;
-        seen.compared_to = self.compare(group, seen.compared_to.max(start), watermark)?;
+        let from = seen.compared_to.max(start);
+        seen.compared_to = self.compare(group, from, watermark, may_be_bad)?;
         self.seen.insert(key, seen);
         Ok(())
     }
 
     /// Compares committed batches with what others have committed; returns up to where.
-    fn compare(&mut self, group: &LogGroup, from: u64, to: u64) -> Result<u64, String> {
+    fn compare(
+        &mut self,
+        group: &LogGroup,
+        from: u64,
+        to: u64,
+        may_be_bad: bool,
+    ) -> Result<u64, String> {
         let mut at = from;
         while at < to {
             let Ok(fetched) = group.read(Offset::new(at), STEP_BYTES) else {
@@ -111,7 +116,7 @@ impl Truth {
             for mut run in fetched.batches {
                 while let Ok(batch) = Batch::split_off(&mut run) {
                     match batch.check_crc() {
-                        Err(_) if self.may_be_bad => return Ok(at),
+                        Err(_) if may_be_bad => return Ok(at),
                         checked => checked.map_err(|error| error.to_string())?,
                     }
                     self.compare_batch(&batch)?;

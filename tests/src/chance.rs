@@ -38,9 +38,14 @@ impl Chance {
         self.next_u64() % end.max(1)
     }
 
+    /// An index below `length`; 0 where `length` is 0.
+    pub fn index(&mut self, length: usize) -> usize {
+        self.below(length as u64) as usize
+    }
+
     /// One of `choices`, which must not be empty.
     pub fn pick<'a, T: ?Sized>(&mut self, choices: &[&'a T]) -> &'a T {
-        choices[self.below(choices.len() as u64) as usize]
+        choices[self.index(choices.len())]
     }
 
     /// A duration from `least` to below `end`.

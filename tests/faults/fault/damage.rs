@@ -83,7 +83,7 @@ fn flip(scenario: &mut Scenario<'_>, among: &[Segment]) -> Vec<Segment> {
     assert!(!among.is_empty(), "there is a segment to damage");
     let mut damaged = Vec::new();
     for _ in 0..FLIPS.min(among.len()) {
-        let segment = among[scenario.chance.below(among.len() as u64) as usize].clone();
+        let segment = among[scenario.chance.index(among.len())].clone();
         segment.flip_a_bit(&mut scenario.chance);
         damaged.push(segment);
     }

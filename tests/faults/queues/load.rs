@@ -108,7 +108,7 @@ impl QueueLoad {
             self.calls.runtime.block_on(oldest)
         );
         oldest.abort();
-        let at = self.chance.below(self.queues.len() as u64) as usize;
+        let at = self.chance.index(self.queues.len());
         self.add_worker(self.queues[at].clone());
     }
 

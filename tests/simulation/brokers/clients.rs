@@ -53,9 +53,8 @@ impl Client {
             return Some(asked);
         }
         let partition = PartitionIndex::new(partition);
-        let leader = asked.broker.leader_of(&topic(), partition)?;
-        let up = self.fleet.up().into_iter();
-        up.into_iter().find(|found| found.id == leader)
+        self.fleet
+            .find(asked.broker.leader_of(&topic(), partition)?)
     }
 
     pub(super) fn partition(&mut self) -> u32 {

@@ -276,8 +276,7 @@ impl Fleet {
 
     /// The broker stops in good order, as after a SIGTERM; it starts again after a while.
     pub(super) async fn stop(&self, at: usize, away: Duration) {
-        let id = BrokerId::new(at as u32);
-        let Some(found) = self.up().into_iter().find(|found| found.id == id) else {
+        let Some(found) = self.find(BrokerId::new(at as u32)) else {
             return;
         };
         note!(self.world.trace, "stop {at}");
@@ -360,12 +359,17 @@ impl Fleet {
         up.collect()
     }
 
-    /// One of them.
+    /// This broker, if it runs.
+    pub(super) fn find(&self, id: BrokerId) -> Option<Found> {
+        self.up().into_iter().find(|found| found.id == id)
+    }
+
+    /// Any broker that runs.
     pub(super) fn any(&self, chance: &mut Chance) -> Option<Found> {
         let mut up = self.up();
         match up.len() {
             0 => None,
-            count => Some(up.swap_remove(chance.below(count as u64) as usize)),
+            count => Some(up.swap_remove(chance.index(count))),
         }
     }
 

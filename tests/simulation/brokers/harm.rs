@@ -127,7 +127,7 @@ pub(super) async fn jump_clocks(fleet: Fleet, mut chance: Chance, error_max: i64
     let mut errors = vec![0; fleet.lock().members.len()];
     loop {
         sleep(chance.duration(Duration::from_millis(100), Duration::from_secs(1))).await;
-        let at = chance.below(errors.len() as u64) as usize;
+        let at = chance.index(errors.len());
         let error = chance.below(2 * error_max.unsigned_abs()) as i64 - error_max;
         note!(fleet.world.trace, "the clock of {at} is off by {error} ms");
         let mut state = fleet.lock();
@@ -219,9 +219,7 @@ pub(super) async fn operate(
 
 /// The partition's leader according to the first running broker.
 fn leader(fleet: &Fleet, topic: &TopicName, partition: PartitionIndex) -> Option<Found> {
-    let up = fleet.up();
-    let leader = up.first()?.broker.leader_of(topic, partition)?;
-    up.into_iter().find(|found| found.id == leader)
+    fleet.find(fleet.up().first()?.broker.leader_of(topic, partition)?)
 }
 
 /// Transfers a partition's leadership and returns the new leader, if known.
@@ -283,8 +281,7 @@ impl Task {
         match chance.below(12) {
             0..4 => {
                 let mut all: Vec<_> = (0..brokers as u32).map(BrokerId::new).collect();
-                let three =
-                    (0..3).map(|_| all.swap_remove(chance.below(all.len() as u64) as usize));
+                let three = (0..3).map(|_| all.swap_remove(chance.index(all.len())));
                 Self::Reassign(partition, three.collect())
             }
             4 | 5 => Self::HandOver(partition),

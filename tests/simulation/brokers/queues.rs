@@ -9,10 +9,9 @@ use std::time::Duration;
 use checker::queues::{Dead, QueueExpectations, check_queue};
 use model::name::QUEUE_LOGS_TOPIC;
 use model::{Durability, TopicName};
-use queue_service::QueueService;
 use queue_service::{
     DEFAULT_VHOST, DeadLetter, DeathReason, FieldValue, MessageId, QueueDeclaration,
-    QueueDefinition, QueueError, QueuePath,
+    QueueDefinition, QueueError, QueuePath, QueueService,
 };
 use strandline_tests::chance::Chance;
 use strandline_tests::queue_recorder::QueueRecorder;

@@ -125,7 +125,7 @@ pub(crate) async fn simulate(seed: u64, prints: bool) -> Outcome {
 
 /// Flips bits in the settled files of one broker, until aborted. With a replaced disk, one intact replica is still left.
 async fn damage_settled(fleet: Fleet, mut chance: Chance) {
-    let victim = chance.below(fleet.lock().members.len() as u64) as usize;
+    let victim = chance.index(fleet.lock().members.len());
     loop {
         sleep(chance.duration(Duration::from_secs(1), Duration::from_secs(6))).await;
         let mut replicas = fleet
@@ -141,7 +141,7 @@ async fn damage_settled(fleet: Fleet, mut chance: Chance) {
             .files(replica.partition.group.log().path(), "settled")
             .unwrap_or_default();
         files.retain(|(_, bytes)| !bytes.is_empty());
-        if let Some((file, bytes)) = files.get(chance.below(files.len().max(1) as u64) as usize) {
+        if let Some((file, bytes)) = files.get(chance.index(files.len().max(1))) {
             disk.flip_bit(file, chance.below(bytes.len() as u64), 0)
                 .unwrap();
             state.count("damaged settled file");

@@ -20,7 +20,7 @@ pub(crate) fn wanted(chance: &mut Chance) -> Vec<(Fault, Step)> {
     let is_named = |aim: &(Fault, Step)| names.split(',').any(|name| name == shown(aim));
     let mut named: Vec<_> = all.filter(is_named).collect();
     while named.len() > AIMS_MAX {
-        named.swap_remove(chance.below(named.len() as u64) as usize);
+        named.swap_remove(chance.index(named.len()));
     }
     named
 }
@@ -36,7 +36,7 @@ impl Injector {
         let counts = self.counts.lock().unwrap();
         self.aims.retain(|aim| !counts.contains_key(aim));
         drop(counts);
-        let aim = self.chance.below(self.aims.len() as u64) as usize;
+        let aim = self.chance.index(self.aims.len());
         self.aims.get(aim).copied()
     }
 
@@ -73,7 +73,7 @@ impl Injector {
             let state = self.cluster.lock();
             let leader = match step {
                 Step::StateElection => state.ledger_leader(),
-                _ => state.up().find(|up| up.status.serves).map(|up| up.replica),
+                _ => state.leader().map(|up| up.replica),
             };
             let mut nodes = state.nodes.iter();
             nodes.position(|node| Some(node.replica) == leader)

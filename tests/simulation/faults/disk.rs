@@ -118,6 +118,6 @@ fn any_file(disk: &impl Disk, chance: &mut Chance) -> Option<(PathBuf, u64)> {
         .into_iter()
         .filter(|file| !file.is_directory && file.length > 0)
         .collect();
-    let file = files.get(chance.below(files.len() as u64) as usize)?;
+    let file = files.get(chance.index(files.len()))?;
     Some((group_path().join(&file.name), file.length))
 }

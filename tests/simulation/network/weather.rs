@@ -72,8 +72,8 @@ impl Weather {
         if entries.is_empty() || chance.below(1_000_000) >= rate {
             return None;
         }
-        let entry = &mut entries[chance.below(entries.len() as u64) as usize];
-        let at = chance.below(entry.len() as u64) as usize;
+        let entry = &mut entries[chance.index(entries.len())];
+        let at = chance.index(entry.len());
         if chance.below(3) == 0 {
             entry.truncate(at);
             return Some(format!("cut at byte {at}"));

@@ -7,10 +7,9 @@ use checker::queues::{Delivered, Message, Outcome, Settled, Verdict};
 use futures_util::future::join_all;
 use model::PartitionIndex;
 use model::batch::Record;
-use queue_service::QueueService;
 use queue_service::{
     ConsumerTerms, LeaseClaim, LeaseTerm, MessageId, Publication, QueueDefinition, QueueDelivery,
-    QueueError, QueuePath, Settlement, TakeMessages,
+    QueueError, QueuePath, QueueService, Settlement, TakeMessages,
 };
 use strandline_tests::chance::Chance;
 use strandline_tests::queue_recorder::QueueRecorder;

@@ -44,7 +44,7 @@ pub(super) async fn complete_one(
     };
     let number = order(fleet, &mut chance, key.clone()).await?;
     sleep(chance.duration(Duration::ZERO, Duration::from_millis(600))).await;
-    fleet.kill(chance.below(up.len() as u64) as usize, true, Duration::ZERO);
+    fleet.kill(chance.index(up.len()), true, Duration::ZERO);
     for broker in await_replicas(fleet, &mut chance, number).await? {
         fleet.kill(broker.get() as usize, true, PATIENCE);
         let after = stored_bytes(fleet, broker, &directory);

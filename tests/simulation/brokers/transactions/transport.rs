@@ -49,11 +49,7 @@ impl TransactionTransport for FleetTransport {
     }
 
     async fn connect(&self, broker: u32) -> Option<Self::Connection> {
-        let found = self
-            .fleet
-            .up()
-            .into_iter()
-            .find(|it| it.id.get() == broker)?;
+        let found = self.fleet.find(BrokerId::new(broker))?;
         let chance = Chance::new(self.chance.lock().unwrap().next_u64());
         let (fleet, process) = (self.fleet.clone(), found.process.clone());
         let accepting = process.spawn(async move { Session::accept(fleet, found, chance) });
