@@ -6,6 +6,8 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::machine::{command_exists, is_root};
+use super::ran::run;
+use super::running::TIMEOUT;
 
 /// Set for the process that runs in the router's namespace.
 const INSIDE: &str = "STRAND_TEST_NETWORK";
@@ -29,10 +31,16 @@ impl Network {
             // The outer process removes the namespaces.
             return Ok(Some(Self { name, hosts: 0 }));
         }
+        let suite = std::env::current_exe().expect("a test knows its own path");
+        // A filter that matches no test succeeds.
+        let mut list = Command::new(&suite);
+        list.args([test, "--exact", "--list"]);
+        let listed = run(list, b"", TIMEOUT).ok().text();
+        assert!(listed.contains(test), "there is no test {test}");
         let network = Self::make(hosts)?;
         let status = Command::new("nsenter")
             .arg(within(&network.router()))
-            .arg(std::env::current_exe().map_err(|error| error.to_string())?)
+            .arg(suite)
             .args([test, "--exact", "--nocapture", "--test-threads", "1"])
             .env(INSIDE, &network.name)
             .stdin(Stdio::null())
