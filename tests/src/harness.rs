@@ -46,8 +46,8 @@ pub use machine::{SmallFileSystem, command_exists, is_root};
 pub use network::Network;
 pub use ports::free_port;
 pub use queues::{QUEUE_LOGS, QueueCalls, numbered, partition_of, values_of};
-pub use ran::{Ran, run, strand};
-pub use running::{Running, TIMEOUT};
+pub use ran::{Ran, run, strand, strand_under, words};
+pub use running::{Running, TIMEOUT, lines_of};
 pub use secret_files::{SecretFiles, new_cluster_key};
 pub use secured::SecuredBroker;
 pub use segments::{bytes_on_disk, data_files, segment_files};
@@ -57,8 +57,15 @@ pub use wait::{eventually, skip, skip_optional};
 
 /// How often a test injects its fault: `STRAND_FAULT_CYCLES`, or once.
 pub fn fault_cycles() -> u32 {
-    match std::env::var("STRAND_FAULT_CYCLES") {
-        Ok(text) => text.parse().expect("STRAND_FAULT_CYCLES is a number"),
-        Err(_) => 1,
+    number_from_environment("STRAND_FAULT_CYCLES", 1)
+}
+
+/// The value of an environment variable, or `default` if it is not set.
+pub fn number_from_environment(name: &str, default: u32) -> u32 {
+    match std::env::var(name) {
+        Ok(text) => text
+            .parse()
+            .unwrap_or_else(|_| panic!("{name} is no number")),
+        Err(_) => default,
     }
 }

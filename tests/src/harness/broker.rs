@@ -1,19 +1,17 @@
 //! A broker as a process: started, killed, stopped, started again on the same data.
 
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{ChildStdout, Command, Stdio};
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use serde_json::Value;
 use tempfile::TempDir;
 
-use super::ran::{Ran, admin_socket, against, run, without_settings};
-use super::running::{Running, TIMEOUT};
-use super::strand_binary;
+use super::ran::{Ran, admin_socket, against, run, strand_under, words};
+use super::running::{Running, TIMEOUT, lines_of};
 
 /// How to start a broker.
 #[derive(Clone, Debug, Default)]
@@ -206,6 +204,38 @@ impl Broker {
         run(self.command(arguments), stdin, TIMEOUT)
     }
 
+    /// Like [`Self::strand`], with the [`words`] of `line`.
+    #[track_caller]
+    pub fn typed(&self, line: &str) -> Ran {
+        self.strand(&words(line))
+    }
+
+    /// The same, with this input.
+    #[track_caller]
+    pub fn piped(&self, line: &str, stdin: &[u8]) -> Ran {
+        self.strand_in(&words(line), stdin)
+    }
+
+    /// What `line` prints with `--json`. It must succeed.
+    #[track_caller]
+    pub fn json(&self, line: &str) -> Value {
+        self.typed(&format!("{line} --json")).ok().json()
+    }
+
+    /// All values of a topic, one a line.
+    #[track_caller]
+    pub fn read(&self, topic: &str) -> String {
+        let consume = ["consume", topic, "--from-beginning", "--until-end"];
+        self.strand(&consume).ok().text()
+    }
+
+    /// The same as JSON records.
+    #[track_caller]
+    pub fn read_json(&self, topic: &str) -> Vec<Value> {
+        let consume = format!("consume {topic} --from-beginning --until-end --json");
+        self.typed(&consume).ok().json_lines()
+    }
+
     /// `strand` against it, yet to be run.
     pub fn command(&self, arguments: &[&str]) -> Command {
         against(self.grpc(), arguments)
@@ -242,19 +272,7 @@ impl Drop for Broker {
 }
 
 fn command(plan: &Plan, data: &Path, log: &Path) -> Command {
-    let binary = match &plan.binary {
-        Some(binary) => binary.as_path(),
-        None => strand_binary(),
-    };
-    let mut command = match plan.under.split_first() {
-        None => Command::new(binary),
-        Some((first, rest)) => {
-            let mut command = Command::new(first);
-            command.args(rest).arg(binary);
-            command
-        }
-    };
-    without_settings(&mut command);
+    let mut command = strand_under(&plan.under, plan.binary.as_deref());
     let opened = File::options()
         .create(true)
         .append(true)
@@ -281,7 +299,7 @@ fn command(plan: &Plan, data: &Path, log: &Path) -> Command {
 #[track_caller]
 fn spawn(plan: &Plan, data: &Path, log: &Path) -> (Running, Addresses) {
     let (mut running, pipes) = Running::spawn(&mut command(plan, data, log));
-    let line = first_line(pipes.stdout.expect("stdout is piped"));
+    let line = lines_of(pipes.stdout.expect("stdout is piped")).recv_timeout(TIMEOUT);
     match line.as_deref().ok().and_then(parse_ready_line) {
         Some(addresses) => (running, addresses),
         None => {
@@ -290,18 +308,6 @@ fn spawn(plan: &Plan, data: &Path, log: &Path) -> (Running, Addresses) {
             panic!("the broker did not get ready: {line:?}; its log:\n{log}");
         }
     }
-}
-
-/// Returns the first line and drains the rest, so that the broker never blocks on a full pipe.
-fn first_line(stdout: ChildStdout) -> Result<String, RecvTimeoutError> {
-    let (told, line) = mpsc::channel();
-    thread::spawn(move || {
-        for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-            // Only the first line is waited for.
-            let _ = told.send(line);
-        }
-    });
-    line.recv_timeout(TIMEOUT)
 }
 
 /// `strand broker 0 ready: grpc 127.0.0.1:7700, kafka 127.0.0.1:9092, http 127.0.0.1:7702, amqp 127.0.0.1:5672, data …`

@@ -13,10 +13,10 @@ use tempfile::TempDir;
 use super::broker::Ended;
 use super::http::{HttpAnswer, get};
 use super::ports::free_port;
-use super::ran::{Ran, admin_socket, against, run, without_settings};
+use super::ran::{Ran, admin_socket, against, run, strand_under, words};
 use super::running::{Running, TIMEOUT};
+use super::runs_shipped_binary;
 use super::wait::eventually;
-use super::{runs_shipped_binary, strand_binary};
 
 /// A heartbeat counts only if it is answered within its interval. Unoptimised brokers on a busy machine miss the default one,
 /// and elect leaders without end. The shipped binary runs with its defaults.
@@ -99,10 +99,7 @@ impl Cluster {
     #[track_caller]
     pub fn start_with(brokers: u32, flags: &[&str]) -> Self {
         let mut cluster = Self::plan(brokers, flags);
-        for id in 0..brokers {
-            cluster.launch(id);
-        }
-        cluster.await_all_ready();
+        cluster.start_all();
         cluster
     }
 
@@ -134,10 +131,7 @@ impl Cluster {
         for (member, location) in cluster.members.iter_mut().zip(locations) {
             member.stand_at(location);
         }
-        for id in 0..brokers {
-            cluster.launch(id);
-        }
-        cluster.await_all_ready();
+        cluster.start_all();
         cluster
     }
 
@@ -198,10 +192,18 @@ impl Cluster {
         let mut cluster = Self::plan(racks.len() as u32, flags);
         for (id, rack) in (0..).zip(racks) {
             cluster.member_mut(id).flags.push(format!("--rack={rack}"));
-            cluster.launch(id);
         }
-        cluster.await_all_ready();
+        cluster.start_all();
         cluster
+    }
+
+    /// Starts every broker, and waits until all are ready.
+    #[track_caller]
+    pub fn start_all(&mut self) {
+        for id in self.ids() {
+            self.launch(id);
+        }
+        self.await_all_ready();
     }
 
     /// Starts a broker's process; it may have to wait for others before it is ready.
@@ -349,7 +351,7 @@ impl Cluster {
     /// `strand cluster describe --json`.
     #[track_caller]
     pub fn describe(&self) -> Value {
-        self.strand(&["cluster", "describe", "--json"]).ok().json()
+        self.json("cluster describe")
     }
 
     /// Runs `strand` against whichever broker answers.
@@ -362,6 +364,30 @@ impl Cluster {
     #[track_caller]
     pub fn strand_in(&self, arguments: &[&str], stdin: &[u8]) -> Ran {
         run(self.command(arguments), stdin, TIMEOUT)
+    }
+
+    /// Like [`Self::strand`], with the [`words`] of `line`.
+    #[track_caller]
+    pub fn typed(&self, line: &str) -> Ran {
+        self.strand(&words(line))
+    }
+
+    /// The same, with this input.
+    #[track_caller]
+    pub fn piped(&self, line: &str, stdin: &[u8]) -> Ran {
+        self.strand_in(&words(line), stdin)
+    }
+
+    /// What `line` prints with `--json`. It must succeed.
+    #[track_caller]
+    pub fn json(&self, line: &str) -> Value {
+        self.typed(&format!("{line} --json")).ok().json()
+    }
+
+    /// Like [`Self::strand_at`], with the [`words`] of `line`.
+    #[track_caller]
+    pub fn typed_at(&self, id: u32, line: &str) -> Ran {
+        self.strand_at(id, &words(line))
     }
 
     /// Runs `strand` against one broker.
@@ -391,7 +417,8 @@ impl Cluster {
         self.command_at(&self.servers(), arguments)
     }
 
-    pub(super) fn command_at(&self, server: &str, arguments: &[&str]) -> Command {
+    /// The same against these addresses.
+    pub fn command_at(&self, server: &str, arguments: &[&str]) -> Command {
         let mut command = against(server, arguments);
         if let Some(profile) = &self.profile {
             command.args(["--profile", profile]);
@@ -454,19 +481,7 @@ impl Cluster {
 
     fn broker_command(&self, id: u32) -> Command {
         let member = self.member(id);
-        let binary = match &member.binary {
-            Some(binary) => binary.as_path(),
-            None => strand_binary(),
-        };
-        let mut command = match member.under.split_first() {
-            None => Command::new(binary),
-            Some((first, rest)) => {
-                let mut command = Command::new(first);
-                command.args(rest).arg(binary);
-                command
-            }
-        };
-        without_settings(&mut command);
+        let mut command = strand_under(&member.under, member.binary.as_deref());
         if !runs_shipped_binary() {
             command.envs(PATIENT_TIMERS);
         }

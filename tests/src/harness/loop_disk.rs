@@ -5,11 +5,11 @@
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use tempfile::TempDir;
 
-use super::machine::{command_exists, is_root};
+use super::machine::{require_root_and, succeeds};
 use super::wait::eventually;
 
 /// `EXT4_IOC_SHUTDOWN`, with `EXT4_GOING_FLAGS_NOLOGFLUSH`. The standard library has no `ioctl`, Python has.
@@ -27,14 +27,7 @@ pub struct LoopDisk {
 impl LoopDisk {
     /// Creates and mounts a disk. The error names what the machine lacks.
     pub fn make(mebibytes: u64) -> Result<Self, String> {
-        if !is_root() {
-            return Err("mounting a file system needs root".into());
-        }
-        for tool in ["mkfs.ext4", "python3"] {
-            if !command_exists(tool) {
-                return Err(format!("`{tool}` is not installed"));
-            }
-        }
+        require_root_and(&["mkfs.ext4", "python3"], "mounting a file system")?;
         let failed = |error: std::io::Error| error.to_string();
         let home = tempfile::tempdir().map_err(failed)?;
         let image = home.path().join("image");
@@ -95,18 +88,5 @@ impl Drop for LoopDisk {
         if let Err(error) = succeeds(unmount.arg("-l").arg(&self.mounted)) {
             eprintln!("{}: {error}", self.mounted.display());
         }
-    }
-}
-
-/// Runs a command to its end.
-fn succeeds(command: &mut Command) -> Result<(), String> {
-    let ran = command.stdin(Stdio::null()).output();
-    match ran {
-        Ok(ran) if ran.status.success() => Ok(()),
-        Ok(ran) => {
-            let complaint = String::from_utf8_lossy(&ran.stderr);
-            Err(format!("{command:?}: {}", complaint.trim()))
-        }
-        Err(error) => Err(format!("{command:?}: {error}")),
     }
 }

@@ -18,6 +18,30 @@ pub fn command_exists(name: &str) -> bool {
     version.is_ok()
 }
 
+/// The error names what the machine lacks for `purpose`.
+pub(super) fn require_root_and(tools: &[&str], purpose: &str) -> Result<(), String> {
+    if !is_root() {
+        return Err(format!("{purpose} needs root"));
+    }
+    match tools.iter().find(|tool| !command_exists(tool)) {
+        Some(tool) => Err(format!("`{tool}` is not installed")),
+        None => Ok(()),
+    }
+}
+
+/// Runs a command to its end.
+pub(super) fn succeeds(command: &mut Command) -> Result<(), String> {
+    let ran = command.stdin(Stdio::null()).output();
+    match ran {
+        Ok(ran) if ran.status.success() => Ok(()),
+        Ok(ran) => {
+            let complaint = String::from_utf8_lossy(&ran.stderr);
+            Err(format!("{command:?}: {}", complaint.trim()))
+        }
+        Err(error) => Err(format!("{command:?}: {error}")),
+    }
+}
+
 /// A file system of a few megabytes, in memory, unmounted when dropped.
 #[derive(Debug)]
 pub struct SmallFileSystem {
@@ -31,14 +55,10 @@ impl SmallFileSystem {
         let home = tempfile::tempdir().ok()?;
         let path = home.path().join("small");
         std::fs::create_dir(&path).ok()?;
-        let mounted = Command::new("mount")
-            .args(["-t", "tmpfs", "-o", &format!("size={megabytes}m"), "tmpfs"])
-            .arg(&path)
-            .stderr(Stdio::null())
-            .status();
-        mounted
-            .is_ok_and(|status| status.success())
-            .then_some(Self { path, _home: home })
+        let size = format!("size={megabytes}m");
+        let mut mount = Command::new("mount");
+        succeeds(mount.args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(&path)).ok()?;
+        Some(Self { path, _home: home })
     }
 
     /// Where it is mounted.

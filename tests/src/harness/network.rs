@@ -5,7 +5,7 @@
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use super::machine::{command_exists, is_root};
+use super::machine::{require_root_and, succeeds};
 use super::ran::run;
 use super::running::TIMEOUT;
 
@@ -54,66 +54,36 @@ impl Network {
     }
 
     fn make(hosts: u32) -> Result<Self, String> {
-        if !is_root() {
-            return Err("making a network needs root".into());
-        }
-        for tool in ["ip", "nsenter"] {
-            if !command_exists(tool) {
-                return Err(format!("`{tool}` is not installed"));
-            }
-        }
+        require_root_and(&["ip", "nsenter"], "making a network")?;
         static MADE: AtomicU32 = AtomicU32::new(0);
         let number = MADE.fetch_add(1, Ordering::Relaxed);
         let name = format!("strand{}-{number}", std::process::id());
         let network = Self { name, hosts };
         let router = network.router();
-        ip(&["netns", "add", &router])?;
-        ip(&["-n", &router, "link", "set", "lo", "up"])?;
+        ip(&format!("netns add {router}"))?;
+        ip(&format!("-n {router} link set lo up"))?;
         for host in 0..hosts {
             network.add_host(host)?;
         }
-        ip(&[
-            "netns",
-            "exec",
-            &router,
-            "sh",
-            "-c",
-            "echo 1 > /proc/sys/net/ipv4/ip_forward",
-        ])?;
+        let forward = "echo 1 > /proc/sys/net/ipv4/ip_forward";
+        succeeds(Command::new("ip").args(["netns", "exec", &router, "sh", "-c", forward]))?;
         Ok(network)
     }
 
     fn add_host(&self, host: u32) -> Result<(), String> {
         let (router, name) = (self.router(), self.host(host));
-        let link = format!("to{host}");
         let (near, far) = (self.gateway(host), self.address(host));
-        ip(&["netns", "add", &name])?;
-        ip(&[
-            "link", "add", &link, "netns", &router, "type", "veth", "peer", "name", "eth0",
-            "netns", &name,
-        ])?;
-        ip(&[
-            "-n",
-            &router,
-            "addr",
-            "add",
-            &format!("{near}/24"),
-            "dev",
-            &link,
-        ])?;
-        ip(&["-n", &router, "link", "set", &link, "up"])?;
-        ip(&[
-            "-n",
-            &name,
-            "addr",
-            "add",
-            &format!("{far}/24"),
-            "dev",
-            "eth0",
-        ])?;
-        ip(&["-n", &name, "link", "set", "eth0", "up"])?;
-        ip(&["-n", &name, "link", "set", "lo", "up"])?;
-        ip(&["-n", &name, "route", "add", "default", "via", &near])
+        let lines = [
+            format!("netns add {name}"),
+            format!("link add to{host} netns {router} type veth peer name eth0 netns {name}"),
+            format!("-n {router} addr add {near}/24 dev to{host}"),
+            format!("-n {router} link set to{host} up"),
+            format!("-n {name} addr add {far}/24 dev eth0"),
+            format!("-n {name} link set eth0 up"),
+            format!("-n {name} link set lo up"),
+            format!("-n {name} route add default via {near}"),
+        ];
+        lines.iter().try_for_each(|line| ip(line))
     }
 
     /// A host's address.
@@ -157,18 +127,10 @@ impl Network {
     }
 
     fn rule(&self, change: &str, from: u32, to: u32) -> Result<(), String> {
-        let (from, to) = (self.address(from), self.address(to));
-        ip(&[
-            "-n",
-            &self.router(),
-            "rule",
-            change,
-            "from",
-            &from,
-            "to",
-            &to,
-            "blackhole",
-        ])
+        let (router, from, to) = (self.router(), self.address(from), self.address(to));
+        ip(&format!(
+            "-n {router} rule {change} from {from} to {to} blackhole"
+        ))
     }
 
     fn gateway(&self, host: u32) -> String {
@@ -191,7 +153,7 @@ impl Drop for Network {
         }
         let hosts = (0..self.hosts).map(|host| self.host(host));
         for name in hosts.chain([self.router()]) {
-            if let Err(error) = ip(&["netns", "del", &name]) {
+            if let Err(error) = ip(&format!("netns del {name}")) {
                 eprintln!("{error}");
             }
         }
@@ -204,15 +166,6 @@ fn within(namespace: &str) -> String {
     format!("--net=/run/netns/{namespace}")
 }
 
-fn ip(arguments: &[&str]) -> Result<(), String> {
-    let ran = Command::new("ip")
-        .args(arguments)
-        .stdin(Stdio::null())
-        .output()
-        .map_err(|error| error.to_string())?;
-    if ran.status.success() {
-        return Ok(());
-    }
-    let complaint = String::from_utf8_lossy(&ran.stderr);
-    Err(format!("ip {}: {}", arguments.join(" "), complaint.trim()))
+fn ip(line: &str) -> Result<(), String> {
+    succeeds(Command::new("ip").args(line.split(' ')))
 }

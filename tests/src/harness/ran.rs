@@ -150,10 +150,32 @@ pub(super) fn attempt(mut command: Command, stdin: &[u8], limit: Duration) -> Re
 
 /// `strand` with these arguments against `server`, yet to be run.
 pub(super) fn against(server: &str, arguments: &[&str]) -> Command {
-    let mut command = Command::new(strand_binary());
-    without_settings(&mut command);
+    let mut command = strand_under(&[], None);
     command.args(arguments).args(["--server", server]);
     command
+}
+
+/// `strand`, or another `binary`, after the words of `under` and without the developer's settings.
+pub fn strand_under(under: &[String], binary: Option<&Path>) -> Command {
+    let binary = binary.unwrap_or_else(|| strand_binary());
+    let mut command = match under.split_first() {
+        None => Command::new(binary),
+        Some((first, rest)) => {
+            let mut command = Command::new(first);
+            command.args(rest).arg(binary);
+            command
+        }
+    };
+    without_settings(&mut command);
+    command
+}
+
+/// The words of a command line. `''` is an empty word.
+pub fn words(line: &str) -> Vec<&str> {
+    let words = line.split_whitespace();
+    words
+        .map(|word| if word == "''" { "" } else { word })
+        .collect()
 }
 
 /// The address of the admin socket in a data directory.
@@ -162,7 +184,7 @@ pub(super) fn admin_socket(data: &Path) -> String {
 }
 
 /// Keeps the developer's own broker settings and profiles out of the child's environment.
-pub(super) fn without_settings(command: &mut Command) {
+fn without_settings(command: &mut Command) {
     let nowhere = concat!(env!("CARGO_MANIFEST_DIR"), "/no-such-directory");
     command.env("XDG_CONFIG_HOME", nowhere);
     for (name, _) in std::env::vars_os() {

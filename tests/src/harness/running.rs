@@ -1,6 +1,7 @@
 //! A child process that is killed on drop.
 
 use std::fs;
+use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{ChildStderr, ChildStdin, ChildStdout, Command, ExitStatus};
 use std::sync::mpsc::{self, Receiver};
@@ -108,6 +109,17 @@ impl Drop for Running {
         self.signal(Signal::KILL);
         self.wait(TIMEOUT);
     }
+}
+
+/// Forwards a pipe's lines as they arrive. It reads on after the receiver is dropped, so that the writer never blocks.
+pub fn lines_of(pipe: impl Read + Send + 'static) -> Receiver<String> {
+    let (sender, lines) = mpsc::channel();
+    thread::spawn(move || {
+        for line in BufReader::new(pipe).lines().map_while(Result::ok) {
+            let _ = sender.send(line);
+        }
+    });
+    lines
 }
 
 /// A thread's state: `R` running, `S` sleeping, `D` waiting for I/O, `T` stopped. `None` if it has exited.

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use super::broker::Broker;
 use super::login::Login;
-use super::ran::{Ran, run, strand};
+use super::ran::{Ran, run, strand, words};
 use super::running::TIMEOUT;
 use super::secret_files::SecretFiles;
 
@@ -36,15 +36,14 @@ impl SecuredBroker {
     /// Runs `strand` as admin; it must succeed. The words of `line` are the arguments.
     #[track_caller]
     pub fn admin(&self, line: &str) -> Ran {
-        let arguments: Vec<_> = line.split_whitespace().collect();
-        self.broker.admin(&arguments).ok()
+        self.broker.admin(&words(line)).ok()
     }
 
     /// Like [`Self::admin`], for a command that writes the profile `name`.
     #[track_caller]
     pub fn write_profile(&self, name: &str, line: &str) -> Ran {
         let profile = self.profile(name);
-        let mut arguments: Vec<_> = line.split_whitespace().collect();
+        let mut arguments = words(line);
         arguments.extend(["--profile-to", &profile]);
         self.broker.admin(&arguments).ok()
     }
@@ -73,8 +72,7 @@ impl SecuredBroker {
 
     /// `strand` with a profile, yet to be run.
     pub fn command_as(&self, profile: &str, line: &str) -> Command {
-        let arguments: Vec<_> = line.split_whitespace().collect();
-        let mut command = self.broker.command(&arguments);
+        let mut command = self.broker.command(&words(line));
         command.args(["--profile", &self.profile(profile)]);
         command
     }

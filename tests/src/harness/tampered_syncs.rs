@@ -1,13 +1,11 @@
 //! Syncs of a running process that fail, or take long.
 
-use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
-use std::thread;
 
 use rustix::process::Signal;
 
 use super::machine::command_exists;
-use super::running::{Running, TIMEOUT};
+use super::running::{Running, TIMEOUT, lines_of};
 
 /// Tampers with every sync of a running process, until it is dropped or detached.
 #[derive(Debug)]
@@ -30,11 +28,8 @@ impl TamperedSyncs {
             .stderr(Stdio::piped());
         let (running, pipes) = Running::spawn(&mut strace);
         let stderr = pipes.stderr.ok_or("strace tells nothing")?;
-        let mut lines = BufReader::new(stderr).lines().map_while(Result::ok);
-        let attached = lines.any(|line| line.contains("attached"));
-        // Its other lines are read too, so that it never blocks on a full pipe.
-        thread::spawn(move || lines.for_each(drop));
-        match attached {
+        let mut lines = lines_of(stderr).into_iter();
+        match lines.any(|line| line.contains("attached")) {
             true => Ok(Self(running)),
             false => Err("strace may not attach to another process here".to_owned()),
         }
