@@ -57,14 +57,15 @@ fn missing_or_corrupt_indexes_are_rebuilt() {
         let extension = file.extension().and_then(|extension| extension.to_str());
         extension.is_some_and(|extension| extension.contains("index"))
     };
-    let indexes = || data_files(&directory).into_iter().filter(is_index);
-    for index in indexes() {
+    let indexes = Vec::from_iter(data_files(&directory).into_iter().filter(is_index));
+    assert!(indexes.len() >= 2, "{indexes:?}");
+    for index in &indexes {
         fs::remove_file(index).unwrap();
     }
     broker.restart();
     assert_eq!(read(&broker), lines);
     broker.terminate();
-    for index in indexes() {
+    for index in &indexes {
         fs::write(index, b"nonsense").unwrap();
     }
     broker.restart();
