@@ -224,6 +224,17 @@ async fn next(consumer: &mut Consumer) -> (u32, String) {
     (record.partition.partition.get(), value)
 }
 
+/// Polls a consumer that has nothing to read, until `holds`.
+async fn idle_until(consumer: &mut Consumer, holds: impl AsyncFn(&Consumer) -> bool) {
+    let polling = async {
+        while !holds(consumer).await {
+            let waits = timeout(Duration::from_millis(20), consumer.next()).await;
+            assert!(waits.is_err(), "there is nothing new: {waits:?}");
+        }
+    };
+    timeout(TIMEOUT, polling).await.expect("it holds in time");
+}
+
 async fn committed(admin: &Admin, partition: u32) -> Option<u64> {
     let group = admin.describe_group("billing").await.unwrap();
     let mut partitions = group.partitions.into_iter();
@@ -305,8 +316,7 @@ fn processed_records_are_auto_committed_and_a_start_at_the_end_is_kept() {
             )
         };
         let mut consumer = join();
-        let waits = timeout(Duration::from_secs(1), consumer.next()).await;
-        assert!(waits.is_err(), "there is nothing new");
+        idle_until(&mut consumer, async |it| it.is_settled()).await;
         consumer.close().await.unwrap();
         fill(&client, 0, 3..6).await;
         let mut consumer = join();
@@ -317,12 +327,17 @@ fn processed_records_are_auto_committed_and_a_start_at_the_end_is_kept() {
         );
         assert_eq!(next(&mut consumer).await, (0, "4".to_owned()));
         drop(consumer);
-        // The last one was being processed: only the one before it counts.
+        // The last one was being processed: at most the one before it is committed.
         let mut consumer = join();
-        assert_eq!(next(&mut consumer).await.0, 0);
-        consumer.commit().await.unwrap();
+        let (_, again) = next(&mut consumer).await;
+        assert!(again == "3" || again == "4", "{again}");
+        while next(&mut consumer).await.1 != "5" {}
+        let admin = client.admin();
+        idle_until(&mut consumer, async |_| {
+            committed(&admin, 0).await == Some(6)
+        })
+        .await;
         consumer.close().await.unwrap();
-        assert!(committed(&client.admin(), 0).await >= Some(4));
     });
 }
 
@@ -457,10 +472,7 @@ fn a_group_that_began_at_the_end_resumes_there_without_a_commit() {
             Consumer::join(&client, "billing", Subscription::to([orders()]), settings)
         };
         let mut first = join();
-        while !first.is_settled() {
-            let waits = timeout(Duration::from_millis(20), first.next()).await;
-            assert!(waits.is_err(), "there is nothing new: {waits:?}");
-        }
+        idle_until(&mut first, async |it| it.is_settled()).await;
         first.close().await.unwrap();
         fill(&client, 0, 3..5).await;
         assert_eq!(next(&mut join()).await, (0, "3".to_owned()));
