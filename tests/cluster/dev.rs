@@ -1,18 +1,18 @@
 //! `strand dev`: a cluster in one command that leaves no files.
 
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Command, Stdio};
-use std::sync::{Mutex, mpsc};
-use std::thread;
+use std::process::Stdio;
+use std::sync::Mutex;
 
 use rustix::process::{Pid, Signal, kill_process};
-use strandline_tests::harness::{Ran, Running, TIMEOUT, eventually, strand, strand_binary};
+use strandline_tests::harness::{
+    Ran, Running, TIMEOUT, eventually, lines_of, strand, strand_under,
+};
 
 /// Serializes the tests: each cluster searches for free ports, and two could pick the same.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
-/// Three brokers of one command, all ready.
+/// The brokers of one command, all ready.
 struct Dev {
     running: Running,
     /// By number: where clients reach a broker, and its process.
@@ -21,36 +21,31 @@ struct Dev {
 }
 
 impl Dev {
-    fn start() -> Self {
-        let mut command = Command::new(strand_binary());
-        command
-            .args(["dev", "--brokers", "3", "--", "--log-level", "warn"])
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::inherit());
-        let (running, pipes) = Running::spawn(&mut command);
-        let lines = read(pipes.stdout.expect("stdout is piped"));
-        let mut brokers = Vec::new();
+    fn start(brokers: usize, flags: &[&str]) -> Self {
+        let mut command = strand_under(&[], None);
+        command.args(["dev", "--brokers", &brokers.to_string()]);
+        command.args(flags).args(["--", "--log-level", "warn"]);
+        let (running, pipes) = Running::spawn(command.stdin(Stdio::null()).stdout(Stdio::piped()));
+        let lines = lines_of(pipes.stdout.expect("stdout is piped"));
+        let mut dev = Self {
+            running,
+            brokers: Vec::new(),
+            data: String::new(),
+        };
         loop {
             let line = lines.recv_timeout(TIMEOUT);
-            let line =
-                line.unwrap_or_else(|_| panic!("it never says that it is ready: {brokers:?}"));
+            let line = line.unwrap_or_else(|_| panic!("it is never ready: {:?}", dev.brokers));
             if let Some((_, data)) = line.split_once("all ready; data in ") {
-                assert_eq!(brokers.len(), 3, "{brokers:?}");
-                let data = data.strip_suffix(" (removed at the end)").unwrap();
-                let data = data.to_owned();
-                return Self {
-                    running,
-                    brokers,
-                    data,
-                };
+                assert_eq!(dev.brokers.len(), brokers, "{:?}", dev.brokers);
+                dev.data = data.to_owned();
+                return dev;
             }
             let broker = line.split_once(": grpc ").and_then(|(_, about)| {
                 let (address, about) = about.split_once(',')?;
                 let (_, pid) = about.split_once("process ")?;
                 Some((address.to_owned(), pid.parse().ok()?))
             });
-            brokers.extend(broker);
+            dev.brokers.extend(broker);
         }
     }
 
@@ -59,20 +54,33 @@ impl Dev {
         let server = addresses.join(",");
         strand(&[arguments, &["--server", &server]].concat(), input)
     }
+
+    #[track_caller]
+    fn stop(&mut self, signal: Signal) {
+        self.running.signal(signal);
+        assert_eq!(self.running.wait(TIMEOUT).expect("it ends").code(), Some(0));
+    }
+}
+
+impl Drop for Dev {
+    fn drop(&mut self) {
+        // SIGKILL would leave its brokers running.
+        self.running.signal(Signal::TERM);
+        self.running.wait(TIMEOUT);
+    }
 }
 
 #[test]
 fn a_throw_away_cluster_runs_and_leaves_nothing_behind() {
     let _alone = ONE_AT_A_TIME.lock();
-    let mut dev = Dev::start();
+    let mut dev = Dev::start(3, &[]);
     dev.strand(&["produce", "greetings"], b"a\n").ok();
     let described = dev.strand(&["cluster", "describe", "--json"], b"");
     let described = described.ok().json();
     assert_eq!(described["brokers"].as_array().unwrap().len(), 3);
-    dev.running.signal(Signal::INT);
-    let status = dev.running.wait(TIMEOUT).expect("it ends");
-    assert_eq!(status.code(), Some(0));
-    assert!(!Path::new(&dev.data).exists(), "{} is removed", dev.data);
+    dev.stop(Signal::INT);
+    let data = dev.data.strip_suffix(" (removed at the end)").unwrap();
+    assert!(!Path::new(data).exists(), "{data} is removed");
     dev.strand(&["cluster", "describe"], b"").exits(5);
 }
 
@@ -80,7 +88,7 @@ fn a_throw_away_cluster_runs_and_leaves_nothing_behind() {
 #[test]
 fn the_cluster_survives_a_killed_leader_which_then_rejoins() {
     let _alone = ONE_AT_A_TIME.lock();
-    let mut dev = Dev::start();
+    let mut dev = Dev::start(3, &[]);
     dev.strand(&["topic", "create", "ticks"], b"").ok();
     let produce = |dev: &Dev, tick: &[u8]| {
         let produce = ["produce", "ticks", "--timeout", "50s"];
@@ -102,9 +110,7 @@ fn the_cluster_survives_a_killed_leader_which_then_rejoins() {
     produce(&dev, b"3\n");
     let consume = ["consume", "ticks", "--from-beginning", "--until-end"];
     assert_eq!(dev.strand(&consume, b"").ok().text(), "1\n2\n3\n");
-    dev.running.signal(Signal::INT);
-    let status = dev.running.wait(TIMEOUT).expect("it ends");
-    assert_eq!(status.code(), Some(0));
+    dev.stop(Signal::INT);
 }
 
 #[test]
@@ -112,60 +118,13 @@ fn kept_data_survives_a_restart() {
     let _alone = ONE_AT_A_TIME.lock();
     let home = tempfile::tempdir().unwrap();
     let data = home.path().join("cluster");
-    let start = || {
-        let mut command = Command::new(strand_binary());
-        command
-            .args(["dev", "--brokers", "1", "--data"])
-            .arg(&data)
-            .args(["--", "--log-level", "warn"])
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::inherit());
-        let (dev, pipes) = Running::spawn(&mut command);
-        let lines = read(pipes.stdout.expect("stdout is piped"));
-        let line = lines
-            .recv_timeout(TIMEOUT)
-            .and_then(|_| lines.recv_timeout(TIMEOUT));
-        let line = line.expect("it says where the broker is");
-        let address = line
-            .split_once(": grpc ")
-            .unwrap()
-            .1
-            .split_once(',')
-            .unwrap()
-            .0
-            .to_owned();
-        (dev, address)
-    };
-    let stop = |mut dev: Running| {
-        dev.signal(Signal::TERM);
-        assert_eq!(dev.wait(TIMEOUT).expect("it ends").code(), Some(0));
-    };
-    let (dev, address) = start();
-    strand(&["produce", "kept", "--server", &address], b"a\nb\n").ok();
-    stop(dev);
-    let (dev, address) = start();
-    let consume = [
-        "consume",
-        "kept",
-        "--from-beginning",
-        "--until-end",
-        "--server",
-        &address,
-    ];
-    assert_eq!(strand(&consume, b"").ok().text(), "a\nb\n");
-    stop(dev);
+    let start = || Dev::start(1, &["--data", data.to_str().unwrap()]);
+    let mut dev = start();
+    dev.strand(&["produce", "kept"], b"a\nb\n").ok();
+    dev.stop(Signal::TERM);
+    let mut dev = start();
+    let consume = ["consume", "kept", "--from-beginning", "--until-end"];
+    assert_eq!(dev.strand(&consume, b"").ok().text(), "a\nb\n");
+    dev.stop(Signal::TERM);
     assert!(data.join("broker-0").exists());
-}
-
-/// Forwards a pipe's lines as they arrive.
-fn read(pipe: impl std::io::Read + Send + 'static) -> mpsc::Receiver<String> {
-    let (told, lines) = mpsc::channel();
-    thread::spawn(move || {
-        for line in BufReader::new(pipe).lines().map_while(Result::ok) {
-            // The receiver is dropped when the test ends.
-            let _ = told.send(line);
-        }
-    });
-    lines
 }
