@@ -1,11 +1,11 @@
 //! Clients that know one broker only, while leaders die, and that broker too.
 
-use std::io::{BufRead, BufReader, Read as _, Write as _};
-use std::process::{Child, Command, Stdio};
+use std::io::{Read as _, Write as _};
+use std::process::{ChildStdin, Stdio};
+use std::sync::mpsc::Receiver;
 
-use serde_json::Value;
 use strandline_tests::harness::{
-    Cluster, Flood, Running, TIMEOUT, eventually, segment_files, strand_binary,
+    Cluster, Flood, Running, TIMEOUT, eventually, lines_of, segment_files, strand, words,
 };
 
 use crate::lines::{numbered, produce};
@@ -13,13 +13,47 @@ use crate::lines::{numbered, produce};
 const TOPIC: &str = "numbered";
 const ROUND: usize = 400;
 
-fn strand(cluster: &Cluster, via: u32, arguments: &[&str]) -> Child {
-    let mut command = Command::new(strand_binary());
-    command
-        .args(arguments)
-        .args(["--server", &cluster.grpc(via)]);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped());
-    command.spawn().expect("strand runs")
+/// `strand` in the background.
+struct Client {
+    running: Running,
+    input: ChildStdin,
+    stdout: Receiver<String>,
+    stderr: Receiver<String>,
+}
+
+impl Client {
+    fn start(cluster: &Cluster, via: u32, line: &str) -> Self {
+        let mut command = cluster.command_at(&cluster.grpc(via), &words(line));
+        command.stdin(Stdio::piped());
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let (running, pipes) = Running::spawn(&mut command);
+        Self {
+            running,
+            input: pipes.stdin.expect("piped"),
+            stdout: lines_of(pipes.stdout.expect("piped")),
+            stderr: lines_of(pipes.stderr.expect("piped")),
+        }
+    }
+
+    /// Its next line of error output, which must say that it waits.
+    #[track_caller]
+    fn waits(&self) -> String {
+        let said = self
+            .stderr
+            .recv_timeout(TIMEOUT)
+            .expect("it says that it waits");
+        assert!(said.contains("trying again"), "{said}");
+        said
+    }
+
+    /// Ends its input, and returns the lines that it has printed. It must succeed.
+    #[track_caller]
+    fn finish(mut self) -> Vec<String> {
+        drop(self.input);
+        let status = self.running.wait(2 * TIMEOUT).expect("it ends");
+        assert!(status.success(), "{:#?}", Vec::from_iter(self.stderr));
+        Vec::from_iter(self.stdout)
+    }
 }
 
 #[test]
@@ -30,20 +64,18 @@ fn a_producer_and_a_consumer_of_one_address_outlive_its_broker_and_lines_are_the
         .ok();
     let leader = cluster.await_leader(TOPIC, 0);
     let via = (leader + 1) % 3;
-    let produce = ["produce", TOPIC, "--partition", "0", "--timeout", "60s"];
-    let mut producer = strand(&cluster, via, &produce);
-    let count = (4 * ROUND).to_string();
-    let consume = ["consume", TOPIC, "--from-beginning", "-n", &count];
-    let consumer = strand(&cluster, via, &consume);
-    let mut input = producer.stdin.take().expect("piped");
+    let produce = format!("produce {TOPIC} --partition 0 --timeout 60s");
+    let mut producer = Client::start(&cluster, via, &produce);
+    let consume = format!("consume {TOPIC} --from-beginning -n {}", 4 * ROUND);
+    let consumer = Client::start(&cluster, via, &consume);
     let mut expected = Vec::new();
     for round in 0..4 {
         for line in round * ROUND..(round + 1) * ROUND {
             let line = format!("line {line}");
-            writeln!(input, "{line}").expect("the producer reads");
+            writeln!(producer.input, "{line}").expect("the producer reads");
             expected.push(line);
         }
-        input.flush().expect("the producer reads");
+
         let dies = match round {
             0 | 2 => cluster.await_leader(TOPIC, 0),
             1 => via,
@@ -53,14 +85,8 @@ fn a_producer_and_a_consumer_of_one_address_outlive_its_broker_and_lines_are_the
         cluster.await_leader(TOPIC, 0);
         cluster.restart(dies);
     }
-    drop(input);
-    let produced = producer.wait_with_output().expect("it ends");
-    assert!(produced.status.success(), "{produced:?}");
-    let consumed = consumer.wait_with_output().expect("it ends");
-    assert!(consumed.status.success());
-    let consumed = String::from_utf8(consumed.stdout).expect("text");
-    let consumed: Vec<_> = consumed.lines().map(str::to_owned).collect();
-    assert_eq!(consumed, expected, "every line once, in order");
+    producer.finish();
+    assert_eq!(consumer.finish(), expected, "every line once, in order");
 }
 
 #[test]
@@ -73,10 +99,7 @@ fn the_first_record_of_a_topic_that_did_not_exist_is_numbered_like_all_others() 
     let mut records = 0;
     for file in segment_files(cluster.data(0)) {
         let dumped = cluster.strand(&["log", "dump", file.to_str().unwrap(), "--json"]);
-        let rows = dumped.ok().text();
-        let rows = rows
-            .lines()
-            .map(|row| -> Value { serde_json::from_str(row).unwrap() });
+        let rows = dumped.ok().json_lines().into_iter();
         for row in rows.filter(|row| row["kind"] == "records") {
             assert!(row["producer_id"].is_u64(), "{row}");
             records += row["records"].as_u64().unwrap();
@@ -98,28 +121,15 @@ fn a_consumer_reports_waiting_for_a_leader_and_gives_up_only_at_its_timeout() {
     for other in &others {
         cluster.kill(*other);
     }
-    let consume = ["consume", TOPIC, "--from-beginning", "--until-end"];
-    let impatient = [&consume[..], &["--timeout", "2s"]].concat();
-    let gave_up = cluster.strand_at(leader, &impatient);
-    assert_eq!(gave_up.code, 5, "{gave_up:?}");
-    let mut patient = Command::new(strand_binary());
-    patient
-        .args(consume)
-        .args(["--timeout", "60s", "--server", &cluster.grpc(leader)])
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut patient = patient.spawn().expect("strand runs");
-    let mut said = String::new();
-    let mut stderr = BufReader::new(patient.stderr.take().expect("piped"));
-    stderr.read_line(&mut said).expect("it says that it waits");
-    assert!(said.contains("trying again"), "{said}");
+    let consume = format!("consume {TOPIC} --from-beginning --until-end --timeout");
+    cluster.typed_at(leader, &format!("{consume} 2s")).exits(5);
+    let patient = Client::start(&cluster, leader, &format!("{consume} 60s"));
+    patient.waits();
     for other in &others {
         cluster.launch(*other);
     }
-    let read = patient.wait_with_output().expect("it ends");
-    assert!(read.status.success(), "{read:?}");
-    assert_eq!(read.stdout, numbered(0, 100));
+    let read = patient.finish().join("\n") + "\n";
+    assert_eq!(read.as_bytes(), numbered(0, 100));
 }
 
 #[test]
@@ -127,30 +137,16 @@ fn clients_wait_for_the_broker_that_they_are_given_and_say_so() {
     let mut cluster = Cluster::start(1);
     cluster.create_topic(TOPIC, 1, 1, &[]).ok();
     cluster.kill(0);
-    let client = |arguments: &[&str]| {
-        let mut command = cluster.command(arguments);
-        command
-            .args(["--timeout", "60s"])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        let mut client = command.spawn().expect("strand runs");
-        let mut said = String::new();
-        let mut stderr = BufReader::new(client.stderr.take().expect("piped"));
-        stderr.read_line(&mut said).expect("it says that it waits");
+    let [mut producer, consumer] = ["produce", "consume --from-beginning -n 1"].map(|command| {
+        let client = Client::start(&cluster, 0, &format!("{command} {TOPIC} --timeout 60s"));
+        let said = client.waits();
         assert!(said.contains("connection refused"), "{said}");
-        assert!(said.contains("trying again"), "{said}");
         client
-    };
-    let mut producer = client(&["produce", TOPIC]);
-    let consumer = client(&["consume", TOPIC, "--from-beginning", "-n", "1"]);
-    let mut input = producer.stdin.take().expect("piped");
-    input.write_all(b"early\n").expect("it reads");
-    drop(input);
+    });
+    producer.input.write_all(b"early\n").expect("it reads");
     cluster.restart(0);
-    assert!(producer.wait().expect("it ends").success());
-    let consumed = consumer.wait_with_output().expect("it ends");
-    assert_eq!(consumed.stdout, b"early\n");
+    producer.finish();
+    assert_eq!(consumer.finish(), ["early"]);
 }
 
 #[test]
@@ -193,10 +189,7 @@ fn a_returning_broker_receives_unsent_records_even_with_acks_none() {
 #[test]
 fn a_client_that_uses_the_peer_port_gets_a_clear_error() {
     let cluster = Cluster::start(1);
-    let mut command = Command::new(strand_binary());
-    command.args(["topic", "list", "--server", &cluster.peer(0)]);
-    let output = command.output().expect("strand runs");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success(), "{said}");
-    assert!(said.contains("not its peer address"), "{said}");
+    let ran = strand(&["topic", "list", "--server", &cluster.peer(0)], b"");
+    assert_ne!(ran.code, 0, "{ran}");
+    assert!(ran.stderr.contains("not its peer address"), "{ran}");
 }

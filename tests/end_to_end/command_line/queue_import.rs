@@ -1,15 +1,22 @@
 //! `strand queue import`, from another Strandline. `tests/amqp/test_moving.py` imports from RabbitMQ.
 
 use std::ops::Range;
-use std::thread;
+use std::thread::{self, JoinHandle};
 
 use serde_json::{Value, json};
-use strandline_tests::harness::{Broker, QueueCalls, eventually, numbered};
+use strandline_tests::harness::{
+    Broker, QueueCalls, Ran, TIMEOUT, eventually, numbered, run, words,
+};
 
 use super::queues::{assert_fails, column, counts, describe, piped, typed};
 
 fn import(old: &Broker, rest: &str) -> String {
     format!("queue import --from amqp://{} {rest}", old.amqp())
+}
+
+fn in_background(broker: &Broker, line: &str) -> JoinHandle<Ran> {
+    let command = broker.command(&words(line));
+    thread::spawn(move || run(command, b"", 3 * TIMEOUT))
 }
 
 /// The old and the new broker, each with these queues.
@@ -81,8 +88,7 @@ fn a_full_queue_pauses_its_import_and_drops_nothing() {
         QueueCalls::connect(old.grpc(), "jobs")
             .send(&numbered(0..50), 0)
             .unwrap();
-        let mut command = new.command(&import(&old, "--all").split(' ').collect::<Vec<_>>());
-        let running = thread::spawn(move || command.output().unwrap());
+        let running = in_background(&new, &import(&old, "--all"));
         eventually("both queues have messages", || {
             (counts(&new, "other")[0] == 1 && counts(&new, "jobs")[0] > 0).then_some(())
         });
@@ -90,7 +96,7 @@ fn a_full_queue_pauses_its_import_and_drops_nothing() {
             QueueCalls::connect(new.grpc(), "jobs").consume(50),
             numbered(0..50)
         );
-        assert!(running.join().unwrap().status.success());
+        running.join().unwrap().ok();
         assert_eq!(describe(&old, "jobs")["counts"]["redelivered_total"], 0);
     }
 }
@@ -136,12 +142,7 @@ fn following_serves_more_queues_than_connections_and_lists_its_work_when_the_sou
     for broker in [&old, &new] {
         piped(broker, "exchange import -", file.as_bytes()).ok();
     }
-    let mut command = new.command(
-        &import(&old, "--all --follow --json")
-            .split(' ')
-            .collect::<Vec<_>>(),
-    );
-    let running = thread::spawn(move || command.output().unwrap());
+    let running = in_background(&new, &import(&old, "--all --follow --json"));
     for round in 1..=2 {
         typed(&old, "exchange publish amq.fanout m").ok();
         eventually("every queue has the message", || {
@@ -154,14 +155,8 @@ fn following_serves_more_queues_than_connections_and_lists_its_work_when_the_sou
         });
     }
     old.kill();
-    let ended = running.join().unwrap();
-    assert_eq!(ended.status.code(), Some(5));
-    assert_eq!(
-        String::from_utf8_lossy(&ended.stdout)
-            .matches(r#""moved":2"#)
-            .count(),
-        20
-    );
+    let ended = running.join().unwrap().exits(5);
+    assert_eq!(ended.text().matches(r#""moved":2"#).count(), 20);
 }
 
 #[test]

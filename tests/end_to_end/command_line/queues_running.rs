@@ -55,7 +55,10 @@ fn messages_whose_command_does_not_start_keep_their_attempts() {
 fn a_signal_waits_for_the_running_commands_even_if_it_arrives_twice() {
     let broker = broker_with_queue("", "a b c");
     let home = tempfile::tempdir().unwrap();
-    let script = "echo started; until test -e go; do sleep 0.02; done";
+    // The commands also end if the test fails, which removes the directory.
+    let hold = home.path().join("hold");
+    std::fs::write(&hold, "").unwrap();
+    let script = "echo started; while test -e hold; do sleep 0.02; done";
     let mut command = work(&broker, &["--concurrency", "2"], &["sh", "-c", script]);
     command
         .current_dir(home.path())
@@ -70,7 +73,7 @@ fn a_signal_waits_for_the_running_commands_even_if_it_arrives_twice() {
     worker.signal(Signal::TERM);
     let mut said = BufReader::new(pipes.stderr.unwrap()).lines();
     assert!(said.next().unwrap().unwrap().contains("stopping"));
-    std::fs::write(home.path().join("go"), "").unwrap();
+    std::fs::remove_file(hold).unwrap();
     assert_eq!(worker.wait(TIMEOUT).unwrap().code(), Some(0));
     assert_eq!(counts(&broker, "q"), [1, 0, 0, 0]);
 }
