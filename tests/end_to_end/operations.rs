@@ -50,15 +50,8 @@ fn health_readiness_and_metrics_are_served() {
             .and_then(|value| value.parse::<f64>().ok());
         assert!(value.is_some(), "not a sample: {sample}");
     }
-    let records = metrics
-        .body
-        .lines()
-        .find(|line| line.contains("produce") && line.contains("record"));
-    assert!(
-        records.is_some(),
-        "produced records are counted in {}",
-        metrics.body
-    );
+    let counted = "\nstrandline_produced_records_total 2\n";
+    assert!(metrics.body.contains(counted), "{}", metrics.body);
     assert_eq!(get(broker.http(), "/nothing").unwrap().status, 404);
 }
 
@@ -246,11 +239,9 @@ fn print_config_shows_the_settings_with_their_sources_and_starts_nothing() {
 #[test]
 fn a_bad_setting_is_a_usage_error_that_names_it_and_its_bounds() {
     let refused = fails_to_start(&["--default-partitions", "0"]).exits(2);
-    assert!(
-        refused.stderr.contains("default") && refused.stderr.contains('1'),
-        "{}",
-        refused.stderr
-    );
+    for words in ["default_partitions", "from 1 to 10000"] {
+        assert!(refused.stderr.contains(words), "{refused}");
+    }
     let refused = fails_to_start(&["--no-such-flag"]).exits(2);
     assert!(
         refused.stderr.contains("--no-such-flag"),

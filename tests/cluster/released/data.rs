@@ -126,7 +126,7 @@ fn the_compacted_topics_of_both_releases_keep_each_last_value_and_shrink() {
     for release in [FIRST_RELEASE, LAST_RELEASE] {
         let home = TempDir::new().unwrap();
         let Some(plan) = plan(release, &home) else {
-            return;
+            continue;
         };
         let mut broker = Broker::start_as(plan.clone());
         // The first release's keys have one value each.

@@ -60,11 +60,7 @@ fn describe_shows_partitions_and_configs() {
         );
         assert_eq!(partition["high_watermark"], if index == 1 { 2 } else { 0 });
     }
-    assert!(
-        topic["configs"].to_string().contains("retention.ms"),
-        "{}",
-        topic["configs"]
-    );
+    assert_eq!(topic["configs"]["retention.ms"], "1000");
 }
 
 #[test]
@@ -102,19 +98,11 @@ fn create_list_alter_and_delete() {
         .ok();
     let altered = describe(&broker, "a");
     assert_eq!(altered["partitions"].as_array().unwrap().len(), 2);
-    assert!(
-        altered["configs"].to_string().contains("5000"),
-        "{}",
-        altered["configs"]
-    );
+    assert_eq!(altered["configs"]["retention.ms"], "5000");
     broker
         .strand(&["topic", "alter", "a", "--unset", "retention.ms"])
         .ok();
-    assert!(
-        !describe(&broker, "a")["configs"]
-            .to_string()
-            .contains("\"5000\"")
-    );
+    assert_ne!(describe(&broker, "a")["configs"]["retention.ms"], "5000");
 
     broker.strand_in(&["produce", "a"], b"old\n").ok();
     broker.strand(&["topic", "delete", "a", "--yes"]).ok();
