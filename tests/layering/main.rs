@@ -15,170 +15,9 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// The arrows of the picture in `crates/README.md`: each crate and what it may name, besides `model` and `boxed`.
-const ARROWS: &[(&str, &[&str])] = &[
-    ("model", &[]),
-    ("boxed", &[]),
-    ("segment-log", &[]),
-    ("metadata", &[]),
-    ("rpc", &[]),
-    ("kafka-wire", &[]),
-    ("credentials", &[]),
-    ("tls", &[]),
-    ("peer-rpc", &[]),
-    ("peers", &["peer-rpc", "tls"]),
-    ("replication", &["segment-log", "peers"]),
-    ("groups", &["metadata"]),
-    ("amqp-wire", &[]),
-    ("queues", &[]),
-    ("topology", &["queues", "amqp-wire"]),
-    (
-        "broker",
-        &["replication", "metadata", "credentials", "groups"],
-    ),
-    (
-        "queue-service",
-        &["broker", "replication", "metadata", "queues", "topology"],
-    ),
-    (
-        "transaction-service",
-        &["broker", "replication", "metadata", "groups"],
-    ),
-    ("compaction", &["broker", "replication", "metadata"]),
-    (
-        "salvage",
-        &[
-            "replication",
-            "segment-log",
-            "metadata",
-            "groups",
-            "queues",
-            "topology",
-        ],
-    ),
-    ("readable", &[]),
-    ("formats", &[]),
-    ("workers", &["formats"]),
-    (
-        "registry",
-        &[
-            "grpc-api",
-            "broker",
-            "replication",
-            "metadata",
-            "rpc",
-            "workers",
-            "formats",
-        ],
-    ),
-    (
-        "transforms",
-        &[
-            "registry",
-            "grpc-api",
-            "queue-service",
-            "transaction-service",
-            "broker",
-            "replication",
-            "metadata",
-            "rpc",
-            "workers",
-        ],
-    ),
-    ("management-api", &["rpc", "definitions"]),
-    ("web-console", &["rpc", "readable"]),
-    (
-        "grpc-api",
-        &[
-            "broker",
-            "queue-service",
-            "transaction-service",
-            "rpc",
-            "peer-rpc",
-            "tls",
-            "amqp-wire",
-        ],
-    ),
-    (
-        "grpc-admin",
-        &[
-            "grpc-api",
-            "compaction",
-            "registry",
-            "transforms",
-            "broker",
-            "queue-service",
-            "transaction-service",
-            "rpc",
-            "tls",
-            "amqp-wire",
-            "readable",
-        ],
-    ),
-    (
-        "amqp-listener",
-        &["broker", "queue-service", "amqp-wire", "tls"],
-    ),
-    (
-        "kafka-listener",
-        &[
-            "broker",
-            "queue-service",
-            "transaction-service",
-            "kafka-wire",
-            "tls",
-        ],
-    ),
-    (
-        "server",
-        &[
-            "segment-log",
-            "metadata",
-            "rpc",
-            "peer-rpc",
-            "kafka-wire",
-            "credentials",
-            "tls",
-            "peers",
-            "replication",
-            "broker",
-            "queue-service",
-            "compaction",
-            "transaction-service",
-            "grpc-admin",
-            "grpc-api",
-            "kafka-listener",
-            "amqp-listener",
-            "web-console",
-            "management-api",
-            "readable",
-            "salvage",
-            "registry",
-            "transforms",
-            "workers",
-        ],
-    ),
-    ("strandline-client", &["rpc"]),
-    (
-        "definitions",
-        &["strandline-client", "metadata", "readable"],
-    ),
-    ("queue-import", &["strandline-client", "amqp-wire", "tls"]),
-    ("client", &["strandline-client"]),
-    (
-        "cli",
-        &[
-            "strandline-client",
-            "server",
-            "rpc",
-            "definitions",
-            "queue-import",
-            "segment-log",
-            "tls",
-            "readable",
-        ],
-    ),
-];
+/// The crates that do no I/O, or only the blocking kind.
+const WITHOUT_RUNTIME: &str = "model metadata credentials segment-log queues topology kafka-wire amqp-wire readable \
+                               definitions salvage";
 const ONLY_UNSAFE_FILE: &str = "crates/segment-log/src/disk/mapping.rs";
 /// The one of the tests: it takes the place of a function of the C library, so that simulations repeat themselves.
 const ONLY_UNSAFE_TEST: &str = "tests/simulation/entropy.rs";
@@ -187,13 +26,12 @@ const FILE_LINES_MAX: usize = 600;
 
 #[test]
 fn no_crate_names_another_that_the_picture_does_not_let_it_name() {
-    let known: BTreeMap<_, _> = ARROWS.iter().copied().collect();
+    let page = page("crates/README.md");
+    let known = arrows(&page);
     let mut wrong = Vec::new();
     for (name, dependencies) in crates() {
         let Some(allowed) = known.get(name.as_str()) else {
-            wrong.push(format!(
-                "{name} is not in the picture: add it here and there"
-            ));
+            wrong.push(format!("{name} is not in the picture of crates/README.md"));
             continue;
         };
         for dependency in &dependencies {
@@ -209,6 +47,28 @@ fn no_crate_names_another_that_the_picture_does_not_let_it_name() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+/// Each crate in the page's picture, and what it may name besides `model` and `boxed`.
+fn arrows(page: &str) -> BTreeMap<&str, Vec<&str>> {
+    let (_, rest) = page.split_once("```text\n").expect("a picture");
+    let (picture, _) = rest.split_once("```").expect("its end");
+    let mut arrows = BTreeMap::new();
+    for line in picture.lines().rev() {
+        let Some((name, named)) = line.split_once("▶ ") else {
+            arrows.extend(line.split(", ").map(|name| (name, Vec::new())));
+            continue;
+        };
+        let allowed = match named.strip_prefix("every crate below this line, except ") {
+            Some(excepted) => {
+                let is_allowed = |name: &&str| !excepted.split(", ").any(|it| it == *name);
+                arrows.keys().copied().filter(is_allowed).collect()
+            }
+            None => named.split(", ").collect(),
+        };
+        arrows.insert(name.trim_end_matches([' ', '─']), allowed);
+    }
+    arrows
+}
+
 #[test]
 fn only_replication_names_openraft() {
     let names: Vec<_> = crates()
@@ -222,7 +82,7 @@ fn only_replication_names_openraft() {
 #[test]
 fn crates_without_input_and_output_name_neither_an_async_runtime_nor_sockets() {
     for (name, dependencies) in crates() {
-        if ["model", "metadata", "credentials", "segment-log"].contains(&name.as_str()) {
+        if WITHOUT_RUNTIME.split_whitespace().any(|it| it == name) {
             for banned in ["tokio", "tonic", "axum", "prost"] {
                 let is_banned = dependencies.iter().any(|dependency| dependency == banned);
                 assert!(!is_banned, "{name} must not name {banned}");
@@ -235,7 +95,7 @@ fn crates_without_input_and_output_name_neither_an_async_runtime_nor_sockets() {
 fn unsafe_code_is_allowed_in_one_file() {
     let allowing: Vec<_> = sources()
         .into_iter()
-        .filter(|(_, text)| text.contains("allow(unsafe_code") || text.contains("unsafe {"))
+        .filter(|(_, text)| text.contains("unsafe_code") || text.contains("unsafe {"))
         .map(|(path, _)| path)
         // Which names what it looks for.
         .filter(|path| !path.starts_with("tests/layering"))
@@ -270,6 +130,10 @@ fn root() -> PathBuf {
         .parent()
         .expect("the tests lie in the workspace")
         .to_owned()
+}
+
+fn page(path: &str) -> String {
+    fs::read_to_string(root().join(path)).expect("the page exists")
 }
 
 /// What a cargo command prints.

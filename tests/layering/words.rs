@@ -1,10 +1,9 @@
 //! Rules for names and pages: type names are unique, and the pages cite only log lines that exist.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::{root, sources};
+use crate::{page, root, sources};
 
 const README_LINES_MAX: usize = 120;
 
@@ -64,10 +63,6 @@ fn every_source_path_of_the_architecture_exists() {
 #[test]
 fn the_readme_is_short() {
     assert!(page("README.md").lines().count() <= README_LINES_MAX);
-}
-
-fn page(path: &str) -> String {
-    fs::read_to_string(root().join(path)).expect("the page exists")
 }
 
 /// The crates' sources without their tests.
