@@ -29,17 +29,9 @@ fn a_lagging_broker_is_not_ready_until_caught_up_despite_leader_changes() {
         .ok();
     let behind = (cluster.await_leader(TOPIC, 0) + 1) % 3;
     cluster.kill(behind);
-    let records = BATCHES.to_string();
-    let fill = ["bench", "produce", TOPIC, "--records", &records];
-    let shape = [
-        "--batch-records",
-        "1",
-        "--record-bytes",
-        "1000",
-        "--in-flight",
-        "1000",
-    ];
-    cluster.strand(&[&fill[..], &shape].concat()).ok();
+    let shape = "--batch-records 1 --record-bytes 1000 --in-flight 1000";
+    let fill = format!("bench produce {TOPIC} --records {BATCHES} {shape}");
+    cluster.typed(&fill).ok();
     cluster.launch(behind);
     let mut changes = 0;
     eventually("it is ready", || {

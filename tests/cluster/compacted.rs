@@ -4,16 +4,12 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::json;
-use strandline_tests::harness::{Cluster, Ran, TIMEOUT, eventually, get, run};
+use strandline_tests::harness::{Cluster, TIMEOUT, eventually, get, run};
 
-use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release};
+use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release, start_with_last_as};
 
 const CREATE: &str = "topic create t --config cleanup.policy=compact";
 const CONSUME: &str = "consume t --from-beginning --until-end";
-
-fn strand(cluster: &Cluster, line: &str, input: &str) -> Ran {
-    cluster.strand_in(&Vec::from_iter(line.split(' ')), input.as_bytes())
-}
 
 fn has_on_disk(cluster: &Cluster, broker: u32, text: &str) -> bool {
     let grep = Command::new("grep")
@@ -26,29 +22,28 @@ fn has_on_disk(cluster: &Cluster, broker: u32, text: &str) -> bool {
 #[test]
 fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
     let mut cluster = Cluster::start(4);
-    strand(&cluster, &format!("{CREATE} --partitions 4"), "").ok();
+    cluster.typed(&format!("{CREATE} --partitions 4")).ok();
     for (partition, lines) in [(0, "eve:hush-1\nbob:kept\n"), (2, "eve:hush-2\n")] {
-        strand(
-            &cluster,
-            &format!("produce t --key-separator : --partition {partition}"),
-            lines,
-        )
-        .ok();
+        cluster
+            .piped(
+                &format!("produce t --key-separator : --partition {partition}"),
+                lines.as_bytes(),
+            )
+            .ok();
     }
     // The first cleaning needs all brokers.
-    strand(&cluster, "topic compact t --wait", "").ok();
+    cluster.typed("topic compact t --wait").ok();
     let away = cluster.await_leader("t", 0);
     cluster.terminate(away);
     let mut seconds = 1;
     let late = eventually("the erasure waits for the stopped broker", || {
         seconds *= 2;
-        let said = strand(
-            &cluster,
-            &format!("topic erase t --key eve --wait --timeout {seconds}s"),
-            "",
-        )
-        .exits(5)
-        .stderr;
+        let said = cluster
+            .typed(&format!(
+                "topic erase t --key eve --wait --timeout {seconds}s"
+            ))
+            .exits(5)
+            .stderr;
         said.contains("9 of 12 replicas").then_some(said)
     });
     assert!(
@@ -56,24 +51,18 @@ fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
         "{late}"
     );
     cluster.restart(away);
-    strand(
-        &cluster,
-        "produce t --key-separator : --partition 1",
-        "eve:hush-3\n",
-    )
-    .ok();
-    let erased = strand(
-        &cluster,
-        "topic erase t --key-base64 ZXZl --wait --output json",
-        "",
-    )
-    .ok();
+    cluster
+        .piped("produce t --key-separator : --partition 1", b"eve:hush-3\n")
+        .ok();
+    let erased = cluster
+        .typed("topic erase t --key-base64 ZXZl --wait --output json")
+        .ok();
     assert_eq!(
         erased.json_lines().pop(),
         Some(json!({"name": "t", "done": true, "partitions": [1]}))
     );
     assert_eq!((0..4).find(|id| has_on_disk(&cluster, *id, "hush-")), None);
-    assert_eq!(strand(&cluster, CONSUME, "").ok().text().trim(), "kept");
+    assert_eq!(cluster.typed(CONSUME).ok().text().trim(), "kept");
 
     eventually("the console shows how far it is compacted", || {
         let page = get(&cluster.http(0), "/topics/t/partitions")?;
@@ -82,7 +71,7 @@ fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
             .then_some(())
     });
 
-    strand(&cluster, "topic create plain", "").ok();
+    cluster.typed("topic create plain").ok();
     eventually("the console warns before it is compacted", || {
         let page = get(
             &cluster.http(0),
@@ -92,7 +81,7 @@ fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
             .contains("deletes all but the last record")
             .then_some(())
     });
-    let refused = strand(&cluster, "topic compact plain", "").exits(4).stderr;
+    let refused = cluster.typed("topic compact plain").exits(4).stderr;
     assert!(
         refused.contains("--config cleanup.policy=compact"),
         "{refused}"
@@ -102,16 +91,20 @@ fn an_erasure_ends_when_no_file_of_any_replica_has_the_values() {
 #[test]
 fn an_operator_sees_how_far_a_topic_is_compacted_and_verifies_its_files() {
     let mut cluster = Cluster::start(1);
-    strand(&cluster, &format!("{CREATE} --partitions 1"), "").ok();
-    strand(&cluster, "produce t --key-separator :", "a:1\nb:1\na:2\n").ok();
-    strand(&cluster, "topic compact t --wait", "").ok();
+    cluster.typed(&format!("{CREATE} --partitions 1")).ok();
+    cluster
+        .piped("produce t --key-separator :", b"a:1\nb:1\na:2\n")
+        .ok();
+    cluster.typed("topic compact t --wait").ok();
     assert!(
-        strand(&cluster, "topic describe t --wide", "")
+        cluster
+            .typed("topic describe t --wide")
             .ok()
             .text()
             .contains("DIRTY FROM")
     );
-    let topic = &strand(&cluster, "topic describe t --wide --json", "")
+    let topic = &cluster
+        .typed("topic describe t --wide --json")
         .ok()
         .json_lines()[0];
     assert_eq!(topic["compaction"][0]["dirty_from"], 3);
@@ -129,7 +122,7 @@ fn an_operator_sees_how_far_a_topic_is_compacted_and_verifies_its_files() {
     let file = files
         .find(|it| it.extension().is_some_and(|it| it == "settled"))
         .expect("a settled file");
-    let dump = || strand(&cluster, &format!("log dump {} --json", file.display()), "");
+    let dump = || cluster.typed(&format!("log dump {} --json", file.display()));
     let rows = dump().ok().json_lines();
     assert_eq!(
         rows.iter()
@@ -165,25 +158,21 @@ fn upgrade_from(release: Release) {
     let Some(released) = release.binary(&home, "compaction beside an older broker") else {
         return;
     };
-    let mut cluster = Cluster::plan(3, &["--retention-check-interval=200ms"]);
-    cluster.run_as(2, Some(&released));
-    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-    cluster.await_all_ready();
+    let mut cluster = start_with_last_as(&released, 3, &["--retention-check-interval=200ms"]);
     let configs = "--partitions 3 --config max.compaction.lag.ms=1 --config delete.retention.ms=0";
-    strand(&cluster, &format!("{CREATE} {configs}"), "").ok();
+    cluster.typed(&format!("{CREATE} {configs}")).ok();
     for partition in 0..3 {
         let produce =
             format!("produce t --key-separator : --null-marker - --partition {partition}");
-        strand(&cluster, &produce, "a:old\nb:new\nc:old\na:new\nc:-\n").ok();
+        cluster
+            .piped(&produce, b"a:old\nb:new\nc:old\na:new\nc:-\n")
+            .ok();
     }
     eventually("a leader names the old broker", || {
         (0..2).find(|id| cluster.log(*id).contains(&release.refusal(2)))
     });
     cluster.strand_at(0, &["topic", "compact", "t"]).exits(4);
-    assert_eq!(
-        strand(&cluster, CONSUME, "").ok().text().lines().count(),
-        15
-    );
+    assert_eq!(cluster.typed(CONSUME).ok().text().lines().count(), 15);
     release.await_shown(&cluster, &[2], 6);
 
     cluster.terminate(2);
@@ -191,7 +180,7 @@ fn upgrade_from(release: Release) {
     cluster.restart(2);
     let compacted = "new\n".repeat(6);
     eventually("the topic is compacted", || {
-        (strand(&cluster, CONSUME, "").ok().text() == compacted).then_some(())
+        (cluster.typed(CONSUME).ok().text() == compacted).then_some(())
     });
     let mut old = Command::new(released);
     old.args(CONSUME.split(' '))

@@ -23,9 +23,7 @@ fn a_page_cache_topic_needs_no_operator_after_most_brokers_were_killed_in_their_
         .create_topic("lax", 1, 3, &["durability=page-cache"])
         .ok();
     let written = "one\ntwo\nthree\n";
-    cluster
-        .strand_in(&["produce", "lax"], written.as_bytes())
-        .ok();
+    cluster.piped("produce lax", written.as_bytes()).ok();
     for id in [0, 1] {
         cluster.kill(id);
     }

@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 
 use kafka_wire::ErrorCode;
 use strandline_tests::harness::kafka::{ask, metadata, produce};
-use strandline_tests::harness::{Cluster, Location, Network, TIMEOUT, eventually, skip, strand};
+use strandline_tests::harness::{
+    Cluster, Location, Network, Ran, TIMEOUT, eventually, skip, strand, words,
+};
 
 const TOPIC: &str = "numbered";
 
@@ -108,17 +110,15 @@ fn strand_gets_around_a_leader_that_is_cut_off_though_that_is_its_only_address()
     let old = cluster.await_leader(TOPIC, 0);
     let others: Vec<u32> = (0..3).filter(|id| *id != old).collect();
     let server = cluster.grpc(old);
-    let at_old = |arguments: &[&str], stdin: &[u8]| {
-        let ran = strand(&[arguments, &["--server", &server]].concat(), stdin).ok();
-        println!("{} took {:?}", ran.command, ran.took);
-        assert!(ran.took < MOVED_WITHIN, "{ran}");
-        ran.text()
-    };
+    let at_old = |line: &str, stdin: &[u8]| in_time(&server, line, stdin).ok().text();
     network.isolate(old, &others);
     for line in ["at once\n", "later\n"] {
-        at_old(&["produce", TOPIC], line.as_bytes());
+        at_old(&format!("produce {TOPIC}"), line.as_bytes());
     }
-    let read = at_old(&["consume", TOPIC, "--from-beginning", "--until-end"], b"");
+    let read = at_old(
+        &format!("consume {TOPIC} --from-beginning --until-end"),
+        b"",
+    );
     assert_eq!(read, "at once\nlater\n");
     network.rejoin(old, &others);
 }
@@ -134,22 +134,9 @@ fn a_group_of_strand_goes_on_at_either_end_of_a_cut_link_and_around_a_deaf_broke
     let (next, third) = ((old + 1) % 3, (old + 2) % 3);
     let pass = |via: u32, line: &str| {
         let server = cluster.grpc(via);
-        let run = |arguments: &[&str], stdin: &[u8]| {
-            let ran = strand(&[arguments, &["--server", &server]].concat(), stdin).ok();
-            println!("{} took {:?}", ran.command, ran.took);
-            assert!(ran.took < MOVED_WITHIN, "{ran}");
-            ran.text()
-        };
-        run(&["produce", TOPIC], line.as_bytes());
-        let consume = [
-            "consume",
-            TOPIC,
-            "--group",
-            "g",
-            "--from-beginning",
-            "--until-end",
-        ];
-        assert_eq!(run(&consume, b""), line);
+        in_time(&server, &format!("produce {TOPIC}"), line.as_bytes()).ok();
+        let consume = format!("consume {TOPIC} --group g --from-beginning --until-end");
+        assert_eq!(in_time(&server, &consume, b"").ok().text(), line);
     };
     pass(next, "before\n");
     network.cut(next, old);
@@ -173,16 +160,10 @@ fn commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off() {
     let window = ["queue", "create", "window", "--topic", TOPIC];
     cluster.strand_at(1, &window).ok();
     cluster
-        .strand_at(1, &["exchange", "bind", "amq.fanout", "--queue", "q"])
+        .typed_at(1, "exchange bind amq.fanout --queue q")
         .ok();
     let server = cluster.grpc(0);
-    let run = |line: &str| {
-        let arguments: Vec<_> = line.split(' ').chain(["--server", &server]).collect();
-        let ran = strand(&arguments, b"");
-        println!("{line} took {:?}\n{}", ran.took, ran.stderr);
-        assert!(ran.took < MOVED_WITHIN, "{ran}");
-        ran
-    };
+    let run = |line: &str| in_time(&server, line, b"");
     network.isolate(0, &[1, 2]);
     thread::scope(|scope| {
         // Its batch may be on its way before the cut shows, and then the outcome is unknown.
@@ -210,6 +191,14 @@ fn commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off() {
             scope.spawn(|| run(line).ok());
         }
     });
+}
+
+/// Runs a command that must end within [`MOVED_WITHIN`].
+fn in_time(server: &str, line: &str, stdin: &[u8]) -> Ran {
+    let ran = strand(&words(&format!("{line} --server {server}")), stdin);
+    println!("{line} took {:?}\n{}", ran.took, ran.stderr);
+    assert!(ran.took < MOVED_WITHIN, "{ran}");
+    ran
 }
 
 /// Three brokers with the topic, each in a network of its own; `None` where the test runs in another process, or not at all.

@@ -44,10 +44,7 @@ fn everything_acknowledged_survives_the_kill_of_all_brokers_at_once() {
         for id in cluster.ids() {
             cluster.kill(id);
         }
-        for id in cluster.ids() {
-            cluster.launch(id);
-        }
-        cluster.await_all_ready();
+        cluster.start_all();
         all_there(&cluster, TOPIC, (round + 1) * 1_000);
     }
 }
@@ -57,16 +54,9 @@ fn any_broker_responds_and_names_the_leader() {
     let cluster = started();
     produce(&cluster, TOPIC, 0, 100);
     for id in cluster.ids() {
-        let read = cluster.strand_at(
+        let read = cluster.typed_at(
             id,
-            &[
-                "consume",
-                TOPIC,
-                "--partition",
-                "0",
-                "--from-beginning",
-                "--until-end",
-            ],
+            &format!("consume {TOPIC} --partition 0 --from-beginning --until-end"),
         );
         assert_eq!(read.ok().text().lines().count(), 100);
     }

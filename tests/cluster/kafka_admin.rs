@@ -11,7 +11,7 @@ use kafka_wire::messages::incremental_alter_configs::{
 use strandline_tests::harness::kafka::{ask, metadata};
 use strandline_tests::harness::{Cluster, eventually};
 
-use crate::released::{FIRST_RELEASE, LAST_RELEASE};
+use crate::released::{FIRST_RELEASE, LAST_RELEASE, start_with_last_as};
 
 const BROKER: i8 = 4;
 const THROTTLE: &str = "leader.replication.throttled.rate";
@@ -113,17 +113,13 @@ fn a_throttle_holds_a_move_back_and_no_write() {
     cluster.create_topic("moved", 1, 1, &[]).ok();
     cluster.create_topic("written", 1, 3, &[]).ok();
     let lines = ("x".repeat(100_000) + "\n").repeat(120);
-    cluster
-        .strand_in(&["produce", "moved"], lines.as_bytes())
-        .ok();
+    cluster.piped("produce moved", lines.as_bytes()).ok();
     let to = (cluster.await_leader("moved", 0) + 1) % 3;
     assert_eq!(throttle(&cluster, 0, Some("1KB")), None);
     cluster
         .strand(&["topic", "reassign", "moved", "--replicas", &to.to_string()])
         .ok();
-    cluster
-        .strand_in(&["produce", "written"], lines.as_bytes())
-        .ok();
+    cluster.piped("produce written", lines.as_bytes()).ok();
     // No event signals a stalled move. Unthrottled, the move takes a second or two.
     sleep(Duration::from_secs(4));
     assert_ne!(cluster.leader("moved", 0), Some(to));
@@ -139,10 +135,7 @@ fn a_new_form_is_used_only_once_every_broker_reads_it_and_then_older_ones_are_re
     let Some(released) = FIRST_RELEASE.binary(&home, "a new form beside an older broker") else {
         return;
     };
-    let mut cluster = Cluster::plan(3, &[]);
-    cluster.run_as(2, Some(&released));
-    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-    cluster.await_all_ready();
+    let mut cluster = start_with_last_as(&released, 3, &[]);
     let refused_with = |cluster: &Cluster, words: &str| {
         eventually(words, || {
             throttle(cluster, 0, Some("5"))
@@ -187,10 +180,7 @@ fn a_form_that_the_last_release_reads_is_used_beside_it() {
     let Some(released) = LAST_RELEASE.binary(&home, "a throttle beside an older broker") else {
         return;
     };
-    let mut cluster = Cluster::plan(3, &[]);
-    cluster.run_as(2, Some(&released));
-    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-    cluster.await_all_ready();
+    let cluster = start_with_last_as(&released, 3, &[]);
     eventually("it is set", || {
         throttle(&cluster, 0, Some("5")).is_none().then_some(())
     });

@@ -16,24 +16,11 @@ pub(crate) fn produce(cluster: &Cluster, topic: &str, from: u64, to: u64) {
     cluster.strand_in(&arguments, &numbered(from, to)).ok();
 }
 
-/// Reads partition 0, waiting for a leader if needed.
-#[track_caller]
-pub(crate) fn consumed(cluster: &Cluster, topic: &str) -> Vec<u8> {
-    let arguments = [
-        "consume",
-        topic,
-        "--partition",
-        "0",
-        "--from-beginning",
-        "--until-end",
-    ];
-    cluster.strand(&arguments).ok().stdout
-}
-
 /// Partition 0 holds the lines 0 to `to`, exclusive, each once and in order.
 #[track_caller]
 pub(crate) fn all_there(cluster: &Cluster, topic: &str, to: u64) {
-    let read = consumed(cluster, topic);
+    let consume = format!("consume {topic} --partition 0 --from-beginning --until-end");
+    let read = cluster.typed(&consume).ok().stdout;
     let expected = numbered(0, to);
     if read != expected {
         let read = String::from_utf8_lossy(&read);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use strandline_tests::harness::{Cluster, eventually};
 
 use crate::lines::produce;
-use crate::released::LAST_RELEASE;
+use crate::released::{LAST_RELEASE, start_with_last_as};
 
 #[test]
 fn any_broker_reports_a_topic_until_its_only_replica_is_killed() {
@@ -52,10 +52,7 @@ fn any_broker_reports_a_topic_until_its_only_replica_is_killed() {
         (has("broker-unreachable") && has("leaderless")).then_some(ran)
     });
     assert_eq!(health.exits(1).json()["missing_brokers"], json!([host]));
-    let text = cluster
-        .strand_at(other, &["cluster", "health"])
-        .exits(1)
-        .text();
+    let text = cluster.typed_at(other, "cluster health").exits(1).text();
     assert!(
         text.starts_with("urgent: ") && text.contains("More: strand "),
         "{text}"
@@ -68,10 +65,7 @@ fn a_broker_that_samples_no_queues_is_named_but_not_missing() {
     let Some(released) = LAST_RELEASE.binary(&home, "findings beside an older broker") else {
         return;
     };
-    let mut cluster = Cluster::plan(3, &[]);
-    cluster.run_as(2, Some(&released));
-    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-    cluster.await_all_ready();
+    let cluster = start_with_last_as(&released, 3, &[]);
     eventually("the first queue", || {
         (cluster.strand_at(0, &["queue", "create", "mail"]).code == 0).then_some(())
     });

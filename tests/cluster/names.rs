@@ -5,10 +5,9 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use strandline_tests::harness::{
-    Cluster, Location, TIMEOUT, command_exists, eventually, is_root, run, skip, strand_binary,
+    Cluster, Location, TIMEOUT, command_exists, eventually, is_root, run, skip, strand_under, words,
 };
 use tempfile::TempDir;
 
@@ -79,7 +78,7 @@ fn own_name(broker: u32) -> String {
     format!("strand-{broker}.{DOMAIN}")
 }
 
-/// The same, for a broker on a host of its own: it has to take its number from the host's name.
+/// Like [`with_hosts`], for a broker on a host of its own: it has to take its number from the host's name.
 fn with_host_name(file: &Path, broker: u32) -> Vec<String> {
     // The arguments are `strand broker --id NUMBER`, and others.
     let script = format!(
@@ -168,9 +167,7 @@ fn a_broker_that_returns_under_its_name_and_another_address_is_found_by_all() {
     cluster.await_all_ready();
     // Clients receive the brokers' names and must be able to resolve them.
     let strand = |cluster: &Cluster, arguments: &[&str], input: &[u8]| {
-        let under = with_hosts(&names.file(0));
-        let mut command = Command::new(&under[0]);
-        command.args(&under[1..]).arg(strand_binary());
+        let mut command = strand_under(&with_hosts(&names.file(0)), None);
         command
             .args(arguments)
             .args(["--server", &cluster.servers()]);
@@ -200,14 +197,7 @@ fn a_broker_that_returns_under_its_name_and_another_address_is_found_by_all() {
     // With another broker down, the quorum depends on reaching this one.
     cluster.kill(0);
     strand(&cluster, &produce, b"after\n").ok();
-    let consume = [
-        "consume",
-        "moving",
-        "--partition",
-        "0",
-        "--from-beginning",
-        "--until-end",
-    ];
+    let consume = words("consume moving --partition 0 --from-beginning --until-end");
     assert_eq!(
         strand(&cluster, &consume, b"").ok().text(),
         "before\nafter\n"

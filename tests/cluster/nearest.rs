@@ -81,14 +81,9 @@ fn has_records(data: &PartitionData) -> bool {
 
 fn consume(cluster: &Cluster, rack: u32) -> Vec<u8> {
     cluster
-        .strand(&[
-            "consume",
-            "t",
-            "--from-beginning",
-            "--until-end",
-            "--rack",
-            &rack.to_string(),
-        ])
+        .typed(&format!(
+            "consume t --from-beginning --until-end --rack {rack}"
+        ))
         .ok()
         .stdout
 }
@@ -120,15 +115,7 @@ fn a_follower_serves_its_rack_and_nothing_that_its_leader_would_refuse() {
     assert!(is_sent_to_leader(&fetch(&cluster, follower, follower, 11)));
 
     cluster
-        .strand(&[
-            "topic",
-            "delete-records",
-            "t",
-            "--partition",
-            "0",
-            "--before",
-            "5",
-        ])
+        .typed("topic delete-records t --partition 0 --before 5")
         .ok();
     assert!(is_sent_to_leader(&fetch(&cluster, follower, follower, 4)));
     assert_eq!(
@@ -194,10 +181,7 @@ fn a_deletion_outlasts_the_lease_of_a_follower_that_does_not_answer() {
     cluster.freeze(follower);
     let began = std::time::Instant::now();
     cluster
-        .strand_at(
-            leader,
-            &["topic", "delete-records", "t", "--partition", "0", "--all"],
-        )
+        .typed_at(leader, "topic delete-records t --partition 0 --all")
         .ok();
     assert!(began.elapsed().as_secs() >= 3);
     cluster.kill(follower);

@@ -1,7 +1,7 @@
 //! What an operator does: draining, moving, decommissioning, a replaced disk, a new address.
 
 use serde_json::Value;
-use strandline_tests::harness::{Cluster, eventually, free_port, strand};
+use strandline_tests::harness::{Cluster, eventually, free_port, strand, words};
 
 use crate::lines::{all_there, produce};
 
@@ -32,9 +32,7 @@ fn broker(cluster: &Cluster, id: u32) -> Value {
 fn a_drain_moves_every_leadership_off_and_ends_at_the_next_start() {
     let mut cluster = started(3);
     produce(&cluster, TOPIC, 0, 100);
-    cluster
-        .strand(&["cluster", "drain", "1", "--wait", "--timeout", "30s"])
-        .ok();
+    cluster.typed("cluster drain 1 --wait --timeout 30s").ok();
     // The drained broker still votes and may win an election, after which it transfers that leadership too.
     eventually("a drained broker that leads nothing", || {
         let drained = broker(&cluster, 1);
@@ -49,10 +47,7 @@ fn a_drain_moves_every_leadership_off_and_ends_at_the_next_start() {
     assert!(undrained.stderr.contains("of 2 leaderships moved"));
     assert_eq!(broker(&cluster, 1)["state"], "active");
     cluster
-        .strand_at(
-            2,
-            &["cluster", "drain", "--self", "--wait", "--timeout", "30s"],
-        )
+        .typed_at(2, "cluster drain --self --wait --timeout 30s")
         .ok();
     eventually("the drain of the broker that was asked", || {
         (broker(&cluster, 2)["state"] == "drained").then_some(())
@@ -92,19 +87,10 @@ fn leadership_is_transferred_to_the_named_broker() {
     let cluster = started(3);
     let leader = cluster.await_leader(TOPIC, 0);
     let next = (leader + 1) % 3;
-    let to = next.to_string();
-    let transfer = [
-        "cluster",
-        "transfer-leader",
-        TOPIC,
-        "0",
-        "--to",
-        &to,
-        "--json",
-    ];
+    let transfer = format!("cluster transfer-leader {TOPIC} 0 --to {next} --json");
     // A target that catches up slowly misses the transfer's timeout.
     eventually("a leadership that is handed over", || {
-        let ran = cluster.strand(&transfer);
+        let ran = cluster.typed(&transfer);
         (ran.code == 0 && ran.json()["leader"] == next).then_some(())
     });
     produce(&cluster, TOPIC, 0, 100);
@@ -128,14 +114,7 @@ fn a_rebalance_is_shown_first_and_then_gives_a_new_broker_its_share() {
     let under_way = cluster.strand(&["cluster", "moves", "--json"]);
     assert_eq!(under_way.ok().json_lines(), Vec::<Value>::new());
     assert_eq!(broker(&cluster, fourth)["replicas"], 0);
-    let rebalance = [
-        "cluster",
-        "rebalance",
-        "--wait",
-        "--timeout",
-        "50s",
-        "--json",
-    ];
+    let rebalance = words("cluster rebalance --wait --timeout 50s --json");
     let mut lines = cluster.strand(&rebalance).ok().json_lines();
     let result = lines.pop().unwrap();
     assert_eq!(result["moves"].as_array().unwrap().len(), moves);
@@ -154,34 +133,21 @@ fn a_decommissioned_broker_holds_nothing_any_more() {
     let fourth = cluster.add(&[]);
     cluster.restart(fourth);
     cluster
-        .strand(&[
-            "cluster",
-            "decommission",
-            "1",
-            "--yes",
-            "--wait",
-            "--timeout",
-            "50s",
-        ])
+        .typed("cluster decommission 1 --yes --wait --timeout 50s")
         .ok();
     let gone = broker(&cluster, 1);
     assert_eq!(
         (&gone["state"], &gone["replicas"]),
         (&"decommissioned".into(), &0.into())
     );
-    let topic = cluster
-        .strand(&["topic", "describe", TOPIC, "--json"])
-        .ok()
-        .json();
+    let topic = cluster.json(&format!("topic describe {TOPIC}"));
     for partition in topic["partitions"].as_array().unwrap() {
         let replicas = partition["replicas"].as_array().unwrap();
         assert_eq!(replicas.len(), 3, "{partition}");
         assert!(!replicas.contains(&1.into()), "{partition}");
     }
     // What a container runs before it stops.
-    cluster
-        .strand_at(1, &["cluster", "drain", "--self", "--wait"])
-        .ok();
+    cluster.typed_at(1, "cluster drain --self --wait").ok();
     cluster.terminate(1);
     produce(&cluster, TOPIC, 500, 600);
     all_there(&cluster, TOPIC, 600);
@@ -193,23 +159,10 @@ fn partitions_are_given_the_replicas_that_are_named() {
     produce(&cluster, TOPIC, 0, 500);
     let fourth = cluster.add(&[]);
     cluster.restart(fourth);
-    let reassign = [
-        "topic",
-        "reassign",
-        TOPIC,
-        "--partition",
-        "0",
-        "--replicas",
-        "3,1,2",
-        "--wait",
-    ];
-    cluster
-        .strand(&[&reassign[..], &["--timeout", "50s"]].concat())
-        .ok();
-    let topic = cluster
-        .strand(&["topic", "describe", TOPIC, "--json"])
-        .ok()
-        .json();
+    let reassign =
+        format!("topic reassign {TOPIC} --partition 0 --replicas 3,1,2 --wait --timeout 50s");
+    cluster.typed(&reassign).ok();
+    let topic = cluster.json(&format!("topic describe {TOPIC}"));
     assert_eq!(
         topic["partitions"][0]["replicas"],
         serde_json::json!([3, 1, 2])
@@ -256,11 +209,9 @@ fn a_broker_that_returns_under_another_address_is_found() {
     cluster.move_away(1);
     cluster.restart(1);
     produce(&cluster, TOPIC, 100, 200);
-    let address = eventually("its new address is known", || {
-        let address = broker(&cluster, 1)["address"].as_str()?.to_owned();
-        (address == cluster.grpc(1)).then_some(address)
+    eventually("its new address is known", || {
+        (broker(&cluster, 1)["address"] == cluster.grpc(1)).then_some(())
     });
-    assert_eq!(address, cluster.grpc(1));
     cluster.kill(0);
     produce(&cluster, TOPIC, 200, 300);
     all_there(&cluster, TOPIC, 300);

@@ -1,10 +1,9 @@
 //! Brokers whose names resolve only among themselves, as in a Compose network: a client needs to reach just one.
 
 use std::fs;
-use std::process::Command;
 
 use strandline_tests::harness::{
-    Cluster, Location, Ran, TIMEOUT, command_exists, is_root, run, skip, strand_binary,
+    Cluster, Location, Ran, TIMEOUT, command_exists, is_root, run, skip, strand_under,
 };
 
 use crate::lines::{all_there, numbered};
@@ -35,8 +34,7 @@ fn a_client_that_reaches_one_broker_only_produces_and_consumes_while_leaders_cha
     cluster.create_topic(TOPIC, 1, 3, &[]).ok();
     let via = (cluster.await_leader(TOPIC, 0) + 1) % 3;
     let client = |cluster: &Cluster, arguments: &[&str], input: &[u8]| -> Ran {
-        let mut command = Command::new(&outside[0]);
-        command.args(&outside[1..]).arg(strand_binary());
+        let mut command = strand_under(&outside, None);
         command
             .args(arguments)
             .args(["--partition", "0", "--timeout", "60s"])

@@ -1,13 +1,12 @@
 //! A broker is paused (SIGSTOP): its connections stay open but silent. Clients continue through another broker.
 
-use std::io::{BufRead, BufReader, Write};
-use std::process::{Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
-use std::thread;
+use std::io::Write;
+use std::process::Stdio;
+use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, strand_binary};
+use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, lines_of};
 
 const TOPIC: &str = "numbered";
 
@@ -25,29 +24,18 @@ struct Clients {
 impl Clients {
     fn start(cluster: &Cluster, via: u32) -> Self {
         let strand = |arguments: &[&str]| {
-            let mut command = Command::new(strand_binary());
-            command
-                .args(arguments)
-                .args(["--server", &cluster.grpc(via)]);
+            let mut command = cluster.command_at(&cluster.grpc(via), arguments);
             command.stdin(Stdio::piped()).stdout(Stdio::piped());
             Running::spawn(&mut command)
         };
         let produce = ["produce", TOPIC, "--partition", "0", "--timeout", "60s"];
         let (producer, written) = strand(&produce);
         let (consumer, read) = strand(&["consume", TOPIC, "--from-beginning"]);
-        let (hears, lines) = channel();
-        let stdout = BufReader::new(read.stdout.expect("piped"));
-        thread::spawn(move || {
-            for line in stdout.lines().map_while(Result::ok) {
-                // The test may be over.
-                let _ = hears.send(line);
-            }
-        });
         Self {
             _producer: producer,
             _consumer: consumer,
             input: written.stdin.expect("piped"),
-            lines,
+            lines: lines_of(read.stdout.expect("piped")),
         }
     }
 

@@ -56,9 +56,7 @@ async fn consume(client: Client, numbers: mpsc::Sender<u64>) {
 #[test]
 fn a_producer_and_the_consumers_of_a_group_do_not_notice_that_every_broker_dies_in_turn() {
     let mut cluster = Cluster::start(3);
-    cluster
-        .strand(&["topic", "create", "orders", "--partitions", "4"])
-        .ok();
+    cluster.typed("topic create orders --partitions 4").ok();
     let addresses: Vec<_> = cluster.ids().iter().map(|id| cluster.grpc(*id)).collect();
     let runtime = Runtime::new().unwrap();
     let entered = runtime.enter();

@@ -8,7 +8,7 @@ use strandline_tests::harness::{
     Broker, Cluster, Plan, QUEUE_LOGS, QueueCalls, TIMEOUT, eventually, numbered, partition_of,
 };
 
-use crate::released::{FIRST_RELEASE, LAST_RELEASE};
+use crate::released::{FIRST_RELEASE, LAST_RELEASE, start_with_last_as};
 
 const QUEUE: &str = "jobs";
 
@@ -18,10 +18,7 @@ fn queues_are_refused_until_the_last_broker_is_upgraded_and_then_older_brokers_a
     let Some(released) = FIRST_RELEASE.binary(&home, "queues beside an older broker") else {
         return;
     };
-    let mut cluster = Cluster::plan(3, &[]);
-    cluster.run_as(2, Some(&released));
-    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-    cluster.await_all_ready();
+    let mut cluster = start_with_last_as(&released, 3, &[]);
     let jobs = QueueCalls::connect(&cluster.grpc(0), QUEUE);
     eventually("a refusal that names the old broker", || {
         let error = jobs.create(QueueOptions::default()).unwrap_err();
@@ -59,10 +56,7 @@ fn queues_are_enabled_beside_the_last_release_and_keep_their_messages_when_all_g
     let Some(released) = LAST_RELEASE.binary(&home, "queues beside an older broker") else {
         return;
     };
-    let mut cluster = Cluster::plan(3, &[]);
-    cluster.run_as(2, Some(&released));
-    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-    cluster.await_all_ready();
+    let mut cluster = start_with_last_as(&released, 3, &[]);
     LAST_RELEASE.await_shown(&cluster, &[2], 6);
     let jobs = QueueCalls::connect(&cluster.grpc(0), QUEUE);
     eventually("the first queue", || {
@@ -87,10 +81,7 @@ fn users_and_hash_exchanges_wait_for_the_last_upgrade_and_outlast_a_restart() {
     let Some(released) = LAST_RELEASE.binary(&home, "an import beside an older broker") else {
         return;
     };
-    let mut cluster = Cluster::plan(3, &[]);
-    cluster.run_as(2, Some(&released));
-    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-    cluster.await_all_ready();
+    let mut cluster = start_with_last_as(&released, 3, &[]);
     LAST_RELEASE.await_shown(&cluster, &[2], 6);
     let file = json!({
         "vhosts": [{"name": "/", "description": "ours"}],
@@ -117,17 +108,7 @@ fn users_and_hash_exchanges_wait_for_the_last_upgrade_and_outlast_a_restart() {
         [0, 2].map(|id| import(&cluster, id, "not_imported")),
         [[1; 4]; 2]
     );
-    let refused = cluster.strand_at(
-        0,
-        &[
-            "exchange",
-            "create",
-            "h",
-            "--type",
-            "x-modulus-hash",
-            "--json",
-        ],
-    );
+    let refused = cluster.typed_at(0, "exchange create h --type x-modulus-hash --json");
     assert_eq!(refused.json_error()["reason"], "UPGRADE_FIRST");
     LAST_RELEASE.await_shown(&cluster, &[2], 9);
 
@@ -177,14 +158,8 @@ fn a_new_broker_serves_queues_and_a_log_that_moves_to_it_carries_their_state() {
         ..QueueOptions::default()
     };
     jobs.create(options).unwrap();
-    let small = [
-        "topic",
-        "alter",
-        QUEUE_LOGS,
-        "--config",
-        "segment.bytes=65536",
-    ];
-    cluster.strand(&small).ok();
+    let small = format!("topic alter {QUEUE_LOGS} --config segment.bytes=65536");
+    cluster.typed(&small).ok();
     jobs.send(&numbered(0..30), 0).unwrap();
     let held = jobs.take(10, 10 * TIMEOUT);
     let log = partition_of(&held[0].message);

@@ -110,11 +110,20 @@ impl Release {
     }
 }
 
+/// Starts brokers of which the last runs a released binary.
+#[track_caller]
+pub(crate) fn start_with_last_as(released: &Path, brokers: u32, flags: &[&str]) -> Cluster {
+    let mut cluster = Cluster::plan(brokers, flags);
+    cluster.run_as(brokers - 1, Some(released));
+    cluster.start_all();
+    cluster
+}
+
 /// The formats in force, and each broker's `[version, reads]`, as one broker shows them.
 #[track_caller]
 pub(crate) fn versions_at(cluster: &Cluster, asked: u32) -> (Value, Vec<Value>) {
     let described = cluster
-        .strand_at(asked, &["cluster", "describe", "--json"])
+        .typed_at(asked, "cluster describe --json")
         .ok()
         .json();
     let brokers = described["brokers"].as_array().unwrap().iter();

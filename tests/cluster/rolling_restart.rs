@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use strandline_tests::harness::kafka::{self, ask};
-use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually};
+use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, words};
 
 use crate::lines::all_there;
 use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release};
@@ -89,16 +89,8 @@ fn restart_each(cluster: &mut Cluster, rounds: u32, start: impl Fn(&mut Cluster,
     let (mut producer, pipes) = Running::spawn(&mut produce);
     let mut input = pipes.stdin.expect("stdin is piped");
     let read = tempfile::NamedTempFile::new().expect("a temporary file");
-    let in_group = [
-        "consume",
-        TOPIC,
-        "--group",
-        "g",
-        "--from-beginning",
-        "--timeout",
-        "60s",
-    ];
-    let mut consume = cluster.command(&in_group);
+    let in_group = format!("consume {TOPIC} --group g --from-beginning --timeout 60s");
+    let mut consume = cluster.command(&words(&in_group));
     consume
         .stdout(read.reopen().expect("it is there"))
         .stderr(Stdio::inherit());
@@ -135,10 +127,7 @@ fn restart_each(cluster: &mut Cluster, rounds: u32, start: impl Fn(&mut Cluster,
     eventually("the group has read and committed every line", || {
         let text = std::fs::read_to_string(read.path()).expect("it is there");
         let distinct = text.lines().collect::<BTreeSet<_>>().len();
-        let group = cluster
-            .strand(&["group", "describe", "g", "--json"])
-            .ok()
-            .json();
+        let group = cluster.json("group describe g");
         (distinct as u64 == lines && group["partitions"][0]["lag"] == 0).then_some(())
     });
 }

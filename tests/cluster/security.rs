@@ -6,7 +6,7 @@ mod load;
 mod rotation;
 
 use strandline_client::{AccessReport, Client, FindingKind};
-use strandline_tests::harness::{Cluster, Login, SecretFiles, eventually, new_cluster_key};
+use strandline_tests::harness::{Cluster, Login, SecretFiles, eventually, new_cluster_key, words};
 use tokio::runtime::Runtime;
 
 /// A new closed cluster whose commands run as an administrator over TLS. Broker N has its own copy `N.pem` of the key.
@@ -51,8 +51,7 @@ impl ClosedCluster {
 /// Runs `strand` over broker 0's admin socket and returns its output. The words of `line` are the arguments.
 #[track_caller]
 fn admin(cluster: &Cluster, line: &str) -> String {
-    let arguments: Vec<_> = line.split_whitespace().collect();
-    cluster.admin_at(0, &arguments).ok().text()
+    cluster.admin_at(0, &words(line)).ok().text()
 }
 
 /// Has the first three brokers apply every change so far, which each does before it lists the rules.

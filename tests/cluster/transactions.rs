@@ -13,7 +13,7 @@ use strandline_tests::harness::{Api, Cluster, eventually, kafka};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release};
+use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release, start_with_last_as};
 
 #[test]
 fn transactions_wait_until_the_last_broker_is_upgraded() {
@@ -28,10 +28,7 @@ fn upgrade_from(release: Release) {
         return;
     };
     // The last broker is no voter, so it coordinates nothing.
-    let mut cluster = Cluster::plan(4, &[]);
-    cluster.run_as(3, Some(&released));
-    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-    cluster.await_all_ready();
+    let mut cluster = start_with_last_as(&released, 4, &[]);
     let request = InitProducerIdRequest {
         transactional_id: Some("payer".to_owned()),
         transaction_timeout_ms: 60_000,
@@ -109,7 +106,7 @@ async fn a_copier_writes_each_record_once_while_its_coordinator_and_its_broker_d
         .map(|number| format!("{number}:{number}\n"))
         .collect();
     cluster
-        .strand_in(&["produce", "in", "--key-separator", ":"], lines.as_bytes())
+        .piped("produce in --key-separator :", lines.as_bytes())
         .ok();
     let client = Client::connect(&cluster.grpc(3))
         .expect("an address")
@@ -149,11 +146,9 @@ async fn a_copier_writes_each_record_once_while_its_coordinator_and_its_broker_d
         }
         let dies = match round {
             3 => eventually("the broker that is no voter lists it", || {
-                let listed = cluster
-                    .strand_at(3, &["transaction", "list", "--json"])
-                    .ok();
+                let listed = cluster.typed_at(3, "transaction list --json").ok();
                 let found = cluster
-                    .strand_at(3, &["transaction", "describe", "copier", "--json"])
+                    .typed_at(3, "transaction describe copier --json")
                     .ok()
                     .json();
                 let is_listed = listed.stderr.is_empty() && listed.json()[0]["state"] == "ongoing";
@@ -173,20 +168,11 @@ async fn a_copier_writes_each_record_once_while_its_coordinator_and_its_broker_d
         dies.into_iter().for_each(|id| cluster.restart(id));
     }
     eventually("the markers are written", || {
-        let found = cluster
-            .strand(&["transaction", "describe", "copier", "--json"])
-            .ok()
-            .json();
+        let found = cluster.json("transaction describe copier");
         (found["state"] == "committed").then_some(())
     });
     let read = cluster
-        .strand(&[
-            "consume",
-            "out",
-            "--from-beginning",
-            "--until-end",
-            "--read-committed",
-        ])
+        .typed("consume out --from-beginning --until-end --read-committed")
         .ok()
         .text();
     let mut numbers: Vec<usize> = read

@@ -5,7 +5,7 @@ use std::os::unix::fs::chown;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use strandline_tests::harness::{Plan, command_exists, is_root};
+use strandline_tests::harness::{Plan, command_exists, is_root, strand_under};
 use tempfile::TempDir;
 
 /// The user of the image.
@@ -72,9 +72,8 @@ impl EmptyRoot {
 
     /// `strand` in this root, yet to be run.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        let under = self.under();
-        let mut command = Command::new(&under[0]);
-        command.args(&under[1..]).arg("strand").args(arguments);
+        let mut command = strand_under(&self.under(), Some(Path::new("strand")));
+        command.args(arguments);
         command
     }
 

@@ -14,7 +14,7 @@ use std::net::Ipv4Addr;
 use empty_root::{EmptyRoot, VOLUME};
 use strandline_tests::harness::{Broker, TIMEOUT, eventually, free_port, get, run, skip};
 
-/// An address for each test's name server, beside those that the machine's own may have.
+/// The test's name server, at an address that the machine's own does not use.
 const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(127, 77, 0, 1);
 
 #[test]
@@ -74,7 +74,7 @@ fn workers_parse_a_schema_and_run_a_transform_in_an_empty_root() {
 
     broker.strand_in(&["produce", "numbers"], b"21\n").ok();
     let create = "transform create double --from=numbers --to=doubled --start=earliest --yes .*2";
-    broker.strand(&create.split(' ').collect::<Vec<_>>()).ok();
+    broker.typed(create).ok();
     let consume = ["consume", "doubled", "--from-beginning", "--max=1"];
     assert_eq!(broker.strand(&consume).ok().text(), "42\n");
 }

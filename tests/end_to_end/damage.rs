@@ -24,16 +24,9 @@ fn stopped() -> (Broker, String) {
             lines.as_bytes(),
         )
         .ok();
-    assert_eq!(read(&broker), lines);
+    assert_eq!(broker.read(TOPIC), lines);
     assert_eq!(broker.terminate().code, Some(0));
     (broker, lines)
-}
-
-fn read(broker: &Broker) -> String {
-    broker
-        .strand(&["consume", TOPIC, "--from-beginning", "--until-end"])
-        .ok()
-        .text()
 }
 
 /// The segments of the topic, in order: the only files that hold its records.
@@ -63,13 +56,13 @@ fn missing_or_corrupt_indexes_are_rebuilt() {
         fs::remove_file(index).unwrap();
     }
     broker.restart();
-    assert_eq!(read(&broker), lines);
+    assert_eq!(broker.read(TOPIC), lines);
     broker.terminate();
     for index in &indexes {
         fs::write(index, b"nonsense").unwrap();
     }
     broker.restart();
-    assert_eq!(read(&broker), lines);
+    assert_eq!(broker.read(TOPIC), lines);
 }
 
 #[test]
@@ -84,12 +77,12 @@ fn garbage_after_the_end_is_truncated_after_a_kill() {
         let garbage = chance.bytes(100 + round * 3_000);
         file.write_all(&garbage).unwrap();
         broker.restart();
-        assert_eq!(read(&broker), lines);
+        assert_eq!(broker.read(TOPIC), lines);
         broker.terminate();
     }
     broker.restart();
     broker.strand_in(&["produce", TOPIC], b"more\n").ok();
-    assert_eq!(read(&broker), format!("{lines}more\n"));
+    assert_eq!(broker.read(TOPIC), format!("{lines}more\n"));
 }
 
 #[test]
@@ -121,13 +114,7 @@ fn a_flipped_bit_is_named_with_its_file_and_never_served_nor_cut() {
     assert!(message.contains(name), "{name} is not in: {message}");
     assert!(message.contains("strand log repair"), "{message}");
     assert_eq!(get(broker.http(), "/healthz").unwrap().status, 200);
-    assert_eq!(
-        broker
-            .strand(&["consume", "other", "--from-beginning", "--until-end"])
-            .ok()
-            .text(),
-        "fine\n"
-    );
+    assert_eq!(broker.read("other"), "fine\n");
 
     broker.kill();
     assert_eq!(fs::read(&damaged).unwrap(), bytes, "nothing of it was cut");
@@ -135,5 +122,5 @@ fn a_flipped_bit_is_named_with_its_file_and_never_served_nor_cut() {
     bytes[at] ^= 0x10;
     fs::write(&damaged, &bytes).unwrap();
     broker.restart();
-    assert_eq!(read(&broker), lines);
+    assert_eq!(broker.read(TOPIC), lines);
 }

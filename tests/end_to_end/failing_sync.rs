@@ -4,17 +4,6 @@ use strandline_tests::harness::{Broker, TamperedSyncs, skip};
 
 const TOPIC: &str = "synced";
 
-#[track_caller]
-fn assert_reads(broker: &Broker, expected: &[u8]) {
-    let read = broker
-        .strand(&["consume", TOPIC, "--from-beginning", "--until-end"])
-        .ok();
-    assert_eq!(
-        String::from_utf8_lossy(&read.stdout),
-        String::from_utf8_lossy(expected)
-    );
-}
-
 #[test]
 fn a_failed_sync_is_never_acknowledged_and_earlier_records_survive_a_restart() {
     let mut broker = Broker::start();
@@ -29,7 +18,7 @@ fn a_failed_sync_is_never_acknowledged_and_earlier_records_survive_a_restart() {
     let refused = broker.strand_in(&produce, b"during\n");
     assert_ne!(refused.code, 0, "{refused}");
     assert_eq!(refused.text(), "", "nothing may be acknowledged");
-    assert_reads(&broker, b"before\n");
+    assert_eq!(broker.read(TOPIC), "before\n");
 
     failing.detach();
     let refused = broker.strand_in(&produce, b"after\n");
@@ -40,14 +29,11 @@ fn a_failed_sync_is_never_acknowledged_and_earlier_records_survive_a_restart() {
     );
     let message = error["error"].as_str().unwrap().to_lowercase();
     assert!(message.contains("sync"), "the error says why: {message}");
-    assert_reads(&broker, b"before\n");
+    assert_eq!(broker.read(TOPIC), "before\n");
 
     broker.kill();
     broker.restart();
-    let read = broker
-        .strand(&["consume", TOPIC, "--from-beginning", "--until-end"])
-        .ok()
-        .text();
+    let read = broker.read(TOPIC);
     let lines: Vec<_> = read.lines().collect();
     // What was refused in between may have reached the disk: its outcome was unknown.
     assert!(
@@ -55,9 +41,6 @@ fn a_failed_sync_is_never_acknowledged_and_earlier_records_survive_a_restart() {
         "{lines:?}"
     );
     broker.strand_in(&["produce", TOPIC], b"again\n").ok();
-    let read = broker
-        .strand(&["consume", TOPIC, "--from-beginning", "--until-end"])
-        .ok()
-        .text();
+    let read = broker.read(TOPIC);
     assert_eq!(read.lines().last(), Some("again"));
 }

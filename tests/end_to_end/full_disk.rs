@@ -1,8 +1,6 @@
 //! A full disk: writes are refused until there is space again, and reads continue.
 
-use std::fs::{self, File};
-use std::io::Write;
-use std::path::Path;
+use std::fs;
 
 use strandline_tests::harness::{
     Ballast, Broker, Plan, SmallFileSystem, eventually, get, is_root, skip,
@@ -13,12 +11,15 @@ const TOPIC: &str = "filling";
 /// So many lines must fit beside 30 MiB of ballast.
 const FITTING: u64 = 400;
 
-/// Writes a file of `mebibytes` MiB.
-fn ballast(path: &Path, mebibytes: usize) {
-    let mut file = File::create(path).unwrap();
-    for _ in 0..mebibytes {
-        file.write_all(&vec![1; 1 << 20]).unwrap();
-    }
+/// A broker with the topic.
+fn start_on(small: &SmallFileSystem) -> Broker {
+    let broker = Broker::start_as(Plan {
+        data: Some(small.path().join("data")),
+        ..Plan::default()
+    });
+    let create = format!("topic create {TOPIC} --config segment.bytes=1048576");
+    broker.typed(&create).ok();
+    broker
 }
 
 /// Lines of 50,000 bytes, the line feed included, numbered from `first`.
@@ -71,21 +72,8 @@ fn a_full_disk_refuses_produce_serves_reads_and_recovers_without_restart() {
         return skip("the full disk", "mounting a small file system needs root");
     };
     let space = small.path().join("ballast");
-    ballast(&space, 30);
-    let data = small.path().join("data");
-    let mut broker = Broker::start_as(Plan {
-        data: Some(data),
-        ..Plan::default()
-    });
-    broker
-        .strand(&[
-            "topic",
-            "create",
-            TOPIC,
-            "--config",
-            "segment.bytes=1048576",
-        ])
-        .ok();
+    fs::write(&space, vec![1_u8; 30 << 20]).unwrap();
+    let mut broker = start_on(&small);
 
     let (acknowledged, error) = fill(&broker);
     assert_eq!(error["reason"], "NO_SPACE", "{error}");
@@ -123,21 +111,8 @@ fn a_broker_starts_serves_reads_and_deletes_on_a_disk_that_is_full_to_the_last_b
             "mounting a small file system needs root",
         );
     };
-    ballast(&small.path().join("other"), 30);
-    let data = small.path().join("data");
-    let mut broker = Broker::start_as(Plan {
-        data: Some(data),
-        ..Plan::default()
-    });
-    broker
-        .strand(&[
-            "topic",
-            "create",
-            TOPIC,
-            "--config",
-            "segment.bytes=1048576",
-        ])
-        .ok();
+    fs::write(small.path().join("other"), vec![1_u8; 30 << 20]).unwrap();
+    let mut broker = start_on(&small);
     let (acknowledged, _) = fill(&broker);
     let mut rest = Ballast::fill(small.path());
     broker.kill();

@@ -13,7 +13,7 @@ use strandline_client::{
     Admin, Client, Consumer, ConsumerSettings, NewTopic, Offset, OutgoingRecord, PartitionIndex,
     Producer, ProducerSettings, StartAt, Subscription, TopicName, TopicPartition,
 };
-use strandline_tests::harness::{Broker, Running, TIMEOUT, eventually};
+use strandline_tests::harness::{Broker, Running, TIMEOUT, eventually, words};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
@@ -27,13 +27,7 @@ impl Member {
     fn start(broker: &Broker, home: &Path, name: &str) -> Self {
         let printed = home.join(name);
         let file = File::create(&printed).expect("a file can be made");
-        let consume = [
-            "consume",
-            "shared",
-            "--group",
-            "readers",
-            "--from-beginning",
-        ];
+        let consume = words("consume shared --group readers --from-beginning");
         let mut command = broker.command(&consume);
         command.stdin(Stdio::null()).stdout(file);
         let (process, _) = Running::spawn(&mut command);
@@ -42,10 +36,7 @@ impl Member {
 }
 
 fn described(broker: &Broker) -> Value {
-    broker
-        .strand(&["group", "describe", "readers", "--json"])
-        .ok()
-        .json()
+    broker.json("group describe readers")
 }
 
 /// The members that have partitions, each with how many.
@@ -80,9 +71,7 @@ fn produce(broker: &Broker, numbers: std::ops::Range<u32>) {
 fn two_consumers_side_by_side_share_the_partitions_and_one_that_is_killed_is_replaced() {
     let broker = Broker::start();
     let home = tempfile::tempdir().unwrap();
-    broker
-        .strand(&["topic", "create", "shared", "--partitions", "4"])
-        .ok();
+    broker.typed("topic create shared --partitions 4").ok();
     let mut first = Member::start(&broker, home.path(), "first");
     let second = Member::start(&broker, home.path(), "second");
     eventually("both have two partitions", || {
@@ -110,16 +99,8 @@ fn two_consumers_side_by_side_share_the_partitions_and_one_that_is_killed_is_rep
 #[test]
 fn a_group_resumes_at_its_commit_whatever_start_its_next_consumer_requests() {
     let broker = Broker::start();
-    broker
-        .strand_in(&["produce", "shared"], b"1\n2\n3\n4\n5\n")
-        .ok();
-    let consume = [
-        "consume",
-        "shared",
-        "--group",
-        "readers",
-        "--from-beginning",
-    ];
+    broker.piped("produce shared", b"1\n2\n3\n4\n5\n").ok();
+    let consume = words("consume shared --group readers --from-beginning");
     let some = broker
         .strand(&[&consume[..], &["--max", "2"]].concat())
         .ok();
@@ -165,14 +146,7 @@ fn a_group_resumes_at_the_offset_it_is_reset_to() {
     let broker = Broker::start();
     broker.strand_in(&["produce", "shared"], b"1\n2\n3\n").ok();
     let reset = |to: &[&str]| {
-        let reset = [
-            "group",
-            "reset-offsets",
-            "readers",
-            "--topic",
-            "shared:0",
-            "--json",
-        ];
+        let reset = words("group reset-offsets readers --topic shared:0 --json");
         let told = broker.strand(&[&reset[..], to].concat()).ok().json();
         let described = described(&broker);
         assert_eq!(described["partitions"][0]["committed"], told[0]["offset"]);
@@ -245,9 +219,7 @@ async fn committed(admin: &Admin, partition: u32) -> Option<u64> {
 #[test]
 fn a_program_pauses_seeks_and_commits_as_it_likes() {
     let broker = Broker::start();
-    broker
-        .strand(&["topic", "create", "orders", "--partitions", "2"])
-        .ok();
+    broker.typed("topic create orders --partitions 2").ok();
     Runtime::new().unwrap().block_on(async {
         let client = Client::connect(broker.grpc()).unwrap();
         fill(&client, 0, 0..5).await;
@@ -422,9 +394,7 @@ fn a_consumer_of_a_topic_that_is_deleted_waits_and_reads_the_next_one_of_its_nam
 #[test]
 fn a_restarted_instance_keeps_its_partitions_and_no_others_move() {
     let broker = Broker::start();
-    broker
-        .strand(&["topic", "create", "orders", "--partitions", "4"])
-        .ok();
+    broker.typed("topic create orders --partitions 4").ok();
     Runtime::new().unwrap().block_on(async {
         let client = Client::connect(broker.grpc()).unwrap();
         let join = |name: &str| {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use checker::history::Action;
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::Broker;
+use strandline_tests::harness::{Broker, number_from_environment};
 use strandline_tests::load::{PARTITIONS, Stage, Workload, judge, read_to_end, verify};
 use tokio::runtime::Runtime;
 
@@ -23,30 +23,16 @@ fn no_acknowledged_record_is_lost_duplicated_or_moved_by_kills_with_page_cache()
 }
 
 fn cycles(default: u32) -> u32 {
-    match std::env::var("STRAND_KILL_CYCLES") {
-        Ok(text) => text.parse().expect("STRAND_KILL_CYCLES is a number"),
-        Err(_) => default,
-    }
+    number_from_environment("STRAND_KILL_CYCLES", default)
 }
 
 fn run(durability: &str, cycles: u32, mut chance: Chance) {
     let mut broker = Broker::start();
     let topic = format!("killed-{durability}");
-    let partitions = PARTITIONS.to_string();
-    let durability = format!("durability={durability}");
-    let create = [
-        "topic",
-        "create",
-        &topic,
-        "--partitions",
-        &partitions,
-        "--config",
-        &durability,
-    ];
     // Small segments: kills also hit rolling.
-    broker
-        .strand(&[&create[..], &["--config", "segment.bytes=65536"]].concat())
-        .ok();
+    let configs = format!("--config durability={durability} --config segment.bytes=65536");
+    let create = format!("topic create {topic} --partitions {PARTITIONS} {configs}");
+    broker.typed(&create).ok();
     let stage = Stage::new(topic, vec![broker.grpc().to_owned()]);
     let runtime = Runtime::new().expect("a runtime starts");
     runtime.block_on(async {

@@ -42,15 +42,9 @@ fn lines(bytes: &[u8]) -> usize {
 #[track_caller]
 fn assert_comes_out(broker: &Broker, file: &LogFile, codec: &str) {
     let topic = topic(file, codec);
-    let arguments = [
-        "consume",
-        &topic,
-        "--from-beginning",
-        "--until-end",
-        "--format",
-        "value",
-    ];
-    let read = broker.strand(&arguments).ok().stdout;
+    let consume = ["consume", &topic, "--from-beginning", "--until-end"];
+    let consume = [&consume[..], &["--format", "value"]].concat();
+    let read = broker.strand(&consume).ok().stdout;
     let mut expected = file.bytes.clone();
     if expected.last().is_some_and(|last| *last != b'\n') {
         expected.push(b'\n');

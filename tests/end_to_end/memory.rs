@@ -27,13 +27,7 @@ fn broker() -> Option<Broker> {
         "16MiB",
     ]);
     broker
-        .strand(&[
-            "topic",
-            "create",
-            "big",
-            "--config",
-            "max.message.bytes=8000000",
-        ])
+        .typed("topic create big --config max.message.bytes=8000000")
         .ok();
     if peak_mebibytes(&broker).is_none() {
         skip(

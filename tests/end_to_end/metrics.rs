@@ -73,11 +73,9 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
 fn what_goes_in_and_out_is_counted_by_broker_topic_and_partition() {
     let broker = Broker::start();
     let lines = b"one\ntwo\nthree\n";
+    broker.piped("produce seen --partition 0", lines).ok();
     broker
-        .strand_in(&["produce", "seen", "--partition", "0"], lines)
-        .ok();
-    broker
-        .strand(&["consume", "seen", "--from-beginning", "--until-end"])
+        .typed("consume seen --from-beginning --until-end")
         .ok();
     let whole = page(&broker, "/metrics");
     for (series, expected) in [
@@ -185,9 +183,7 @@ fn a_deleted_topic_leaves_no_series_behind() {
 #[test]
 fn group_lag_is_reported_in_total_and_by_partition() {
     let broker = Broker::start();
-    broker
-        .strand_in(&["produce", "seen"], b"one\ntwo\nthree\n")
-        .ok();
+    broker.piped("produce seen", b"one\ntwo\nthree\n").ok();
     let consume = ["consume", "seen", "--group", "g", "--from-beginning", "-n"];
     broker.strand(&[&consume[..], &["1"]].concat()).ok();
     let whole = page(&broker, "/metrics");

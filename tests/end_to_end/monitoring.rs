@@ -1,17 +1,12 @@
 //! Sizes, lag, disks and findings on the command line.
 
 use serde_json::{Value, json};
-use strandline_tests::harness::{AmqpClient, Broker, Ran, eventually, get};
-
-#[track_caller]
-fn strand(broker: &Broker, line: &str) -> Ran {
-    broker.strand(&line.split(' ').collect::<Vec<_>>())
-}
+use strandline_tests::harness::{AmqpClient, Broker, eventually, get};
 
 /// The first word of each row of a table.
 #[track_caller]
 fn names(broker: &Broker, line: &str) -> Vec<String> {
-    let text = strand(broker, line).ok().text();
+    let text = broker.typed(line).ok().text();
     let rows = text.lines().skip(1);
     let first = rows.filter_map(|row| row.split(' ').next());
     first.map(str::to_owned).collect()
@@ -19,7 +14,7 @@ fn names(broker: &Broker, line: &str) -> Vec<String> {
 
 #[track_caller]
 fn headings(broker: &Broker, line: &str) -> String {
-    let text = strand(broker, line).ok().text();
+    let text = broker.typed(line).ok().text();
     let words: Vec<_> = text.lines().next().unwrap().split_whitespace().collect();
     words.join(" ")
 }
@@ -27,9 +22,11 @@ fn headings(broker: &Broker, line: &str) -> String {
 /// A broker with the topics `audit` (empty), `Orders` (5 records) and `orders.eu` (2 records).
 fn with_topics() -> Broker {
     let broker = Broker::start();
-    strand(&broker, "topic create audit --partitions 3").ok();
+    broker.typed("topic create audit --partitions 3").ok();
     for (topic, lines) in [("Orders", "1\n2\n3\n4\n5\n"), ("orders.eu", "1\n2\n")] {
-        strand(&broker, &format!("topic create {topic} --partitions 1")).ok();
+        broker
+            .typed(&format!("topic create {topic} --partitions 1"))
+            .ok();
         broker.strand_in(&["produce", topic], lines.as_bytes()).ok();
     }
     broker
@@ -39,7 +36,7 @@ fn with_topics() -> Broker {
 fn topics_are_searched_sorted_and_limited() {
     let broker = with_topics();
     eventually("the topics' figures", || {
-        let topics = strand(&broker, "topic list --sort records --json").ok();
+        let topics = broker.typed("topic list --sort records --json").ok();
         let topics = topics.json_lines();
         let records: Value = topics.iter().map(|one| one["records"].clone()).collect();
         (records == json!([5, 2, 0])).then_some(())
@@ -53,7 +50,7 @@ fn topics_are_searched_sorted_and_limited() {
     assert_eq!(list("--sort partitions --on 0 --limit 1"), ["audit"]);
     assert_eq!(list("--show empty"), ["audit"]);
     assert!(list("--show troubled").is_empty());
-    let limited = strand(&broker, "topic list --limit 2").ok();
+    let limited = broker.typed("topic list --limit 2").ok();
     assert_eq!(limited.stderr, "showing 2 of 3\n");
 
     assert!(headings(&broker, "topic list --wide").contains("RECORDS SIZE WRITTEN READ"));
@@ -61,29 +58,23 @@ fn topics_are_searched_sorted_and_limited() {
         headings(&broker, "topic list"),
         "TOPIC PARTITIONS REPLICAS OFFSETS BYTES"
     );
-    let plain = strand(&broker, "topic describe Orders").ok().text();
+    let plain = broker.typed("topic describe Orders").ok().text();
     assert!(!plain.contains("records 5  size "), "{plain}");
-    let described = strand(&broker, "topic describe Orders --wide").ok().text();
+    let described = broker.typed("topic describe Orders --wide").ok().text();
     assert!(described.contains("\n\nrecords 5  size "), "{described}");
 }
 
 #[test]
 fn groups_are_listed_with_their_lag_and_have_a_history() {
     let broker = with_topics();
-    strand(
-        &broker,
-        "consume Orders --group slow --from-beginning --max 2",
-    )
-    .ok();
-    strand(
-        &broker,
-        "consume orders.eu --group done --from-beginning --max 2",
-    )
-    .ok();
+    broker
+        .typed("consume Orders --group slow --from-beginning --max 2")
+        .ok();
+    broker
+        .typed("consume orders.eu --group done --from-beginning --max 2")
+        .ok();
     eventually("the groups' lag", || {
-        let groups = strand(&broker, "group list --sort records --json")
-            .ok()
-            .json();
+        let groups = broker.json("group list --sort records");
         let lags = json!([groups[0]["lag"], groups[1]["lag"]]);
         (lags == json!([3, 0])).then_some(())
     });
@@ -98,26 +89,26 @@ fn groups_are_listed_with_their_lag_and_have_a_history() {
     );
 
     eventually("a point of history", || {
-        let history = strand(&broker, "group history slow --json").ok().json();
+        let history = broker.json("group history slow");
         (history["points"].as_array()?.last()?["lag"] == 3).then_some(())
     });
-    let history = strand(&broker, "group history slow").ok().text();
+    let history = broker.typed("group history slow").ok().text();
     assert!(history.contains(": 3 unread records"), "{history}");
     assert!(history.contains("\n\nFROM "), "{history}");
-    strand(&broker, "group history missing --day").exits(3);
+    broker.typed("group history missing --day").exits(3);
 }
 
 #[test]
 fn a_single_broker_reports_its_disk_and_cannot_be_decommissioned() {
     let broker = Broker::start();
     let disk = eventually("the disk's size", || {
-        let disk = strand(&broker, "cluster disks --json").ok().json();
+        let disk = broker.json("cluster disks");
         Some((disk["free_bytes"].as_u64()?, disk["total_bytes"].as_u64()?))
     });
     assert!(0 < disk.0 && disk.0 < disk.1, "{disk:?}");
     // The machine's disk may be nearly full.
     let health = eventually("complete coverage", || {
-        let health = strand(&broker, "cluster health --json").json();
+        let health = broker.typed("cluster health --json").json();
         (health["lacks_coordinator"] == false).then_some(health)
     });
     let findings = health["findings"].as_array().unwrap();
@@ -127,15 +118,15 @@ fn a_single_broker_reports_its_disk_and_cannot_be_decommissioned() {
     );
     assert_eq!(health["is_well"], findings.is_empty());
 
-    let previewed = strand(&broker, "cluster decommission 0 --dry-run --json");
-    let refused = strand(&broker, "cluster decommission 0 --yes --json");
+    let previewed = broker.typed("cluster decommission 0 --dry-run --json");
+    let refused = broker.typed("cluster decommission 0 --yes --json");
     assert_eq!(previewed.json_error(), refused.json_error());
-    strand(&broker, "cluster drain 7 --dry-run").exits(3);
+    broker.typed("cluster drain 7 --dry-run").exits(3);
 
-    strand(&broker, "topic create single --partitions 2").ok();
-    let disks = strand(&broker, "cluster disks --json").ok().json();
+    broker.typed("topic create single --partitions 2").ok();
+    let disks = broker.json("cluster disks");
     assert_eq!(disks["always_needed_by"], 2);
-    let plan = strand(&broker, "cluster drain 0 --dry-run").ok().text();
+    let plan = broker.typed("cluster drain 0 --dry-run").ok().text();
     for needy in ["2 partitions", "metadata"] {
         assert!(
             plan.contains(&format!("{needy} would have no quorum")),
@@ -147,16 +138,16 @@ fn a_single_broker_reports_its_disk_and_cannot_be_decommissioned() {
 #[test]
 fn a_topic_is_described_with_its_own_and_its_main_configs_unless_all_are_asked_for() {
     let broker = Broker::start();
-    strand(&broker, "topic create t --config segment.bytes=65536").ok();
-    let short = strand(&broker, "topic describe t").ok().text();
+    broker
+        .typed("topic create t --config segment.bytes=65536")
+        .ok();
+    let short = broker.typed("topic describe t").ok().text();
     assert!(short.lines().count() < 15, "{short}");
     assert!(
         short.contains("segment.bytes") && short.contains("retention.ms"),
         "{short}"
     );
-    let all = strand(&broker, "topic describe t --all-configs")
-        .ok()
-        .text();
+    let all = broker.typed("topic describe t --all-configs").ok().text();
     assert!(
         all.contains("cleanup.policy") && !short.contains("cleanup.policy"),
         "{all}"
@@ -166,7 +157,7 @@ fn a_topic_is_described_with_its_own_and_its_main_configs_unless_all_are_asked_f
 #[test]
 fn a_value_on_the_command_line_is_used_or_refused() {
     let broker = with_topics();
-    strand(&broker, "queue create mail").ok();
+    broker.typed("queue create mail").ok();
     for (line, code, words) in [
         ("topic list --on 9", 3, "no broker 9"),
         ("cluster moves --of 9", 3, "no broker 9"),
@@ -209,10 +200,12 @@ fn a_value_on_the_command_line_is_used_or_refused() {
         ),
         ("completions bash", 0, "--server has no effect"),
     ] {
-        let ran = strand(&broker, line).exits(code);
+        let ran = broker.typed(line).exits(code);
         assert!(ran.stderr.contains(words), "{ran}");
     }
-    let validated = strand(&broker, "topic reassign audit --replicas 0 --validate-only").ok();
+    let validated = broker
+        .typed("topic reassign audit --replicas 0 --validate-only")
+        .ok();
     assert!(
         validated.text().ends_with("nothing was moved\n"),
         "{validated}"
@@ -240,7 +233,9 @@ fn a_form_of_the_console_refuses_what_it_would_ignore_or_could_not_do() {
         ),
         ("/create-user?name=u&roles=a%0Ab", "role"),
     ] {
-        strand(&broker, "group reset-offsets g --topic Orders --to-latest").ok();
+        broker
+            .typed("group reset-offsets g --topic Orders --to-latest")
+            .ok();
         let page = get(broker.http(), path).unwrap();
         assert!(
             page.status >= 400 && page.body.contains(words),
@@ -255,15 +250,8 @@ fn a_form_of_the_console_refuses_what_it_would_ignore_or_could_not_do() {
 fn the_console_finds_a_key_in_any_partition_and_is_no_traffic() {
     let broker = with_topics();
     for partition in ["0", "1", "2"] {
-        let produce = [
-            "produce",
-            "audit",
-            "--key-separator",
-            ":",
-            "--partition",
-            partition,
-        ];
-        broker.strand_in(&produce, b"k:wanted\nother:x\n").ok();
+        let produce = format!("produce audit --key-separator : --partition {partition}");
+        broker.piped(&produce, b"k:wanted\nother:x\n").ok();
     }
     let page = get(broker.http(), "/topics/audit?key=k").unwrap().body;
     assert!(page.contains("Found 3 in 6 records"), "{page}");
@@ -274,28 +262,32 @@ fn the_console_finds_a_key_in_any_partition_and_is_no_traffic() {
         assert!(metrics.contains(&series), "{metrics}");
     };
     fetched(0);
-    strand(&broker, "consume audit --from-beginning --until-end").ok();
+    broker
+        .typed("consume audit --from-beginning --until-end")
+        .ok();
     fetched(6);
 }
 
 #[test]
 fn a_queue_shows_only_what_applies_to_its_kind() {
     let broker = Broker::start();
-    strand(&broker, "queue create log --argument x-queue-type=stream").ok();
-    let listed = strand(&broker, "queue list").ok().text();
+    broker
+        .typed("queue create log --argument x-queue-type=stream")
+        .ok();
+    let listed = broker.typed("queue list").ok().text();
     let words: Vec<_> = listed.split_whitespace().collect();
     assert!(
         words.join(" ").ends_with("log stream 0 - - - ? -"),
         "{listed}"
     );
-    let counts = &strand(&broker, "queue describe log --json").ok().json()["counts"];
+    let counts = &broker.json("queue describe log")["counts"];
     assert!(
         counts["bytes"].is_null() && counts["consumers"].is_null(),
         "{counts}"
     );
 
-    strand(&broker, "queue create mail").ok();
-    let described = strand(&broker, "queue describe mail").ok().text();
+    broker.typed("queue create mail").ok();
+    let described = broker.typed("queue describe mail").ok().text();
     assert!(
         described.contains("30s (not for AMQP consumers"),
         "{described}"

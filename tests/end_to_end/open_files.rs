@@ -13,21 +13,13 @@ fn start_with_limit(flags: &str) -> Broker {
 #[test]
 fn a_topic_of_more_partitions_than_the_soft_limit_of_open_files_is_served() {
     let broker = start_with_limit("-S -n 128");
-    broker
-        .strand(&["topic", "create", "many", "--partitions", "150"])
-        .ok();
+    broker.typed("topic create many --partitions 150").ok();
     // The topic that comes after it is the first to lack a file.
     for (topic, partition) in [("many", "149"), ("later", "0")] {
-        let target = [topic, "--partition", partition];
-        let produce = [&["produce"], &target[..]].concat();
-        broker.strand_in(&produce, b"line\n").ok();
-        let consume = [
-            &["consume"],
-            &target[..],
-            &["--from-beginning", "--until-end"],
-        ]
-        .concat();
-        assert_eq!(broker.strand(&consume).ok().text(), "line\n");
+        let target = format!("{topic} --partition {partition}");
+        broker.piped(&format!("produce {target}"), b"line\n").ok();
+        let consume = format!("consume {target} --from-beginning --until-end");
+        assert_eq!(broker.typed(&consume).ok().text(), "line\n");
     }
 }
 
@@ -39,17 +31,9 @@ fn more_partitions_than_the_hard_limit_of_open_files_are_written_read_and_recove
     let lines: String = (0..200).map(|key| format!("{key}:{key}\n")).collect();
     let topics: Vec<_> = (0..15).map(|number| format!("t{number}")).collect();
     for (topic, durability) in topics.iter().zip(["fsync", "page-cache"].iter().cycle()) {
-        let config = format!("durability={durability}");
-        let create = [
-            "topic",
-            "create",
-            topic,
-            "--partitions",
-            "20",
-            "--config",
-            &config,
-        ];
-        broker.strand(&create).ok();
+        let create =
+            format!("topic create {topic} --partitions 20 --config durability={durability}");
+        broker.typed(&create).ok();
     }
     for written in 1..=2 {
         for topic in &topics {
@@ -59,8 +43,7 @@ fn more_partitions_than_the_hard_limit_of_open_files_are_written_read_and_recove
         broker.kill();
         broker.restart();
         for topic in &topics {
-            let read = broker.strand(&["consume", topic, "--from-beginning", "--until-end"]);
-            let text = read.ok().text();
+            let text = broker.read(topic);
             let mut values: Vec<usize> = text.lines().map(|line| line.parse().unwrap()).collect();
             values.sort_unstable();
             let expected: Vec<_> = (0..200 * written).map(|at| at / written).collect();

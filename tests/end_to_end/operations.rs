@@ -6,29 +6,21 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use strandline_tests::harness::{
-    Broker, Ran, TIMEOUT, eventually, get, run, strand, strand_binary,
+    Broker, Ran, TIMEOUT, eventually, get, run, strand, strand_binary, words,
 };
 
 /// Starts a second broker that must fail.
 #[track_caller]
 fn fails_to_start(flags: &[&str]) -> Ran {
-    let ports = [
-        "broker",
-        "--grpc",
-        "127.0.0.1:0",
-        "--http",
-        "127.0.0.1:0",
-        "--kafka",
-        "127.0.0.1:0",
-    ];
-    strand(&[&ports, flags].concat(), b"")
+    let broker = words("broker --grpc 127.0.0.1:0 --http 127.0.0.1:0 --kafka 127.0.0.1:0");
+    strand(&[&broker[..], flags].concat(), b"")
 }
 
 #[test]
 fn health_readiness_and_metrics_are_served() {
     let broker = Broker::start();
     broker
-        .strand_in(&["produce", "seen", "--partition", "0"], b"one\ntwo\n")
+        .piped("produce seen --partition 0", b"one\ntwo\n")
         .ok();
     assert_eq!(get(broker.http(), "/healthz").unwrap().status, 200);
     let ready = get(broker.http(), "/readyz").unwrap();
@@ -58,9 +50,7 @@ fn health_readiness_and_metrics_are_served() {
 #[test]
 fn a_broker_is_ready_only_once_everything_acknowledged_before_can_be_read() {
     let mut broker = Broker::start();
-    broker
-        .strand(&["topic", "create", "many", "--partitions", "8"])
-        .ok();
+    broker.typed("topic create many --partitions 8").ok();
     broker.strand_in(&["produce", "many"], b"a\nb\nc\n").ok();
     for _ in 0..3 {
         broker.kill();
@@ -68,16 +58,7 @@ fn a_broker_is_ready_only_once_everything_acknowledged_before_can_be_read() {
         eventually("readiness", || {
             (get(broker.http(), "/readyz")?.status == 200).then_some(())
         });
-        let read = broker
-            .strand(&[
-                "consume",
-                "many",
-                "--from-beginning",
-                "--until-end",
-                "--json",
-            ])
-            .ok();
-        assert_eq!(read.json_lines().len(), 3);
+        assert_eq!(broker.read_json("many").len(), 3);
     }
 }
 
@@ -101,17 +82,13 @@ fn a_port_in_use_is_named() {
     for (flag, taken) in [("--grpc", broker.grpc()), ("--http", broker.http())] {
         let mut command = Command::new(strand_binary());
         command
-            .args(["broker", "--data"])
+            .args(["broker", flag, taken, "--data"])
             .arg(home.path().join("data"));
-        for listener in ["--grpc", "--http"] {
-            command.args([
-                listener,
-                if listener == flag {
-                    taken
-                } else {
-                    "127.0.0.1:0"
-                },
-            ]);
+        for other in ["--grpc", "--http", "--kafka"]
+            .into_iter()
+            .filter(|it| *it != flag)
+        {
+            command.args([other, "127.0.0.1:0"]);
         }
         let refused = run(command, b"", TIMEOUT).exits(1);
         assert!(

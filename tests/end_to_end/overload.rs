@@ -208,9 +208,7 @@ fn silent_connections_to_the_http_port() {
 fn readers_of_both_ports_that_do_not_read() {
     beside(|broker| {
         let lines = ("x".repeat(500_000) + "\n").repeat(32);
-        broker
-            .strand_in(&["produce", "large"], lines.as_bytes())
-            .ok();
+        broker.piped("produce large", lines.as_bytes()).ok();
         let mut readers = connections(
             broker.kafka(),
             20,
@@ -244,7 +242,7 @@ fn topics_by_random_names() {
         }
     });
     let refused = broker
-        .strand(&["topic", "create", "one-more", "--json"])
+        .typed("topic create one-more --json")
         .exits(6)
         .json_error();
     assert_eq!(refused["reason"], "TOO_MANY_PARTITIONS");

@@ -4,7 +4,7 @@
 
 use checker::history::Action;
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Broker, LoopDisk, Plan, skip};
+use strandline_tests::harness::{Broker, LoopDisk, Plan, number_from_environment, skip};
 use strandline_tests::load::{PARTITIONS, Stage, Workload, judge, read_to_end, verify};
 use tokio::runtime::Runtime;
 
@@ -20,25 +20,15 @@ fn no_acknowledged_record_is_lost_when_the_power_of_a_broker_alone_is_cut() {
         ..Plan::default()
     });
     let topic = "cut";
-    let partitions = PARTITIONS.to_string();
-    let config = "segment.bytes=65536";
-    broker
-        .strand(&[
-            "topic",
-            "create",
-            topic,
-            "--partitions",
-            &partitions,
-            "--config",
-            config,
-        ])
-        .ok();
+    let create =
+        format!("topic create {topic} --partitions {PARTITIONS} --config segment.bytes=65536");
+    broker.typed(&create).ok();
     let stage = Stage::new(topic.into(), vec![broker.grpc().to_owned()]);
     let runtime = Runtime::new().expect("a runtime starts");
     runtime.block_on(async {
         let load = Workload::start(&stage, &mut chance);
         let mut verified = [0; PARTITIONS as usize];
-        for cut in 1..=cuts() {
+        for cut in 1..=number_from_environment("STRAND_POWER_CUTS", 3) {
             stage.acknowledgements(chance.below(200)).await;
             // A broker without power neither acknowledges records nor reports disk errors.
             broker.freeze();
@@ -59,11 +49,4 @@ fn no_acknowledged_record_is_lost_when_the_power_of_a_broker_alone_is_cut() {
     });
     judge(&stage);
     assert_eq!(broker.terminate().code, Some(0));
-}
-
-fn cuts() -> u32 {
-    match std::env::var("STRAND_POWER_CUTS") {
-        Ok(text) => text.parse().expect("STRAND_POWER_CUTS is a number"),
-        Err(_) => 3,
-    }
 }

@@ -13,7 +13,7 @@ use strandline_client::{
     BatchConsumer, BatchConsumerSettings, Client, Delivery, OutgoingRecord, ProduceError, Producer,
     ProducerClosed, ProducerSettings, Reason, RecordMetadata, TopicPartition,
 };
-use strandline_tests::harness::Broker;
+use strandline_tests::harness::{Broker, words};
 use tokio::task::unconstrained;
 use tokio::time::timeout;
 
@@ -149,13 +149,7 @@ async fn a_tiny_memory_lets_everything_through_however_long_batches_may_linger()
 async fn only_the_record_that_no_batch_may_hold_is_refused() {
     let broker = Broker::start();
     let client = Client::connect(broker.grpc()).unwrap();
-    let create = [
-        "topic",
-        "create",
-        "narrow",
-        "--config",
-        "max.message.bytes=2000",
-    ];
+    let create = words("topic create narrow --config max.message.bytes=2000");
     broker.strand(&create).ok();
     let narrow = TopicName::new("narrow").unwrap();
     let producer = Producer::open(&client, ProducerSettings::default());

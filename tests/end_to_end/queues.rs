@@ -42,7 +42,7 @@ fn dropped_messages_are_logged_and_shown_by_reason_also_after_a_crash() {
         "queue create jobs --max-length 2 --ttl 1s --dead-letters discard",
         "queue send jobs 1 2 3 4 5",
     ] {
-        broker.strand(&line.split(' ').collect::<Vec<_>>()).ok();
+        broker.typed(line).ok();
     }
     let describe = |broker: &Broker| broker.strand(&["queue", "describe", QUEUE]).ok().text();
     eventually("the drops are shown and logged", || {
@@ -53,10 +53,7 @@ fn dropped_messages_are_logged_and_shown_by_reason_also_after_a_crash() {
         (is_shown && broker.log().lines().any(is_line)).then_some(())
     });
     kill_and_restart(&mut broker);
-    let described = broker
-        .strand(&["queue", "describe", QUEUE, "--json"])
-        .ok()
-        .json();
+    let described = broker.json(&format!("queue describe {QUEUE}"));
     assert_eq!(
         described["dropped"],
         serde_json::json!({"expired": 2, "overflow": 3})

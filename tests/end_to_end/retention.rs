@@ -4,10 +4,11 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rpc::v1::produce_batch::Payload;
-use rpc::v1::{PlainRecords, ProduceBatch, ProduceResult, Record};
+use rpc::v1::{ProduceResult, Record};
 use serde_json::Value;
-use strandline_tests::harness::{Api, Broker, bytes_on_disk, eventually, segment_files};
+use strandline_tests::harness::{
+    Api, Broker, batch_of_records, bytes_on_disk, eventually, segment_files,
+};
 use tokio::runtime::Runtime;
 
 const SEGMENT_BYTES: u64 = 64 << 10;
@@ -41,11 +42,7 @@ fn produce(broker: &Broker, topic: &str, count: usize) {
 
 /// The only partition, as `describe` shows it.
 fn partition(broker: &Broker, topic: &str) -> Value {
-    broker
-        .strand(&["topic", "describe", topic, "--json"])
-        .ok()
-        .json()["partitions"][0]
-        .clone()
+    broker.json(&format!("topic describe {topic}"))["partitions"][0].clone()
 }
 
 fn log_start(broker: &Broker, topic: &str) -> u64 {
@@ -95,42 +92,18 @@ fn a_read_below_the_log_start_reports_both_offsets() {
     create(&broker, "trimmed", &[]);
     produce(&broker, "trimmed", 300);
     broker
-        .strand(&[
-            "topic",
-            "delete-records",
-            "trimmed",
-            "--partition",
-            "0",
-            "--before",
-            "137",
-        ])
+        .typed("topic delete-records trimmed --partition 0 --before 137")
         .ok();
     assert_eq!(log_start(&broker, "trimmed"), 137);
-    let arguments = [
-        "consume",
-        "trimmed",
-        "--partition",
-        "0",
-        "--offset",
-        "136",
-        "--until-end",
-        "--json",
-    ];
-    let error = broker.strand(&arguments).exits(4).json_error();
+    let consume = "consume trimmed --partition 0 --offset 136 --until-end --json";
+    let error = broker.typed(consume).exits(4).json_error();
     let message = error["error"].as_str().unwrap();
     assert!(
         message.contains("136") && message.contains("137"),
         "both offsets are in: {message}"
     );
     assert_eq!(error["reason"], "OFFSET_BELOW_LOG_START");
-    let from_start = [
-        "consume",
-        "trimmed",
-        "--from-beginning",
-        "--until-end",
-        "--json",
-    ];
-    let read = broker.strand(&from_start).ok().json_lines();
+    let read = broker.read_json("trimmed");
     assert_eq!((read.len(), &read[0]["offset"]), (163, &Value::from(137)));
 }
 
@@ -140,9 +113,7 @@ fn deleted_records_stay_deleted_through_a_kill_and_their_files_go() {
     create(&broker, "trimmed", &[]);
     produce(&broker, "trimmed", 300);
     let before = segment_files(broker.data()).len();
-    broker
-        .strand(&["topic", "delete-records", "trimmed", "--all"])
-        .ok();
+    broker.typed("topic delete-records trimmed --all").ok();
     assert_eq!(log_start(&broker, "trimmed"), 300);
     eventually("the removal of segments", || {
         (segment_files(broker.data()).len() < before).then_some(())
@@ -151,16 +122,7 @@ fn deleted_records_stay_deleted_through_a_kill_and_their_files_go() {
     broker.restart();
     assert_eq!(log_start(&broker, "trimmed"), 300);
     produce(&broker, "trimmed", 1);
-    let read = broker
-        .strand(&[
-            "consume",
-            "trimmed",
-            "--from-beginning",
-            "--until-end",
-            "--json",
-        ])
-        .ok()
-        .json_lines();
+    let read = broker.read_json("trimmed");
     assert_eq!((read.len(), &read[0]["offset"]), (1, &Value::from(300)));
 }
 
@@ -200,16 +162,7 @@ fn produce_ahead(broker: &Broker, topic: &str, ahead: Duration) -> ProduceResult
         value: Some("ahead".into()),
         ..Record::default()
     }];
-    let payload = Some(Payload::Records(PlainRecords {
-        records,
-        ..PlainRecords::default()
-    }));
-    let batch = ProduceBatch {
-        topic: topic.to_owned(),
-        partition: Some(0),
-        payload,
-        expected_base_offset: None,
-    };
+    let batch = batch_of_records(topic, 0, records);
     Runtime::new().unwrap().block_on(async {
         let mut api = Api::connect(broker.grpc()).await.unwrap();
         api.produce(batch).await.unwrap()

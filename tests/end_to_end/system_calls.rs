@@ -105,19 +105,9 @@ fn trace_of(
         under,
         ..Plan::default()
     });
-    let partitions = partitions.to_string();
-    let durability = format!("durability={durability}");
-    broker
-        .strand(&[
-            "topic",
-            "create",
-            TOPIC,
-            "--partitions",
-            &partitions,
-            "--config",
-            &durability,
-        ])
-        .ok();
+    let create =
+        format!("topic create {TOPIC} --partitions {partitions} --config durability={durability}");
+    broker.typed(&create).ok();
     load(&broker);
     broker.terminate();
     Some(calls(&whole(&file, broker.pid())))

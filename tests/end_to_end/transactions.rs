@@ -58,13 +58,7 @@ fn committed(broker: &Broker) -> Vec<String> {
         (broker.strand(&["transaction", "list"]).ok().text() == "no open transactions\n")
             .then_some(())
     });
-    let read = broker.strand(&[
-        "consume",
-        "out",
-        "--from-beginning",
-        "--until-end",
-        "--read-committed",
-    ]);
+    let read = broker.typed("consume out --from-beginning --until-end --read-committed");
     let mut values = Vec::from_iter(read.ok().text().lines().map(str::to_owned));
     values.sort();
     values
@@ -152,11 +146,7 @@ async fn a_producer_goes_on_after_a_timeout_but_not_after_its_successor_has_star
 async fn a_reader_of_committed_records_waits_at_an_open_transaction_until_it_ends() {
     let (broker, client) = start();
     let producer = producer(&client);
-    let plain = |value| {
-        broker
-            .strand_in(&["produce", "out", "--partition=0"], value)
-            .ok()
-    };
+    let plain = |value| broker.piped("produce out --partition=0", value).ok();
     plain(b"before");
     let transaction = written(&producer, "open").await;
     plain(b"after");
@@ -203,18 +193,12 @@ async fn an_operator_sees_an_open_transaction_and_aborts_it() {
         format!("strandline_partition_last_stable_offset{{topic=\"out\",partition=\"0\"}} {offset}")
     };
     assert!(shows("/metrics/partitions", &stable(0)));
-    let listed = broker
-        .strand(&["transaction", "list", "--json"])
-        .ok()
-        .json();
+    let listed = broker.json("transaction list");
     assert_eq!(
         [&listed[0]["transactional_id"], &listed[0]["state"]],
         [ID, "ongoing"]
     );
-    let found = broker
-        .strand(&["transaction", "describe", ID, "--json"])
-        .ok()
-        .json();
+    let found = broker.json(&format!("transaction describe {ID}"));
     assert_eq!(
         found["partitions"],
         json!([{ "topic": "out", "partition": 0 }])
@@ -238,10 +222,7 @@ async fn an_operator_sees_an_open_transaction_and_aborts_it() {
         Err(TransactionFailure::Fenced(_))
     ));
     assert_eq!(committed(&broker), [""; 0]);
-    let listed = broker
-        .strand(&["transaction", "list", "--all", "--json"])
-        .ok()
-        .json();
+    let listed = broker.json("transaction list --all");
     assert_eq!(
         [&listed[0]["state"], &listed[0]["open_ms"]],
         [&json!("aborted"), &json!(null)]

@@ -5,18 +5,13 @@ use kafka_wire::messages::create_topics::{
 };
 use serde_json::json;
 use strandline_tests::harness::kafka::ask;
-use strandline_tests::harness::{Broker, Ran, SecretFiles, SecuredBroker, eventually, strand};
-
-#[track_caller]
-fn typed(broker: &Broker, line: &str) -> Ran {
-    broker.strand(&line.split(' ').collect::<Vec<_>>())
-}
+use strandline_tests::harness::{Broker, SecretFiles, SecuredBroker, eventually, strand, words};
 
 #[test]
 fn no_option_of_an_exchange_is_dropped_in_silence() {
     let broker = Broker::start();
-    typed(&broker, "queue create q").ok();
-    typed(&broker, "exchange create e --argument a=1").ok();
+    broker.typed("queue create q").ok();
+    broker.typed("exchange create e --argument a=1").ok();
     for (line, code, words) in [
         ("create f --argument a=1 --argument a=2", 2, "two values"),
         (
@@ -52,7 +47,7 @@ fn no_option_of_an_exchange_is_dropped_in_silence() {
         ("bindings misspelt", 0, "misspelt"),
         ("bindings e --queue misspelt", 0, "misspelt"),
     ] {
-        let ran = typed(&broker, &format!("exchange {line}")).exits(code);
+        let ran = broker.typed(&format!("exchange {line}")).exits(code);
         assert!(ran.stderr.contains(words), "{ran}");
     }
     for line in [
@@ -60,10 +55,10 @@ fn no_option_of_an_exchange_is_dropped_in_silence() {
         "bindings e",
         "policy set p ^x max-length=1",
     ] {
-        let ran = typed(&broker, &format!("exchange {line}")).ok();
+        let ran = broker.typed(&format!("exchange {line}")).ok();
         assert!(!ran.stderr.contains("warning"), "{ran}");
     }
-    let again = typed(&broker, "exchange create e --argument a=2 --json").ok();
+    let again = broker.typed("exchange create e --argument a=2 --json").ok();
     assert!(again.stderr.contains("keeps its arguments"), "{again}");
     assert_eq!(again.json()["arguments"], json!({"a": 1}));
 }
@@ -71,7 +66,7 @@ fn no_option_of_an_exchange_is_dropped_in_silence() {
 #[test]
 fn no_option_of_security_is_dropped_in_silence() {
     let (broker, files) = (Broker::start(), SecretFiles::default());
-    typed(&broker, "security deny app read topic *").ok();
+    broker.typed("security deny app read topic *").ok();
     let with_ca = format!(
         "user add app --ca-file ca.pem --kafka-to {}",
         files.path("app")
@@ -90,7 +85,7 @@ fn no_option_of_security_is_dropped_in_silence() {
         ("revoke app write topic * --deny --topics-only", 0, ""),
         ("revoke app read topic * --deny", 0, ""),
     ] {
-        let ran = typed(&broker, &format!("security {line}")).exits(code);
+        let ran = broker.typed(&format!("security {line}")).exits(code);
         assert!(ran.stderr.contains(words), "{ran}");
     }
 }
@@ -98,9 +93,7 @@ fn no_option_of_security_is_dropped_in_silence() {
 #[test]
 fn the_settings_are_printed_as_json_if_that_is_asked_for() {
     let line = "broker --print-config --json --default-partitions 3 --grpc 127.0.0.1:4321";
-    let printed = strand(&line.split(' ').collect::<Vec<_>>(), b"")
-        .ok()
-        .json();
+    let printed = strand(&words(line), b"").ok().json();
     assert_eq!(
         printed["default_partitions"],
         json!({"value": 3, "source": "flag --default-partitions"})

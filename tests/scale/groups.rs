@@ -4,10 +4,9 @@
 use std::time::Duration;
 
 use checker::history::{Action, Kind};
-use rpc::v1::ProduceBatch;
-use rpc::v1::{PlainRecords, Record, produce_batch::Payload};
+
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Cluster, TIMEOUT, Turn, fault_cycles};
+use strandline_tests::harness::{Cluster, TIMEOUT, Turn, batch_of, fault_cycles};
 use strandline_tests::load::{Stage, judge, read_to_end, take_part, value_of};
 use strandline_tests::members::Floor;
 use tokio::runtime::Runtime;
@@ -99,19 +98,7 @@ async fn produce(stage: Stage, first: u32) {
             offset,
         };
         let open = stage.recorder.invoke(process, action(None));
-        let record = Record {
-            value: Some(value_of(&value)),
-            ..Record::default()
-        };
-        let batch = ProduceBatch {
-            topic: TOPIC.to_owned(),
-            partition: Some(partition as i32),
-            payload: Some(Payload::Records(PlainRecords {
-                records: vec![record],
-                ..PlainRecords::default()
-            })),
-            expected_base_offset: None,
-        };
+        let batch = batch_of(TOPIC, partition as i32, [value_of(&value)]);
         let produced = timeout(Duration::from_secs(5), api.produce(batch)).await;
         match produced {
             Ok(Ok(result)) if result.error.is_none() => {

@@ -4,7 +4,9 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use rpc::v1::ProduceRequest;
-use strandline_tests::harness::{Api, Broker, Cluster, TIMEOUT, Turn, batch_of, eventually};
+use strandline_tests::harness::{
+    Api, Broker, Cluster, TIMEOUT, Turn, batch_of, eventually, number_from_environment,
+};
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -29,13 +31,6 @@ const USED_KIB_MAX: u64 = 56;
 
 /// Partitions that are written to in one request.
 const TOGETHER: usize = 50;
-
-fn replicated() -> u32 {
-    match std::env::var("STRAND_TEST_PARTITIONS") {
-        Ok(text) => text.parse().expect("STRAND_TEST_PARTITIONS is a number"),
-        Err(_) => REPLICATED,
-    }
-}
 
 /// Writes a record to every partition through its leader. Returns the elapsed time.
 #[track_caller]
@@ -125,7 +120,7 @@ fn a_broker_with_thousands_of_partitions_starts_serves_and_stays_small() {
 fn hundreds_of_replicated_partitions_survive_the_loss_of_a_broker() {
     let _turn = Turn::alone();
     let mut cluster = Cluster::start_with(3, &["--hibernate-after=500ms"]);
-    let partitions = replicated();
+    let partitions = number_from_environment("STRAND_TEST_PARTITIONS", REPLICATED);
     cluster.create_topic(TOPIC, partitions, 3, &[]).ok();
     eventually("every replica in sync", || {
         let described = cluster.describe();

@@ -31,7 +31,7 @@ mod wait;
 mod witness;
 
 pub use amqp::{AmqpClient, AmqpDelivery};
-pub use api::{Api, ExtraHeaders, batch_of};
+pub use api::{Api, ExtraHeaders, batch_of, batch_of_records};
 pub use ballast::Ballast;
 pub use binary::{example_binary, runs_shipped_binary, strand_binary};
 pub use broker::{Broker, Ended, Plan};

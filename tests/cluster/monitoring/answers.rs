@@ -48,7 +48,7 @@ fn every_broker_shows_what_was_written_or_that_it_does_not_know() {
         ] {
             let line = format!("group reset-offsets {group} --to-earliest --json{dry_run}");
             assert_eq!(
-                cluster.strand(&words(&line)).json_error()["reason"],
+                cluster.typed(&line).json_error()["reason"],
                 reason,
                 "{line}"
             );
@@ -100,10 +100,10 @@ const LAG_OF_PARTIAL: &str = r#"strandline_group_lag_records{group="partial",top
 
 /// Returns the consumer of the queue `packing`.
 fn write(cluster: &Cluster) -> AmqpClient {
-    let run = |line: &str| cluster.strand(&words(line)).ok();
+    let run = |line: &str| cluster.typed(line).ok();
     let produce = |topic: &str, partition: u64, records: u64| {
         let line = format!("produce {topic} --partition {partition}");
-        cluster.strand_in(&words(&line), &numbered(0, records)).ok();
+        cluster.piped(&line, &numbered(0, records)).ok();
     };
     for (topic, partitions, replicas) in [
         ("orders", 4, 3),
@@ -336,7 +336,7 @@ struct Asked<'a>(&'a Cluster, u32);
 
 impl Asked<'_> {
     fn run(self, line: &str) -> Result<String, String> {
-        let ran = self.0.strand_at(self.1, &words(line));
+        let ran = self.0.typed_at(self.1, line);
         (ran.code == 0).then(|| ran.text()).ok_or(ran.to_string())
     }
 
@@ -400,8 +400,4 @@ fn has(text: &str, part: &str) -> Verdict {
 fn column(rows: &Value, field: &str) -> Value {
     let rows = rows.as_array().unwrap().iter();
     rows.map(|row| row[field].clone()).collect()
-}
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
 }

@@ -57,8 +57,7 @@ fn confirms_and_delivery_tags_outlive_the_leader_and_confirms_outlive_all_broker
     client.declare("unread", false);
     client.publish("unread", &numbered(0..100));
     cluster.ids().into_iter().for_each(|id| cluster.kill(id));
-    cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-    cluster.await_all_ready();
+    cluster.start_all();
     let counts = |queue| QueueCalls::connect(&cluster.grpc(leader), queue).counts();
     assert_eq!((counts(QUEUE).ready, counts(QUEUE).held), (0, 0));
     assert_eq!(counts("unread").ready, 100);

@@ -1,8 +1,8 @@
 //! Schemas, validation and transforms wait until the last broker is upgraded.
 
-use strandline_tests::harness::{Cluster, eventually, strand};
+use strandline_tests::harness::{eventually, strand, words};
 
-use super::{FIRST_RELEASE, LAST_RELEASE};
+use super::{FIRST_RELEASE, LAST_RELEASE, start_with_last_as};
 
 const CHANGES: [&str; 4] = [
     "schema add s - --type json",
@@ -18,20 +18,10 @@ fn the_catalog_waits_for_the_last_upgrade_and_then_reads_old_records() {
         let Some(released) = release.binary(&home, "transforms beside an older broker") else {
             continue;
         };
-        let mut cluster = Cluster::plan(3, &[]);
-        cluster.run_as(2, Some(&released));
-        cluster.ids().into_iter().for_each(|id| cluster.launch(id));
-        cluster.await_all_ready();
+        let mut cluster = start_with_last_as(&released, 3, &[]);
         let server = cluster.grpc(0);
-        let run = |line: &str, stdin: &[u8]| {
-            strand(
-                &line
-                    .split(' ')
-                    .chain(["--server", &server])
-                    .collect::<Vec<_>>(),
-                stdin,
-            )
-        };
+        let run =
+            |line: &str, stdin: &[u8]| strand(&words(&format!("{line} --server {server}")), stdin);
         cluster.create_topic("in", 3, 3, &[]).ok();
         run("produce in", b"1").ok();
         release.await_shown(&cluster, &[2], 6);
@@ -52,14 +42,9 @@ fn the_catalog_waits_for_the_last_upgrade_and_then_reads_old_records() {
         for line in CHANGES {
             run(line, b"{}").ok();
         }
+        let consume = "consume out --from-beginning --until-end --read-committed";
         eventually("the output", || {
-            (run(
-                "consume out --from-beginning --until-end --read-committed",
-                b"",
-            )
-            .stdout
-                == b"2\n")
-                .then_some(())
+            (run(consume, b"").stdout == b"2\n").then_some(())
         });
         release.await_shown(&cluster, &[], 14);
     }

@@ -41,7 +41,7 @@ fn what_the_first_release_stored_before_it_was_killed_is_all_there() {
         return;
     };
     let broker = Broker::start_as(plan);
-    let read = |topic: &str| read(&broker, topic);
+    let read = |topic: &str| broker.read(topic);
     for (topic, records) in [("apache-none", 2_000), ("keyed", 5_000), ("compacted", 500)] {
         assert_eq!(read(topic).lines().count(), records, "{topic}");
     }
@@ -50,13 +50,10 @@ fn what_the_first_release_stored_before_it_was_killed_is_all_there() {
     }
     broker.strand_in(&["produce", "cut"], b"1001\n").ok();
     assert!(read("cut").lines().eq((401..=1001).map(|n| n.to_string())));
-    let group = json_of(&broker, "group describe readers");
+    let group = broker.json("group describe readers");
     let committed = [0, 1].map(|partition| group["partitions"][partition]["committed"].as_u64());
     assert_eq!(committed, [Some(1281), Some(719)]);
-    assert_eq!(
-        json_of(&broker, "cluster describe")["formats"]["metadata"],
-        6
-    );
+    assert_eq!(broker.json("cluster describe")["formats"]["metadata"], 6);
 }
 
 #[test]
@@ -83,7 +80,7 @@ fn what_the_last_release_stored_before_it_was_killed_is_all_there_also_after_goi
         assert_rights(broker);
         assert_eq!(app.principal_at(broker.grpc()).unwrap(), "User:app");
     };
-    let in_force = |broker: &Broker| json_of(broker, "cluster describe")["formats"].take();
+    let in_force = |broker: &Broker| broker.json("cluster describe")["formats"].take();
 
     let mut broker = Broker::start_as(plan.clone());
     assert_stored(&broker);
@@ -132,14 +129,11 @@ fn the_compacted_topics_of_both_releases_keep_each_last_value_and_shrink() {
         // The first release's keys have one value each.
         let newer: String = (1..=250).map(|key| format!("k{key}=new\n")).collect();
         broker
-            .strand_in(
-                &["produce", "compacted", "--key-separator", "="],
-                newer.as_bytes(),
-            )
+            .piped("produce compacted --key-separator =", newer.as_bytes())
             .ok();
         let before = keys_and_values(&broker, "compacted");
         let bytes = |broker: &Broker| {
-            json_of(broker, "topic describe compacted")["partitions"][0]["bytes"]
+            broker.json("topic describe compacted")["partitions"][0]["bytes"]
                 .as_u64()
                 .unwrap()
         };
@@ -176,7 +170,7 @@ fn the_last_release_opens_queues_that_have_counted_drops_and_were_renewed() {
         text_of(&broker, &format!("queue send q {}", "x".repeat(20_000)));
     }
     eventually("the counts are in a checkpoint", || {
-        let logs = json_of(&broker, &format!("topic describe {QUEUE_LOGS}"));
+        let logs = broker.json(&format!("topic describe {QUEUE_LOGS}"));
         let mut starts = logs["partitions"].as_array().unwrap().iter();
         starts
             .any(|log| log["log_start"].as_u64() > Some(2))
@@ -193,7 +187,7 @@ fn the_last_release_opens_queues_that_have_counted_drops_and_were_renewed() {
             ..plan.clone()
         });
         text_of(&broker, "queue send q last");
-        let queue = json_of(&broker, "queue describe q");
+        let queue = broker.json("queue describe q");
         assert_eq!(
             (&queue["counts"]["ready"], &queue["dropped"]),
             (&json!(1), &dropped)
@@ -203,15 +197,15 @@ fn the_last_release_opens_queues_that_have_counted_drops_and_were_renewed() {
 
 #[track_caller]
 fn assert_topics(broker: &Broker) {
-    assert!(read(broker, "apache").lines().eq(apache_log().lines()));
-    let readers = json_of(broker, "group describe readers");
+    assert!(broker.read("apache").lines().eq(apache_log().lines()));
+    let readers = broker.json("group describe readers");
     assert_eq!(readers["partitions"][0]["committed"], 700);
 
     let keyed = keys_and_values(broker, "keyed");
     assert_eq!(keyed.len(), 5_040);
     let expected: BTreeSet<_> = (1..=5_040).map(|n| format!("k{n}=value {n}")).collect();
     assert!(BTreeSet::from_iter(keyed) == expected);
-    let described = json_of(broker, "topic describe keyed");
+    let described = broker.json("topic describe keyed");
     assert_eq!(described["partitions"].as_array().unwrap().len(), 40);
 
     let expected = (1..=3).flat_map(|value| (1..=500).map(move |key| format!("k{key}=v{value}")));
@@ -220,7 +214,7 @@ fn assert_topics(broker: &Broker) {
             .into_iter()
             .eq(expected)
     );
-    let described = json_of(broker, "topic describe compacted");
+    let described = broker.json("topic describe compacted");
     assert_eq!(described["configs"]["cleanup.policy"], "compact");
 }
 
@@ -237,7 +231,7 @@ fn assert_queues(broker: &Broker) {
         ("audit", json!(["stream", "stream", "audit", 100, 0, 0])),
         ("users", json!(["list", "quorum", null, 50, 0, 0])),
     ] {
-        let queue = json_of(broker, &format!("queue describe {name}"));
+        let queue = broker.json(&format!("queue describe {name}"));
         let [ready, delayed, dead] =
             ["ready", "delayed", "dead"].map(|count| &queue["counts"][count]);
         let found = json!([
@@ -250,22 +244,23 @@ fn assert_queues(broker: &Broker) {
         ]);
         assert_eq!(found, expected, "{name}");
     }
-    assert_eq!(json_of(broker, "queue dead-letters failed")["value"], "bad");
+    assert_eq!(broker.json("queue dead-letters failed")["value"], "bad");
     assert!(
-        read(broker, "audit")
+        broker
+            .read("audit")
             .lines()
             .eq((1..=100).map(|n| format!("event {n}")))
     );
 
-    let events = json_of(broker, "exchange describe events");
+    let events = broker.json("exchange describe events");
     assert_eq!(events["type"], "topic");
     let bindings = fields(&events["bindings"], &["routing_key", "destination"]);
     assert_eq!(bindings, ["# audit", "user.* users"]);
-    let policy = json_of(broker, "exchange policy list");
+    let policy = broker.json("exchange policy list");
     let policy = json!([policy["name"], policy["pattern"], policy["definition"]]);
     assert_eq!(policy, json!(["bounded", "^users$", {"max-length": 5_000}]));
     assert_eq!(
-        json_of(broker, "queue describe users")["settings"]["max_length"],
+        broker.json("queue describe users")["settings"]["max_length"],
         5_000
     );
 }
@@ -284,7 +279,7 @@ fn assert_rights(broker: &Broker) {
         "allow User:app write topic keyed",
         "allow User:app read group readers",
     ];
-    assert_eq!(fields(&json_of(broker, "security rules"), &names), expected);
+    assert_eq!(fields(&broker.json("security rules"), &names), expected);
 }
 
 /// Empties the lists, and moves the window.
@@ -305,7 +300,7 @@ fn assert_deliveries(broker: &Broker) {
 
     text_of(broker, "exchange publish events --key user.created new");
     assert_eq!(receive("users", 100), "new\n");
-    assert_eq!(read(broker, "audit").lines().last(), Some("new"));
+    assert_eq!(broker.read("audit").lines().last(), Some("new"));
 }
 
 fn apache_log() -> String {
@@ -313,25 +308,10 @@ fn apache_log() -> String {
         .expect("it lies beside the releases")
 }
 
-#[track_caller]
-fn read(broker: &Broker, topic: &str) -> String {
-    text_of(
-        broker,
-        &format!("consume {topic} --from-beginning --until-end"),
-    )
-}
-
 /// A topic's records as `key=value`.
 #[track_caller]
 fn keys_and_values(broker: &Broker, topic: &str) -> Vec<String> {
-    let consume = [
-        "consume",
-        topic,
-        "--from-beginning",
-        "--until-end",
-        "--json",
-    ];
-    let records = Value::from(broker.strand(&consume).ok().json_lines());
+    let records = Value::from(broker.read_json(topic));
     let records = fields(&records, &["key", "value"]).into_iter();
     records.map(|record| record.replacen(' ', "=", 1)).collect()
 }
@@ -350,12 +330,6 @@ fn fields(list: &Value, names: &[&str]) -> Vec<String> {
 }
 
 #[track_caller]
-fn json_of(broker: &Broker, command: &str) -> Value {
-    serde_json::from_str(&text_of(broker, &format!("{command} --json"))).unwrap()
-}
-
-#[track_caller]
 fn text_of(broker: &Broker, command: &str) -> String {
-    let words: Vec<_> = command.split(' ').collect();
-    broker.strand(&words).ok().text()
+    broker.typed(command).ok().text()
 }

@@ -16,7 +16,7 @@ fn the_queues_of_an_old_leader_are_counted_and_a_peek_is_refused_with_the_remedy
         cluster.launch(id);
     }
     cluster.await_all_ready();
-    let at = |id, line: &str| cluster.strand_at(id, &line.split(' ').collect::<Vec<_>>());
+    let at = |id, line: &str| cluster.typed_at(id, line);
     at(0, "topic create t --partitions 3 --replication-factor 1").ok();
     at(0, "queue create q --topic t").ok();
     at(0, "queue send q a b c").ok();

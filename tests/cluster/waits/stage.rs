@@ -1,13 +1,13 @@
 //! Scripted brokers, and a `strand` process that queries them.
 
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
 use rpc::v1::cluster_server::{Cluster, ClusterServer};
 use rpc::{Reason, v1};
-use strandline_tests::harness::{Running, eventually, strand_binary};
+use strandline_tests::harness::{Running, eventually, strand_under};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio_stream::wrappers::TcpListenerStream;
@@ -75,7 +75,7 @@ pub(super) struct Strand {
 
 impl Strand {
     pub(super) fn run(via: &str, arguments: &[&str]) -> Self {
-        let mut command = Command::new(strand_binary());
+        let mut command = strand_under(&[], None);
         command
             .args(arguments)
             .args(["--server", via])

@@ -9,7 +9,7 @@ use kafka_wire::messages::join_group::{
 use kafka_wire::request_frame;
 use rpc::v1::{CommitOffset, CommitOffsetsRequest, HeartbeatRequest, JoinGroupRequest};
 
-use super::stage::{SOUND, Seen, Stage, status_of};
+use super::stage::{SOUND, Seen, Stage, as_status};
 
 const GROUP: &str = "members";
 
@@ -105,9 +105,6 @@ pub(super) fn commit(stage: &Stage, member: &str, topic: &str, metadata: &str) -
     };
     stage.call(|mut api| async move {
         let answer = api.group.commit_offsets(request).await?.into_inner();
-        match answer.results.into_iter().find_map(|result| result.error) {
-            Some(error) => Err(status_of(&error)),
-            None => Ok(()),
-        }
+        as_status(answer.results.into_iter().find_map(|result| result.error))
     })
 }

@@ -2,19 +2,19 @@
 
 use std::fs;
 
-use rpc::v1::produce_batch::Payload;
 use rpc::v1::{
     AcceptLossRequest, CreatePartitionsRequest, CreateTopicRequest, DecommissionRequest,
-    DrainRequest, OffsetQuery, PlainRecords, ProduceBatch, Record, TransferLeadershipRequest,
-    UndrainRequest,
+    DrainRequest, OffsetQuery, ProduceBatch, Record, TransferLeadershipRequest, UndrainRequest,
 };
 use rpc::v1::{ListOffsetsRequest, offset_query::Position};
-use strandline_tests::harness::{Broker, Plan, SmallFileSystem, batch_of, is_root, skip, strand};
+use strandline_tests::harness::{
+    Broker, Plan, SmallFileSystem, batch_of, batch_of_records, is_root, skip, strand,
+};
 
 use super::batches::Batch;
 use super::groups;
 use super::sequences::numbered;
-use super::stage::{SMALL, SOUND, Seen, Stage};
+use super::stage::{SMALL, SOUND, Seen, Stage, as_status};
 
 /// A free port, whichever it is.
 const ANY_PORT: &str = "127.0.0.1:0";
@@ -42,15 +42,11 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         },
     ),
     ("a partition that the topic does not have", |stage| {
-        let partition = ["--partition", "1"];
         vec![
             stage.fetch(SOUND, 1, 0),
             stage.produce(batch_of(SOUND, 1, ["x"])),
-            stage.command(&[&["produce", SOUND][..], &partition].concat(), b"x\n"),
-            stage.command(
-                &[&["consume", SOUND, "--until-end"][..], &partition].concat(),
-                b"",
-            ),
+            stage.command(&["produce", SOUND, "--partition", "1"], b"x\n"),
+            stage.typed(&format!("consume {SOUND} --until-end --partition 1")),
         ]
     }),
     ("an empty topic name", |stage| bad_name(stage, "")),
@@ -184,51 +180,26 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         },
     ),
     ("more replicas than there are brokers", |stage| {
-        vec![stage.command(
-            &["topic", "create", "new", "--replication-factor", "2"],
-            b"",
-        )]
+        vec![stage.typed("topic create new --replication-factor 2")]
     }),
     (
         "an offset below the log start; the error names both",
         |stage| {
-            let consume = [
-                "consume",
-                SOUND,
-                "--partition",
-                "0",
-                "--offset",
-                "0",
-                "--until-end",
-            ];
-            vec![stage.fetch(SOUND, 0, 0), stage.command(&consume, b"")]
+            let consume = format!("consume {SOUND} --partition 0 --offset 0 --until-end");
+            vec![stage.fetch(SOUND, 0, 0), stage.typed(&consume)]
         },
     ),
     (
         "an offset above the log end; the error names both",
         |stage| {
-            let consume = [
-                "consume",
-                SOUND,
-                "--partition",
-                "0",
-                "--offset",
-                "99",
-                "--until-end",
-            ];
-            let delete = [
-                "topic",
-                "delete-records",
-                SOUND,
-                "--partition",
-                "0",
-                "--before",
-                "99",
-            ];
             vec![
                 stage.fetch(SOUND, 0, 99),
-                stage.command(&consume, b""),
-                stage.command(&delete, b""),
+                stage.typed(&format!(
+                    "consume {SOUND} --partition 0 --offset 99 --until-end"
+                )),
+                stage.typed(&format!(
+                    "topic delete-records {SOUND} --partition 0 --before 99"
+                )),
             ]
         },
     ),
@@ -261,14 +232,8 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
         vec![stage.encoded(Batch::of_a_transaction())]
     }),
     ("a record without a key on a compacted topic", |stage| {
-        let create = [
-            "topic",
-            "create",
-            "kept",
-            "--config",
-            "cleanup.policy=compact",
-        ];
-        stage.command(&create, b"");
+        let create = "topic create kept --config cleanup.policy=compact";
+        stage.broker.typed(create).ok();
         vec![
             stage.produce(batch_of("kept", 0, ["no key"])),
             stage.command(&["produce", "kept"], b"no key\n"),
@@ -366,13 +331,7 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
                 timestamp_ms: Some(now.as_millis() + 3 * 3_600_000),
                 ..Record::default()
             };
-            vec![stage.produce(plain(
-                SOUND,
-                PlainRecords {
-                    records: vec![record],
-                    ..PlainRecords::default()
-                },
-            ))]
+            vec![stage.produce(batch_of_records(SOUND, 0, vec![record]))]
         },
     ),
     ("a batch over the topic's `max.message.bytes`", |stage| {
@@ -421,10 +380,7 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
             vec![
                 stage.command(&["produce"], b""),
                 stage.command(&["consume", SOUND, "--offset", "-1"], b""),
-                stage.command(
-                    &["topic", "create", "new", "--config", "without-a-value"],
-                    b"",
-                ),
+                stage.typed("topic create new --config without-a-value"),
                 broker(&["--grpc", "nowhere"]),
                 broker(&["--default-partitions", "0"]),
             ]
@@ -491,15 +447,6 @@ fn bad_config(stage: &Stage, config: &str) -> Vec<Seen> {
     vec![create, alter]
 }
 
-pub(super) fn plain(topic: &str, records: PlainRecords) -> ProduceBatch {
-    ProduceBatch {
-        topic: topic.to_owned(),
-        partition: Some(0),
-        payload: Some(Payload::Records(records)),
-        expected_base_offset: None,
-    }
-}
-
 fn negative_numbers(stage: &Stage) -> Vec<Seen> {
     let query = |partition, position| OffsetQuery {
         topic: SOUND.to_owned(),
@@ -512,16 +459,8 @@ fn negative_numbers(stage: &Stage) -> Vec<Seen> {
                 queries: vec![query],
                 isolation: 0,
             };
-            let results = api
-                .consumer
-                .list_offsets(request)
-                .await?
-                .into_inner()
-                .results;
-            match results.into_iter().find_map(|result| result.error) {
-                Some(error) => Err(super::stage::status_of(&error)),
-                None => Ok(()),
-            }
+            let answer = api.consumer.list_offsets(request).await?.into_inner();
+            as_status(answer.results.into_iter().find_map(|result| result.error))
         })
     };
     vec![

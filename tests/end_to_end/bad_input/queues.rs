@@ -9,7 +9,7 @@ use tonic::transport::Channel;
 use tonic::{Response, Status};
 
 use super::provocations::Provoke;
-use super::stage::{SOUND, Seen, Stage, status_of};
+use super::stage::{SOUND, Seen, Stage, as_status};
 
 /// Calls a method with a request that has these fields.
 macro_rules! call {
@@ -148,7 +148,10 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
     }),
     ("a message that a window's topic refuses", |stage| {
         let compact = "--config=cleanup.policy=compact";
-        stage.command(&["topic", "create", "keyed", compact], b"");
+        stage
+            .broker
+            .strand(&["topic", "create", "keyed", compact])
+            .ok();
         seen(stage, async |at| {
             create(&at, "keyed", &[("x-strandline-topic", "keyed")]).await?;
             send(&at, "keyed", 1, 0).await
@@ -276,8 +279,4 @@ async fn acknowledge(at: &Channel, queue: &str, lease: &str) -> Result<(), Statu
         }
     )?;
     as_status(answer.results.remove(0).error)
-}
-
-fn as_status(error: Option<v1::Error>) -> Result<(), Status> {
-    error.map_or(Ok(()), |error| Err(status_of(&error)))
 }

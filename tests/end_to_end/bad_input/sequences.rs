@@ -1,9 +1,9 @@
 //! Idempotent producers with wrong sequence numbers.
 
+use rpc::v1::produce_batch::Payload;
 use rpc::v1::{InitProducerRequest, PlainRecords, ProducerSequence, Record};
 
-use super::provocations::plain;
-use super::stage::{Seen, Stage, status_of};
+use super::stage::{Seen, Stage, as_status, with_payload};
 
 /// Batches of one record with these epochs and sequences, of which the last is refused.
 pub(super) fn numbered(stage: &Stage, sent: &[(i32, i32)], refused: (i32, i32)) -> Vec<Seen> {
@@ -17,29 +17,20 @@ pub(super) fn numbered(stage: &Stage, sent: &[(i32, i32)], refused: (i32, i32)) 
             value: Some("numbered".into()),
             ..Record::default()
         }];
-        plain(
-            "numbered",
-            PlainRecords {
-                records,
-                sequence,
-                ..PlainRecords::default()
-            },
-        )
+        let records = PlainRecords {
+            records,
+            sequence,
+            ..PlainRecords::default()
+        };
+        with_payload("numbered", Payload::Records(records))
     };
     vec![stage.call(|mut api| async move {
-        let producer = api
-            .producer
-            .init_producer(InitProducerRequest {})
-            .await?
-            .into_inner()
-            .producer_id;
+        let started = api.producer.init_producer(InitProducerRequest {}).await?;
+        let producer = started.into_inner().producer_id;
         for numbers in sent {
-            api.produce(batch(producer, *numbers)).await?;
+            let accepted = api.produce(batch(producer, *numbers)).await?;
+            assert_eq!(accepted.error, None, "{numbers:?}");
         }
-        let result = api.produce(batch(producer, refused)).await?;
-        match result.error {
-            Some(error) => Err(status_of(&error)),
-            None => Ok(()),
-        }
+        as_status(api.produce(batch(producer, refused)).await?.error)
     })]
 }

@@ -6,9 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use rpc::v1::produce_batch::Payload;
 use rpc::v1::{Error, FetchPartition, FetchRequest, ProduceBatch};
-use strandline_tests::harness::{Api, Broker, Ran};
+use strandline_tests::harness::{Api, Broker, Ran, words};
 use tokio::runtime::Runtime;
 use tonic::{Code, Response, Status};
+use tonic_types::{ErrorDetails, StatusExt};
 
 /// A topic with three records, the first of which was deleted.
 pub(super) const SOUND: &str = "sound";
@@ -46,27 +47,17 @@ impl Stage {
         let broker = Broker::start();
         broker.strand(&["topic", "create", SOUND]).ok();
         broker
-            .strand(&[
-                "topic",
-                "create",
-                SMALL,
-                "--config",
-                "max.message.bytes=1000",
-            ])
+            .typed(&format!(
+                "topic create {SMALL} --config max.message.bytes=1000"
+            ))
             .ok();
         broker
             .strand_in(&["produce", SOUND], b"gone\nsecond\nthird\n")
             .ok();
         broker
-            .strand(&[
-                "topic",
-                "delete-records",
-                SOUND,
-                "--partition",
-                "0",
-                "--before",
-                "1",
-            ])
+            .typed(&format!(
+                "topic delete-records {SOUND} --partition 0 --before 1"
+            ))
             .ok();
         let runtime = Runtime::new().expect("a runtime starts");
         let api = runtime
@@ -82,11 +73,7 @@ impl Stage {
     /// Checks that existing records are intact and the broker still accepts writes.
     pub(super) fn assert_that_nothing_was_lost(&self) {
         self.broker.strand_in(&["produce", SOUND], b"fourth\n").ok();
-        let read = self
-            .broker
-            .strand(&["consume", SOUND, "--from-beginning", "--until-end"])
-            .ok();
-        assert_eq!(read.text(), "second\nthird\nfourth\n");
+        assert_eq!(self.broker.read(SOUND), "second\nthird\nfourth\n");
     }
 
     /// A `strand` command that fails.
@@ -95,6 +82,11 @@ impl Stage {
             self.broker
                 .strand_in(&[arguments, &["--json"]].concat(), stdin),
         )
+    }
+
+    /// The same with the words of `line`, and without input.
+    pub(super) fn typed(&self, line: &str) -> Seen {
+        self.command(&words(line), b"")
     }
 
     /// A call that is answered.
@@ -132,14 +124,13 @@ impl Stage {
 
     /// Produces an encoded batch that is refused.
     pub(super) fn encoded(&self, bytes: Bytes) -> Seen {
-        self.produce(encoded(SOUND, bytes))
+        self.produce(with_payload(SOUND, Payload::Encoded(bytes)))
     }
 
     /// Produces an encoded batch to a new topic, which is taken: the broker does not look into records.
     pub(super) fn store(&self, topic: &str, bytes: Bytes) {
-        let taken = self
-            .runtime
-            .block_on(self.api.clone().produce(encoded(topic, bytes)));
+        let batch = with_payload(topic, Payload::Encoded(bytes));
+        let taken = self.runtime.block_on(self.api.clone().produce(batch));
         assert_eq!(taken.expect("it is answered").error, None);
     }
 
@@ -175,26 +166,27 @@ impl Stage {
         change(&mut request);
         self.call(|mut api| async move {
             let answer = api.consumer.fetch(request).await?.into_inner();
-            match answer.results.into_iter().find_map(|result| result.error) {
-                Some(error) => Err(status_of(&error)),
-                None => Ok(()),
-            }
+            as_status(answer.results.into_iter().find_map(|result| result.error))
         })
     }
 }
 
 /// A partition's error as the status that the call would have had.
-pub(super) fn status_of(error: &Error) -> Status {
-    use tonic_types::{ErrorDetails, StatusExt};
-    let details = ErrorDetails::with_error_info(&error.reason, rpc::DOMAIN, error.metadata.clone());
-    Status::with_error_details(Code::from(error.code), &error.message, details)
+pub(super) fn as_status(error: Option<Error>) -> Result<(), Status> {
+    let Some(error) = error else { return Ok(()) };
+    let details = ErrorDetails::with_error_info(error.reason, rpc::DOMAIN, error.metadata);
+    Err(Status::with_error_details(
+        Code::from(error.code),
+        error.message,
+        details,
+    ))
 }
 
-fn encoded(topic: &str, bytes: Bytes) -> ProduceBatch {
+pub(super) fn with_payload(topic: &str, payload: Payload) -> ProduceBatch {
     ProduceBatch {
         topic: topic.to_owned(),
         partition: Some(0),
-        payload: Some(Payload::Encoded(bytes)),
+        payload: Some(payload),
         expected_base_offset: None,
     }
 }

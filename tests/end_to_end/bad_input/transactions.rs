@@ -24,18 +24,12 @@ pub(super) const PROVOCATIONS: &[(&str, Provoke)] = &[
     (
         "a commit, or an operator's abort, finds no such transaction",
         |stage| {
-            let hanging = [
-                "transaction",
-                "abort",
-                "--topic",
-                SOUND,
-                "--partition=0",
-                "--producer-id=7",
-            ];
+            let hanging =
+                format!("transaction abort --topic {SOUND} --partition=0 --producer-id=7");
             vec![
                 commit(stage, "idle", 0, 0),
                 stage.command(&["transaction", "abort", "idle"], b""),
-                stage.command(&hanging, b""),
+                stage.typed(&hanging),
             ]
         },
     ),

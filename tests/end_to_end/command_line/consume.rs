@@ -3,10 +3,9 @@
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use rpc::v1::produce_batch::Payload;
-use rpc::v1::{Header, PlainRecords, ProduceBatch, Record};
+use rpc::v1::{Header, Record};
 use serde_json::{Value, json};
-use strandline_tests::harness::{Api, Broker, Running};
+use strandline_tests::harness::{Api, Broker, Running, batch_of_records};
 use tokio::runtime::Runtime;
 
 use super::fields;
@@ -15,30 +14,18 @@ use super::fields;
 fn ten(broker: &Broker) {
     broker.strand(&["topic", "create", "ten"]).ok();
     broker
-        .strand_in(&["produce", "ten"], b"0\n1\n2\n3\n4\n5\n6\n7\n8\n9\n")
+        .piped("produce ten", b"0\n1\n2\n3\n4\n5\n6\n7\n8\n9\n")
         .ok();
 }
 
 #[track_caller]
-fn read(broker: &Broker, arguments: &[&str]) -> String {
-    broker
-        .strand(&[&["consume", "ten"], arguments].concat())
-        .ok()
-        .text()
+fn read(broker: &Broker, options: &str) -> String {
+    broker.typed(&format!("consume ten {options}")).ok().text()
 }
 
 /// Produces records over gRPC, which can say more than a command line.
 fn produce(broker: &Broker, topic: &str, records: Vec<Record>) {
-    let payload = Some(Payload::Records(PlainRecords {
-        records,
-        ..PlainRecords::default()
-    }));
-    let batch = ProduceBatch {
-        topic: topic.to_owned(),
-        partition: Some(0),
-        payload,
-        expected_base_offset: None,
-    };
+    let batch = batch_of_records(topic, 0, records);
     let result = Runtime::new().unwrap().block_on(async {
         let mut api = Api::connect(broker.grpc()).await.unwrap();
         api.produce(batch).await.unwrap()
@@ -59,37 +46,19 @@ fn it_starts_and_stops_at_the_requested_offsets() {
     let broker = Broker::start();
     ten(&broker);
     assert_eq!(
-        read(&broker, &["--from-beginning", "--until-end"]),
+        read(&broker, "--from-beginning --until-end"),
         "0\n1\n2\n3\n4\n5\n6\n7\n8\n9\n"
     );
+    assert_eq!(read(&broker, "--from-beginning --max 3"), "0\n1\n2\n");
     assert_eq!(
-        read(&broker, &["--from-beginning", "--max", "3"]),
-        "0\n1\n2\n"
-    );
-    assert_eq!(
-        read(
-            &broker,
-            &["--partition", "0", "--offset", "7", "--until-end"]
-        ),
+        read(&broker, "--partition 0 --offset 7 --until-end"),
         "7\n8\n9\n"
     );
-    assert_eq!(
-        read(
-            &broker,
-            &["--partition", "0", "--offset", "4", "--max", "2"]
-        ),
-        "4\n5\n"
-    );
-    assert_eq!(
-        read(
-            &broker,
-            &["--partition", "0", "--offset", "10", "--until-end"]
-        ),
-        ""
-    );
+    assert_eq!(read(&broker, "--partition 0 --offset 4 --max 2"), "4\n5\n");
+    assert_eq!(read(&broker, "--partition 0 --offset 10 --until-end"), "");
     // The default start is the log end, so `--until-end` reads nothing.
-    assert_eq!(read(&broker, &["--until-end"]), "");
-    assert_eq!(read(&broker, &["--from-beginning", "--max", "0"]), "");
+    assert_eq!(read(&broker, "--until-end"), "");
+    assert_eq!(read(&broker, "--from-beginning --max 0"), "");
 }
 
 #[test]
@@ -107,7 +76,7 @@ fn a_timestamp_finds_the_first_record_that_is_as_late() {
     let from = |timestamp: i64| {
         read(
             &broker,
-            &["--from-timestamp", &timestamp.to_string(), "--until-end"],
+            &format!("--from-timestamp {timestamp} --until-end"),
         )
     };
     assert_eq!(from(base - 5), "0\n1\n2\n3\n");
@@ -115,10 +84,7 @@ fn a_timestamp_finds_the_first_record_that_is_as_late() {
     assert_eq!(from(base + 1_001), "2\n3\n");
     assert_eq!(from(base + 3_001), "");
     assert_eq!(
-        read(
-            &broker,
-            &["--from-timestamp", "2023-11-14T22:13:22Z", "--until-end"]
-        ),
+        read(&broker, "--from-timestamp 2023-11-14T22:13:22Z --until-end"),
         "2\n3\n"
     );
 }
@@ -126,24 +92,13 @@ fn a_timestamp_finds_the_first_record_that_is_as_late() {
 #[test]
 fn until_end_stops_at_the_ends_of_all_partitions() {
     let broker = Broker::start();
-    broker
-        .strand(&["topic", "create", "many", "--partitions", "5"])
-        .ok();
+    broker.typed("topic create many --partitions 5").ok();
     for partition in ["0", "2", "4"] {
         broker
             .strand_in(&["produce", "many", "--partition", partition], b"a\nb\n")
             .ok();
     }
-    let read = broker
-        .strand(&[
-            "consume",
-            "many",
-            "--from-beginning",
-            "--until-end",
-            "--json",
-        ])
-        .ok()
-        .json_lines();
+    let read = broker.read_json("many");
     let mut positions: Vec<_> = read
         .iter()
         .map(|r| (r["partition"].as_u64(), r["offset"].as_u64()))
@@ -197,16 +152,7 @@ fn json_shows_every_field_and_distinguishes_null_from_empty() {
         record(Some(b"\xff\0"), Some(b"\x80")),
     ];
     produce(&broker, "shown", records);
-    let read = broker
-        .strand(&[
-            "consume",
-            "shown",
-            "--from-beginning",
-            "--until-end",
-            "--json",
-        ])
-        .ok()
-        .json_lines();
+    let read = broker.read_json("shown");
     assert_eq!(
         fields(&read[0]),
         [
@@ -257,12 +203,12 @@ fn json_shows_every_field_and_distinguishes_null_from_empty() {
 fn formats_are_value_key_value_and_json_also_without_the_global_option() {
     let broker = Broker::start();
     broker
-        .strand_in(&["produce", "ten", "--key-separator", ":"], b"k:v\nnone\n")
+        .piped("produce ten --key-separator :", b"k:v\nnone\n")
         .ok();
     let formatted = |format: &str| {
         read(
             &broker,
-            &["--from-beginning", "--until-end", "--format", format],
+            &format!("--from-beginning --until-end --format {format}"),
         )
     };
     assert_eq!(formatted("value"), "v\nnone\n");

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use strandline_tests::harness::Broker;
 
-use super::queues::{assert_fails, column, describe, piped, typed};
+use super::queues::{assert_fails, column, describe};
 
 /// A whole broker in the format of RabbitMQ's export.
 const DEFINITIONS: &str = r#"{
@@ -36,7 +36,8 @@ const KINDS: [&str; 5] = ["vhosts", "policies", "exchanges", "queues", "bindings
 
 #[track_caller]
 fn import(broker: &Broker, options: &str, file: &[u8]) -> Value {
-    piped(broker, &format!("exchange import - --json {options}"), file)
+    broker
+        .piped(&format!("exchange import - --json {options}"), file)
         .ok()
         .json()
 }
@@ -63,12 +64,10 @@ fn a_broker_is_imported_once_after_a_dry_run_that_changes_nothing() {
     }
 
     assert_eq!(
-        typed(&broker, "security permission list --json")
-            .ok()
-            .json(),
+        broker.json("security permission list"),
         json!([{"user": "shop", "vhost": "läden", "configure": ".*", "write": ".*", "read": ".*"}])
     );
-    typed(&broker, "queue create new --vhost läden").ok();
+    broker.typed("queue create new --vhost läden").ok();
     assert_eq!(
         describe(&broker, "new --vhost läden")["amqp_type"],
         "quorum"
@@ -87,7 +86,8 @@ fn a_broker_is_imported_once_after_a_dry_run_that_changes_nothing() {
 #[test]
 fn what_is_left_out_is_named_with_a_remedy_and_without_secrets() {
     let broker = Broker::start();
-    let text = piped(&broker, "exchange import -", DEFINITIONS.as_bytes())
+    let text = broker
+        .piped("exchange import -", DEFINITIONS.as_bytes())
         .ok()
         .text();
     for words in [
@@ -148,12 +148,14 @@ fn a_bad_file_imports_nothing_and_a_refused_definition_spares_the_others() {
         "FILE_NOT_FOUND",
     );
     let (cut, _) = DEFINITIONS.split_once("\"bindings\"").unwrap();
-    let refused = piped(&broker, "exchange import -", cut.as_bytes()).exits(4);
+    let refused = broker.piped("exchange import -", cut.as_bytes()).exits(4);
     assert!(refused.stderr.contains("at line"), "{refused}");
     assert_eq!(column(&broker, "queue list", "name"), json!([]));
 
-    typed(&broker, "queue create mail").ok();
-    let partly = piped(&broker, "exchange import - --json", DEFINITIONS.as_bytes()).exits(4);
+    broker.typed("queue create mail").ok();
+    let partly = broker
+        .piped("exchange import - --json", DEFINITIONS.as_bytes())
+        .exits(4);
     assert_eq!(partly.json_error()["reason"], "DECLARED_DIFFERENTLY");
     assert_eq!(partly.json()["refused"][0]["name"], "mail");
     assert_eq!(counted(&partly.json(), "created"), [1, 1, 1, 1, 1]);
@@ -182,8 +184,8 @@ fn thousands_of_queues_of_one_vhost_go_where_the_option_says() {
 #[test]
 fn a_dry_run_gives_the_verdict_of_the_import() {
     let broker = Broker::start();
-    typed(&broker, "queue create differs").ok();
-    typed(&broker, "topic create taken").ok();
+    broker.typed("queue create differs").ok();
+    broker.typed("topic create taken").ok();
     let policy =
         |name, pattern| json!({"name": name, "pattern": pattern, "definition": {"max-length": 1}});
     let stream = |name| json!({"name": name, "type": "stream"});
@@ -204,7 +206,8 @@ fn a_dry_run_gives_the_verdict_of_the_import() {
     });
     let [dry, real] = ["--dry-run", ""].map(|option| {
         let command = format!("exchange import - --json {option}");
-        piped(&broker, &command, file.to_string().as_bytes())
+        broker
+            .piped(&command, file.to_string().as_bytes())
             .exits(4)
             .json()
     });

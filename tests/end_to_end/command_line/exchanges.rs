@@ -3,12 +3,12 @@
 use serde_json::json;
 use strandline_tests::harness::Broker;
 
-use super::queues::{assert_fails, column, counts, describe, piped, typed};
+use super::queues::{assert_fails, column, counts, describe};
 
 fn broker_after(lines: &[&str]) -> Broker {
     let broker = Broker::start();
     for line in lines {
-        typed(&broker, line).ok();
+        broker.typed(line).ok();
     }
     broker
 }
@@ -17,15 +17,12 @@ fn broker_after(lines: &[&str]) -> Broker {
 fn exchanges_and_bindings_are_created_shown_and_removed() {
     let broker = broker_after(&["queue create mail"]);
     let create = "exchange create events --type Topic --alternate amq.fanout --transient";
-    assert_eq!(typed(&broker, create).ok().text(), "events created\n");
-    assert_eq!(
-        typed(&broker, create).ok().text(),
-        "events exists already\n"
-    );
+    assert_eq!(broker.typed(create).ok().text(), "events created\n");
+    assert_eq!(broker.typed(create).ok().text(), "events exists already\n");
     assert_fails(&broker, "exchange create events", 4, "DECLARED_DIFFERENTLY");
     assert_fails(&broker, "exchange create amq.mine", 4, "RESERVED_NAME");
     assert_fails(&broker, "exchange create x --type x-random", 2, "USAGE");
-    let listed = typed(&broker, "exchange list").ok().text();
+    let listed = broker.typed("exchange list").ok().text();
     assert!(
         listed.contains("(default)") && listed.contains("alternate-exchange=amq.fanout"),
         "{listed}"
@@ -38,7 +35,9 @@ fn exchanges_and_bindings_are_created_shown_and_removed() {
             json!([is_new])
         );
     }
-    typed(&broker, "exchange bind amq.topic --exchange events --key #").ok();
+    broker
+        .typed("exchange bind amq.topic --exchange events --key #")
+        .ok();
     assert_fails(
         &broker,
         "exchange bind events --queue missing",
@@ -52,12 +51,7 @@ fn exchanges_and_bindings_are_created_shown_and_removed() {
         "bindings": [{"source": "events", "destination": "mail", "destination_type": "queue",
             "routing_key": "user.*", "arguments": {"n": 1}}],
     });
-    assert_eq!(
-        typed(&broker, "exchange describe events --json")
-            .ok()
-            .json(),
-        expected
-    );
+    assert_eq!(broker.json("exchange describe events"), expected);
     for (filter, sources) in [
         ("", json!(["amq.topic", "events"])),
         ("events", json!(["events"])),
@@ -81,11 +75,11 @@ fn exchanges_and_bindings_are_created_shown_and_removed() {
         3,
         "UNKNOWN_BINDING",
     );
-    typed(&broker, &format!("exchange unbind {binding}")).ok();
-    typed(&broker, "exchange delete events --if-unused").ok();
+    broker.typed(&format!("exchange unbind {binding}")).ok();
+    broker.typed("exchange delete events --if-unused").ok();
     assert_fails(&broker, "exchange describe events", 3, "UNKNOWN_EXCHANGE");
     assert_eq!(
-        typed(&broker, "exchange bindings").ok().text(),
+        broker.typed("exchange bindings").ok().text(),
         "no bindings\n"
     );
 }
@@ -99,17 +93,19 @@ fn a_published_message_reaches_the_bound_queues_with_its_properties() {
         "exchange bind amq.topic --queue b --key *.created",
     ]);
     let publish = "exchange publish amq.topic -k user.created -H n=7 --content-type text/plain --ttl 1h --json";
-    let published = piped(&broker, publish, b"one\ntwo\n").ok().json();
+    let published = broker.piped(publish, b"one\ntwo\n").ok().json();
     assert_eq!(published["queues"], json!({"a": 2, "b": 2}));
-    let received = typed(&broker, "queue receive b --json").ok().json();
+    let received = broker.json("queue receive b");
     assert_eq!(received["value"], "one");
     let envelope = json!({"exchange": "amq.topic", "routing_key": "user.created", "headers": {"n": 7},
         "content_type": "text/plain", "expiration": "3600000", "delivery_mode": 2});
     assert_eq!(received["amqp"], envelope);
 
-    typed(&broker, "exchange publish '' later --key a --delay 1h").ok();
+    broker
+        .typed("exchange publish '' later --key a --delay 1h")
+        .ok();
     assert_eq!(counts(&broker, "a"), [2, 1, 0, 0]);
-    let dropped = typed(&broker, "exchange publish amq.topic lost").ok();
+    let dropped = broker.typed("exchange publish amq.topic lost").ok();
     assert!(dropped.stderr.contains("1 message dropped"), "{dropped}");
     assert_fails(
         &broker,
@@ -137,9 +133,7 @@ fn a_route_shows_each_hop_or_says_why_it_ends() {
         "exchange bind loop --exchange back",
         "exchange bind back --exchange loop",
     ]);
-    let route = typed(&broker, "exchange route in -k job -H format=pdf --json")
-        .ok()
-        .json();
+    let route = broker.json("exchange route in -k job -H format=pdf");
     assert_eq!(route["queues"], json!(["pdfs"]));
     let hops = route["hops"].as_array().unwrap();
     let path: Vec<_> = hops
@@ -157,7 +151,8 @@ fn a_route_shows_each_hop_or_says_why_it_ends() {
         ("'' -k other", "there is no queue 'other'"),
         ("loop", "only route it to each other"),
     ] {
-        let text = typed(&broker, &format!("exchange route {message}"))
+        let text = broker
+            .typed(&format!("exchange route {message}"))
             .ok()
             .text();
         assert!(text.contains(sentence), "{text}");
@@ -174,14 +169,11 @@ fn a_vhost_keeps_its_queues_apart_and_takes_them_with_it() {
         "queue --vhost shop create q",
         "exchange publish '' hello --key q --vhost shop",
     ]);
-    assert_eq!(
-        typed(&broker, "exchange vhost list").ok().text(),
-        "/\nshop\n"
-    );
+    assert_eq!(broker.typed("exchange vhost list").ok().text(), "/\nshop\n");
     assert_eq!(counts(&broker, "q"), [0; 4]);
     assert_eq!(counts(&broker, "q --vhost shop"), [1, 0, 0, 0]);
     assert_fails(&broker, "exchange vhost delete /", 4, "RESERVED_NAME");
-    typed(&broker, "exchange vhost delete shop").ok();
+    broker.typed("exchange vhost delete shop").ok();
     assert_fails(&broker, "queue list --vhost shop", 3, "UNKNOWN_VHOST");
 }
 
@@ -192,7 +184,7 @@ fn a_policy_changes_the_matching_queues_until_it_is_deleted() {
         "queue create kept",
         r"exchange policy set short ^tmp\. message-ttl=60000 --apply-to queues --priority -1",
     ]);
-    let policies = typed(&broker, "exchange policy list --json").ok().json();
+    let policies = broker.json("exchange policy list");
     let expected = json!({"name": "short", "pattern": r"^tmp\.", "apply_to": "queues", "priority": -1,
         "definition": {"message-ttl": 60_000}});
     assert_eq!(policies, expected);
@@ -204,7 +196,7 @@ fn a_policy_changes_the_matching_queues_until_it_is_deleted() {
         4,
         "INVALID_AMQP_ARGUMENT",
     );
-    typed(&broker, "exchange policy delete short").ok();
+    broker.typed("exchange policy delete short").ok();
     assert!(describe(&broker, "tmp.a")["settings"]["ttl_ms"].is_null());
     assert_fails(&broker, "exchange policy delete short", 3, "UNKNOWN_POLICY");
 }

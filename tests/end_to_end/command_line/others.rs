@@ -42,10 +42,7 @@ fn the_server_option_works_after_any_subcommand_and_from_the_environment() {
 #[test]
 fn the_cluster_is_shown() {
     let broker = Broker::start();
-    let cluster = broker
-        .strand(&["cluster", "describe", "--json"])
-        .ok()
-        .json();
+    let cluster = broker.json("cluster describe");
     assert!(cluster.to_string().contains(broker.grpc()), "{cluster}");
     let brokers = broker.strand(&["cluster", "brokers", "--json"]).ok().text();
     assert!(brokers.contains(broker.grpc()), "{brokers}");
@@ -55,18 +52,11 @@ fn the_cluster_is_shown() {
 fn log_dump_verifies_a_segment_and_names_the_damaged_byte() {
     let mut broker = Broker::start();
     broker
-        .strand_in(
-            &["produce", "dumped", "--compression", "zstd"],
-            b"one\ntwo\n",
-        )
+        .piped("produce dumped --compression zstd", b"one\ntwo\n")
         .ok();
     broker.strand_in(&["produce", "dumped"], b"three\n").ok();
     let of_topic = |broker: &Broker| {
-        let id = broker
-            .strand(&["topic", "describe", "dumped", "--json"])
-            .ok()
-            .json()["id"]
-            .clone();
+        let id = broker.json("topic describe dumped")["id"].clone();
         let files = segment_files(broker.data());
         files
             .into_iter()
@@ -103,20 +93,13 @@ fn log_dump_verifies_a_segment_and_names_the_damaged_byte() {
 #[test]
 fn bench_runs_and_shows_no_progress_bar_in_a_pipe() {
     let broker = Broker::start();
-    let produced = broker
-        .strand(&["bench", "produce", "load", "--records", "20000"])
-        .ok();
+    let produced = broker.typed("bench produce load --records 20000").ok();
     assert_no_terminal_codes("stdout", &produced.stdout);
     assert_no_terminal_codes("stderr", produced.stderr.as_bytes());
     assert!(produced.text().to_lowercase().contains("p99"), "{produced}");
-    let consumed = broker
-        .strand(&["bench", "consume", "load", "--records", "20000"])
-        .ok();
+    let consumed = broker.typed("bench consume load --records 20000").ok();
     assert_no_terminal_codes("stderr", consumed.stderr.as_bytes());
-    broker
-        .strand(&["bench", "produce", "load", "--records", "1000", "--json"])
-        .ok()
-        .json();
+    broker.json("bench produce load --records 1000");
 }
 
 #[test]
@@ -130,7 +113,7 @@ fn a_large_file_shows_no_progress_bar_in_a_pipe() {
         .ok();
     assert_no_terminal_codes("stderr", produced.stderr.as_bytes());
     let consumed = broker
-        .strand(&["consume", "large", "--from-beginning", "--until-end"])
+        .typed("consume large --from-beginning --until-end")
         .ok();
     assert_no_terminal_codes("stderr", consumed.stderr.as_bytes());
     assert_eq!(consumed.stdout, std::fs::read(&file).unwrap());

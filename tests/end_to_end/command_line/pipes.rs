@@ -46,13 +46,11 @@ fn a_reader_that_waits_for_the_end_gets_all_records_and_none_is_committed() {
 #[test]
 fn until_the_end_each_record_of_many_partitions_is_fetched_once() {
     let broker = Broker::start();
-    broker
-        .strand(&["topic", "create", "t", "--partitions", "50"])
-        .ok();
+    broker.typed("topic create t --partitions 50").ok();
     let value = "x".repeat(20_000);
     let lines: String = (0..300).map(|key| format!("{key}:{value}\n")).collect();
     broker
-        .strand_in(&["produce", "t", "--key-separator", ":"], lines.as_bytes())
+        .piped("produce t --key-separator :", lines.as_bytes())
         .ok();
     let read = broker.strand(&["consume", "t", "--from-beginning", "--until-end"]);
     assert_eq!(read.ok().text().lines().count(), 300);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use strandline_tests::harness::{Broker, Flood, Running, TIMEOUT, run};
+use strandline_tests::harness::{Broker, Flood, Running, TIMEOUT, run, words};
 
 use super::fields;
 
@@ -66,9 +66,7 @@ fn a_line_feed_ends_a_record_and_nothing_else_does() {
 #[test]
 fn nothing_in_is_nothing_written() {
     let broker = Broker::start();
-    let ran = broker
-        .strand_in(&["produce", "nothing", "--json"], b"")
-        .ok();
+    let ran = broker.piped("produce nothing --json", b"").ok();
     assert_eq!(ran.text(), "");
 }
 
@@ -76,10 +74,7 @@ fn nothing_in_is_nothing_written() {
 fn each_acknowledged_batch_is_a_json_line() {
     let broker = Broker::start();
     let lines = broker
-        .strand_in(
-            &["produce", "told", "--partition", "0", "--json"],
-            b"a\nb\nc\n",
-        )
+        .piped("produce told --partition 0 --json", b"a\nb\nc\n")
         .ok()
         .json_lines();
     let mut next = 0;
@@ -97,16 +92,10 @@ fn each_acknowledged_batch_is_a_json_line() {
     }
     assert_eq!(next, 3);
     broker
-        .strand(&[
-            "topic",
-            "create",
-            "cached",
-            "--config",
-            "durability=page-cache",
-        ])
+        .typed("topic create cached --config durability=page-cache")
         .ok();
     let lines = broker
-        .strand_in(&["produce", "cached", "--json"], b"a\n")
+        .piped("produce cached --json", b"a\n")
         .ok()
         .json_lines();
     assert_eq!(lines[0]["durability"], "page-cache");
@@ -134,25 +123,9 @@ fn an_acknowledgement_is_shown_while_the_input_is_still_open() {
 fn a_key_separator_splits_at_its_first_occurrence_and_a_line_without_one_has_no_key() {
     let broker = Broker::start();
     let input = b"k1:v1\nk2:a:b\n:empty key\nno key\nk3:\n";
-    let produce = [
-        "produce",
-        "keyed",
-        "--partition",
-        "0",
-        "--key-separator",
-        ":",
-    ];
+    let produce = words("produce keyed --partition 0 --key-separator :");
     broker.strand_in(&produce, input).ok();
-    let read = broker
-        .strand(&[
-            "consume",
-            "keyed",
-            "--from-beginning",
-            "--until-end",
-            "--json",
-        ])
-        .ok()
-        .json_lines();
+    let read = broker.read_json("keyed");
     let pairs: Vec<_> = read
         .iter()
         .map(|record| (record["key"].clone(), record["value"].clone()))
@@ -173,25 +146,14 @@ fn a_key_separator_splits_at_its_first_occurrence_and_a_line_without_one_has_no_
 #[test]
 fn equal_keys_go_to_one_partition() {
     let broker = Broker::start();
-    broker
-        .strand(&["topic", "create", "spread", "--partitions", "4"])
-        .ok();
+    broker.typed("topic create spread --partitions 4").ok();
     let input: Vec<u8> = (0..400)
         .flat_map(|number| format!("key-{}:{number}\n", number % 20).into_bytes())
         .collect();
     broker
-        .strand_in(&["produce", "spread", "--key-separator", ":"], &input)
+        .piped("produce spread --key-separator :", &input)
         .ok();
-    let read = broker
-        .strand(&[
-            "consume",
-            "spread",
-            "--from-beginning",
-            "--until-end",
-            "--json",
-        ])
-        .ok()
-        .json_lines();
+    let read = broker.read_json("spread");
     assert_eq!(read.len(), 400);
     let mut key_partitions: Vec<_> = read
         .iter()
@@ -220,16 +182,7 @@ fn headers_are_kept_in_order_with_duplicates() {
     broker
         .strand_in(&[&["produce", "headed"][..], &headers].concat(), b"x\n")
         .ok();
-    let read = broker
-        .strand(&[
-            "consume",
-            "headed",
-            "--from-beginning",
-            "--until-end",
-            "--json",
-        ])
-        .ok()
-        .json_lines();
+    let read = broker.read_json("headed");
     let headers: Vec<_> = read[0]["headers"]
         .as_array()
         .unwrap()
@@ -252,15 +205,12 @@ fn with_acks_none_nothing_is_waited_for_and_nothing_reported() {
     let broker = Broker::start();
     broker.strand(&["topic", "create", "unasked"]).ok();
     let ran = broker
-        .strand_in(
-            &["produce", "unasked", "--acks", "none", "--json"],
-            b"a\nb\n",
-        )
+        .piped("produce unasked --acks none --json", b"a\nb\n")
         .ok();
     assert_eq!(ran.text(), "");
     strandline_tests::harness::eventually("the records", || {
         let read = broker
-            .strand(&["consume", "unasked", "--from-beginning", "--until-end"])
+            .typed("consume unasked --from-beginning --until-end")
             .ok();
         (read.text() == "a\nb\n").then_some(())
     });
@@ -320,13 +270,7 @@ fn an_interrupt_ends_it_also_while_the_broker_takes_nothing_more() {
 fn a_refused_record_fails_the_command_which_reports_what_was_acknowledged() {
     let broker = Broker::start();
     broker
-        .strand(&[
-            "topic",
-            "create",
-            "small",
-            "--config",
-            "max.message.bytes=1000",
-        ])
+        .typed("topic create small --config max.message.bytes=1000")
         .ok();
     let input = [&b"fits\n"[..], &[b'x'; 5_000], b"\n"].concat();
     let produce = ["produce", "small", "--json", "--batch-bytes", "1"];
@@ -337,10 +281,7 @@ fn a_refused_record_fails_the_command_which_reports_what_was_acknowledged() {
         .iter()
         .map(|line| line["records"].as_u64().unwrap())
         .sum();
-    let read = broker
-        .strand(&["consume", "small", "--from-beginning", "--until-end"])
-        .ok()
-        .text();
+    let read = broker.read("small");
     assert_eq!((told, read.as_str()), (1, "fits\n"));
 }
 

@@ -8,7 +8,7 @@ use strandline_tests::harness::{
     Broker, QueueCalls, Ran, TIMEOUT, eventually, numbered, run, words,
 };
 
-use super::queues::{assert_fails, column, counts, describe, piped, typed};
+use super::queues::{assert_fails, column, counts, describe};
 
 fn import(old: &Broker, rest: &str) -> String {
     format!("queue import --from amqp://{} {rest}", old.amqp())
@@ -24,7 +24,7 @@ fn with_queues(queues: &[&str]) -> [Broker; 2] {
     [(); 2].map(|()| {
         let broker = Broker::start();
         for queue in queues {
-            typed(&broker, &format!("queue create {queue}")).ok();
+            broker.typed(&format!("queue create {queue}")).ok();
         }
         broker
     })
@@ -37,18 +37,16 @@ fn lines(numbers: Range<u32>) -> String {
 #[test]
 fn messages_keep_their_envelope_and_priority_and_are_not_routed_again() {
     let [old, new] = with_queues(&["mail --max-priority 9", "copy"]);
-    typed(&old, "queue create brief --auto-delete").ok();
-    typed(&new, "queue create brief").ok();
-    typed(&new, "queue create only-here").ok();
-    typed(&old, "exchange bind amq.fanout --queue mail").ok();
-    typed(&new, "exchange bind amq.fanout --queue copy").ok();
-    typed(
-        &old,
-        "exchange publish amq.fanout --key a.b -H tier=2 usual",
-    )
-    .ok();
-    typed(&old, "exchange publish amq.fanout --priority 9 urgent").ok();
-    typed(&old, "queue send brief stays").ok();
+    old.typed("queue create brief --auto-delete").ok();
+    new.typed("queue create brief").ok();
+    new.typed("queue create only-here").ok();
+    old.typed("exchange bind amq.fanout --queue mail").ok();
+    new.typed("exchange bind amq.fanout --queue copy").ok();
+    old.typed("exchange publish amq.fanout --key a.b -H tier=2 usual")
+        .ok();
+    old.typed("exchange publish amq.fanout --priority 9 urgent")
+        .ok();
+    old.typed("queue send brief stays").ok();
 
     assert_eq!(
         column(&new, &import(&old, "--all --dry-run"), "source_messages"),
@@ -67,8 +65,7 @@ fn messages_keep_their_envelope_and_priority_and_are_not_routed_again() {
         ],
         [[0; 4], [0; 4], [1, 0, 0, 0]]
     );
-    let [urgent, usual] =
-        [(); 2].map(|()| typed(&new, "queue receive mail --ack --json").ok().json());
+    let [urgent, usual] = [(); 2].map(|()| new.json("queue receive mail --ack"));
     assert_eq!([&urgent["value"], &usual["value"]], ["urgent", "usual"]);
     assert_eq!(
         [&usual["amqp"]["exchange"], &usual["amqp"]["routing_key"]],
@@ -82,9 +79,9 @@ fn messages_keep_their_envelope_and_priority_and_are_not_routed_again() {
 fn a_full_queue_pauses_its_import_and_drops_nothing() {
     for limit in ["--max-length 7", "--max-bytes 40"] {
         let [old, new] = with_queues(&["other"]);
-        typed(&old, "queue create jobs").ok();
-        typed(&new, &format!("queue create jobs {limit}")).ok();
-        typed(&old, "queue send other passes").ok();
+        old.typed("queue create jobs").ok();
+        new.typed(&format!("queue create jobs {limit}")).ok();
+        old.typed("queue send other passes").ok();
         QueueCalls::connect(old.grpc(), "jobs")
             .send(&numbered(0..50), 0)
             .unwrap();
@@ -105,22 +102,25 @@ fn a_full_queue_pauses_its_import_and_drops_nothing() {
 fn a_stream_goes_on_where_it_left_off_also_behind_other_records_and_after_a_refusal() {
     let [old, new] = with_queues(&["log --argument x-queue-type=stream"]);
     let large = "x".repeat(20_000) + "\n";
-    piped(&old, "produce log", lines(0..2_500).as_bytes()).ok();
+    old.piped("produce log", lines(0..2_500).as_bytes()).ok();
     assert_eq!(column(&new, &import(&old, "log"), "moved"), json!([2_500]));
-    piped(&new, "produce log", lines(2_500..7_000).as_bytes()).ok();
-    piped(
-        &old,
+    new.piped("produce log", lines(2_500..7_000).as_bytes())
+        .ok();
+    old.piped(
         "produce log",
         format!("7000\n{large}7001\n7002\n").as_bytes(),
     )
     .ok();
 
-    typed(&new, "topic alter log --config max.message.bytes=10000").ok();
-    let refused = typed(&new, &import(&old, "log --json"));
+    new.typed("topic alter log --config max.message.bytes=10000")
+        .ok();
+    let refused = new.typed(&import(&old, "log --json"));
     assert_eq!(refused.json()["state"], "failed", "{refused}");
-    typed(&new, "topic alter log --config max.message.bytes=100000").ok();
-    typed(&new, &import(&old, "log")).ok();
-    let all = typed(&new, "consume log --from-beginning --until-end")
+    new.typed("topic alter log --config max.message.bytes=100000")
+        .ok();
+    new.typed(&import(&old, "log")).ok();
+    let all = new
+        .typed("consume log --from-beginning --until-end")
         .ok()
         .text();
     assert!(
@@ -140,11 +140,11 @@ fn following_serves_more_queues_than_connections_and_lists_its_work_when_the_sou
     let file = json!({"queues": queues, "bindings": queues.iter().map(bound).collect::<Vec<_>>()})
         .to_string();
     for broker in [&old, &new] {
-        piped(broker, "exchange import -", file.as_bytes()).ok();
+        broker.piped("exchange import -", file.as_bytes()).ok();
     }
     let running = in_background(&new, &import(&old, "--all --follow --json"));
     for round in 1..=2 {
-        typed(&old, "exchange publish amq.fanout m").ok();
+        old.typed("exchange publish amq.fanout m").ok();
         eventually("every queue has the message", || {
             let counts = column(&new, "queue list", "counts");
             counts
@@ -162,7 +162,7 @@ fn following_serves_more_queues_than_connections_and_lists_its_work_when_the_sou
 #[test]
 fn a_wrong_source_is_refused_without_showing_its_password() {
     let broker = Broker::start();
-    typed(&broker, "queue create mail").ok();
+    broker.typed("queue create mail").ok();
     for (source, code, words) in [
         (broker.amqp().to_owned(), 2, "this vhost of this cluster"),
         (
@@ -173,11 +173,11 @@ fn a_wrong_source_is_refused_without_showing_its_password() {
         (broker.http().to_owned(), 5, "unavailable"),
         ("127.0.0.1:port".to_owned(), 2, "its port"),
     ] {
-        let ran = typed(
-            &broker,
-            &format!("queue import --all --from amqp://app:hidden@{source}"),
-        )
-        .exits(code);
+        let ran = broker
+            .typed(&format!(
+                "queue import --all --from amqp://app:hidden@{source}"
+            ))
+            .exits(code);
         assert!(
             ran.stderr.contains(words) && !ran.stderr.contains("hidden"),
             "{ran}"
@@ -188,10 +188,10 @@ fn a_wrong_source_is_refused_without_showing_its_password() {
 #[test]
 fn a_message_that_can_never_fit_returns_no_other_to_the_source() {
     let [old, new] = with_queues(&[]);
-    typed(&old, "queue create jobs --backoff 0ms").ok();
-    typed(&new, "queue create jobs --max-bytes 5").ok();
-    piped(&old, "queue send jobs", b"too large\na\nb\n").ok();
-    let refused = typed(&new, &import(&old, "jobs")).exits(6);
+    old.typed("queue create jobs --backoff 0ms").ok();
+    new.typed("queue create jobs --max-bytes 5").ok();
+    old.piped("queue send jobs", b"too large\na\nb\n").ok();
+    let refused = new.typed(&import(&old, "jobs")).exits(6);
     assert!(
         refused
             .stderr

@@ -1,43 +1,26 @@
 //! `strand queue`: definitions, messages, leases, dead letters and rights.
 
 use serde_json::{Value, json};
-use strandline_tests::harness::{Broker, Ran, SecuredBroker, eventually};
+use strandline_tests::harness::{Broker, SecuredBroker, eventually};
 
 use super::assert_has_fields;
-
-/// Runs `strand` with the words of `line`; `''` is an empty word.
-#[track_caller]
-pub(super) fn typed(broker: &Broker, line: &str) -> Ran {
-    piped(broker, line, b"")
-}
-
-#[track_caller]
-pub(super) fn piped(broker: &Broker, line: &str, stdin: &[u8]) -> Ran {
-    let words = line.split_whitespace();
-    let words: Vec<_> = words
-        .map(|word| if word == "''" { "" } else { word })
-        .collect();
-    broker.strand_in(&words, stdin)
-}
 
 /// One field of each line of JSON that the command prints, as an array.
 #[track_caller]
 pub(super) fn column(broker: &Broker, line: &str, field: &str) -> Value {
-    let lines = typed(broker, &format!("{line} --json")).ok().json_lines();
+    let lines = broker.typed(&format!("{line} --json")).ok().json_lines();
     lines.iter().map(|line| line[field].clone()).collect()
 }
 
 #[track_caller]
 pub(super) fn assert_fails(broker: &Broker, line: &str, code: i32, reason: &str) {
-    let failed = typed(broker, &format!("{line} --json")).exits(code);
+    let failed = broker.typed(&format!("{line} --json")).exits(code);
     assert_eq!(failed.json_error()["reason"], reason, "{failed}");
 }
 
 #[track_caller]
 pub(super) fn describe(broker: &Broker, queue: &str) -> Value {
-    typed(broker, &format!("queue describe {queue} --json"))
-        .ok()
-        .json()
+    broker.json(&format!("queue describe {queue}"))
 }
 
 /// Ready, delayed, held and dead messages.
@@ -50,7 +33,7 @@ pub(super) fn counts(broker: &Broker, queue: &str) -> [u64; 4] {
 #[track_caller]
 fn take_lease(broker: &Broker, queue_and_options: &str) -> String {
     let line = format!("queue receive {queue_and_options} --wait 30s --json");
-    typed(broker, &line).ok().json()["lease"]
+    broker.typed(&line).ok().json()["lease"]
         .as_str()
         .unwrap()
         .to_owned()
@@ -59,12 +42,12 @@ fn take_lease(broker: &Broker, queue_and_options: &str) -> String {
 #[test]
 fn settings_are_stored_as_typed_and_compared_when_created_again() {
     let broker = Broker::start();
-    assert_eq!(typed(&broker, "queue list").ok().text(), "no queues\n");
+    assert_eq!(broker.typed("queue list").ok().text(), "no queues\n");
     let create = "queue create jobs --lease 2min --attempts 7 --backoff 250ms --max-backoff 1h --ttl 1d \
         --max-priority 9 --max-length 10_000 --max-bytes 1MiB --overflow reject --max-held 3 \
         --dead-letter-exchange amq.direct --dead-letter-routing-key dead --argument team=mail --argument tier=2";
-    assert_eq!(typed(&broker, create).ok().text(), "jobs created\n");
-    assert_eq!(typed(&broker, create).ok().text(), "jobs exists already\n");
+    assert_eq!(broker.typed(create).ok().text(), "jobs created\n");
+    assert_eq!(broker.typed(create).ok().text(), "jobs exists already\n");
     let queue = describe(&broker, "jobs");
     let settings = json!({
         "lease_ms": 120_000, "attempts": 7, "backoff_ms": 250, "max_backoff_ms": 3_600_000, "ttl_ms": 86_400_000,
@@ -74,7 +57,7 @@ fn settings_are_stored_as_typed_and_compared_when_created_again() {
     assert_eq!(queue["settings"], settings);
     assert_eq!(queue["arguments"]["team"], "mail");
     assert_eq!(queue["arguments"]["tier"], 2);
-    let text = typed(&broker, "queue describe jobs").ok().text();
+    let text = broker.typed("queue describe jobs").ok().text();
     assert!(
         text.contains("250ms") && text.contains("team=mail"),
         "{text}"
@@ -85,7 +68,7 @@ fn settings_are_stored_as_typed_and_compared_when_created_again() {
         4,
         "DECLARED_DIFFERENTLY",
     );
-    typed(&broker, "queue create mail").ok();
+    broker.typed("queue create mail").ok();
     assert_eq!(
         column(&broker, "queue list", "name"),
         json!(["jobs", "mail"])
@@ -132,10 +115,10 @@ fn bad_names_and_options_have_their_exit_codes() {
         "queue redrive q",
         "queue work q",
     ] {
-        typed(&broker, line).exits(2);
+        broker.typed(line).exits(2);
     }
     // A stream would be a topic of its name.
-    piped(&broker, "produce orders", b"a\n").ok();
+    broker.piped("produce orders", b"a\n").ok();
     assert_fails(
         &broker,
         "queue create orders --argument x-queue-type=stream",
@@ -148,15 +131,13 @@ fn bad_names_and_options_have_their_exit_codes() {
 #[test]
 fn what_is_sent_is_received_by_priority_and_acknowledged_through_a_pipe() {
     let broker = Broker::start();
-    typed(&broker, "queue create mail --max-priority 5").ok();
-    let sent = piped(&broker, "queue send mail", b"a\n\n\xff").ok();
+    broker.typed("queue create mail --max-priority 5").ok();
+    let sent = broker.piped("queue send mail", b"a\n\n\xff").ok();
     assert_eq!(sent.text(), "3 messages sent to mail\n");
-    typed(
-        &broker,
-        "queue send mail urgent --priority 5 --key k -H from=shop",
-    )
-    .ok();
-    let received = typed(&broker, "queue receive mail --json").ok();
+    broker
+        .typed("queue send mail urgent --priority 5 --key k -H from=shop")
+        .ok();
+    let received = broker.typed("queue receive mail --json").ok();
     let first = received.json();
     assert_has_fields(
         &first,
@@ -167,27 +148,27 @@ fn what_is_sent_is_received_by_priority_and_acknowledged_through_a_pipe() {
         json!(["urgent", "k", 1])
     );
     assert_eq!(first["headers"], json!([{"key": "from", "value": "shop"}]));
-    piped(&broker, "queue ack mail", &received.stdout).ok();
+    broker.piped("queue ack mail", &received.stdout).ok();
     assert_eq!(
-        typed(&broker, "queue receive mail -n 9 --ack").ok().stdout,
+        broker.typed("queue receive mail -n 9 --ack").ok().stdout,
         b"a\n\n\xff\n"
     );
 
     broker
         .strand(&["queue", "send", "mail", "two\nlines", "one"])
         .ok();
-    let lines = typed(&broker, "queue receive mail --count 9").ok().text();
+    let lines = broker.typed("queue receive mail --count 9").ok().text();
     let bodies: Vec<_> = lines
         .lines()
         .map(|line| line.split_once('\t').unwrap().1)
         .collect();
     assert_eq!(bodies, [r"two\nlines", "one"]);
     assert_eq!(counts(&broker, "mail"), [0, 0, 2, 0]);
-    let acknowledged = piped(&broker, "queue ack mail", lines.as_bytes()).ok();
+    let acknowledged = broker.piped("queue ack mail", lines.as_bytes()).ok();
     assert_eq!(acknowledged.text(), "2 messages acknowledged\n");
     assert_eq!(counts(&broker, "mail"), [0; 4]);
     assert_eq!(
-        typed(&broker, "queue receive mail --wait 50ms").ok().text(),
+        broker.typed("queue receive mail --wait 50ms").ok().text(),
         ""
     );
 }
@@ -195,11 +176,11 @@ fn what_is_sent_is_received_by_priority_and_acknowledged_through_a_pipe() {
 #[test]
 fn more_lines_than_fit_one_request_keep_their_order() {
     let broker = Broker::start();
-    typed(&broker, "queue create q").ok();
+    broker.typed("queue create q").ok();
     let lines: String = (0..12_000).map(|number| format!("{number}\n")).collect();
-    piped(&broker, "queue send q", lines.as_bytes()).ok();
+    broker.piped("queue send q", lines.as_bytes()).ok();
     assert_eq!(
-        typed(&broker, "queue receive q -n 20000 --ack").ok().text(),
+        broker.typed("queue receive q -n 20000 --ack").ok().text(),
         lines
     );
 }
@@ -207,9 +188,12 @@ fn more_lines_than_fit_one_request_keep_their_order() {
 #[test]
 fn a_full_queue_names_the_first_message_that_it_refused() {
     let broker = Broker::start();
-    typed(&broker, "queue create q --max-length 2 --overflow reject").ok();
-    typed(&broker, "queue send q a").ok();
-    let error = typed(&broker, "queue send q b c d --json")
+    broker
+        .typed("queue create q --max-length 2 --overflow reject")
+        .ok();
+    broker.typed("queue send q a").ok();
+    let error = broker
+        .typed("queue send q b c d --json")
         .exits(6)
         .json_error();
     assert_eq!(error["reason"], "QUEUE_FULL");
@@ -220,11 +204,11 @@ fn a_full_queue_names_the_first_message_that_it_refused() {
 #[test]
 fn a_lease_settles_once_and_only_while_it_lasts() {
     let broker = Broker::start();
-    typed(&broker, "queue create q --backoff 0").ok();
-    typed(&broker, "queue create other").ok();
-    typed(&broker, "queue send q a").ok();
+    broker.typed("queue create q --backoff 0").ok();
+    broker.typed("queue create other").ok();
+    broker.typed("queue send q a").ok();
     let expired = take_lease(&broker, "q --lease 1h");
-    let extended = typed(&broker, &format!("queue extend q {expired} --lease 100ms"));
+    let extended = broker.typed(&format!("queue extend q {expired} --lease 100ms"));
     assert_eq!(extended.ok().text(), "1 lease extended\n");
     let lease = take_lease(&broker, "q --lease 1h");
     for action in ["ack", "release", "reject", "extend"] {
@@ -241,7 +225,9 @@ fn a_lease_settles_once_and_only_while_it_lasts() {
         3,
         "UNKNOWN_LEASE",
     );
-    let mixed = typed(&broker, &format!("queue ack q nonsense {lease}")).exits(4);
+    let mixed = broker
+        .typed(&format!("queue ack q nonsense {lease}"))
+        .exits(4);
     assert_eq!(mixed.text(), "1 message acknowledged\n");
     assert!(mixed.stderr.contains("nonsense"), "{mixed}");
     assert_fails(&broker, &format!("queue ack q {lease}"), 3, "UNKNOWN_LEASE");
@@ -250,17 +236,14 @@ fn a_lease_settles_once_and_only_while_it_lasts() {
 #[test]
 fn a_release_uses_up_an_attempt_unless_it_is_uncounted() {
     let broker = Broker::start();
-    typed(&broker, "queue create q --backoff 0").ok();
-    typed(&broker, "queue send q a").ok();
+    broker.typed("queue create q --backoff 0").ok();
+    broker.typed("queue send q a").ok();
     for (options, attempt) in [("--uncounted", 1), ("", 1), ("--delay 1h", 2)] {
-        let received = typed(&broker, "queue receive q --wait 30s --json").ok();
+        let received = broker.typed("queue receive q --wait 30s --json").ok();
         assert_eq!(received.json()["attempt"], attempt);
-        piped(
-            &broker,
-            &format!("queue release q {options}"),
-            &received.stdout,
-        )
-        .ok();
+        broker
+            .piped(&format!("queue release q {options}"), &received.stdout)
+            .ok();
     }
     assert_eq!(counts(&broker, "q"), [0, 1, 0, 0]);
 }
@@ -268,36 +251,31 @@ fn a_release_uses_up_an_attempt_unless_it_is_uncounted() {
 #[test]
 fn dead_letters_are_listed_with_reasons_and_redriven_or_deleted() {
     let broker = Broker::start();
-    typed(&broker, "queue create q --attempts 1").ok();
-    typed(&broker, "queue send q a b").ok();
+    broker.typed("queue create q --attempts 1").ok();
+    broker.typed("queue send q a b").ok();
     for action in ["reject", "release"] {
         let lease = take_lease(&broker, "q");
-        typed(&broker, &format!("queue {action} q {lease}")).ok();
+        broker.typed(&format!("queue {action} q {lease}")).ok();
     }
-    typed(&broker, "queue send q c --ttl 1ms").ok();
+    broker.typed("queue send q c --ttl 1ms").ok();
     eventually("the expiry", || {
         (counts(&broker, "q") == [0, 0, 0, 3]).then_some(())
     });
     let reasons = column(&broker, "queue dead-letters q", "reason");
     assert_eq!(reasons, json!(["rejected", "delivery_limit", "expired"]));
-    let some = typed(&broker, "queue dead-letters q --max 2").ok();
+    let some = broker.typed("queue dead-letters q --max 2").ok();
     assert_eq!(some.text().lines().count(), 3, "{some}");
     assert!(some.stderr.contains("--max"), "{some}");
 
     let ids = column(&broker, "queue dead-letters q", "id");
     let delete = format!("queue dead-letters q --delete {}", ids[0].as_str().unwrap());
-    assert_eq!(
-        typed(&broker, &delete).ok().text(),
-        "1 dead letter deleted\n"
-    );
+    assert_eq!(broker.typed(&delete).ok().text(), "1 dead letter deleted\n");
     assert_fails(&broker, &delete, 3, "UNKNOWN_DEAD_LETTER");
-    typed(
-        &broker,
-        &format!("queue redrive q {}", ids[2].as_str().unwrap()),
-    )
-    .ok();
+    broker
+        .typed(&format!("queue redrive q {}", ids[2].as_str().unwrap()))
+        .ok();
     assert_eq!(
-        typed(&broker, "queue receive q -n 9 --ack").ok().text(),
+        broker.typed("queue receive q -n 9 --ack").ok().text(),
         "c\n"
     );
     assert_eq!(
@@ -305,13 +283,13 @@ fn dead_letters_are_listed_with_reasons_and_redriven_or_deleted() {
         json!([1])
     );
     let lease = take_lease(&broker, "q");
-    typed(&broker, &format!("queue reject q {lease}")).ok();
+    broker.typed(&format!("queue reject q {lease}")).ok();
     assert_eq!(
         column(&broker, "queue dead-letters q --delete --all", "messages"),
         json!([1])
     );
     assert_eq!(
-        typed(&broker, "queue dead-letters q").ok().text(),
+        broker.typed("queue dead-letters q").ok().text(),
         "no dead letters\n"
     );
 }
@@ -319,30 +297,34 @@ fn dead_letters_are_listed_with_reasons_and_redriven_or_deleted() {
 #[test]
 fn a_purge_spares_held_messages_and_a_deletion_can_be_conditional() {
     let broker = Broker::start();
-    typed(&broker, "queue create q").ok();
-    typed(&broker, "queue send q a b").ok();
-    typed(&broker, "queue send q later --delay 1h").ok();
+    broker.typed("queue create q").ok();
+    broker.typed("queue send q a b").ok();
+    broker.typed("queue send q later --delay 1h").ok();
     take_lease(&broker, "q --lease 1h");
     assert_eq!(counts(&broker, "q"), [1, 1, 1, 0]);
     assert_fails(&broker, "queue delete q --if-empty", 4, "STILL_IN_USE");
     assert_eq!(
-        typed(&broker, "queue purge q").ok().text(),
+        broker.typed("queue purge q").ok().text(),
         "2 messages dropped from q\n"
     );
     assert_eq!(counts(&broker, "q"), [0, 0, 1, 0]);
-    typed(&broker, "queue delete q --yes").ok();
+    broker.typed("queue delete q --yes").ok();
     assert_fails(&broker, "queue delete q", 3, "UNKNOWN_QUEUE");
 }
 
 #[test]
 fn a_window_hands_out_a_topic_from_its_start_and_leaves_the_topic() {
     let broker = Broker::start();
-    piped(&broker, "produce uploads", b"old\n").ok();
-    typed(&broker, "queue create all --topic uploads --start -1h").ok();
-    typed(&broker, "queue create new --topic uploads --start latest").ok();
-    typed(&broker, "queue send new fresh").ok();
+    broker.piped("produce uploads", b"old\n").ok();
+    broker
+        .typed("queue create all --topic uploads --start -1h")
+        .ok();
+    broker
+        .typed("queue create new --topic uploads --start latest")
+        .ok();
+    broker.typed("queue send new fresh").ok();
     assert_eq!(
-        typed(&broker, "queue receive new -n 9 --ack").ok().text(),
+        broker.typed("queue receive new -n 9 --ack").ok().text(),
         "fresh\n"
     );
     let all = describe(&broker, "all");
@@ -357,8 +339,8 @@ fn a_window_hands_out_a_topic_from_its_start_and_leaves_the_topic() {
         4,
         "UNSUPPORTED_BY_QUEUE",
     );
-    typed(&broker, "queue delete all").ok();
-    typed(&broker, "topic describe uploads").ok();
+    broker.typed("queue delete all").ok();
+    broker.typed("topic describe uploads").ok();
 }
 
 #[test]

@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use serde_json::json;
 use strandline_tests::harness::{Broker, Running, TIMEOUT, eventually, run};
 
-use super::queues::{assert_fails, column, counts, typed};
+use super::queues::{assert_fails, column, counts};
 
 /// `strand queue work q OPTIONS -- PROGRAM`.
 fn work(broker: &Broker, options: &[&str], program: &[&str]) -> Command {
@@ -20,8 +20,8 @@ fn work(broker: &Broker, options: &[&str], program: &[&str]) -> Command {
 
 fn broker_with_queue(options: &str, messages: &str) -> Broker {
     let broker = Broker::start();
-    typed(&broker, &format!("queue create q {options}")).ok();
-    typed(&broker, &format!("queue send q {messages}")).ok();
+    broker.typed(&format!("queue create q {options}")).ok();
+    broker.typed(&format!("queue send q {messages}")).ok();
     broker
 }
 
@@ -98,13 +98,13 @@ fn following_prints_later_messages_and_returns_those_that_nobody_reads() {
     let (mut follower, pipes) = Running::spawn(command.stdout(Stdio::piped()));
     let mut lines = BufReader::new(pipes.stdout.unwrap()).lines();
     assert_eq!(lines.next().unwrap().unwrap(), "first");
-    typed(&broker, "queue send q second").ok();
+    broker.typed("queue send q second").ok();
     assert_eq!(lines.next().unwrap().unwrap(), "second");
     eventually("the acknowledgements", || {
         (counts(&broker, "q") == [0; 4]).then_some(())
     });
     drop(lines);
-    typed(&broker, "queue send q unread").ok();
+    broker.typed("queue send q unread").ok();
     assert_eq!(follower.wait(TIMEOUT).unwrap().code(), Some(0));
     assert_eq!(column(&broker, "queue receive q", "attempt"), json!([1]));
 }
@@ -160,14 +160,15 @@ fn an_amqp_connection_is_listed_and_closed_with_a_reason() {
         "UNKNOWN_CONNECTION",
     );
     let mut socket = open_connection(&broker);
-    let listed = typed(&broker, "queue connections list --json").ok().json();
+    let listed = broker.json("queue connections list");
     assert_eq!(listed["client_properties"], json!({"product": "probe"}));
     assert_eq!(
         listed["peer_address"],
         socket.local_addr().unwrap().to_string()
     );
     assert!(
-        typed(&broker, "queue connections")
+        broker
+            .typed("queue connections")
             .ok()
             .text()
             .contains("probe")
@@ -176,11 +177,12 @@ fn an_amqp_connection_is_listed_and_closed_with_a_reason() {
         column(&broker, "queue connections --vhost other", "id"),
         json!([])
     );
-    typed(
-        &broker,
-        &format!("queue connections close {} --reason moving", listed["id"]),
-    )
-    .ok();
+    broker
+        .typed(&format!(
+            "queue connections close {} --reason moving",
+            listed["id"]
+        ))
+        .ok();
     let close = read_frame(&mut socket);
     assert_eq!(close[..4], [0, 10, 0, 50]);
     assert!(String::from_utf8_lossy(&close).contains("moving"));

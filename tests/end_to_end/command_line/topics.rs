@@ -1,34 +1,21 @@
 //! `strand topic`: create, list, describe, alter, delete, delete-records.
 
 use serde_json::{Value, json};
-use strandline_tests::harness::Broker;
+use strandline_tests::harness::{Broker, words};
 
 use super::assert_has_fields;
 
 fn describe(broker: &Broker, topic: &str) -> Value {
-    broker
-        .strand(&["topic", "describe", topic, "--json"])
-        .ok()
-        .json()
+    broker.json(&format!("topic describe {topic}"))
 }
 
 #[test]
 fn describe_shows_partitions_and_configs() {
     let broker = Broker::start();
     broker
-        .strand(&[
-            "topic",
-            "create",
-            "orders",
-            "--partitions",
-            "3",
-            "--config",
-            "retention.ms=1000",
-        ])
+        .typed("topic create orders --partitions 3 --config retention.ms=1000")
         .ok();
-    broker
-        .strand_in(&["produce", "orders", "--partition", "1"], b"a\nb\n")
-        .ok();
+    broker.piped("produce orders --partition 1", b"a\nb\n").ok();
     let topic = describe(&broker, "orders");
     assert_has_fields(&topic, &["name", "id", "partitions", "configs"]);
     assert_eq!(topic["name"], "orders");
@@ -67,10 +54,7 @@ fn describe_shows_partitions_and_configs() {
 fn create_list_alter_and_delete() {
     let broker = Broker::start();
     for name in ["b", "a", "c"] {
-        broker
-            .strand(&["topic", "create", name, "--json"])
-            .ok()
-            .json();
+        broker.json(&format!("topic create {name}"));
     }
     let names = |broker: &Broker| -> Vec<String> {
         let listed = broker.strand(&["topic", "list"]).ok().text();
@@ -86,22 +70,12 @@ fn create_list_alter_and_delete() {
     let before = describe(&broker, "a")["id"].clone();
 
     broker
-        .strand(&[
-            "topic",
-            "alter",
-            "a",
-            "--config",
-            "retention.ms=5000",
-            "--partitions",
-            "2",
-        ])
+        .typed("topic alter a --config retention.ms=5000 --partitions 2")
         .ok();
     let altered = describe(&broker, "a");
     assert_eq!(altered["partitions"].as_array().unwrap().len(), 2);
     assert_eq!(altered["configs"]["retention.ms"], "5000");
-    broker
-        .strand(&["topic", "alter", "a", "--unset", "retention.ms"])
-        .ok();
+    broker.typed("topic alter a --unset retention.ms").ok();
     assert_ne!(describe(&broker, "a")["configs"]["retention.ms"], "5000");
 
     broker.strand_in(&["produce", "a"], b"old\n").ok();
@@ -111,9 +85,7 @@ fn create_list_alter_and_delete() {
     // A recreated topic never sees the old one's records.
     broker.strand(&["topic", "create", "a"]).ok();
     assert_ne!(describe(&broker, "a")["id"], before);
-    let read = broker
-        .strand(&["consume", "a", "--from-beginning", "--until-end"])
-        .ok();
+    let read = broker.typed("consume a --from-beginning --until-end").ok();
     assert_eq!(read.text(), "");
 }
 
@@ -121,15 +93,7 @@ fn create_list_alter_and_delete() {
 fn what_was_created_is_there_after_a_kill() {
     let mut broker = Broker::start();
     broker
-        .strand(&[
-            "topic",
-            "create",
-            "kept",
-            "--partitions",
-            "2",
-            "--config",
-            "segment.bytes=65536",
-        ])
+        .typed("topic create kept --partitions 2 --config segment.bytes=65536")
         .ok();
     broker.strand(&["topic", "create", "gone"]).ok();
     broker.strand(&["topic", "delete", "gone", "--yes"]).ok();
@@ -161,17 +125,8 @@ fn a_topic_is_created_on_first_produce() {
 #[test]
 fn delete_records_moves_the_log_start() {
     let broker = Broker::start();
-    broker
-        .strand_in(&["produce", "trimmed"], b"0\n1\n2\n3\n")
-        .ok();
-    let delete = [
-        "topic",
-        "delete-records",
-        "trimmed",
-        "--partition",
-        "0",
-        "--before",
-    ];
+    broker.piped("produce trimmed", b"0\n1\n2\n3\n").ok();
+    let delete = words("topic delete-records trimmed --partition 0 --before");
     broker.strand(&[&delete[..], &["2"]].concat()).ok();
     assert_eq!(
         describe(&broker, "trimmed")["partitions"][0]["log_start"],
@@ -183,9 +138,7 @@ fn delete_records_moves_the_log_start() {
         describe(&broker, "trimmed")["partitions"][0]["log_start"],
         2
     );
-    broker
-        .strand(&["topic", "delete-records", "trimmed", "--all"])
-        .ok();
+    broker.typed("topic delete-records trimmed --all").ok();
     assert_eq!(
         describe(&broker, "trimmed")["partitions"][0]["log_start"],
         4
@@ -195,16 +148,14 @@ fn delete_records_moves_the_log_start() {
 #[test]
 fn validate_only_creates_nothing() {
     let broker = Broker::start();
-    broker
-        .strand(&["topic", "create", "checked", "--validate-only"])
-        .ok();
+    broker.typed("topic create checked --validate-only").ok();
     broker.strand(&["topic", "describe", "checked"]).exits(3);
 }
 
 #[test]
 fn a_config_without_effect_is_taken_with_a_warning_and_logged_once() {
     let broker = Broker::start();
-    let run = |line: &str| broker.strand(&Vec::from_iter(line.split(' '))).ok().stderr;
+    let run = |line: &str| broker.typed(line).ok().stderr;
     let said = run("topic create t --config durability=page-cache --config flush.ms=100");
     assert!(said.contains("warning: flush.ms: "), "{said}");
     assert!(!said.contains("warning: durability"), "{said}");

@@ -8,16 +8,8 @@ fn a_file_from_windows_is_kept_with_a_warning_or_converted_on_request() {
     let broker = Broker::start();
     let file = "\u{feff}a;1\r\nb;2\r\n";
     let utf16: Vec<u8> = file.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let read = |topic| {
-        broker
-            .strand(&["consume", topic, "--from-beginning", "--until-end"])
-            .ok()
-            .text()
-    };
-    let warned = broker
-        .strand_in(&["produce", "kept"], file.as_bytes())
-        .ok()
-        .stderr;
+    let read = |topic| broker.read(topic);
+    let warned = broker.piped("produce kept", file.as_bytes()).ok().stderr;
     assert!(
         warned.contains("--strip-bom") && warned.contains("--crlf"),
         "{warned}"
@@ -34,13 +26,7 @@ fn a_file_from_windows_is_kept_with_a_warning_or_converted_on_request() {
 fn a_compacted_topic_takes_a_tombstone_and_no_record_without_a_key() {
     let broker = Broker::start();
     broker
-        .strand(&[
-            "topic",
-            "create",
-            "state",
-            "--config",
-            "cleanup.policy=Compact",
-        ])
+        .typed("topic create state --config cleanup.policy=Compact")
         .ok();
     for codec in ["None", "ZSTD"] {
         let produce = [
@@ -61,14 +47,7 @@ fn a_compacted_topic_takes_a_tombstone_and_no_record_without_a_key() {
             "{refused}"
         );
     }
-    let read = broker.strand(&[
-        "consume",
-        "state",
-        "--from-beginning",
-        "--until-end",
-        "--output",
-        "JSON",
-    ]);
+    let read = broker.typed("consume state --from-beginning --until-end --output JSON");
     let values: Vec<_> = read
         .ok()
         .json_lines()
@@ -85,12 +64,9 @@ fn topic_configs_are_stored_as_kafka_has_them() {
         .strand(&["topic", "create", "t", "--config", "retention.ms=2 days"])
         .ok();
     broker
-        .strand(&["topic", "alter", "t", "--config", "segment.bytes=16MB"])
+        .typed("topic alter t --config segment.bytes=16MB")
         .ok();
-    let shown = broker
-        .strand(&["topic", "describe", "t", "--json"])
-        .ok()
-        .text();
+    let shown = broker.typed("topic describe t --json").ok().text();
     assert!(
         shown.contains("\"172800000\"") && shown.contains("\"16777216\""),
         "{shown}"

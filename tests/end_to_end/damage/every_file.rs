@@ -44,13 +44,9 @@ fn populated() -> Broker {
         )
         .ok();
     broker
-        .strand(&[
-            "topic",
-            "delete-records",
-            TOPIC,
-            "--before",
-            &LOG_START.to_string(),
-        ])
+        .typed(&format!(
+            "topic delete-records {TOPIC} --before {LOG_START}"
+        ))
         .ok();
     broker.strand(&["queue", "create", QUEUE]).ok();
     for pair in MESSAGES.chunks(2) {
@@ -59,14 +55,9 @@ fn populated() -> Broker {
             .ok();
     }
     broker
-        .strand(&[
-            "consume",
-            TOPIC,
-            "--group",
-            "readers",
-            "--from-beginning",
-            "--until-end",
-        ])
+        .typed(&format!(
+            "consume {TOPIC} --group readers --from-beginning --until-end"
+        ))
         .ok();
     eventually("the topic's first segment is purged", || {
         let files = data_files(broker.data());

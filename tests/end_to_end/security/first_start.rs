@@ -2,13 +2,12 @@
 
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
-use std::process::Command;
 
 use kafka_wire::ErrorCode;
 use strandline_client::{Client, Principal};
 use strandline_tests::harness::{
     Broker, Login, Network, Plan, SecuredBroker, TIMEOUT, eventually, kafka, run, skip,
-    strand_binary,
+    strand_under,
 };
 use tokio::runtime::Runtime;
 
@@ -73,8 +72,7 @@ fn beyond_loopback_a_new_directory_is_refused_without_a_key_and_an_existing_one_
     let exposed = format!("{}:0", network.address(0));
     // The first refusal must not turn the directory into an existing one.
     for _ in 0..2 {
-        let mut command = Command::new(&under[0]);
-        command.args(&under[1..]).arg(strand_binary());
+        let mut command = strand_under(&under, None);
         command
             .args(["broker", "--grpc", &exposed, "--data"])
             .arg(&data);

@@ -38,8 +38,6 @@ fn metrics_need_describe_on_the_cluster_and_health_needs_nothing() {
 
     secured.admin("security allow anonymous describe topic /metrics");
     assert_eq!(get("/metrics", &plain).status, 200);
-    let listed = secured
-        .broker
-        .strand(&["security", "user", "list", "--json"]);
+    let listed = secured.broker.typed("security user list --json");
     assert_eq!(listed.exits(4).json_error()["reason"], "NOT_ALLOWED");
 }

@@ -22,7 +22,7 @@ fn input(partition: u32) -> TopicPartition {
 fn start_fed() -> (Broker, Client) {
     let (broker, client) = start();
     broker
-        .strand_in(&["produce", "in", "--partition=0"], b"a\nb\nc\nd\ne")
+        .piped("produce in --partition=0", b"a\nb\nc\nd\ne")
         .ok();
     (broker, client)
 }

@@ -75,10 +75,7 @@ async fn an_abort_rewinds_the_consumer_and_a_revoked_partition_waits_for_the_com
 
     let mut second = join(&client);
     eventually("a partition is revoked", || {
-        let group = broker
-            .strand(&["group", "describe", "copiers", "--json"])
-            .ok()
-            .json();
+        let group = broker.json("group describe copiers");
         (group["members"].as_array()?.len() == 2).then_some(())
     });
     assert!(transaction.next().now_or_never().is_none());
@@ -131,10 +128,7 @@ async fn a_member_that_was_removed_commits_nothing_even_after_it_has_joined_agai
         );
         // It may still read under its old membership.
         eventually("it has joined again", || {
-            let group = broker
-                .strand(&["group", "describe", "copiers", "--json"])
-                .ok()
-                .json();
+            let group = broker.json("group describe copiers");
             (group["members"].as_array()?.len() == 1).then_some(())
         });
     }

@@ -123,10 +123,12 @@ pub fn batch_of(
         value: Some(value.into()),
         ..Record::default()
     };
-    let records = values
-        .into_iter()
-        .map(|value| record(value.into()))
-        .collect();
+    let records = values.into_iter().map(|value| record(value.into()));
+    batch_of_records(topic, partition, records.collect())
+}
+
+/// A batch of these plain records.
+pub fn batch_of_records(topic: &str, partition: i32, records: Vec<Record>) -> ProduceBatch {
     let payload = Payload::Records(PlainRecords {
         records,
         ..PlainRecords::default()
