@@ -36,7 +36,9 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     );
     let pass = |load: &OpenLoop| -> Result<Synced> {
         let (before, began) = (disk.syncs()?, Instant::now());
-        let pass = broker.measure(|address| load.run(address))?;
+        let mut pass = broker.measure(|address| load.run(address))?;
+        // The CPU time includes the warm-up's batches, and the count does not.
+        pass.server_cpu_seconds *= load.measured as f64 / (load.warm_up + load.measured) as f64;
         let syncs = (disk.syncs()? - before) as f64 / began.elapsed().as_secs_f64();
         Ok((pass, syncs))
     };
