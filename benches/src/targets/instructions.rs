@@ -5,8 +5,6 @@
 //! cost of the batches.
 
 use std::fs;
-use std::path::Path;
-use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
 use bytes::Bytes;
@@ -15,6 +13,7 @@ use super::Setup;
 use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Scratch, Spread};
 use crate::load::{Producer, Protocol, batch_of, encoded_batch};
+use crate::rivals::on_path;
 
 const RECORDS: usize = 655;
 /// Each record adds 5 to 7 bytes of overhead to its value.
@@ -62,8 +61,6 @@ fn figure(counter: Counter, protocol: Protocol, batch_bytes: usize, many: f64, o
 
 #[derive(Clone, Copy)]
 enum Counter {
-    /// The hardware counter.
-    Perf,
     /// A simulated processor that serializes all threads.
     Callgrind,
     /// The fallback: CPU nanoseconds, which are noisy.
@@ -72,39 +69,25 @@ enum Counter {
 
 impl Counter {
     fn find() -> Self {
-        let says = |program: &str, arguments: &[&str]| {
-            let output = Command::new(program)
-                .args(arguments)
-                .stdin(Stdio::null())
-                .output();
-            output.ok().map(|output| {
-                String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
-            })
-        };
-        let perf = says("perf", &["stat", "-x", ",", "-e", "instructions:u", "true"]);
-        if perf.is_some_and(|said| said.starts_with(|first: char| first.is_ascii_digit())) {
-            Self::Perf
-        } else if says("valgrind", &["--version"]).is_some() {
-            Self::Callgrind
-        } else {
-            Self::CpuTime
+        match on_path("valgrind") {
+            Some(_) => Self::Callgrind,
+            None => Self::CpuTime,
         }
     }
 
     fn unit(self) -> &'static str {
         match self {
-            Self::Perf | Self::Callgrind => "instructions",
+            Self::Callgrind => "instructions",
             Self::CpuTime => "CPU ns",
         }
     }
 
     fn note(self) -> &'static str {
         match self {
-            Self::Perf => "counted by perf stat -e instructions:u",
             Self::Callgrind => {
                 "counted by valgrind --tool=callgrind, whose processor has no AVX-512: the CRC takes more there"
             }
-            Self::CpuTime => "neither perf counters nor valgrind here: CPU time instead",
+            Self::CpuTime => "valgrind is not installed: CPU time instead",
         }
     }
 
@@ -119,8 +102,11 @@ impl Counter {
     ) -> Result<f64> {
         let data = scratch.path().join("counted");
         let result = data.with_extension("count");
-        let wrapper = self.wrapper(&result);
-        let wrapper: Vec<_> = wrapper.iter().map(String::as_str).collect();
+        let output = format!("--callgrind-out-file={}", result.display());
+        let wrapper = match self {
+            Self::Callgrind => vec!["valgrind", "-q", "--tool=callgrind", &output],
+            Self::CpuTime => Vec::new(),
+        };
         let broker = Broker::start_under(&wrapper, &setup.broker, &data)?;
         broker.create_topic("counted", 1, Durability::PageCache)?;
         let load = Producer {
@@ -134,48 +120,14 @@ impl Counter {
         fs::remove_dir_all(&data)?;
         let text = fs::read_to_string(&result).unwrap_or_default();
         let counted = match self {
-            Self::Perf => first_number(text.lines().find(|line| line.contains("instructions"))),
             Self::Callgrind => {
-                first_number(text.lines().find_map(|line| line.strip_prefix("totals: ")))
+                let total = text.lines().find_map(|line| line.strip_prefix("totals: "));
+                total.and_then(|total| total.trim().parse().ok())
             }
             Self::CpuTime => Some(pass.server_cpu_seconds * 1e9),
         };
         let counted = counted.with_context(|| format!("no count in {}", result.display()))?;
         eprintln!("  {batches} batches: {counted:.0} {}", self.unit());
         Ok(counted)
-    }
-
-    fn wrapper(self, result: &Path) -> Vec<String> {
-        let result = result.display();
-        match self {
-            Self::Perf => format!("perf stat -x , -e instructions:u -o {result} --"),
-            Self::Callgrind => {
-                format!("valgrind -q --tool=callgrind --callgrind-out-file={result}")
-            }
-            Self::CpuTime => String::new(),
-        }
-        .split_whitespace()
-        .map(str::to_owned)
-        .collect()
-    }
-}
-
-/// Parses the digits at the start of a line.
-fn first_number(line: Option<&str>) -> Option<f64> {
-    let line = line?;
-    let digits = line.find(|c: char| !c.is_ascii_digit());
-    line.get(..digits.unwrap_or(line.len()))?.parse().ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_count_is_read_from_the_start_of_its_line() {
-        assert_eq!(first_number(Some("1234,,instructions:u,5")), Some(1234.0));
-        assert_eq!(first_number(Some("987")), Some(987.0));
-        assert_eq!(first_number(Some("<not supported>")), None);
-        assert_eq!(first_number(None), None);
     }
 }
