@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use futures_util::future::{try_join, try_join_all};
 use parking_lot::Mutex;
@@ -134,5 +134,7 @@ async fn read(stream: &Stream<'_>, mut responses: Responses) -> Result<Latencies
             }
         }
     }
+    let unanswered = stream.due.lock().len();
+    ensure!(unanswered == 0, "{unanswered} batches got no answer");
     Ok(latencies)
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::{
@@ -125,8 +125,9 @@ async fn commit(mut api: Api, group: String) -> Result<Latencies> {
             ..CommitOffsetsRequest::default()
         };
         let sent = Instant::now();
-        api.commit_offsets(request).await?;
+        let results = api.commit_offsets(request).await?.into_inner().results;
         latencies.record(sent.elapsed());
+        ensure!(results.iter().all(|one| one.error.is_none()), "{results:?}");
     }
     Ok(latencies)
 }
