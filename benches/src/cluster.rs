@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use rpc::v1::cluster_client::ClusterClient;
-use rpc::v1::{CreateTopicRequest, DescribeClusterRequest, GetTopicRequest};
+use rpc::v1::{CreateTopicRequest, DescribeClusterRequest};
 
 use crate::broker::{Broker, Durability, LISTENERS, PEER_LISTENER, connected, with_topics};
 use crate::harness::{Pass, measure_processes};
@@ -122,16 +122,17 @@ impl Cluster {
 
     /// Which broker leads each partition of a topic.
     pub(crate) fn leaders(&self, name: &str) -> Result<Vec<usize>> {
-        with_topics(self.any()?.address(), async |mut topics| {
-            let name = name.to_owned();
-            let answer = topics.get_topic(GetTopicRequest { name }).await?;
-            let topic = answer.into_inner().topic.context("no such topic")?;
-            let leaders = topic.partitions.iter().map(|partition| {
-                let leader = partition.leader.context("a partition without a leader")?;
-                Ok(usize::try_from(leader)?)
-            });
-            leaders.collect()
-        })
+        let partitions = self.any()?.partitions(name)?;
+        let leaders = partitions.iter().map(|partition| {
+            let leader = partition.leader.context("a partition without a leader")?;
+            Ok(usize::try_from(leader)?)
+        });
+        leaders.collect()
+    }
+
+    /// Which broker leads a topic's first partition.
+    pub(crate) fn leader(&self, name: &str) -> Result<usize> {
+        self.leaders(name)?.first().copied().context("no partition")
     }
 
     /// The gRPC addresses of the running brokers.
@@ -152,6 +153,16 @@ impl Cluster {
     /// Runs a load and adds the CPU time of all brokers to the result.
     pub(crate) fn measure(&self, load: impl FnOnce() -> Result<Pass>) -> Result<Pass> {
         measure_processes(&self.process_ids(), load)
+    }
+
+    /// Like `measure`, for a load on the gRPC port of the topic's current leader.
+    pub(crate) fn measure_at_leader(
+        &self,
+        topic: &str,
+        load: impl FnOnce(SocketAddr) -> Result<Pass>,
+    ) -> Result<Pass> {
+        let leader = self.address(self.leader(topic)?)?;
+        self.measure(|| load(leader))
     }
 
     /// Total CPU seconds of the running brokers so far.

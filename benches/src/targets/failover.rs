@@ -28,7 +28,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     for kill in 0..setup.rounds * KILLS_PER_ROUND {
         // Make sure that a leader is serving before the kill.
         acknowledged(&cluster.addresses(), &message, GIVEN_UP_AFTER)?;
-        let leader = cluster.leaders(TOPIC)?.first().copied().unwrap_or(0);
+        let leader = cluster.leader(TOPIC)?;
         let killed = Instant::now();
         cluster.kill(leader)?;
         acknowledged(&cluster.addresses(), &message, GIVEN_UP_AFTER)?;

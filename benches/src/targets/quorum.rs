@@ -25,8 +25,6 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let batch = encoded_batch(BATCH_BYTES, 1)?;
     let cluster = Cluster::start(&setup.broker, scratch.path())?;
     cluster.create_topic(TOPIC, 1, Durability::Fsync)?;
-    let leader = cluster.leaders(TOPIC)?.first().copied().unwrap_or(0);
-    let leader = cluster.address(leader)?;
     let one = Broker::start(&setup.broker, &scratch.path().join("one"))?;
     one.create_topic(TOPIC, 1, Durability::Fsync)?;
     let (_echo, echo) = FloorServer::RawEcho.start(scratch.path())?;
@@ -42,7 +40,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         setup.rounds,
         vec![
             Subject::new("three brokers, one in flight", || {
-                cluster.measure(|| alone.run(leader))
+                cluster.measure_at_leader(TOPIC, |leader| alone.run(leader))
             }),
             Subject::new("floor: round trip + local commit", || {
                 let there = raw_ping_pong(echo, &batch, ALONE)?;
@@ -53,7 +51,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
                 one.measure(|address| alone.run(address))
             }),
             Subject::new("three brokers, 64 in flight", || {
-                cluster.measure(|| together.run(leader))
+                cluster.measure_at_leader(TOPIC, |leader| together.run(leader))
             }),
             Subject::new("one broker, 64 in flight", || {
                 one.measure(|address| together.run(address))

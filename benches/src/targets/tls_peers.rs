@@ -2,7 +2,7 @@
 //!
 //! The client uses plaintext with both clusters, so only replication is encrypted.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use bytes::Bytes;
 
 use super::quorum::{ALONE, IN_FLIGHT, TOGETHER};
@@ -69,7 +69,5 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
 
 /// Runs the load on the leader, and counts the CPU time of all brokers.
 fn pass(cluster: &Cluster, load: &Producer<'_>) -> Result<Pass> {
-    let leaders = cluster.leaders(load.topic)?;
-    let leader = cluster.address(*leaders.first().context("no partition")?)?;
-    cluster.measure(|| load.run(Protocol::Grpc, leader))
+    cluster.measure_at_leader(load.topic, |leader| load.run(Protocol::Grpc, leader))
 }

@@ -123,7 +123,7 @@ fn failover(setup: &Setup, scratch: &Scratch) -> Result<Vec<Figure>> {
     for _ in 0..3 * setup.long_rounds {
         cluster.await_whole()?;
         through(cluster.address(0)?)?;
-        let (leader, killed) = (cluster.leaders("in")?[0], Instant::now());
+        let (leader, killed) = (cluster.leader("in")?, Instant::now());
         let pause = || Pass {
             seconds: killed.elapsed().as_secs_f64(),
             ..Pass::default()
