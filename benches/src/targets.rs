@@ -1,9 +1,9 @@
 //! The benchmarks, one module per performance target.
 
+mod access_check;
 mod beside;
 mod bulk_produce;
 mod catch_up;
-mod check;
 mod churn;
 mod client;
 mod console_lists;
@@ -11,6 +11,7 @@ mod console_load;
 mod deep_queue;
 mod disturbed;
 mod durable;
+mod durable_partitions;
 mod failover;
 mod floors;
 mod groups;
@@ -28,11 +29,10 @@ mod queues;
 mod quiet_partitions;
 mod quorum;
 mod rabbitmq;
-mod spread_appends;
+mod slow_disk;
 mod spread_reads;
 mod start;
 mod storage;
-mod thousands;
 mod tls;
 mod tls_peers;
 mod transforms;
@@ -118,16 +118,16 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::BulkThroughput => bulk_produce::throughput(setup),
         Target::Instructions => instructions::measure(setup),
         Target::Durable => durable::measure(setup),
-        Target::DurablePartitions => many_partitions::measure(setup),
+        Target::DurablePartitions => durable_partitions::measure(setup),
         Target::IdleLatency => idle_latency::measure(setup),
         Target::Quorum => quorum::measure(setup),
         Target::CatchUp => catch_up::measure(setup),
         Target::Memory => memory::measure(setup),
         Target::Start => start::measure(setup),
         Target::Failover => failover::measure(setup),
-        Target::ManyPartitions => thousands::measure(setup),
+        Target::ManyPartitions => many_partitions::measure(setup),
         Target::Disturbed => disturbed::measure(setup),
-        Target::SlowDisk => spread_appends::measure(setup),
+        Target::SlowDisk => slow_disk::measure(setup),
         Target::SpreadReads => spread_reads::measure(setup),
         Target::OnePartition => kafka::measure(setup),
         Target::Keyed => kafka::keyed::measure(setup, false),
@@ -148,7 +148,7 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::Tls => tls::measure(setup),
         Target::TlsPeers => tls_peers::measure(setup),
         Target::Handshakes => handshakes::measure(setup),
-        Target::AccessCheck => check::measure(setup),
+        Target::AccessCheck => access_check::measure(setup),
         Target::QueueCost => queue_cost::measure(setup),
         Target::Queues => queues::measure(setup),
         Target::DeepQueue => deep_queue::measure(setup),

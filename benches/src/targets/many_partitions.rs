@@ -1,77 +1,115 @@
-//! P5: durable produce at a fixed rate over 64 partitions, against the same over one.
+//! P12: produce over 1,000 partitions of three replicas on three brokers, against the same over 10.
 
-use anyhow::Result;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Result, anyhow};
+use bytes::Bytes;
 
 use super::Setup;
-use super::durable::{BATCH_BYTES, MEASURED, WARM_UP};
-use crate::broker::{Broker, Durability};
-use crate::harness::{Bound, Figure, Pass, Scratch, Subject, alternate};
-use crate::load::{ClosedLoop, OpenLoop, Until, encoded_batch, produce_frame};
+use super::durable::BATCH_BYTES;
+use crate::broker::Durability;
+use crate::cluster::{BROKERS, Cluster, files_of, with_retries};
+use crate::harness::{Bound, Figure, Latencies, Pass, Scratch, Subject, alternate};
+use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame};
 
-/// The number of partitions, and of streams in both cases.
-const PARTITIONS: i32 = 64;
-/// Duration of the measured phase.
-const SECONDS: f64 = 2.0;
+const FEW: usize = 10;
+pub(super) const MANY: usize = 1_000;
+const IN_FLIGHT: usize = 1_000;
+/// Batches for each partition before a pass, which would otherwise measure waking partitions and creating their files.
+const WARM_UP_LAPS: u64 = 2;
+const TIMED: Until = Until::Time {
+    warm_up: Duration::from_millis(500),
+    measured: Duration::from_secs(3),
+};
 
-/// P5: the p99 from when a batch was due.
+/// P12: batches per second, with the same number in flight in both cases and one stream to each broker.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
+    let many = setup.partitions.unwrap_or(MANY);
     let scratch = Scratch::new()?;
+    let cluster = Cluster::start(&setup.broker, scratch.path())?;
+    cluster.create_topic("few", FEW, Durability::PageCache)?;
+    cluster.create_topic("many", many, Durability::PageCache)?;
     let batch = encoded_batch(BATCH_BYTES, 1)?;
-    let broker = Broker::start(&setup.broker, &scratch.path().join("data"))?;
-    broker.create_topic("many", PARTITIONS, Durability::Fsync)?;
-    broker.create_topic("one", 1, Durability::Fsync)?;
-    // Use the same number of streams in both cases: responses on one stream are ordered and would delay each other.
-    let many = (0..PARTITIONS)
-        .map(|partition| produce_frame("many", partition, batch.clone()))
-        .collect::<Result<Vec<_>>>()?;
-    let one = vec![produce_frame("one", 0, batch.clone())?; many.len()];
-    let rate = match setup.rate {
-        Some(rate) => rate,
-        None => {
-            let most = ClosedLoop {
-                streams: many.iter().cloned().map(|one| vec![one]).collect(),
-                in_flight: 1,
-                until: Until::Time {
-                    warm_up: WARM_UP,
-                    measured: MEASURED,
-                },
-                batch_bytes: BATCH_BYTES,
-            };
-            broker
-                .measure(|address| most.run(address))?
-                .batches_per_second()
-                / 2.0
-        }
-    };
-    let load = |streams| OpenLoop {
-        streams,
-        rate,
-        warm_up: (rate / 4.0) as u64,
-        measured: (rate * SECONDS) as u64,
-        batch_bytes: BATCH_BYTES,
-    };
-    let (many, one) = (load(many), load(one));
     let rounds = alternate(
         setup.rounds,
         vec![
-            Subject::new("64 partitions", || {
-                broker.measure(|address| many.run(address))
-            }),
-            Subject::new("one partition", || {
-                broker.measure(|address| one.run(address))
-            }),
+            Subject::new("many partitions", || pass(&cluster, "many", &batch)),
+            Subject::new("10 partitions", || pass(&cluster, "few", &batch)),
         ],
     )?;
+    let mut most = (0, 0);
+    for process in cluster.process_ids() {
+        let (open, maps) = files_of(process)?;
+        most = (open.max(most.0), maps.max(most.1));
+    }
     Ok(vec![Figure {
-        target: "P5",
-        what: format!("durable produce, 64 partitions, {rate:.0} batches/s of 1 KiB, open loop, p99"),
-        measured: rounds.values(0, Pass::p99),
-        unit: "us",
-        floor_is: "the same over one partition",
-        floor: Some(rounds.values(1, Pass::p99)),
-        compared: rounds.ratio(0, 1, Pass::p99),
+        target: "P12",
+        what: format!(
+            "produce, 1 KiB, page-cache, {IN_FLIGHT} in flight on three streams over {many} partitions, rate"
+        ),
+        measured: rounds.values(0, Pass::batches_per_second),
+        unit: "batches/s",
+        floor_is: "the same over 10 partitions",
+        floor: Some(rounds.values(1, Pass::batches_per_second)),
+        compared: rounds.ratio(0, 1, Pass::batches_per_second),
         compared_unit: "x",
-        bound: Bound::AtMost(1.5),
-        note: "limited by syncs: each partition is a file of its own; counted from when a batch was due".to_owned(),
+        bound: Bound::AtLeast(0.7),
+        note: format!(
+            "with 10 partitions many batches go in one write and one frame; at most {} open files and {} maps a broker",
+            most.0, most.1
+        ),
     }])
+}
+
+fn pass(cluster: &Cluster, topic: &str, batch: &Bytes) -> Result<Pass> {
+    with_retries(|| {
+        cluster.await_whole()?;
+        let load = Load::on(cluster, topic, batch)?;
+        load.run(cluster, |led| Until::Batches(WARM_UP_LAPS * led))?;
+        cluster.measure(|| load.run(cluster, |_| TIMED))
+    })
+}
+
+/// For each broker, one message per partition that it leads.
+struct Load(Vec<Vec<Bytes>>);
+
+impl Load {
+    fn on(cluster: &Cluster, topic: &str, batch: &Bytes) -> Result<Self> {
+        let mut messages = vec![Vec::new(); BROKERS];
+        for (partition, leader) in (0..).zip(cluster.leaders(topic)?) {
+            messages[leader].push(produce_frame(topic, partition, batch.clone())?);
+        }
+        Ok(Self(messages))
+    }
+
+    /// Sends to all brokers concurrently and sums the results. `until` gets the number of partitions that a broker leads.
+    fn run(&self, cluster: &Cluster, until: fn(u64) -> Until) -> Result<Pass> {
+        let led = self.0.iter().enumerate();
+        let led = led.filter(|(_, messages)| !messages.is_empty());
+        thread::scope(|scope| {
+            let mut running = Vec::new();
+            for (broker, messages) in led {
+                let address = cluster.address(broker)?;
+                let load = ClosedLoop {
+                    streams: vec![messages.clone()],
+                    in_flight: IN_FLIGHT / BROKERS,
+                    until: until(messages.len() as u64),
+                    batch_bytes: BATCH_BYTES,
+                };
+                running.push(scope.spawn(move || load.run(address)));
+            }
+            let mut sum = Pass::default();
+            let mut latencies = Latencies::default();
+            for one in running {
+                let pass = one.join().map_err(|_| anyhow!("a load panicked"))??;
+                sum.seconds = sum.seconds.max(pass.seconds);
+                sum.batches += pass.batches;
+                sum.bytes += pass.bytes;
+                latencies.merge(pass.latencies);
+            }
+            sum.latencies = latencies;
+            Ok(sum)
+        })
+    }
 }

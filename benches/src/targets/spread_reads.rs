@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use super::Setup;
 use super::bulk_produce::{BATCH_BYTES, BATCHES};
-use super::thousands::MANY;
+use super::many_partitions::MANY;
 use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::{CatchUp, ClosedLoop, Protocol, Until, encoded_batch, produce_frame};

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::Setup;
 use super::durable::BATCH_BYTES;
-use super::thousands::MANY;
+use super::many_partitions::MANY;
 use crate::broker::{Broker, Durability};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, SlowDisk, Spread, Subject, take_turns};
 use crate::load::{OpenLoop, encoded_batch, produce_frame};
