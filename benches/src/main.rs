@@ -35,6 +35,8 @@
 //! | `tailing` | Kafka's Java clients over 1,000 partitions: CPU, time from send to poll | Kafka | the producer's `linger.ms`; the consumer's own work |
 //! | `transactions` | commits of one and 64 producers, in bulk, and committed reads | Kafka; the same without transactions | – |
 //! | `cleaner`, `cleaner-memory` | a compaction: speed, a neighbour's p99, memory | Kafka; undisturbed | – |
+//! | `streams` | a transform consumes a backlog: rate, CPU, memory | Kafka Streams; the `jaq` command | – |
+//! | `transforms` | a transform's latency and failover; bad programs; validation | a producer; the same without them | – |
 //! | `quiet-partitions` | 100 partitions on three brokers, each written once a second: CPU | – | a Raft round per write |
 //! | `rabbitmq` | request and reply, single workers, large messages, pipelined messages | RabbitMQ 4 | a sync per round |
 //! | `disturbed` | produce at 100 MB/s while segments are sealed, deleted, scrubbed: p99.9; topics created meanwhile | undisturbed | the disk, which all share |
@@ -52,6 +54,7 @@
 //! | `queues` | one queue with confirms and acknowledgements: rate, CPU, latency | RabbitMQ, LavinMQ, NATS JetStream | – |
 //! | `deep-queue` | ten million messages: memory, restarts, a new leader, a neighbour's p99, disk | the empty queue | – |
 //! | `many-queues` | 50,000 queues; 10,000 connections with a consumer each | none of them | – |
+//! | `moving` | `strand queue import`; listing 10,000 queues | the slower end; RabbitMQ 4 | – |
 //! | `churn` | topics, groups, queues and producers that come and go: memory, files, disk; memory after a drain | an early period | – |
 //! | `console-lists` | the console's pages with 10,000 topics and groups: time, size; idle CPU and memory | `/healthz` | – |
 //! | `console-load` | produce at a fixed rate beside live readers, idle tabs and searches: p50, p99; `/healthz` | nobody looking | – |
@@ -98,8 +101,7 @@ use anyhow::{Context, Result};
 use clap::Parser;
 
 use harness::{Figure, Machine, print_json, print_markdown, print_table};
-use options::{Options, Target};
-use targets::Setup;
+use options::{Options, Setup, Target};
 
 fn main() -> ExitCode {
     match run(Options::parse()) {
@@ -133,22 +135,10 @@ fn run(options: Options) -> Result<()> {
         broker,
         rounds: options.rounds.unwrap_or(7).max(1),
         long_rounds: options.rounds.unwrap_or(3).max(1),
-        rate: options.rate,
-        partitions: options.partitions,
-        gigabytes: options.gigabytes,
-        before: options.before,
-        without_peer: options.without_peer,
-        without_warm_up: options.without_warm_up,
-        keys: options.keys,
-        only: options.only,
-        kafka_version: options.kafka_version,
-        seconds: options.seconds,
-        minutes: options.minutes.max(1),
-        messages: options.messages.max(1),
-        queues: options.queues,
-        connections: options.connections,
-        cold_pages: options.cold_pages.max(1),
-        cluster: options.cluster,
+        minutes: options.setup.minutes.max(1),
+        messages: options.setup.messages.max(1),
+        cold_pages: options.setup.cold_pages.max(1),
+        ..options.setup
     };
     measure(&targets, &setup, form)
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Parser, ValueEnum};
+use clap::{Args, Parser, ValueEnum};
 
 use crate::floor::FloorServer;
 
@@ -25,7 +25,7 @@ pub(crate) struct Options {
     pub(crate) markdown: bool,
 
     /// Number of measured rounds; the median is reported. A warm-up round runs first. Default: 7; 3 beside a peer,
-    /// and for `queue-cost` and `quiet-partitions`.
+    /// and for `queue-cost`, `quiet-partitions` and most of `transforms`.
     #[arg(long)]
     pub(crate) rounds: Option<usize>,
 
@@ -33,24 +33,52 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) profile: bool,
 
-    /// Batches per second for P5 (default: half the maximum rate over 64 partitions), P16 (default: 5,000) and
-    /// `console-load` (default: 2,000).
-    #[arg(long)]
-    pub(crate) rate: Option<f64>,
-
-    /// Number of partitions, with three replicas each, for P12 (default: 1,000) and `hibernation` (default: 10,000).
-    #[arg(long)]
-    pub(crate) partitions: Option<usize>,
-
     /// Path of the broker binary.
     #[arg(long, value_name = "PROGRAM", env = "STRAND_BIN")]
     pub(crate) broker: Option<PathBuf>,
 
-    /// Data that the broker deletes in P15, in GB.
+    #[command(flatten)]
+    pub(crate) setup: Setup,
+
+    /// Serve as a floor in a child process.
+    #[arg(long, hide = true, requires = "data")]
+    pub(crate) serve: Option<FloorServer>,
+
+    /// Where a floor's server writes or reads.
+    #[arg(long, hide = true)]
+    pub(crate) data: Option<PathBuf>,
+}
+
+/// The options that the targets read. `main` sets the skipped ones.
+#[derive(Args, Debug)]
+pub(crate) struct Setup {
+    /// The broker binary; empty if no target needs it.
+    #[arg(skip)]
+    pub(crate) broker: PathBuf,
+
+    /// The number of measured rounds.
+    #[arg(skip)]
+    pub(crate) rounds: usize,
+
+    /// The same for the targets with long rounds, which have a lower default.
+    #[arg(skip)]
+    pub(crate) long_rounds: usize,
+
+    /// Batches per second for `durable-partitions` (default: half the maximum rate over 64 partitions),
+    /// `slow-disk` (default: 5,000) and `console-load` (default: 2,000).
+    #[arg(long)]
+    pub(crate) rate: Option<f64>,
+
+    /// Number of partitions, with three replicas each, for `many-partitions` (default: 1,000) and
+    /// `hibernation` (default: 10,000).
+    #[arg(long)]
+    pub(crate) partitions: Option<usize>,
+
+    /// Data that the broker deletes in `disturbed`, in GB.
     #[arg(long, default_value_t = 10.0)]
     pub(crate) gigabytes: f64,
 
-    /// Another broker binary to compare with: one in `versus`, any number beside Apache Kafka or RabbitMQ 4.
+    /// Another broker binary to compare with: one in `versus` and `transforms`, any number beside Apache Kafka or RabbitMQ 4.
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) before: Vec<PathBuf>,
 
@@ -58,7 +86,7 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) without_peer: bool,
 
-    /// Skip the warm-up of `transactions` and `cleaner`. This shows that they run; the figures are unfair to a JVM.
+    /// Skip the warm-up of `transactions`, `cleaner` and `streams`. This shows that they run; the figures are unfair to a JVM.
     #[arg(long)]
     pub(crate) without_warm_up: bool,
 
@@ -66,7 +94,8 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) keys: Option<usize>,
 
-    /// In `keyed`, `keyed-cluster`, `tailing`, `transactions` and `rabbitmq`, run only the loads whose name contains one of these texts.
+    /// In `keyed`, `keyed-cluster`, `tailing`, `transactions`, `transforms`, `rabbitmq` and `moving`, run only the loads
+    /// whose name contains one of these texts.
     #[arg(long, value_name = "TEXT")]
     pub(crate) only: Vec<String>,
 
@@ -101,14 +130,6 @@ pub(crate) struct Options {
     /// Run `console-lists` on three brokers.
     #[arg(long)]
     pub(crate) cluster: bool,
-
-    /// Serve as a floor in a child process.
-    #[arg(long, hide = true, requires = "data")]
-    pub(crate) serve: Option<FloorServer>,
-
-    /// Where a floor's server writes or reads.
-    #[arg(long, hide = true)]
-    pub(crate) data: Option<PathBuf>,
 }
 
 /// A target or a set of targets.
@@ -267,6 +288,13 @@ impl Target {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_options_of_the_targets_are_parsed_with_the_others() {
+        let options = Options::parse_from(["benches", "keyed", "--rounds=2", "--only=100"]);
+        assert_eq!(options.rounds, Some(2));
+        assert_eq!(options.setup.only, ["100"]);
+    }
 
     #[test]
     fn the_former_names_still_select_their_targets() {

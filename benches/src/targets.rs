@@ -38,50 +38,11 @@ mod tls_peers;
 mod transforms;
 mod versus;
 
-use std::path::PathBuf;
-
 use anyhow::{Result, bail};
 
 use crate::apache_kafka::ApacheKafka;
 use crate::harness::Figure;
-use crate::options::Target;
-
-/// Options shared by all targets.
-pub(crate) struct Setup {
-    /// The broker binary; empty if no target needs it.
-    pub(crate) broker: PathBuf,
-    /// The number of measured rounds.
-    pub(crate) rounds: usize,
-    /// The same for the targets with long rounds, which have a lower default.
-    pub(crate) long_rounds: usize,
-    /// Overrides the default batches per second.
-    pub(crate) rate: Option<f64>,
-    /// Overrides the default number of partitions.
-    pub(crate) partitions: Option<usize>,
-    /// Data that the broker deletes in P15.
-    pub(crate) gigabytes: f64,
-    /// Other broker binaries to compare with.
-    pub(crate) before: Vec<PathBuf>,
-    pub(crate) without_peer: bool,
-    pub(crate) without_warm_up: bool,
-    /// Overrides the default number of keys for the cleaner.
-    pub(crate) keys: Option<usize>,
-    pub(crate) only: Vec<String>,
-    pub(crate) kafka_version: String,
-    /// How long each pass of `queues` publishes.
-    pub(crate) seconds: f64,
-    /// How long `churn` runs its load.
-    pub(crate) minutes: u32,
-    /// The length of the deep queue.
-    pub(crate) messages: u64,
-    /// The sizes of `many-queues`.
-    pub(crate) queues: usize,
-    pub(crate) connections: usize,
-    /// How many pages `console-lists` requests after a quiet period.
-    pub(crate) cold_pages: usize,
-    /// Whether `console-lists` runs on three brokers.
-    pub(crate) cluster: bool,
-}
+use crate::options::{Setup, Target};
 
 /// Describes the method, for targets whose figures need that explanation.
 pub(crate) fn method(target: Target, setup: &Setup) -> Result<Option<String>> {
