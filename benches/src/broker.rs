@@ -6,16 +6,17 @@ use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use rpc::v1::topic_client::TopicClient;
-use rpc::v1::{CreateTopicRequest, DeleteTopicRequest, GetTopicRequest, PartitionInfo};
+use rpc::v1::{
+    CreateTopicRequest, DeleteTopicRequest, GetTopicRequest, PartitionInfo, UpdateTopicRequest,
+};
 use tonic::transport::{Channel, Endpoint};
 
-use crate::harness::{Child, Pass, target_directory};
-use crate::load::Protocol;
+use crate::harness::{Child, Pass, target_directory, wait_for};
+use crate::load::{Protocol, block_on};
 
 /// The listener flags. Each listener gets a free port, because brokers on one machine cannot share the defaults.
 pub(crate) const LISTENERS: [&str; 4] = ["--grpc", "--peer", "--http", "--kafka"];
@@ -107,12 +108,19 @@ impl Broker {
         Self::launch(command, data, &loopback_listeners())
     }
 
-    /// Like `start`, with the caller's flags, which must include the listeners.
-    pub(crate) fn start_with(program: &Path, data: &Path, flags: &[String]) -> Result<Self> {
-        Self::launch(Command::new(program), data, flags)
+    /// Like `start`, with more flags.
+    pub(crate) fn start_with(
+        program: &Path,
+        data: &Path,
+        more: &[impl AsRef<str>],
+    ) -> Result<Self> {
+        let mut flags = loopback_listeners();
+        flags.extend(more.iter().map(|flag| flag.as_ref().to_owned()));
+        Self::launch(Command::new(program), data, &flags)
     }
 
-    fn launch(mut command: Command, data: &Path, flags: &[String]) -> Result<Self> {
+    /// Runs `command` as a broker. The flags must include the listeners.
+    pub(crate) fn launch(mut command: Command, data: &Path, flags: &[String]) -> Result<Self> {
         let program = command.get_program().to_owned();
         let words_path = data.with_extension("log");
         let words = File::options()
@@ -172,7 +180,7 @@ impl Broker {
     }
 
     /// Sends SIGTERM and waits for the exit.
-    pub(crate) fn stop(self) -> Result<()> {
+    pub(crate) fn stop(mut self) -> Result<()> {
         self.process.terminate()
     }
 
@@ -243,20 +251,33 @@ impl Broker {
     /// Deletes a topic and waits until its files are removed, so that no pass pays for unlinking them.
     pub(crate) fn delete_topic(&self, name: &str) -> Result<()> {
         let before = self.topic_directories()?;
+        self.begin_deleting(name)?;
+        let what = format!("the removal of the files of {name}");
+        wait_for(&what, DELETED_WITHIN, POLL_INTERVAL, || {
+            Ok(self.topic_directories()? < before)
+        })
+    }
+
+    /// Deletes a topic. The broker removes its files afterwards.
+    pub(crate) fn begin_deleting(&self, name: &str) -> Result<()> {
         with_topics(self.grpc, async |mut topics| {
             let name = name.to_owned();
             topics.delete_topic(DeleteTopicRequest { name }).await?;
             Ok(())
-        })?;
-        let deadline = Instant::now() + DELETED_WITHIN;
-        while self.topic_directories()? >= before {
-            ensure!(
-                Instant::now() < deadline,
-                "the files of {name} are still there after {DELETED_WITHIN:?}"
-            );
-            thread::sleep(POLL_INTERVAL);
-        }
-        Ok(())
+        })
+    }
+
+    /// Sets one config of a topic.
+    pub(crate) fn set_config(&self, topic: &str, config: &str, value: &str) -> Result<()> {
+        with_topics(self.grpc, async |mut topics| {
+            let request = UpdateTopicRequest {
+                name: topic.to_owned(),
+                set: [(config.to_owned(), value.to_owned())].into(),
+                ..UpdateTopicRequest::default()
+            };
+            topics.update_topic(request).await?;
+            Ok(())
+        })
     }
 
     fn topic_directories(&self) -> Result<usize> {
@@ -265,7 +286,7 @@ impl Broker {
 }
 
 /// Flags that bind every listener to a free loopback port.
-pub(crate) fn loopback_listeners() -> Vec<String> {
+fn loopback_listeners() -> Vec<String> {
     let flags = LISTENERS.map(|listener| [listener.to_owned(), "127.0.0.1:0".to_owned()]);
     flags.concat()
 }
@@ -283,10 +304,7 @@ pub(crate) fn connected<T>(
     server: SocketAddr,
     ask: impl AsyncFnOnce(Channel) -> Result<T>,
 ) -> Result<T> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(async {
+    block_on(async {
         let endpoint = Endpoint::from_shared(format!("http://{server}"))?;
         ask(endpoint.connect().await?).await
     })

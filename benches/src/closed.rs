@@ -11,7 +11,7 @@ use model::access::{Grantee, PatternType, Principal, Secret, UserName};
 use rustls::ClientConfig;
 use strandline_client::{Admin, Client};
 
-use crate::broker::{Broker, loopback_listeners};
+use crate::broker::Broker;
 use crate::load::block_on;
 use crate::rules::{allow_all, numbered_rule};
 use crate::wire::client_config;
@@ -37,8 +37,7 @@ pub(crate) struct Logins {
 
 /// Starts a broker with a cluster key, stored next to the data directory. A new cluster forms closed.
 pub(crate) fn start_closed(program: &Path, data: &Path) -> Result<Broker> {
-    let mut flags = loopback_listeners();
-    flags.extend(key_flags(program, &data.with_extension("pem"))?);
+    let flags = key_flags(program, &data.with_extension("pem"))?;
     Broker::start_with(program, data, &flags)
 }
 

@@ -3,15 +3,16 @@
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::{CreateTopicRequest, DescribeClusterRequest};
 
 use crate::broker::{Broker, Durability, LISTENERS, PEER_LISTENER, connected, with_topics};
-use crate::harness::{Pass, measure_processes};
+use crate::harness::{Pass, concurrently, measure_processes};
 
 /// The number of brokers, and the replication factor.
 pub(crate) const BROKERS: usize = 3;
@@ -59,17 +60,7 @@ impl Cluster {
         };
         let configs: Vec<_> = (0..BROKERS).map(config).collect();
         // Start them concurrently: none becomes ready until all are running.
-        let brokers = thread::scope(|scope| {
-            let starts: Vec<_> = configs
-                .iter()
-                .map(|config| scope.spawn(|| config.start(program)))
-                .collect();
-            let join = |start: thread::ScopedJoinHandle<'_, Result<Broker>>| {
-                let broker = start.join().map_err(|_| anyhow!("a start panicked"))?;
-                broker.map(Some)
-            };
-            starts.into_iter().map(join).collect::<Result<Vec<_>>>()
-        })?;
+        let brokers = concurrently(&configs, |config| config.start(program).map(Some))?;
         Ok(Self {
             program: program.to_owned(),
             configs,
@@ -200,7 +191,7 @@ impl Cluster {
 
 impl MemberConfig {
     fn start(&self, program: &Path) -> Result<Broker> {
-        Broker::start_with(program, &self.data, &self.flags)
+        Broker::launch(Command::new(program), &self.data, &self.flags)
     }
 }
 

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use kafka_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
@@ -17,6 +16,7 @@ use kafka_wire::messages::list_offsets::{
 };
 use kafka_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 
+use crate::harness::wait_for;
 use crate::wire::KafkaConnection;
 
 /// Timeout for a new partition's leader election.
@@ -50,14 +50,10 @@ pub(crate) fn create_topic(
     let result = created.topics.first().context("no answer for the topic")?;
     let (code, message) = (result.error_code, &result.error_message);
     ensure!(code == 0, "cannot create {name}: error {code} {message:?}");
-    let deadline = Instant::now() + LED_WITHIN;
-    while leaders(server, name).is_err() {
-        if Instant::now() >= deadline {
-            bail!("{name} has no leader within {LED_WITHIN:?}");
-        }
-        thread::sleep(POLL_INTERVAL);
-    }
-    Ok(())
+    let what = format!("the leaders of {name}");
+    wait_for(&what, LED_WITHIN, POLL_INTERVAL, || {
+        Ok(leaders(server, name).is_ok())
+    })
 }
 
 /// Sets one config of a topic.

@@ -44,7 +44,7 @@ use std::future::Future;
 
 use anyhow::Result;
 
-/// Runs a load on the calling thread only.
+/// Runs a future on the calling thread only.
 pub(crate) fn block_on<T>(load: impl Future<Output = Result<T>>) -> Result<T> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()

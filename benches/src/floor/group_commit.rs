@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, ensure};
 use parking_lot::{Condvar, Mutex};
 
-use crate::harness::{Latencies, Pass};
+use crate::harness::{Latencies, Pass, joined};
 
 /// Size of the file. Writes wrap around at its end.
 const FILE_BYTES: u64 = 64 << 20;
@@ -45,9 +45,7 @@ pub(crate) fn group_commit(
             latencies.merge(its);
         }
         queue.stop();
-        flusher
-            .join()
-            .map_err(|_| anyhow!("the flusher panicked"))?
+        joined(flusher)
     })?;
     Ok(Pass {
         seconds: measured.as_secs_f64(),

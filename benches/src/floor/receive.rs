@@ -12,11 +12,11 @@ use std::process;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use crc_fast::{CrcAlgorithm, checksum};
 use model::batch::{BatchHeader, CRC_COVERS_FROM, HEADER_BYTES};
 
-use crate::harness::announce;
+use crate::harness::{announce, joined};
 
 /// Bytes received, checked and written at a time; small enough to stay in the CPU cache.
 const BUFFER_BYTES: usize = 256 << 10;
@@ -83,9 +83,7 @@ pub(super) fn overlapped(from: TcpStream, to: File) -> Result<u64> {
         });
         receive_into(from, &to_fill, &full)?;
         drop(full);
-        writing
-            .join()
-            .map_err(|_| anyhow!("the writing thread panicked"))?
+        joined(writing)
     })
 }
 

@@ -18,6 +18,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::harness::announce;
+use crate::load::block_on;
 
 /// Size of a frame's length prefix. The length excludes the prefix.
 const LENGTH_BYTES: usize = 4;
@@ -27,10 +28,7 @@ const BUFFER_BYTES: usize = 256 << 10;
 pub(super) fn serve(listener: TcpListener, data: &Path) -> Result<()> {
     let address = listener.local_addr()?;
     listener.set_nonblocking(true)?;
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(async {
+    block_on(async {
         let listener = tokio::net::TcpListener::from_std(listener)?;
         announce(address)?;
         let path = data.join(format!("sunk-{}", process::id()));

@@ -23,6 +23,7 @@ use tonic::transport::Server;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::harness::announce;
+use crate::load::block_on;
 
 /// Bytes of one message of a subscription.
 const MESSAGE_BYTES: u64 = 256 << 10;
@@ -31,15 +32,12 @@ type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// Serves until the process ends.
 pub(super) fn serve(listener: TcpListener, file: PathBuf) -> Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
     let stub = Stub {
         file: open(&file).ok(),
     };
     let address = listener.local_addr()?;
     listener.set_nonblocking(true)?;
-    runtime.block_on(async {
+    block_on(async {
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let connections = TcpListenerStream::new(listener).map(|connection| {
             connection.inspect(|connection| {

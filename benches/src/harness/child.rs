@@ -102,11 +102,7 @@ impl Child {
     }
 
     /// Sends SIGTERM and waits for the exit.
-    pub(crate) fn terminate(mut self) -> Result<()> {
-        self.stop()
-    }
-
-    fn stop(&mut self) -> Result<()> {
+    pub(crate) fn terminate(&mut self) -> Result<()> {
         let id = Pid::from_child(&self.process);
         kill_process(id, Signal::TERM)?;
         let deadline = Instant::now() + STOPPED_WITHIN;
@@ -137,7 +133,7 @@ impl Drop for Child {
         if std::env::var_os("LLVM_PROFILE_FILE").is_some()
             && matches!(self.process.try_wait(), Ok(None))
         {
-            let _ = self.stop();
+            let _ = self.terminate();
         }
         // It may be dead already.
         let _ = self.process.kill();

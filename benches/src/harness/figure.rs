@@ -197,10 +197,7 @@ mod tests {
 
     #[test]
     fn numbers_keep_about_three_digits() {
-        let shown: Vec<_> = [123_456.7, 12.345, 1.2345, 0.1234]
-            .map(number)
-            .into_iter()
-            .collect();
+        let shown = [123_456.7, 12.345, 1.2345, 0.1234].map(number);
         assert_eq!(shown, ["123457", "12.3", "1.23", "0.123"]);
     }
 }

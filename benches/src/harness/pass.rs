@@ -1,5 +1,7 @@
 //! The result of one pass: a single run of one subject.
 
+use std::time::Instant;
+
 use super::{Latencies, Resident};
 
 /// The totals of one pass. Unmeasured fields are zero or empty.
@@ -19,6 +21,27 @@ pub(crate) struct Pass {
 }
 
 impl Pass {
+    /// A pass that ends now.
+    pub(crate) fn since(start: Instant, batches: u64) -> Self {
+        Self {
+            seconds: start.elapsed().as_secs_f64(),
+            batches,
+            ..Self::default()
+        }
+    }
+
+    /// The total of loads that ran at the same time. It lasts as long as the longest.
+    pub(crate) fn together(passes: Vec<Self>) -> Self {
+        let mut all = Self::default();
+        for pass in passes {
+            all.seconds = all.seconds.max(pass.seconds);
+            all.bytes += pass.bytes;
+            all.batches += pass.batches;
+            all.latencies.merge(pass.latencies);
+        }
+        all
+    }
+
     pub(crate) fn gigabytes_per_second(&self) -> f64 {
         self.bytes as f64 / 1e9 / self.seconds
     }

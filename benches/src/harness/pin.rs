@@ -3,6 +3,15 @@
 use anyhow::{Context, Result};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
+/// Measures on all processors, then on one. Each result has its label.
+pub(crate) fn unpinned_and_pinned<T>(
+    measure: impl Fn() -> Result<T>,
+) -> Result<[(T, &'static str); 2]> {
+    let unpinned = (measure()?, "all processors");
+    let _pin = OneProcessor::pin()?;
+    Ok([unpinned, (measure()?, "one processor for both ends")])
+}
+
 /// Until this is dropped, the calling thread and the threads and processes that it starts run on the first processor.
 pub(crate) struct OneProcessor {
     before: CpuSet,

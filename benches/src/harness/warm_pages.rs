@@ -9,11 +9,11 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use memmap2::{Advice, MmapMut};
 use rustix::param::page_size;
 
-use super::Scratch;
+use super::{Scratch, joined};
 
 const BLOCK_MIB: u64 = 8;
 const FREE_INTERVAL: Duration = Duration::from_millis(20);
@@ -58,8 +58,7 @@ impl WarmPages {
             });
             let outcome = pass();
             drop(running);
-            let freed = freeing.join();
-            freed.map_err(|_| anyhow!("freeing pages panicked"))??;
+            joined(freeing)?;
             outcome
         });
         let (written_mib, warm_mib) = (written_mib()?, blocks as u64 * BLOCK_MIB);

@@ -28,11 +28,7 @@ impl Connects<'_> {
         let start = Instant::now();
         let clients = (0..self.clients).map(|_| self.client(server));
         block_on(try_join_all(clients))?;
-        Ok(Pass {
-            seconds: start.elapsed().as_secs_f64(),
-            batches: self.clients * self.each,
-            ..Pass::default()
-        })
+        Ok(Pass::since(start, self.clients * self.each))
     }
 
     async fn client(&self, server: &Route) -> Result<()> {

@@ -70,9 +70,8 @@ fn read(load: &CatchUp<'_>, server: Route, isolation_level: i8) -> Result<Pass> 
         );
     }
     Ok(Pass {
-        seconds: start.elapsed().as_secs_f64(),
         bytes: received,
-        ..Pass::default()
+        ..Pass::since(start, 0)
     })
 }
 

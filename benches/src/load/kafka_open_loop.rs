@@ -6,12 +6,12 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use bytes::Bytes;
 use kafka_wire::messages::produce::ProduceRequest;
 
 use super::kafka_producer::{check, produce_request};
-use crate::harness::{Latencies, Pass};
+use crate::harness::{Latencies, Pass, joined};
 use crate::wire::KafkaConnection;
 
 /// A producer with its own connection that repeatedly sends a batch to partition 0 of a topic.
@@ -38,15 +38,13 @@ impl KafkaOpenLoop<'_> {
                 // Unblock a sender that is stuck in a write. The socket may already be closed.
                 let _ = socket.shutdown(Shutdown::Both);
             }
-            let sent = sending.join().map_err(|_| anyhow!("the sender panicked"))?;
+            let sent = joined(sending);
             latencies.and_then(|latencies| sent.map(|()| latencies))
         })?;
         Ok(Pass {
-            seconds: start.elapsed().as_secs_f64(),
             bytes: self.batches * self.batch.len() as u64,
-            batches: self.batches,
             latencies,
-            ..Pass::default()
+            ..Pass::since(start, self.batches)
         })
     }
 

@@ -47,11 +47,9 @@ pub(super) fn run(load: &Producer<'_>, server: Route) -> Result<Pass> {
         }
     }
     Ok(Pass {
-        seconds: start.elapsed().as_secs_f64(),
         bytes: load.batches * load.batch.len() as u64,
-        batches: load.batches,
         latencies,
-        ..Pass::default()
+        ..Pass::since(start, load.batches)
     })
 }
 

@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use bytes::Bytes;
 use kafka_wire::messages::produce::ProduceRequest;
 
 use super::kafka_producer::{check, produce_request_to};
-use crate::harness::Pass;
+use crate::harness::{Pass, concurrently};
 use crate::kafka_topics::leaders;
 use crate::wire::KafkaConnection;
 
@@ -32,20 +32,8 @@ impl KeyedProducer<'_> {
     pub(crate) fn run(&self, server: SocketAddr) -> Result<Pass> {
         let leaders = leaders(server, self.topic)?;
         let began = Instant::now();
-        thread::scope(|scope| {
-            let feeds = leaders
-                .iter()
-                .map(|(at, led)| scope.spawn(move || self.feed(*at, led, began)));
-            let mut all = Pass::default();
-            for feed in feeds.collect::<Vec<_>>() {
-                let pass = feed.join().map_err(|_| anyhow!("a producer panicked"))??;
-                all.batches += pass.batches;
-                all.latencies.merge(pass.latencies);
-            }
-            all.seconds = began.elapsed().as_secs_f64();
-            all.bytes = all.batches * self.batch.len() as u64;
-            Ok(all)
-        })
+        let feeds = concurrently(&leaders, |(at, led)| self.feed(*at, led, began))?;
+        Ok(Pass::together(feeds))
     }
 
     fn feed(&self, leader: SocketAddr, partitions: &[i32], began: Instant) -> Result<Pass> {
@@ -75,6 +63,8 @@ impl KeyedProducer<'_> {
                 pass.batches += *batches as u64;
             }
             if in_flight.is_empty() {
+                pass.seconds = began.elapsed().as_secs_f64();
+                pass.bytes = pass.batches * self.batch.len() as u64;
                 return Ok(pass);
             }
             for response in connection.responses::<ProduceRequest>()? {

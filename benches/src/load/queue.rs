@@ -14,9 +14,9 @@ use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 
-use crate::harness::{Latencies, Pass};
+use crate::harness::{Latencies, Pass, joined};
 use amqp::AmqpWorker;
 use grpc::{GrpcPublisher, GrpcWorker, TakingWorker};
 use nats::{NatsPublisher, NatsWorker};
@@ -86,7 +86,7 @@ impl<'a> QueueAt<'a> {
             let began = Instant::now();
             let is_enough = |_| began.elapsed() >= duration;
             publish(&mut *publisher, body_bytes, WINDOW, is_enough).context("publishing")?;
-            worker.join().map_err(|_| anyhow!("the worker panicked"))?
+            joined(worker)
         })
     }
 
@@ -125,13 +125,9 @@ impl<'a> QueueAt<'a> {
             let worked = worker.work(&mut tally);
             worked.with_context(|| format!("consuming, after {} messages", tally.arrived()))?;
         }
-        let seconds = began.elapsed().as_secs_f64();
+        let pass = Pass::since(began, tally.arrived());
         worker.finish()?;
-        Ok(Pass {
-            seconds,
-            batches: tally.arrived(),
-            ..Pass::default()
-        })
+        Ok(pass)
     }
 
     fn publisher(self, body_bytes: usize) -> Result<Box<dyn Publisher>> {
@@ -178,9 +174,7 @@ pub(crate) fn publish(
         }
     }
     Ok(Pass {
-        seconds: began.elapsed().as_secs_f64(),
-        batches: sent,
         latencies,
-        ..Pass::default()
+        ..Pass::since(began, sent)
     })
 }

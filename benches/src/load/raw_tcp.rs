@@ -51,9 +51,8 @@ pub(crate) fn receive_all(server: SocketAddr) -> Result<Pass> {
         bytes += received as u64;
     }
     Ok(Pass {
-        seconds: start.elapsed().as_secs_f64(),
         bytes,
-        ..Pass::default()
+        ..Pass::since(start, 0)
     })
 }
 
@@ -71,9 +70,7 @@ pub(crate) fn raw_ping_pong(server: SocketAddr, message: &[u8], count: u64) -> R
         latencies.record(sent_at.elapsed());
     }
     Ok(Pass {
-        seconds: start.elapsed().as_secs_f64(),
-        batches: count,
         latencies,
-        ..Pass::default()
+        ..Pass::since(start, count)
     })
 }

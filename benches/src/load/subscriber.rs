@@ -62,9 +62,8 @@ async fn read(load: &CatchUp<'_>, server: Route) -> Result<Pass> {
         }
     }
     Ok(Pass {
-        seconds: start.elapsed().as_secs_f64(),
         bytes: received,
-        ..Pass::default()
+        ..Pass::since(start, 0)
     })
 }
 

@@ -1,10 +1,9 @@
 //! An idempotent or transactional producer on the Kafka port of a single broker, with version 2 of transactions (KIP-890).
 
 use std::net::SocketAddr;
-use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use bytes::Bytes;
 use kafka_wire::messages::end_txn::EndTxnRequest;
 use kafka_wire::messages::find_coordinator::FindCoordinatorRequest;
@@ -15,7 +14,7 @@ use model::batch::{Batch, ProducerStamp};
 
 use super::kafka_producer::{check, unframed_request};
 use super::kafka_retry::{produce, retried};
-use crate::harness::Pass;
+use crate::harness::{Pass, concurrently};
 use crate::wire::{KafkaConnection, kafka_frame};
 
 /// The most that an idempotent producer may have.
@@ -41,21 +40,12 @@ impl SequencedLoad<'_> {
             SequencedProducer::open(server, topic, self.batch, id)
         };
         let producers: Vec<_> = (0..self.producers).map(open).collect::<Result<_>>()?;
-        let (start, mut all) = (Instant::now(), Pass::default());
-        thread::scope(|scope| {
-            let spawn = |producer| scope.spawn(move || self.drive(producer, start + length));
-            let threads: Vec<_> = producers.into_iter().map(spawn).collect();
-            for thread in threads {
-                let pass = thread
-                    .join()
-                    .map_err(|_| anyhow!("a producer panicked"))??;
-                all.batches += pass.batches;
-                all.latencies.merge(pass.latencies);
-            }
-            all.seconds = start.elapsed().as_secs_f64();
-            all.bytes = all.batches * self.batch.len() as u64;
-            Ok(all)
-        })
+        let start = Instant::now();
+        let passes = concurrently(producers, |producer| self.drive(producer, start + length))?;
+        let mut all = Pass::together(passes);
+        all.seconds = start.elapsed().as_secs_f64();
+        all.bytes = all.batches * self.batch.len() as u64;
+        Ok(all)
     }
 
     fn drive(&self, mut producer: SequencedProducer<'_>, until: Instant) -> Result<Pass> {

@@ -151,11 +151,7 @@ impl Policy {
                 "wrong decision for {user} on {topic}"
             );
         }
-        Ok(Pass {
-            seconds: start.elapsed().as_secs_f64(),
-            batches: checks.len() as u64,
-            ..Pass::default()
-        })
+        Ok(Pass::since(start, checks.len() as u64))
     }
 }
 

@@ -9,7 +9,7 @@ use super::Setup;
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
 use crate::harness::{
-    Bound, Child, Figure, OneProcessor, Pass, Rounds, Scratch, Subject, WarmPages, alternate,
+    Bound, Child, Figure, Pass, Rounds, Scratch, Subject, WarmPages, alternate, unpinned_and_pinned,
 };
 use crate::load::{Producer, Protocol, encoded_batch, send_batches};
 
@@ -23,11 +23,8 @@ const FLOOR: usize = 2;
 
 /// P1: the server's CPU seconds per GB, unpinned and with everything on one processor.
 pub(super) fn cpu(setup: &Setup) -> Result<Vec<Figure>> {
-    let unpinned = rounds(setup, FloorServer::Receive)?;
-    let pinned = {
-        let _pin = OneProcessor::pin()?;
-        rounds(setup, FloorServer::Receive)?
-    };
+    let [(unpinned, all), (pinned, one)] =
+        unpinned_and_pinned(|| rounds(setup, FloorServer::Receive))?;
     let mut figures = Vec::new();
     for (protocol, bound) in [(Protocol::Grpc, 1.5), (Protocol::Kafka, 1.3)] {
         let figure = |rounds: &Rounds, how: &str, note: &str| Figure {
@@ -54,8 +51,8 @@ pub(super) fn cpu(setup: &Setup) -> Result<Vec<Figure>> {
                 "no wake-ups across processors",
             ],
         };
-        figures.push(figure(&unpinned, "all processors", note));
-        figures.push(figure(&pinned, "one processor for both ends", pinned_note));
+        figures.push(figure(&unpinned, all, note));
+        figures.push(figure(&pinned, one, pinned_note));
     }
     Ok(figures)
 }

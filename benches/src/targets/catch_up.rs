@@ -12,7 +12,9 @@ use super::Setup;
 use super::bulk_produce::{BATCH_BYTES, BATCHES};
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
-use crate::harness::{Bound, Figure, OneProcessor, Pass, Rounds, Scratch, Subject, alternate};
+use crate::harness::{
+    Bound, Figure, Pass, Rounds, Scratch, Subject, alternate, unpinned_and_pinned,
+};
 use crate::load::{CatchUp, Producer, Protocol, encoded_batch, receive_all};
 
 /// The floors' subject indexes, after the two ports.
@@ -21,16 +23,8 @@ const TONIC_STREAM: usize = 3;
 
 /// P8: the broker's CPU seconds per GB, unpinned and with everything on one processor.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
-    let unpinned = rounds(setup)?;
-    let pinned = {
-        let _pin = OneProcessor::pin()?;
-        rounds(setup)?
-    };
     let mut figures = Vec::new();
-    for (rounds, how) in [
-        (&unpinned, "all processors"),
-        (&pinned, "one processor for both ends"),
-    ] {
+    for (rounds, how) in &unpinned_and_pinned(|| rounds(setup))? {
         for (protocol, floor, bound) in [
             (Protocol::Grpc, SEND_FILE, 1.3),
             (Protocol::Grpc, TONIC_STREAM, 0.9),

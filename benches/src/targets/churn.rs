@@ -11,15 +11,14 @@ use amqp_wire::{AmqpMethod, FieldTable};
 use anyhow::{Context, Result, ensure};
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::{
-    CommitOffset, CommitOffsetsRequest, DeleteGroupRequest, DeleteTopicRequest, JoinGroupRequest,
-    LeaveGroupRequest,
+    CommitOffset, CommitOffsetsRequest, DeleteGroupRequest, JoinGroupRequest, LeaveGroupRequest,
 };
 use strandline_client::{Client, OutgoingRecord, Producer, ProducerSettings, TopicName};
 use tonic::{Code, Status};
 
 use super::Setup;
 use super::deep_queue::disk_bytes;
-use crate::broker::{Durability, connected, with_topics};
+use crate::broker::{Durability, connected};
 use crate::cluster::{Cluster, POLL_INTERVAL, files_of};
 use crate::harness::{Bound, Figure, Resident, Scratch, Spread};
 use crate::load::{QueueAt, WINDOW, block_on};
@@ -120,10 +119,7 @@ fn cycle(cluster: &Cluster, number: usize) -> Result<()> {
         }
         use_queue(broker.amqp_address()?, &own).context("using a queue")?;
     }
-    with_topics(broker.address(), async |mut topics| {
-        topics.delete_topic(DeleteTopicRequest { name }).await?;
-        Ok(())
-    })
+    broker.begin_deleting(&name)
 }
 
 async fn produce(server: SocketAddr, topic: &str) -> Result<()> {

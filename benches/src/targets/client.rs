@@ -147,11 +147,7 @@ async fn produce(server: SocketAddr) -> Result<Pass> {
         producer.send(record.clone()).await?;
     }
     producer.close().await?;
-    Ok(Pass {
-        seconds: began.elapsed().as_secs_f64(),
-        batches: RECORDS,
-        ..Pass::default()
-    })
+    Ok(Pass::since(began, RECORDS))
 }
 
 async fn consume(server: SocketAddr) -> Result<Pass> {
@@ -165,11 +161,7 @@ async fn consume(server: SocketAddr) -> Result<Pass> {
             .await?
             .context("the partition can be read")?;
     }
-    Ok(Pass {
-        seconds: began.elapsed().as_secs_f64(),
-        batches: RECORDS,
-        ..Pass::default()
-    })
+    Ok(Pass::since(began, RECORDS))
 }
 
 async fn pass_through(server: SocketAddr) -> Result<Pass> {

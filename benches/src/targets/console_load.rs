@@ -6,13 +6,13 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use tokio::sync::oneshot;
 
 use self::audience::{Audience, AudienceReport, TAB_CONNECTIONS};
 use super::Setup;
 use crate::broker::{Broker, Durability};
-use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Spread, Subject, take_turns};
+use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Spread, Subject, joined, take_turns};
 use crate::load::{OpenLoop, Producer, Protocol, block_on, order_batch, produce_frame};
 
 const TARGET: &str = "CON";
@@ -137,8 +137,7 @@ fn turn(setup: &Setup, audience: Audience, load: &OpenLoop) -> Result<Turn> {
         let produced = until_ready.recv().ok();
         let produced = produced.map(|()| broker.measure(|address| load.run(address)));
         drop(over);
-        let (produced, report) = (produced.transpose()?, attending.join());
-        let report = report.map_err(|_| anyhow!("the audience panicked"))??;
+        let (produced, report) = (produced.transpose()?, joined(attending)?);
         Ok((produced.context("the audience left early")?, report))
     })
 }

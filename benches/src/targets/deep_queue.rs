@@ -7,14 +7,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use amqp_wire::{AmqpMethod, FieldTable};
-use anyhow::{Result, anyhow, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use model::name::QUEUE_LOGS_TOPIC;
 
 use super::Setup;
 use super::many_queues::{PROBE_FOR, declare_all, fill_in_turn, memory_at_rest, p99_over};
 use crate::broker::Broker;
 use crate::cluster::Cluster;
-use crate::harness::{Figure, Scratch, Spread};
+use crate::harness::{Figure, Scratch, Spread, joined};
 use crate::load::{QueueAt, WINDOW, first_delivery};
 use crate::wire::AmqpConnection;
 
@@ -78,10 +78,9 @@ fn fill(broker: &Broker, messages: u64) -> Result<Vec<Figure>> {
     let (filled, meanwhile) = thread::scope(|scope| {
         let filling = scope.spawn(|| deep.fill(messages));
         let meanwhile = beside.confirm_each(|| filling.is_finished());
-        (filling.join(), meanwhile)
+        (joined(filling), meanwhile)
     });
-    let filled = filled.map_err(|_| anyhow!("the publisher panicked"))??;
-    let meanwhile = meanwhile?;
+    let (filled, meanwhile) = (filled?, meanwhile?);
     only_used_log(broker)?;
     let after = memory_at_rest(broker)?;
     let at_rest = beside.confirm_each_for(PROBE_FOR)?;

@@ -4,15 +4,14 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use bytes::Bytes;
-use rpc::v1::{DeleteTopicRequest, UpdateTopicRequest};
 
 use super::Setup;
 use super::bulk_produce::BATCH_BYTES;
-use crate::broker::{Broker, Durability, loopback_listeners, with_topics};
+use crate::broker::{Broker, Durability};
 use crate::harness::{
-    Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, WarmPages, take_turns,
+    Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, WarmPages, joined, take_turns,
 };
 use crate::load::{KafkaOpenLoop, Producer, Protocol, encoded_batch};
 
@@ -114,8 +113,7 @@ fn figure(
 /// Runs on a new broker. Returns the passes for producing and for concurrent topic creation.
 fn pass(setup: &Setup, disturbance: Disturbance, batch: &Bytes) -> Result<[Pass; 2]> {
     let scratch = Scratch::new()?;
-    let mut flags = loopback_listeners();
-    flags.extend(disturbance.settings().map(str::to_owned));
+    let flags = disturbance.settings();
     let broker = Broker::start_with(&setup.broker, &scratch.path().join("data"), &flags)?;
     prepare(&broker, disturbance, setup.gigabytes, batch)?;
     let warm = WarmPages::for_mebibytes((BATCHES * BATCH_BYTES as u64) >> 20, &scratch)?;
@@ -146,9 +144,7 @@ fn pass(setup: &Setup, disturbance: Disturbance, batch: &Bytes) -> Result<[Pass;
         });
         let produced = warm.spend_on(|| broker.measure_at(Protocol::Kafka, |at| load.run(at)));
         drop(over);
-        let created = meanwhile
-            .join()
-            .map_err(|_| anyhow!("creating topics panicked"))??;
+        let created = joined(meanwhile)?;
         Ok([produced?, created])
     })
 }
@@ -164,7 +160,7 @@ fn prepare(broker: &Broker, disturbance: Disturbance, gigabytes: f64, batch: &By
     };
     for topic in [BUSY, OTHER] {
         broker.create_topic(topic, 1, Durability::PageCache)?;
-        set(broker, topic, "segment.bytes", SEALED)?;
+        broker.set_config(topic, "segment.bytes", SEALED)?;
     }
     if let Some(topic) = filled {
         let load = Producer {
@@ -173,15 +169,13 @@ fn prepare(broker: &Broker, disturbance: Disturbance, gigabytes: f64, batch: &By
             in_flight: 64,
             batches: (gigabytes * 1e9) as u64 / BATCH_BYTES as u64,
         };
-        broker.measure_at(Protocol::Kafka, |address| {
-            load.run(Protocol::Kafka, address)
-        })?;
+        load.run(Protocol::Kafka, broker.kafka_address())?;
     }
     let segment_bytes = match disturbance {
         Disturbance::Sealing => OFTEN_SEALED,
         _ => NEVER_SEALED,
     };
-    set(broker, BUSY, "segment.bytes", segment_bytes)
+    broker.set_config(BUSY, "segment.bytes", segment_bytes)
 }
 
 impl Disturbance {
@@ -205,24 +199,8 @@ impl Disturbance {
         match self {
             // These are active from the broker's start.
             Self::None | Self::Sealing | Self::Scrubbing => Ok(()),
-            Self::Retention => set(broker, BUSY, "retention.bytes", "1"),
-            Self::Deletion => with_topics(broker.address(), async |mut topics| {
-                let name = OTHER.to_owned();
-                topics.delete_topic(DeleteTopicRequest { name }).await?;
-                Ok(())
-            }),
+            Self::Retention => broker.set_config(BUSY, "retention.bytes", "1"),
+            Self::Deletion => broker.begin_deleting(OTHER),
         }
     }
-}
-
-fn set(broker: &Broker, topic: &str, config: &str, value: &str) -> Result<()> {
-    with_topics(broker.address(), async |mut topics| {
-        let request = UpdateTopicRequest {
-            name: topic.to_owned(),
-            set: [(config.to_owned(), value.to_owned())].into(),
-            ..UpdateTopicRequest::default()
-        };
-        topics.update_topic(request).await?;
-        Ok(())
-    })
 }

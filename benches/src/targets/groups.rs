@@ -8,7 +8,6 @@ use futures_util::future::try_join_all;
 use rpc::v1::group_client::GroupClient;
 use rpc::v1::{
     CommitOffset, CommitOffsetsRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
-    TopicPartitions,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -105,10 +104,8 @@ async fn commit_all(server: SocketAddr) -> Result<Pass> {
         latencies.merge(its);
     }
     Ok(Pass {
-        seconds: began.elapsed().as_secs_f64(),
-        batches: COMMITTERS as u64 * COMMITS,
         latencies,
-        ..Pass::default()
+        ..Pass::since(began, COMMITTERS as u64 * COMMITS)
     })
 }
 
@@ -133,12 +130,12 @@ async fn commit(mut api: Api, group: String) -> Result<Latencies> {
 }
 
 /// The number of partitions assigned to each member.
-type Shares = watch::Sender<Vec<Option<usize>>>;
+type Shares = watch::Sender<Vec<usize>>;
 
 /// Milliseconds until the assignment is even: after all members join, after one more joins, and after one leaves.
 async fn rebalance(server: SocketAddr, round: usize) -> Result<[f64; 3]> {
     let (apis, group) = (connect(server).await?, format!("sharers-{round}"));
-    let shares = watch::Sender::new(vec![Some(0); MEMBERS]);
+    let shares = watch::Sender::new(vec![0; MEMBERS]);
     let mut members = JoinSet::new();
     let began = Instant::now();
     for (number, api) in apis.iter().cycle().take(MEMBERS).enumerate() {
@@ -151,7 +148,7 @@ async fn rebalance(server: SocketAddr, round: usize) -> Result<[f64; 3]> {
     }
     let all = settled(&shares, began).await?;
     let began = Instant::now();
-    shares.send_modify(|shares| shares.push(Some(0)));
+    shares.send_modify(|shares| shares.push(0));
     let api = apis.first().context("there is a connection")?;
     members.spawn(take_part(
         api.clone(),
@@ -180,8 +177,7 @@ fn name(number: usize) -> String {
 
 /// Waits until all partitions are assigned as evenly as possible.
 async fn settled(shares: &Shares, began: Instant) -> Result<f64> {
-    let is_even = |shares: &Vec<Option<usize>>| {
-        let counts: Vec<usize> = shares.iter().flatten().copied().collect();
+    let is_even = |counts: &Vec<usize>| {
         let (least, most) = (counts.iter().min(), counts.iter().max());
         counts.iter().sum::<usize>() == PARTITIONS as usize
             && least
@@ -212,18 +208,17 @@ async fn take_part(mut api: Api, group: String, number: usize, shares: Shares) -
     loop {
         let count = assigned.iter().map(|of| of.partitions.len()).sum();
         shares.send_if_modified(|shares| match shares.get_mut(number) {
-            Some(Some(known)) if *known != count => {
+            Some(known) if *known != count => {
                 *known = count;
                 true
             }
             _ => false,
         });
-        let holds: Vec<TopicPartitions> = assigned.clone();
         let request = HeartbeatRequest {
             group: group.clone(),
             member: member.clone(),
             generation,
-            holds,
+            holds: assigned,
             max_wait_ms: 3_000,
         };
         let told = api.heartbeat(request).await?.into_inner();

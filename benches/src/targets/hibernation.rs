@@ -13,7 +13,7 @@ use rpc::v1::{ProduceBatch, ProduceRequest};
 use super::Setup;
 use crate::broker::{Durability, connected};
 use crate::cluster::{BROKERS, Cluster, POLL_INTERVAL, files_of};
-use crate::harness::{Bound, Figure, Pass, Resident, Scratch, Spread};
+use crate::harness::{Bound, Figure, Pass, Resident, Scratch, Spread, wait_for};
 use crate::load::{block_on, encoded_batch};
 use crate::wire::timed_page;
 
@@ -114,10 +114,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
 fn timed(act: impl FnOnce() -> Result<()>) -> Result<Pass> {
     let began = Instant::now();
     act()?;
-    Ok(Pass {
-        seconds: began.elapsed().as_secs_f64(),
-        ..Pass::default()
-    })
+    Ok(Pass::since(began, 0))
 }
 
 fn usage(cluster: &Cluster) -> Result<Usage> {
@@ -151,7 +148,7 @@ fn write_each(leader: SocketAddr, partitions: &[i32]) -> Result<Spread> {
 fn write_all(broker: SocketAddr, partitions: usize) -> Result<()> {
     let all: Vec<_> = (0..).take(partitions).collect();
     all.chunks(PARTITIONS_PER_REQUEST).try_for_each(|some| {
-        wait_for("acknowledgements", || {
+        wait_for("acknowledgements", WAIT_MAX, POLL_INTERVAL, || {
             connected(broker, async |channel| {
                 let mut producer = ProducerClient::new(channel);
                 let response = producer.produce(request_for(some)?).await?.into_inner();
@@ -178,7 +175,7 @@ fn request_for(partitions: &[i32]) -> Result<ProduceRequest> {
 fn await_hibernation(cluster: &Cluster, partitions: usize) -> Result<()> {
     let wanted = format!("strandline_hibernating_partitions {partitions}");
     cluster.running().try_for_each(|broker| {
-        wait_for(&wanted, || {
+        wait_for(&wanted, WAIT_MAX, POLL_INTERVAL, || {
             let (metrics, _) = block_on(timed_page(broker.http_address(), "/metrics"))?;
             Ok(metrics.lines().any(|line| line == wanted))
         })
@@ -186,17 +183,8 @@ fn await_hibernation(cluster: &Cluster, partitions: usize) -> Result<()> {
 }
 
 fn await_successors(cluster: &Cluster, killed: usize) -> Result<()> {
-    wait_for("new leaders", || {
+    wait_for("new leaders", WAIT_MAX, POLL_INTERVAL, || {
         let leaders = cluster.leaders(TOPIC);
         Ok(leaders.is_ok_and(|all| !all.contains(&killed)))
     })
-}
-
-fn wait_for(what: &str, is_done: impl Fn() -> Result<bool>) -> Result<()> {
-    let began = Instant::now();
-    while !is_done()? {
-        ensure!(began.elapsed() < WAIT_MAX, "no {what} within {WAIT_MAX:?}");
-        thread::sleep(POLL_INTERVAL);
-    }
-    Ok(())
 }

@@ -6,7 +6,9 @@ use super::Setup;
 use super::durable::BATCH_BYTES;
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
-use crate::harness::{Bound, Figure, OneProcessor, Pass, Rounds, Scratch, Subject, alternate};
+use crate::harness::{
+    Bound, Figure, Pass, Rounds, Scratch, Subject, alternate, unpinned_and_pinned,
+};
 use crate::load::{Producer, Protocol, encoded_batch, raw_ping_pong};
 
 const ROUND_TRIPS: u64 = 4_000;
@@ -18,16 +20,8 @@ const RAW_ECHO: usize = 3;
 /// P6: the median latency in excess of an echo's: tonic's for the gRPC port, plain TCP for the Kafka port. gRPC against
 /// plain TCP is shown for comparison.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
-    let unpinned = rounds(setup)?;
-    let pinned = {
-        let _pin = OneProcessor::pin()?;
-        rounds(setup)?
-    };
     let mut figures = Vec::new();
-    for (rounds, how) in [
-        (&unpinned, "all processors"),
-        (&pinned, "one processor for both ends"),
-    ] {
+    for (rounds, how) in &unpinned_and_pinned(|| rounds(setup))? {
         for (protocol, floor, bound) in [
             (Protocol::Grpc, TONIC_ECHO, Bound::AtMost(40.0)),
             (Protocol::Grpc, RAW_ECHO, Bound::None),
@@ -80,9 +74,7 @@ fn rounds(setup: &Setup) -> Result<Rounds> {
     // The broker assigns connections to cores round-robin. Creating the topic used one gRPC connection, so use one
     // Kafka connection too: both ports then reach the same core in each round.
     let first = Producer { batches: 1, ..load };
-    broker.measure_at(Protocol::Kafka, |address| {
-        first.run(Protocol::Kafka, address)
-    })?;
+    first.run(Protocol::Kafka, broker.kafka_address())?;
     alternate(
         setup.rounds,
         vec![

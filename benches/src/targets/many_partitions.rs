@@ -1,16 +1,15 @@
 //! P12: produce over 1,000 partitions of three replicas on three brokers, against the same over 10.
 
-use std::thread;
 use std::time::Duration;
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use bytes::Bytes;
 
 use super::Setup;
 use super::durable::BATCH_BYTES;
 use crate::broker::Durability;
 use crate::cluster::{BROKERS, Cluster, files_of, with_retries};
-use crate::harness::{Bound, Figure, Latencies, Pass, Scratch, Subject, alternate};
+use crate::harness::{Bound, Figure, Pass, Scratch, Subject, alternate, concurrently};
 use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame};
 
 const FEW: usize = 10;
@@ -87,29 +86,15 @@ impl Load {
     fn run(&self, cluster: &Cluster, until: fn(u64) -> Until) -> Result<Pass> {
         let led = self.0.iter().enumerate();
         let led = led.filter(|(_, messages)| !messages.is_empty());
-        thread::scope(|scope| {
-            let mut running = Vec::new();
-            for (broker, messages) in led {
-                let address = cluster.address(broker)?;
-                let load = ClosedLoop {
-                    streams: vec![messages.clone()],
-                    in_flight: IN_FLIGHT / BROKERS,
-                    until: until(messages.len() as u64),
-                    batch_bytes: BATCH_BYTES,
-                };
-                running.push(scope.spawn(move || load.run(address)));
-            }
-            let mut sum = Pass::default();
-            let mut latencies = Latencies::default();
-            for one in running {
-                let pass = one.join().map_err(|_| anyhow!("a load panicked"))??;
-                sum.seconds = sum.seconds.max(pass.seconds);
-                sum.batches += pass.batches;
-                sum.bytes += pass.bytes;
-                latencies.merge(pass.latencies);
-            }
-            sum.latencies = latencies;
-            Ok(sum)
-        })
+        let passes = concurrently(led, |(broker, messages)| {
+            let load = ClosedLoop {
+                streams: vec![messages.clone()],
+                in_flight: IN_FLIGHT / BROKERS,
+                until: until(messages.len() as u64),
+                batch_bytes: BATCH_BYTES,
+            };
+            load.run(cluster.address(broker)?)
+        })?;
+        Ok(Pass::together(passes))
     }
 }

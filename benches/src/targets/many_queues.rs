@@ -6,13 +6,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use amqp_wire::{AmqpMethod, FieldTable};
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use rustix::process::{Resource, getrlimit, setrlimit};
 
 use super::Setup;
 use super::memory::AT_REST;
-use crate::broker::{Broker, loopback_listeners};
-use crate::harness::{Figure, Pass, Resident, Scratch, Spread};
+use crate::broker::Broker;
+use crate::harness::{Figure, Pass, Resident, Scratch, Spread, concurrently};
 use crate::load::{
     AmqpPublisher, QueueAt, SMALL_BYTES, Tally, WINDOW, consume, first_delivery, publish,
 };
@@ -78,11 +78,7 @@ fn queues(setup: &Setup) -> Result<Vec<Figure>> {
 
 fn connections(setup: &Setup) -> Result<Vec<Figure>> {
     let (scratch, count) = (Scratch::new()?, setup.connections);
-    let mut flags = loopback_listeners();
-    flags.extend([
-        "--connections-max".to_owned(),
-        (count + SPARE_FILES).to_string(),
-    ]);
+    let flags = [format!("--connections-max={}", count + SPARE_FILES)];
     let broker = Broker::start_with(&setup.broker, &scratch.path().join("data"), &flags)?;
     let server = broker.amqp_address()?;
     AmqpConnection::open(server)?.declare(PROBE, &FieldTable::default())?;
@@ -161,18 +157,8 @@ fn in_shares<T: Send>(
     count: usize,
     work: impl Fn(Range<usize>) -> Result<T> + Sync,
 ) -> Result<Vec<T>> {
-    let work = &work;
-    thread::scope(|scope| {
-        let mut threads = Vec::new();
-        for client in 0..CLIENTS {
-            let share = count * client / CLIENTS..count * (client + 1) / CLIENTS;
-            threads.push(scope.spawn(move || work(share)));
-        }
-        let mut results = Vec::new();
-        for thread in threads {
-            results.push(thread.join().map_err(|_| anyhow!("a client panicked"))??);
-        }
-        Ok(results)
+    concurrently(0..CLIENTS, |client| {
+        work(count * client / CLIENTS..count * (client + 1) / CLIENTS)
     })
 }
 

@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 
 use super::Setup;
 use super::many_queues::{declare_all, fill_in_turn};
-use crate::broker::{Broker, loopback_listeners};
+use crate::broker::Broker;
 use crate::cluster::free_ports;
 use crate::harness::{Bound, Figure, Pass, Scratch, Spread, Subject, alternate};
 use crate::load::{AmqpPublisher, QueueAt, SMALL_BYTES, WINDOW, block_on, publish};
@@ -30,7 +30,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let (scratch, program) = (Scratch::new()?, rabbitmq_4()?);
     let (home, ports) = (std::path::absolute(scratch.path())?, free_ports(2)?);
     let [ours, theirs] = [0, 1].map(|at| SocketAddr::from((Ipv4Addr::LOCALHOST, ports[at])));
-    let flags = [loopback_listeners(), vec![format!("--management={ours}")]].concat();
+    let flags = [format!("--management={ours}")];
     let servers = MovingServers {
         setup,
         broker: Broker::start_with(&setup.broker, &home.join("data"), &flags)?,

@@ -41,10 +41,7 @@ fn first_start(setup: &Setup) -> Result<Figure> {
             Subject::new("start of a process", || {
                 let start = Instant::now();
                 FloorServer::Nothing.start(scratch.path())?;
-                Ok(Pass {
-                    seconds: start.elapsed().as_secs_f64(),
-                    ..Pass::default()
-                })
+                Ok(Pass::since(start, 0))
             }),
         ],
     )?;
@@ -120,9 +117,6 @@ fn start_and_acknowledge(
         batch_bytes: BATCH_BYTES,
     };
     one.run(broker.address())?;
-    let pass = Pass {
-        seconds: start.elapsed().as_secs_f64(),
-        ..Pass::default()
-    };
+    let pass = Pass::since(start, 0);
     Ok((pass, broker))
 }

@@ -197,9 +197,8 @@ fn timed(work: impl FnOnce() -> Result<()>) -> Result<Pass> {
     let start = Instant::now();
     work()?;
     Ok(Pass {
-        seconds: start.elapsed().as_secs_f64(),
         bytes: BATCHES * BATCH_BYTES as u64,
-        ..Pass::default()
+        ..Pass::since(start, 0)
     })
 }
 

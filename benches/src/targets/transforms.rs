@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use rpc::v1::TransformAction::{Delete, Pause, Resume};
 use rpc::v1::consumer_client::ConsumerClient;
 use rpc::v1::producer_client::ProducerClient;
@@ -18,8 +18,8 @@ use crate::broker::{Broker, Durability, connected};
 use crate::cluster::Cluster;
 use crate::harness::Bound::{self, AtLeast, AtMost};
 use crate::harness::{
-    Figure, Pass, Rounds, Scratch, Subject, WarmPages, alternate, children_of, measure_processes,
-    take_turns,
+    Figure, Pass, Rounds, Scratch, Subject, WarmPages, alternate, children_of, joined,
+    measure_processes, take_turns,
 };
 use crate::kafka_topics::set_config;
 use crate::load::transform::{BenchTransform, FILTER_AND_MASK, orders, write_orders};
@@ -124,10 +124,7 @@ fn failover(setup: &Setup, scratch: &Scratch) -> Result<Vec<Figure>> {
         cluster.await_whole()?;
         through(cluster.address(0)?)?;
         let (leader, killed) = (cluster.leader("in")?, Instant::now());
-        let pause = || Pass {
-            seconds: killed.elapsed().as_secs_f64(),
-            ..Pass::default()
-        };
+        let pause = || Pass::since(killed, 0);
         cluster.kill(leader)?;
         acknowledged(&cluster.addresses(), &message, WITHIN)?;
         passes[0].push(pause());
@@ -259,9 +256,7 @@ fn bad_programs(setup: &Setup, scratch: &Scratch) -> Result<Vec<Figure>> {
                 thread::sleep(Duration::from_millis(250));
                 bad.control(action)?;
             }
-            measuring
-                .join()
-                .map_err(|_| anyhow!("a load has panicked"))?
+            joined(measuring)
         })?;
         ensure!(
             program.is_none() || bad.describe()?.totals.is_some_and(|it| it.errors > 0),

@@ -73,17 +73,13 @@ pub(crate) fn get_each(broker: SocketAddr, queue: &str) -> Result<Pass> {
     while !tally.is_complete() {
         tally.count(&get(&mut connection, queue, SMALL_BYTES)?)?;
     }
-    let seconds = began.elapsed().as_secs_f64();
+    let pass = Pass::since(began, tally.arrived());
     ensure!(
         connection.ready(queue)? == 0,
         "messages are left after the last one"
     );
     connection.close()?;
-    Ok(Pass {
-        seconds,
-        batches: tally.arrived(),
-        ..Pass::default()
-    })
+    Ok(pass)
 }
 
 fn get(connection: &mut AmqpConnection, queue: &str, body_bytes: usize) -> Result<Vec<u8>> {

@@ -7,14 +7,14 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use rpc::v1::{CompactTopicRequest, DescribeCompactionRequest};
 
 use super::server::{Contender, Server};
 use crate::apache_kafka::ApacheKafka;
 use crate::broker::with_topics;
 use crate::harness::Bound::{self, AtLeast, AtMost};
-use crate::harness::{Figure, Pass, Resident, Scratch, Spread, WarmPages};
+use crate::harness::{Figure, Pass, Resident, Scratch, Spread, WarmPages, joined, wait_for};
 use crate::kafka_topics::set_config;
 use crate::load::{DirtyLog, KafkaOpenLoop, encoded_batch};
 use crate::targets::Setup;
@@ -162,9 +162,8 @@ impl CleanerBench {
             let start = Instant::now();
             self.clean(topic)?;
             Ok(Pass {
-                seconds: start.elapsed().as_secs_f64(),
                 bytes,
-                ..Pass::default()
+                ..Pass::since(start, 0)
             })
         };
         let warm = WarmPages::for_mebibytes(bytes >> 20, &self.scratch)?;
@@ -205,7 +204,7 @@ impl CleanerBench {
             while !cleaning.is_finished() {
                 step()?;
             }
-            cleaning.join().map_err(|_| anyhow!("cleaning panicked"))?
+            joined(cleaning)
         })?;
         self.log.check_cleaned(self.server.address()?, topic)
     }
@@ -249,14 +248,7 @@ impl CleanerBench {
             .path()
             .join("kafka-0/cleaner-offset-checkpoint");
         let cleaned = format!("{topic} 0 {}", self.log.records);
-        let deadline = Instant::now() + CLEANED_WITHIN;
-        while !fs::read_to_string(&path)?.lines().any(|it| it == cleaned) {
-            ensure!(
-                Instant::now() < deadline,
-                "Kafka has not cleaned {topic} within {CLEANED_WITHIN:?}"
-            );
-            thread::sleep(POLL_INTERVAL);
-        }
-        Ok(())
+        let is_cleaned = || Ok(fs::read_to_string(&path)?.lines().any(|it| it == cleaned));
+        wait_for("Kafka's cleaner", CLEANED_WITHIN, POLL_INTERVAL, is_cleaned)
     }
 }

@@ -1,10 +1,8 @@
 //! A transform works off a backlog: beside Kafka Streams on Apache Kafka, and beside the `jaq` command on a file.
 
 use std::fs;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -15,6 +13,7 @@ use crate::apache_kafka::ApacheKafka;
 use crate::harness::Bound::{self, AtLeast, AtMost};
 use crate::harness::{
     Child, Figure, Pass, Scratch, WarmPages, children_of, measure_processes, target_directory,
+    wait_for,
 };
 use crate::kafka_topics::stable_offset;
 use crate::load::transform::{
@@ -46,6 +45,7 @@ const RECORDS: u64 = BATCHES * ORDERS_PER_BATCH;
 /// Of the JVMs; Strandline has one.
 const WARM_UPS: usize = 6;
 const DONE_WITHIN: Duration = Duration::from_secs(180);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let (kafka, jaq) = (
@@ -106,27 +106,14 @@ fn work_off(
             measure_processes(&[&server.processes(), processors].concat(), || {
                 let start = Instant::now();
                 control(Resume)?;
-                await_outputs(address, end, start)
+                let is_done = || Ok(stable_offset(address, "out")? >= end);
+                wait_for("the outputs", DONE_WITHIN, POLL_INTERVAL, is_done)?;
+                Ok(Pass::since(start, RECORDS))
             })
         })?;
         eprintln!("    {:.0} records/s", pass.batches_per_second());
     }
     Ok(pass)
-}
-
-fn await_outputs(server: SocketAddr, end: u64, start: Instant) -> Result<Pass> {
-    while stable_offset(server, "out")? < end {
-        ensure!(
-            start.elapsed() < DONE_WITHIN,
-            "the outputs are incomplete after {DONE_WITHIN:?}"
-        );
-        thread::sleep(Duration::from_millis(25));
-    }
-    Ok(Pass {
-        seconds: start.elapsed().as_secs_f64(),
-        batches: RECORDS,
-        ..Pass::default()
-    })
 }
 
 fn install_jaq() -> Result<PathBuf> {

@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use amqp_wire::{FieldTable, FieldValue};
 use anyhow::{Context, Result};
 use model::name::QUEUE_LOGS_TOPIC;
-use rpc::v1::UpdateTopicRequest;
 
-use crate::broker::{Broker, Durability, with_topics};
+use crate::broker::{Broker, Durability};
 use crate::harness::Pass;
 use crate::load::{QueueAt, QueueProtocol, create_work_queue};
 use crate::rivals::{Rival, nats_version, on_path, rabbitmq_program};
@@ -82,7 +81,7 @@ impl Installed {
         ] {
             let broker = Broker::start(broker, &home.join(format!("strand-{}", all.len())))?;
             AmqpConnection::open(broker.amqp_address()?)?.declare(QUEUE, &quorum)?;
-            set_durability(&broker, durability)?;
+            broker.set_config(QUEUE_LOGS_TOPIC, "durability", &durability.config())?;
             let address = match protocol {
                 QueueProtocol::Grpc => broker.address(),
                 _ => broker.amqp_address()?,
@@ -157,17 +156,4 @@ impl Contender {
             Server::Other(rival) => rival.process.measure(load),
         }
     }
-}
-
-/// Sets the durability of all list queues. One must have been declared.
-fn set_durability(broker: &Broker, durability: Durability) -> Result<()> {
-    with_topics(broker.address(), async |mut topics| {
-        let request = UpdateTopicRequest {
-            name: QUEUE_LOGS_TOPIC.to_owned(),
-            set: [("durability".to_owned(), durability.config())].into(),
-            ..UpdateTopicRequest::default()
-        };
-        topics.update_topic(request).await?;
-        Ok(())
-    })
 }
