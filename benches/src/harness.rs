@@ -8,6 +8,7 @@ mod hops;
 mod latency;
 mod machine;
 mod markdown;
+pub(crate) mod metric;
 mod pass;
 mod pin;
 mod resident;
@@ -18,7 +19,7 @@ mod threads;
 mod wait;
 mod warm_pages;
 
-pub(crate) use alternation::{Rounds, Subject, alternate, take_turns};
+pub(crate) use alternation::{Floor, Rounds, Subject, alternate, take_turns};
 pub(crate) use child::{Child, announce, exit_with_parent, measure_processes};
 pub(crate) use cpu_time::{children_of, compiler_seconds};
 pub(crate) use figure::{Bound, Figure, print_json, print_table};

@@ -2,8 +2,9 @@
 
 use anyhow::{Context, Result};
 
-use super::Pass;
+use super::metric::Metric;
 use super::statistics::Spread;
+use super::{Figure, Pass};
 
 /// A median latency above this can only come from queueing.
 const QUEUED_MICROSECONDS: f64 = 100_000.0;
@@ -22,6 +23,9 @@ impl<'a, T> Subject<'a, T> {
         }
     }
 }
+
+/// The index of the subject that others are compared with, and its description.
+pub(crate) type Floor = (usize, &'static str);
 
 /// Passes indexed by subject, in the order given, and then by round.
 pub(crate) struct Rounds(Vec<Vec<Pass>>);
@@ -69,7 +73,32 @@ impl Rounds {
         Self(passes)
     }
 
-    /// A subject's figure in every round.
+    /// A subject's figure, without a floor.
+    pub(crate) fn alone(
+        &self,
+        target: &'static str,
+        what: impl Into<String>,
+        metric: Metric,
+        subject: usize,
+    ) -> Figure {
+        Figure::plain(target, what, self.values(subject, metric.of), metric.unit)
+    }
+
+    /// A subject's figure, and its ratio to a floor.
+    pub(crate) fn compared(
+        &self,
+        target: &'static str,
+        what: impl Into<String>,
+        metric: Metric,
+        subject: usize,
+        (floor, floor_is): Floor,
+    ) -> Figure {
+        let ratio = self.ratio(subject, floor, metric.of);
+        let figure = self.alone(target, what, metric, subject);
+        figure.over(floor_is, self.values(floor, metric.of), ratio)
+    }
+
+    /// A subject's value in every round.
     pub(crate) fn values(&self, subject: usize, figure: impl Fn(&Pass) -> f64) -> Spread {
         Spread::of(self.0[subject].iter().map(figure).collect())
     }

@@ -54,13 +54,13 @@ impl Figure {
     /// A figure without a floor or a bound.
     pub(crate) fn plain(
         target: &'static str,
-        what: String,
+        what: impl Into<String>,
         measured: Spread,
         unit: &'static str,
     ) -> Self {
         Self {
             target,
-            what,
+            what: what.into(),
             measured,
             unit,
             floor_is: "",
@@ -72,15 +72,41 @@ impl Figure {
         }
     }
 
+    /// Like `plain`, for a value that is measured once.
+    pub(crate) fn once(
+        target: &'static str,
+        what: impl Into<String>,
+        value: f64,
+        unit: &'static str,
+    ) -> Self {
+        Self::plain(target, what, Spread::single(value), unit)
+    }
+
+    /// Shows a floor. The bound still applies to the measurement itself.
+    pub(crate) fn beside(mut self, floor_is: &'static str, floor: Spread) -> Self {
+        (self.floor_is, self.floor) = (floor_is, Some(floor));
+        self
+    }
+
     /// Adds a floor, and the ratio to it.
-    pub(crate) fn over(self, floor_is: &'static str, floor: Spread, ratio: Spread) -> Self {
-        Self {
-            floor_is,
-            floor: Some(floor),
-            compared: ratio,
-            compared_unit: "x",
-            ..self
-        }
+    pub(crate) fn over(mut self, floor_is: &'static str, floor: Spread, ratio: Spread) -> Self {
+        (self.compared, self.compared_unit) = (ratio, "x");
+        self.beside(floor_is, floor)
+    }
+
+    /// Like `over`, for a figure and a floor that are measured once.
+    pub(crate) fn over_once(self, floor_is: &'static str, floor: f64) -> Self {
+        let ratio = self.measured.median / floor;
+        self.over(floor_is, Spread::single(floor), Spread::single(ratio))
+    }
+
+    pub(crate) fn with_bound(self, bound: Bound) -> Self {
+        Self { bound, ..self }
+    }
+
+    pub(crate) fn with_note(mut self, note: impl Into<String>) -> Self {
+        self.note = note.into();
+        self
     }
 
     /// Removes the bound if the floor could not sustain the requested rate.

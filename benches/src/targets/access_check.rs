@@ -166,18 +166,12 @@ fn role(number: usize) -> Result<RoleName> {
 fn time(rounds: &Rounds, what: String) -> Figure {
     let nanoseconds = |pass: &Pass| 1e9 / pass.batches_per_second();
     let ratio = rounds.ratio(0, 1, nanoseconds).median;
-    Figure {
-        target: "ACL",
-        what,
-        measured: rounds.values(0, nanoseconds),
-        unit: "ns",
-        floor_is: "10 rules",
-        floor: Some(rounds.values(1, nanoseconds)),
-        compared: rounds.values(0, nanoseconds),
-        compared_unit: "ns",
-        bound: Bound::AtMost(1_000.0),
-        note: format!("{ratio:.2} x the floor, whose rules stay in the processor's cache"),
-    }
+    Figure::plain("ACL", what, rounds.values(0, nanoseconds), "ns")
+        .beside("10 rules", rounds.values(1, nanoseconds))
+        .with_bound(Bound::AtMost(1_000.0))
+        .with_note(format!(
+            "{ratio:.2} x the floor, whose rules stay in the processor's cache"
+        ))
 }
 
 fn memory(setup: &Setup) -> Result<Figure> {
@@ -192,18 +186,10 @@ fn memory(setup: &Setup) -> Result<Figure> {
         Ok(Resident::of(broker.process_id())?.anonymous)
     };
     let (many, few) = (mebibytes(RULES_MAX)?, mebibytes(FEW_RULES)?);
-    Ok(Figure {
-        target: "ACL",
-        what: "anonymous memory that 100,000 rules add to a broker".to_owned(),
-        measured: Spread::single(many),
-        unit: "MiB",
-        floor_is: "10 rules",
-        floor: Some(Spread::single(few)),
-        compared: Spread::single(many - few),
-        compared_unit: "MiB",
-        bound: Bound::None,
-        note: "after a restart; includes what the allocator keeps from loading them".to_owned(),
-    })
+    let what = "anonymous memory that 100,000 rules add to a broker";
+    let mut figure = Figure::once("ACL", what, many, "MiB").beside("10 rules", Spread::single(few));
+    figure.compared = Spread::single(many - few);
+    Ok(figure.with_note("after a restart; includes what the allocator keeps from loading them"))
 }
 
 #[cfg(test)]

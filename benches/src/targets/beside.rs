@@ -5,35 +5,8 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 
 use super::Setup;
+use crate::harness::metric::Metric;
 use crate::harness::{Bound, Figure, Pass, Rounds, Subject, take_turns};
-
-/// A value derived from a pass.
-#[derive(Clone, Copy)]
-pub(crate) struct Metric {
-    pub(crate) name: &'static str,
-    pub(crate) unit: &'static str,
-    pub(crate) of: fn(&Pass) -> f64,
-}
-
-pub(crate) const fn metric(name: &'static str, unit: &'static str, of: fn(&Pass) -> f64) -> Metric {
-    Metric { name, unit, of }
-}
-
-pub(crate) const THROUGHPUT: Metric = metric("throughput", "GB/s", Pass::gigabytes_per_second);
-pub(crate) const CPU: Metric = metric("broker CPU", "cpu-s/GB", Pass::cpu_seconds_per_gigabyte);
-pub(crate) const RATE: Metric = metric("rate", "batches/s", Pass::batches_per_second);
-pub(crate) const CPU_EACH: Metric =
-    metric("broker CPU", "us/batch", Pass::cpu_microseconds_per_batch);
-pub(crate) const P50: Metric = metric("p50", "us", Pass::p50);
-pub(crate) const P99: Metric = metric("p99", "us", Pass::p99);
-pub(crate) const P999: Metric = metric("p99.9", "us", Pass::p999);
-pub(crate) const MEMORY: Metric = metric("memory afterwards", "MiB", |pass| {
-    pass.server_memory.anonymous
-});
-/// Includes mapped files, whose pages belong to the page cache.
-pub(crate) const RESIDENT: Metric = metric("memory and mapped files", "MiB", |pass| {
-    pass.server_memory.all
-});
 
 /// The target's id, the name of a load, a metric of its pass, and the bound on the ratio to the peer.
 pub(crate) type Comparison = (&'static str, &'static str, Metric, Bound);
@@ -123,30 +96,22 @@ pub(crate) fn ratios(
     (target, load, metric, bound): Comparison,
     has_rate: bool,
 ) -> Vec<Figure> {
-    let plain = |one: usize| {
-        let what = match one {
-            0 => format!("{load}, {}", metric.name),
-            _ => format!("{load}, {}, of {}", metric.name, servers[one].0),
-        };
-        Figure::plain(target, what, rounds.values(one, metric.of), metric.unit)
+    let what = |one: usize| match one {
+        0 => format!("{load}, {}", metric.name),
+        _ => format!("{load}, {}, of {}", metric.name, servers[one].0),
     };
     if servers.len() == 1 {
-        return vec![plain(0)];
+        return vec![rounds.alone(target, what(0), metric, 0)];
     }
     let peer = servers.iter().position(|(_, program)| program.is_none());
     let ours = (1..servers.len()).map(|other| (0, other));
     let theirs = (2..servers.len()).filter_map(|one| Some((one, peer?)));
     let ratio = |(one, other): (usize, usize)| {
         let has_target = one == 0 && Some(other) == peer;
-        let figure = Figure {
-            bound: if has_target { bound } else { Bound::None },
-            ..plain(one).over(
-                servers[other].0,
-                rounds.values(other, metric.of),
-                rounds.ratio(one, other, metric.of),
-            )
-        };
-        figure.unless_fell_behind(has_rate && rounds.fell_behind(other))
+        rounds
+            .compared(target, what(one), metric, one, (other, servers[other].0))
+            .with_bound(if has_target { bound } else { Bound::None })
+            .unless_fell_behind(has_rate && rounds.fell_behind(other))
     };
     ours.chain(theirs).map(ratio).collect()
 }
@@ -154,6 +119,7 @@ pub(crate) fn ratios(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::harness::metric::RATE;
 
     #[test]
     fn every_build_is_compared_with_the_peer_and_only_this_one_has_the_target() {

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::Setup;
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
+use crate::harness::metric::{CPU, THROUGHPUT};
 use crate::harness::{
     Bound, Child, Figure, Pass, Rounds, Scratch, Subject, WarmPages, alternate, unpinned_and_pinned,
 };
@@ -27,19 +28,15 @@ pub(super) fn cpu(setup: &Setup) -> Result<Vec<Figure>> {
         unpinned_and_pinned(|| rounds(setup, FloorServer::Receive))?;
     let mut figures = Vec::new();
     for (protocol, bound) in [(Protocol::Grpc, 1.5), (Protocol::Kafka, 1.3)] {
-        let figure = |rounds: &Rounds, how: &str, note: &str| Figure {
-            target: "P1",
-            what: format!(
+        let figure = |rounds: &Rounds, how: &str, note: &str| {
+            let what = format!(
                 "bulk produce, 64 KiB batches on {protocol}, page-cache, broker CPU, {how}"
-            ),
-            measured: rounds.values(protocol as usize, Pass::cpu_seconds_per_gigabyte),
-            unit: "cpu-s/GB",
-            floor_is: "receive + CRC-32C + pwrite",
-            floor: Some(rounds.values(FLOOR, Pass::cpu_seconds_per_gigabyte)),
-            compared: rounds.ratio(protocol as usize, FLOOR, Pass::cpu_seconds_per_gigabyte),
-            compared_unit: "x",
-            bound: Bound::AtMost(bound),
-            note: note.to_owned(),
+            );
+            let floor = (FLOOR, "receive + CRC-32C + pwrite");
+            rounds
+                .compared("P1", what, CPU, protocol as usize, floor)
+                .with_bound(Bound::AtMost(bound))
+                .with_note(note)
         };
         let [note, pinned_note] = match protocol {
             Protocol::Grpc => [
@@ -60,19 +57,13 @@ pub(super) fn cpu(setup: &Setup) -> Result<Vec<Figure>> {
 /// P2: GB/s over one connection.
 pub(super) fn throughput(setup: &Setup) -> Result<Vec<Figure>> {
     let rounds = rounds(setup, FloorServer::ReceiveOverlapped)?;
-    let figure = |protocol: Protocol| Figure {
-        target: "P2",
-        what: format!("bulk produce, 64 KiB batches on {protocol}, page-cache, throughput"),
-        measured: rounds.values(protocol as usize, Pass::gigabytes_per_second),
-        unit: "GB/s",
-        floor_is: "loopback TCP into CRC-32C + pwrite, overlapped",
-        floor: Some(rounds.values(FLOOR, Pass::gigabytes_per_second)),
-        compared: rounds.ratio(protocol as usize, FLOOR, Pass::gigabytes_per_second),
-        compared_unit: "x",
-        bound: Bound::AtLeast(0.9),
-        note: "limited by the one core that receives and writes, \
-               and by shared processors"
-            .to_owned(),
+    let floor = (FLOOR, "loopback TCP into CRC-32C + pwrite, overlapped");
+    let figure = |protocol: Protocol| {
+        let what = format!("bulk produce, 64 KiB batches on {protocol}, page-cache, throughput");
+        rounds
+            .compared("P2", what, THROUGHPUT, protocol as usize, floor)
+            .with_bound(Bound::AtLeast(0.9))
+            .with_note("limited by the one core that receives and writes, and by shared processors")
     };
     Ok([Protocol::Grpc, Protocol::Kafka].map(figure).into())
 }

@@ -12,14 +12,15 @@ use super::Setup;
 use super::bulk_produce::{BATCH_BYTES, BATCHES};
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
+use crate::harness::metric::CPU;
 use crate::harness::{
-    Bound, Figure, Pass, Rounds, Scratch, Subject, alternate, unpinned_and_pinned,
+    Bound, Figure, Floor, Rounds, Scratch, Subject, alternate, unpinned_and_pinned,
 };
 use crate::load::{CatchUp, Producer, Protocol, encoded_batch, receive_all};
 
-/// The floors' subject indexes, after the two ports.
-const SEND_FILE: usize = 2;
-const TONIC_STREAM: usize = 3;
+/// The floors follow the two ports.
+const SEND_FILE: Floor = (2, "sendfile");
+const TONIC_STREAM: Floor = (3, "tonic server stream of map slices");
 
 /// P8: the broker's CPU seconds per GB, unpinned and with everything on one processor.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
@@ -73,7 +74,7 @@ fn rounds(setup: &Setup) -> Result<Rounds> {
     )
 }
 
-fn over(rounds: &Rounds, how: &str, protocol: Protocol, floor: usize, bound: f64) -> Figure {
+fn over(rounds: &Rounds, how: &str, protocol: Protocol, floor: Floor, bound: f64) -> Figure {
     let note = match protocol {
         Protocol::Grpc => {
             "limited by the copy from the map into the socket, which sendfile has not"
@@ -82,23 +83,13 @@ fn over(rounds: &Rounds, how: &str, protocol: Protocol, floor: usize, bound: f64
             "1 MiB a request, one in flight: a round trip each, and pages mapped to find the batches in them"
         }
     };
-    Figure {
-        target: "P8",
-        what: format!(
-            "catch-up fetch on {protocol}, 64 KiB batches, encoded, in the page cache, broker CPU, {how}"
-        ),
-        measured: rounds.values(protocol as usize, Pass::cpu_seconds_per_gigabyte),
-        unit: "cpu-s/GB",
-        floor_is: match floor {
-            SEND_FILE => "sendfile",
-            _ => "tonic server stream of map slices",
-        },
-        floor: Some(rounds.values(floor, Pass::cpu_seconds_per_gigabyte)),
-        compared: rounds.ratio(protocol as usize, floor, Pass::cpu_seconds_per_gigabyte),
-        compared_unit: "x",
-        bound: Bound::AtMost(bound),
-        note: note.to_owned(),
-    }
+    let what = format!(
+        "catch-up fetch on {protocol}, 64 KiB batches, encoded, in the page cache, broker CPU, {how}"
+    );
+    rounds
+        .compared("P8", what, CPU, protocol as usize, floor)
+        .with_bound(Bound::AtMost(bound))
+        .with_note(note)
 }
 
 /// Writes the file that the floors send, with as many bytes as the broker sends.

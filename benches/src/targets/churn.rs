@@ -20,7 +20,7 @@ use super::Setup;
 use super::deep_queue::disk_bytes;
 use crate::broker::{Durability, connected};
 use crate::cluster::{Cluster, POLL_INTERVAL, files_of};
-use crate::harness::{Bound, Figure, Resident, Scratch, Spread};
+use crate::harness::{Bound, Figure, Resident, Scratch};
 use crate::load::{QueueAt, WINDOW, block_on};
 use crate::wire::AmqpConnection;
 
@@ -82,17 +82,10 @@ fn come_and_go(setup: &Setup) -> Result<Vec<Figure>> {
         let what = format!("{what} of three brokers after {cycles} cycles");
         let (first, second) = all.split_at(all.len() / 2);
         let highest = |half: &[f64]| half.iter().copied().fold(0.0, f64::max);
-        Figure {
-            bound: Bound::AtMost(RATIO_MAX),
-            note: format!("by period: {all:.0?}"),
-            ..ratio(
-                what,
-                highest(second),
-                unit,
-                "the first half",
-                highest(first),
-            )
-        }
+        Figure::once(TARGET, what, highest(second), unit)
+            .over_once("the first half", highest(first))
+            .with_bound(Bound::AtMost(RATIO_MAX))
+            .with_note(format!("by period: {all:.0?}"))
     });
     Ok(figures.collect())
 }
@@ -196,15 +189,9 @@ fn after_drain(setup: &Setup) -> Result<Figure> {
     let at_once = memory(&cluster)?;
     thread::sleep(AT_REST);
     let what = format!("anonymous memory of three brokers, {DRAINED_MESSAGES} messages drained");
-    Ok(Figure {
-        note: format!("after {AT_REST:?}; {at_once:.1} MiB at the end of the drain"),
-        ..ratio(what, memory(&cluster)?, "MiB", "before the fill", before)
-    })
-}
-
-fn ratio(what: String, value: f64, unit: &'static str, to: &'static str, floor: f64) -> Figure {
-    let figure = Figure::plain(TARGET, what, Spread::single(value), unit);
-    figure.over(to, Spread::single(floor), Spread::single(value / floor))
+    let note = format!("after {AT_REST:?}; {at_once:.1} MiB at the end of the drain");
+    let figure = Figure::once(TARGET, what, memory(&cluster)?, "MiB");
+    Ok(figure.over_once("before the fill", before).with_note(note))
 }
 
 /// The sums over all brokers, in the order of [`SIZES`].

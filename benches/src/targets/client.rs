@@ -11,10 +11,9 @@ use strandline_client::{
 
 use super::Setup;
 use crate::broker::{Broker, Durability};
-use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, alternate};
-use crate::load::{
-    CatchUp, ClosedLoop, Protocol, Until, batch_of, block_on, produce_frame, through,
-};
+use crate::harness::metric::{P50, RATE, metric};
+use crate::harness::{Figure, Latencies, Pass, Rounds, Scratch, Subject, alternate};
+use crate::load::{self, CatchUp, Protocol, batch_of, block_on, through};
 
 /// Records per pass.
 const RECORDS: u64 = 400_000;
@@ -36,22 +35,19 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let address = broker.address();
     let batch = batch_of(BATCH_RECORDS as usize, VALUE_BYTES, VALUE_BYTES)?;
     let batch_bytes = batch.len();
-    let raw = |topic| -> Result<ClosedLoop> {
-        Ok(ClosedLoop {
-            streams: vec![vec![produce_frame(topic, 0, batch.clone())?]],
-            in_flight: 8,
-            until: Until::Batches(RECORDS / BATCH_RECORDS),
-            batch_bytes,
-        })
+    let raw = |topic| load::Producer {
+        topic,
+        batch: &batch,
+        in_flight: 8,
+        batches: RECORDS / BATCH_RECORDS,
     };
-    let (into, fill) = (raw(IN)?, raw(OUT)?);
-    fill.run(address)?;
+    raw(OUT).run(Protocol::Grpc, address)?;
     let produced = alternate(
         setup.rounds,
         vec![
             Subject::new("Producer", || block_on(produce(address))),
             Subject::new("encoded batches, 8 in flight", || {
-                into.run(address).map(as_records)
+                raw(IN).run(Protocol::Grpc, address).map(as_records)
             }),
         ],
     )?;
@@ -80,47 +76,34 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
             }),
         ],
     )?;
-    let rate =
-        |rounds, what: &str, is| over(rounds, what, Pass::batches_per_second, ("records/s", is));
+    let figure = |rounds: &Rounds, what: &str, metric, floor_is| {
+        rounds
+            .compared("API", what, metric, 0, (1, floor_is))
+            .with_note(
+                "the client makes records of batches and batches of records, and checks them",
+            )
+    };
+    let rate = metric("rate", "records/s", RATE.of);
     Ok(vec![
-        rate(
+        figure(
             &produced,
             "client, records of 100 bytes produced",
+            rate,
             "the bare API, encoded batches",
         ),
-        rate(
+        figure(
             &consumed,
             "client, the same consumed",
+            rate,
             "the bare API, batches not decoded",
         ),
-        over(
+        figure(
             &passed,
             "client, from send to next, one at a time, p50",
-            Pass::p50,
-            ("us", "the bare API"),
+            P50,
+            "the bare API",
         ),
     ])
-}
-
-fn over(
-    rounds: &Rounds,
-    what: &str,
-    figure: fn(&Pass) -> f64,
-    (unit, floor_is): (&'static str, &'static str),
-) -> Figure {
-    Figure {
-        target: "API",
-        what: what.to_owned(),
-        measured: rounds.values(0, figure),
-        unit,
-        floor_is,
-        floor: Some(rounds.values(1, figure)),
-        compared: rounds.ratio(0, 1, figure),
-        compared_unit: "x",
-        bound: Bound::None,
-        note: "the client makes records of batches and batches of records, and checks them"
-            .to_owned(),
-    }
 }
 
 /// Converts a pass's batch count to a record count.

@@ -88,9 +88,9 @@ impl TimedPage {
 
     /// `floor` was requested as often as this page.
     fn figures(&self, floor: &Self) -> Vec<Figure> {
-        let bounded = |what: &str, value, unit, bound| Figure {
-            bound: Bound::AtMost(bound),
-            ..plain(&format!("{}, {what}", self.path), vec![value], unit)
+        let bounded = |what: &str, value, unit, bound| {
+            let what = format!("{}, {what}", self.path);
+            Figure::once(TARGET, what, value, unit).with_bound(Bound::AtMost(bound))
         };
         let pairs = self.times.iter().zip(&floor.times);
         let ratio = Spread::of(pairs.map(|(page, floor)| page / floor).collect());

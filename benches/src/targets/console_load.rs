@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use self::audience::{Audience, AudienceReport, TAB_CONNECTIONS};
 use super::Setup;
 use crate::broker::{Broker, Durability};
+use crate::harness::metric::{P50, P99};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Spread, Subject, joined, take_turns};
 use crate::load::{OpenLoop, Producer, Protocol, block_on, order_batch, produce_frame};
 
@@ -32,9 +33,6 @@ const ALL: [(Audience, &str); 3] = [
     (Audience::Searchers, "the readers, tabs and 4 searches"),
 ];
 
-const PERCENTILES: [(&str, Percentile); 2] = [("p50", Pass::p50), ("p99", Pass::p99)];
-
-type Percentile = fn(&Pass) -> f64;
 type Turn = (Pass, AudienceReport);
 
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
@@ -61,7 +59,8 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
 /// The noise of the `undisturbed` turns, and the ratios to them.
 fn latency_figures(rounds: &Rounds, undisturbed: &[Turn], rate: f64) -> Vec<Figure> {
     let mut figures = Vec::new();
-    for (percentile, of) in PERCENTILES {
+    for metric in [P50, P99] {
+        let (percentile, of) = (metric.name, metric.of);
         let floor = rounds.values(0, of);
         let relative = undisturbed.iter().map(|(pass, _)| of(pass) / floor.median);
         let noise = Spread::of(relative.collect());
@@ -69,12 +68,11 @@ fn latency_figures(rounds: &Rounds, undisturbed: &[Turn], rate: f64) -> Vec<Figu
         figures.push(Figure::plain(TARGET, what, noise, "x their median"));
         for (subject, (audience, name)) in ALL.into_iter().enumerate().skip(1) {
             let what = format!("produce {rate:.0} batches/s with {name}, {percentile}");
-            let mut figure = Figure::plain(TARGET, what, rounds.values(subject, of), "us");
+            let mut figure = rounds.compared(TARGET, what, metric, subject, (0, "nobody looking"));
             if audience == Audience::Readers && percentile == "p99" {
                 figure.bound = Bound::AtMost(noise.high);
                 figure.note = "the target is the upper end of the noise's 95 % interval".to_owned();
             }
-            let figure = figure.over("nobody looking", floor, rounds.ratio(subject, 0, of));
             figures.push(figure.unless_fell_behind(rounds.fell_behind(0)));
         }
     }

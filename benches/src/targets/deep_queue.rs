@@ -14,7 +14,7 @@ use super::Setup;
 use super::many_queues::{PROBE_FOR, declare_all, fill_in_turn, memory_at_rest, p99_over};
 use crate::broker::Broker;
 use crate::cluster::Cluster;
-use crate::harness::{Figure, Scratch, Spread, joined};
+use crate::harness::{Figure, Scratch, joined};
 use crate::load::{QueueAt, WINDOW, first_delivery};
 use crate::wire::AmqpConnection;
 
@@ -118,8 +118,7 @@ fn drain(broker: &Broker, data: &Path, messages: u64) -> Result<[Figure; 2]> {
     }
     let (full, left) = (full as f64 / MEBIBYTE, disk_bytes(data) as f64 / MEBIBYTE);
     let what = format!("disk in use {:.1?} after the drain", began.elapsed());
-    let (floor, ratio) = (Spread::single(full), Spread::single(left / full));
-    let disk = figure(what, left, "MiB").over("before the drain", floor, ratio);
+    let disk = figure(what, left, "MiB").over_once("before the drain", full);
     let what = "drained, each message once".to_owned();
     Ok([
         figure(what, drained.batches_per_second(), "messages/s"),
@@ -179,7 +178,7 @@ fn memory(of: &str, before: f64, after: f64, messages: u64) -> Figure {
 /// Also prints the value, so that it is not lost if a later step fails.
 fn figure(what: String, value: f64, unit: &'static str) -> Figure {
     eprintln!("  {what}: {value:.1} {unit}");
-    Figure::plain(TARGET, what, Spread::single(value), unit)
+    Figure::once(TARGET, what, value, unit)
 }
 
 /// The index of the one queue log that has records.

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use super::Setup;
 use super::bulk_produce::BATCH_BYTES;
 use crate::broker::{Broker, Durability};
+use crate::harness::metric::{MEAN, P999};
 use crate::harness::{
     Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, WarmPages, joined, take_turns,
 };
@@ -74,40 +75,20 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         let of = |turns: &Vec<[Pass; 2]>| turns.iter().map(|turn| turn[which].clone()).collect();
         Rounds::new(turns.iter().map(of).collect())
     };
-    let (produced, created) = (rounds(0), rounds(1));
+    let (produced, created, floor) = (rounds(0), rounds(1), (0, "undisturbed"));
     let mut figures = Vec::new();
     for (subject, (disturbance, name)) in ALL.into_iter().enumerate().skip(1) {
         let what = format!("produce 64 KiB batches at 100 MB/s while {name}, p99.9");
-        let tail = Figure {
-            note: disturbance.note(setup.gigabytes),
-            ..figure(&produced, subject, what, Pass::p999, 2.0)
-        };
+        let tail = produced
+            .compared("P15", what, P999, subject, floor)
+            .with_bound(Bound::AtMost(2.0))
+            .with_note(disturbance.note(setup.gigabytes));
         figures.push(tail.unless_fell_behind(produced.fell_behind(0)));
         let what = format!("create a topic while {name}, mean");
-        figures.push(figure(&created, subject, what, Pass::mean, 1.5));
+        let creation = created.compared("P15", what, MEAN, subject, floor);
+        figures.push(creation.with_bound(Bound::AtMost(1.5)));
     }
     Ok(figures)
-}
-
-fn figure(
-    rounds: &Rounds,
-    subject: usize,
-    what: String,
-    of: fn(&Pass) -> f64,
-    bound: f64,
-) -> Figure {
-    Figure {
-        target: "P15",
-        what,
-        measured: rounds.values(subject, of),
-        unit: "us",
-        floor_is: "undisturbed",
-        floor: Some(rounds.values(0, of)),
-        compared: rounds.ratio(subject, 0, of),
-        compared_unit: "x",
-        bound: Bound::AtMost(bound),
-        note: String::new(),
-    }
 }
 
 /// Runs on a new broker. Returns the passes for producing and for concurrent topic creation.

@@ -7,7 +7,8 @@ use anyhow::Result;
 use super::Setup;
 use crate::broker::{Broker, Durability};
 use crate::floor::group_commit;
-use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, alternate};
+use crate::harness::metric::{Metric, P99, RATE};
+use crate::harness::{Bound, Figure, Floor, Scratch, Subject, alternate};
 use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame};
 
 pub(super) const BATCH_BYTES: usize = 1 << 10;
@@ -15,7 +16,7 @@ pub(super) const CALLERS: usize = 64;
 pub(super) const WARM_UP: Duration = Duration::from_millis(300);
 pub(super) const MEASURED: Duration = Duration::from_millis(1500);
 
-const FLOOR: usize = 2;
+const FLOOR: Floor = (2, "group commit, 64 callers");
 
 /// P4: batches per second and p99, for 64 streams of one in flight, and for one stream of 64.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
@@ -53,39 +54,21 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         (0, "64 streams of one in flight", 0.8),
         (1, "one stream of 64 in flight", 1.2),
     ] {
-        figures.push(rate(&rounds, subject, how, bound));
-        figures.push(tail(&rounds, subject, how));
+        let figure = |metric: Metric| {
+            let what = format!(
+                "durable produce, 1 KiB batches, one partition, {how}, {}",
+                metric.name
+            );
+            rounds.compared("P4", what, metric, subject, FLOOR)
+        };
+        figures.extend([
+            figure(RATE)
+                .with_bound(Bound::AtLeast(bound))
+                .with_note("limited by CPU: HTTP/2, sockets, tasks and allocations"),
+            figure(P99).with_bound(Bound::AtMost(2.0)).with_note(
+                "under other load a p99 measures the scheduler: compare it with the floor's only",
+            ),
+        ]);
     }
     Ok(figures)
-}
-
-fn rate(rounds: &Rounds, subject: usize, how: &str, bound: f64) -> Figure {
-    Figure {
-        target: "P4",
-        what: format!("durable produce, 1 KiB batches, one partition, {how}, rate"),
-        measured: rounds.values(subject, Pass::batches_per_second),
-        unit: "batches/s",
-        floor_is: "group commit, 64 callers",
-        floor: Some(rounds.values(FLOOR, Pass::batches_per_second)),
-        compared: rounds.ratio(subject, FLOOR, Pass::batches_per_second),
-        compared_unit: "x",
-        bound: Bound::AtLeast(bound),
-        note: "limited by the time of a sync and by wake-ups".to_owned(),
-    }
-}
-
-fn tail(rounds: &Rounds, subject: usize, how: &str) -> Figure {
-    Figure {
-        target: "P4",
-        what: format!("durable produce, 1 KiB batches, one partition, {how}, p99"),
-        measured: rounds.values(subject, Pass::p99),
-        unit: "us",
-        floor_is: "group commit, 64 callers",
-        floor: Some(rounds.values(FLOOR, Pass::p99)),
-        compared: rounds.ratio(subject, FLOOR, Pass::p99),
-        compared_unit: "x",
-        bound: Bound::AtMost(2.0),
-        note: "under other load a p99 measures the scheduler: compare it with the floor's only"
-            .to_owned(),
-    }
 }

@@ -5,7 +5,8 @@ use anyhow::Result;
 use super::Setup;
 use super::durable::{BATCH_BYTES, MEASURED, WARM_UP};
 use crate::broker::{Broker, Durability};
-use crate::harness::{Bound, Figure, Pass, Scratch, Subject, alternate};
+use crate::harness::metric::P99;
+use crate::harness::{Bound, Figure, Scratch, Subject, alternate};
 use crate::load::{ClosedLoop, OpenLoop, Until, encoded_batch, produce_frame};
 
 /// The number of partitions, and of streams in both cases.
@@ -62,16 +63,11 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
             }),
         ],
     )?;
-    Ok(vec![Figure {
-        target: "P5",
-        what: format!("durable produce, 64 partitions, {rate:.0} batches/s of 1 KiB, open loop, p99"),
-        measured: rounds.values(0, Pass::p99),
-        unit: "us",
-        floor_is: "the same over one partition",
-        floor: Some(rounds.values(1, Pass::p99)),
-        compared: rounds.ratio(0, 1, Pass::p99),
-        compared_unit: "x",
-        bound: Bound::AtMost(1.5),
-        note: "limited by syncs: each partition is a file of its own; counted from when a batch was due".to_owned(),
-    }])
+    let what =
+        format!("durable produce, 64 partitions, {rate:.0} batches/s of 1 KiB, open loop, p99");
+    let figure = rounds
+        .compared("P5", what, P99, 0, (1, "the same over one partition"))
+        .with_bound(Bound::AtMost(1.5))
+        .with_note("counted from when a batch was due");
+    Ok(vec![figure])
 }

@@ -38,37 +38,18 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         taken.push(silence.as_secs_f64() / ELECTION_TIMEOUT.as_secs_f64());
         cluster.restart(leader)?;
     }
-    let compared = Spread::of(taken);
-    let timeout = ELECTION_TIMEOUT.as_secs_f64() * 1e3;
-    let (p50, p99) = (
-        latencies.percentile(50.0) / 1e3,
-        latencies.percentile(99.0) / 1e3,
-    );
+    let timeout = Spread::single(ELECTION_TIMEOUT.as_secs_f64() * 1e3);
+    let figure =
+        |what: &str, percent| Figure::once("P11", what, latencies.percentile(percent) / 1e3, "ms");
+    let what = "leader of three brokers killed, until the next acknowledge, median";
     Ok(vec![
-        Figure {
-            target: "P11",
-            what: "leader of three brokers killed, until the next acknowledge, median".to_owned(),
-            measured: Spread::single(p50),
-            unit: "ms",
-            floor_is: "the election timeout",
-            floor: Some(Spread::single(timeout)),
-            compared,
-            compared_unit: "x",
-            bound: Bound::AtMost(1.5),
-            note: "somebody stands once it has heard nothing for the election timeout to 4/3 of it"
-                .to_owned(),
-        },
-        Figure {
-            target: "P11",
-            what: "the same, p99".to_owned(),
-            measured: Spread::single(p99),
-            unit: "ms",
-            floor_is: "the election timeout",
-            floor: Some(Spread::single(timeout)),
-            compared: Spread::single(p99),
-            compared_unit: "ms",
-            bound: Bound::AtMost(1_000.0),
-            note: format!("of {} kills: the worst one", setup.rounds * KILLS_PER_ROUND),
-        },
+        figure(what, 50.0)
+            .over("the election timeout", timeout, Spread::of(taken))
+            .with_bound(Bound::AtMost(1.5))
+            .with_note("a follower starts an election after 1 to 4/3 election timeouts"),
+        figure("the same, p99", 99.0)
+            .beside("the election timeout", timeout)
+            .with_bound(Bound::AtMost(1_000.0))
+            .with_note(format!("of {} kills", setup.rounds * KILLS_PER_ROUND)),
     ])
 }

@@ -7,10 +7,9 @@ use super::bulk_produce::{BATCH_BYTES, RawReceiver};
 use super::catch_up::write_file;
 use super::durable::{self, CALLERS, MEASURED, WARM_UP};
 use crate::floor::{FloorServer, group_commit};
-use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, alternate};
-use crate::load::{
-    CatchUp, ClosedLoop, Protocol, Until, encoded_batch, produce_frame, raw_ping_pong, receive_all,
-};
+use crate::harness::metric::{CPU, P50, P99, RATE, THROUGHPUT};
+use crate::harness::{Figure, Scratch, Subject, alternate};
+use crate::load::{CatchUp, Producer, Protocol, encoded_batch, raw_ping_pong, receive_all};
 
 /// P1's floor against itself.
 pub(super) fn against_itself(setup: &Setup) -> Result<Vec<Figure>> {
@@ -24,22 +23,13 @@ pub(super) fn against_itself(setup: &Setup) -> Result<Vec<Figure>> {
             Subject::new("A again", || floor.pass(&batch)),
         ],
     )?;
-    let figure = |what: &str, unit, of: fn(&Pass) -> f64| Figure {
-        target: "A/A",
-        what: format!("receive + CRC-32C + pwrite against itself, {what}"),
-        measured: rounds.values(0, of),
-        unit,
-        floor_is: "the same",
-        floor: Some(rounds.values(1, of)),
-        compared: rounds.ratio(0, 1, of),
-        compared_unit: "x",
-        bound: Bound::None,
-        note: "a difference smaller than this one's spread is none".to_owned(),
+    let figure = |name: &str, metric| {
+        let what = format!("receive + CRC-32C + pwrite against itself, {name}");
+        rounds
+            .compared("A/A", what, metric, 0, (1, "the same"))
+            .with_note("a difference smaller than this one's spread is none")
     };
-    Ok(vec![
-        figure("CPU", "cpu-s/GB", Pass::cpu_seconds_per_gigabyte),
-        figure("throughput", "GB/s", Pass::gigabytes_per_second),
-    ])
+    Ok(vec![figure("CPU", CPU), figure("throughput", THROUGHPUT)])
 }
 
 /// Every floor, without a broker.
@@ -54,17 +44,17 @@ pub(super) fn all(setup: &Setup) -> Result<Vec<Figure>> {
     let (stub, stub_address) = FloorServer::StubBroker.start(&file)?;
     let (echo, echo_address) = FloorServer::RawEcho.start(scratch.path())?;
     let bytes = file.metadata()?.len();
-    let ping_pong = ClosedLoop {
-        streams: vec![vec![produce_frame("echo", 0, small.clone())?]],
+    let ping_pong = Producer {
+        topic: "echo",
+        batch: &small,
         in_flight: 1,
-        until: Until::Batches(4_000),
-        batch_bytes: small.len(),
+        batches: 4_000,
     };
-    let bulk = ClosedLoop {
-        streams: vec![vec![produce_frame("echo", 0, batch.clone())?]],
+    let bulk = Producer {
+        batch: &batch,
         in_flight: 64,
-        until: Until::Batches(bytes / batch.len() as u64),
-        batch_bytes: batch.len(),
+        batches: bytes / batch.len() as u64,
+        ..ping_pong
     };
     let read = CatchUp {
         topic: "file",
@@ -77,13 +67,13 @@ pub(super) fn all(setup: &Setup) -> Result<Vec<Figure>> {
             Subject::new("receive", || receive.pass(&batch)),
             Subject::new("receive, overlapped", || overlapped.pass(&batch)),
             Subject::new("tonic bulk produce", || {
-                stub.measure(|| bulk.run(stub_address))
+                stub.measure(|| bulk.run(Protocol::Grpc, stub_address))
             }),
             Subject::new("group commit", || {
                 group_commit(scratch.path(), &small, CALLERS, WARM_UP, MEASURED)
             }),
             Subject::new("tonic echo", || {
-                stub.measure(|| ping_pong.run(stub_address))
+                stub.measure(|| ping_pong.run(Protocol::Grpc, stub_address))
             }),
             Subject::new("raw echo", || {
                 echo.measure(|| raw_ping_pong(echo_address, &small, 4_000))
@@ -96,68 +86,20 @@ pub(super) fn all(setup: &Setup) -> Result<Vec<Figure>> {
             }),
         ],
     )?;
-    let cpu = Pass::cpu_seconds_per_gigabyte;
-    let speed = Pass::gigabytes_per_second;
-    Ok(vec![
-        figure(
-            &rounds,
-            0,
-            "P1",
-            "receive + CRC-32C + pwrite",
-            "cpu-s/GB",
-            cpu,
-        ),
-        figure(&rounds, 1, "P2", "receive, overlapped", "GB/s", speed),
-        figure(
-            &rounds,
-            2,
-            "P1",
-            "tonic taking 64 KiB batches",
-            "cpu-s/GB",
-            cpu,
-        ),
-        figure(
-            &rounds,
-            2,
-            "P2",
-            "tonic taking 64 KiB batches",
-            "GB/s",
-            speed,
-        ),
-        figure(
-            &rounds,
-            3,
-            "P4",
-            "group commit",
-            "batches/s",
-            Pass::batches_per_second,
-        ),
-        figure(&rounds, 3, "P4", "group commit, p99", "us", Pass::p99),
-        figure(&rounds, 4, "P6", "tonic echo, p50", "us", Pass::p50),
-        figure(&rounds, 5, "P6", "raw TCP echo, p50", "us", Pass::p50),
-        figure(&rounds, 6, "P8", "sendfile", "cpu-s/GB", cpu),
-        figure(&rounds, 7, "P8", "tonic server stream", "cpu-s/GB", cpu),
-    ])
-}
-
-fn figure(
-    rounds: &Rounds,
-    subject: usize,
-    target: &'static str,
-    what: &str,
-    unit: &'static str,
-    of: fn(&Pass) -> f64,
-) -> Figure {
-    Figure {
-        target,
-        what: format!("floor: {what}"),
-        measured: rounds.values(subject, of),
-        unit,
-        floor_is: "",
-        floor: None,
-        compared: rounds.values(subject, of),
-        compared_unit: unit,
-        bound: Bound::None,
-        note: String::new(),
-    }
+    let rows = [
+        (0, "P1", "receive + CRC-32C + pwrite", CPU),
+        (1, "P2", "receive, overlapped", THROUGHPUT),
+        (2, "P1", "tonic taking 64 KiB batches", CPU),
+        (2, "P2", "tonic taking 64 KiB batches", THROUGHPUT),
+        (3, "P4", "group commit", RATE),
+        (3, "P4", "group commit, p99", P99),
+        (4, "P6", "tonic echo, p50", P50),
+        (5, "P6", "raw TCP echo, p50", P50),
+        (6, "P8", "sendfile", CPU),
+        (7, "P8", "tonic server stream", CPU),
+    ];
+    let figures = rows.map(|(subject, target, what, metric)| {
+        rounds.alone(target, format!("floor: {what}"), metric, subject)
+    });
+    Ok(figures.into())
 }

@@ -15,7 +15,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use super::Setup;
 use crate::broker::{Broker, Durability};
-use crate::harness::{Bound, Figure, Latencies, Pass, Scratch, Spread, Subject, alternate};
+use crate::harness::{Figure, Latencies, Pass, Scratch, Spread, Subject, alternate};
 use crate::load::block_on;
 
 /// Concurrent committers, each with its own group.
@@ -50,40 +50,17 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         one_less.push(times[2]);
     }
     let commits = committing.values(0, Pass::batches_per_second);
-    let many = format!("{MEMBERS} members and {PARTITIONS} partitions");
+    let time = |what: &str, times| {
+        let what = format!("{MEMBERS} members and {PARTITIONS} partitions{what}");
+        Figure::plain("GRP", what, Spread::of(times), "ms")
+    };
+    let what = "durable commits, 256 callers, each its own group";
     Ok(vec![
-        figure(
-            "durable commits, 256 callers, each its own group",
-            commits,
-            "commits/s",
-        ),
-        figure(
-            &format!("{many} join at once, until each has its share"),
-            Spread::of(all),
-            "ms",
-        ),
-        figure(
-            &format!("{many}, one more joins"),
-            Spread::of(one_more),
-            "ms",
-        ),
-        figure(&format!("{many}, one leaves"), Spread::of(one_less), "ms"),
+        Figure::plain("GRP", what, commits, "commits/s"),
+        time(" join at once, until each has its share", all),
+        time(", one more joins", one_more),
+        time(", one leaves", one_less),
     ])
-}
-
-fn figure(what: &str, values: Spread, unit: &'static str) -> Figure {
-    Figure {
-        target: "GRP",
-        what: what.to_owned(),
-        measured: values,
-        unit,
-        floor_is: "",
-        floor: None,
-        compared: values,
-        compared_unit: unit,
-        bound: Bound::None,
-        note: String::new(),
-    }
 }
 
 /// Opens a pool of connections for the callers to share.

@@ -7,7 +7,8 @@ use model::access::Principal;
 
 use super::Setup;
 use crate::closed::{add_rules, add_user, start_closed};
-use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, alternate};
+use crate::harness::metric::{CPU_EACH, Metric, RATE};
+use crate::harness::{Figure, Scratch, Subject, alternate};
 use crate::load::Connects;
 use crate::wire::Route;
 
@@ -60,39 +61,21 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         subjects.push(Subject::new(name, pass));
     }
     let rounds = alternate(setup.rounds, subjects)?;
-    let both = |subject| [rate(&rounds, subject), cpu(&rounds, subject)];
-    Ok((1..SUBJECTS.len()).flat_map(both).collect())
-}
-
-fn rate(rounds: &Rounds, subject: usize) -> Figure {
-    Figure {
-        target: "TLS",
-        what: format!("connections of one call, {}, rate", SUBJECTS[subject]),
-        measured: rounds.values(subject, Pass::batches_per_second),
-        unit: "connections/s",
-        floor_is: SUBJECTS[0],
-        floor: Some(rounds.values(0, Pass::batches_per_second)),
-        compared: rounds.ratio(subject, 0, Pass::batches_per_second),
-        compared_unit: "x",
-        bound: Bound::None,
-        note: "the clients' half of all handshakes runs on one thread, on the same processors"
-            .to_owned(),
+    let mut figures = Vec::new();
+    for (subject, name) in SUBJECTS.into_iter().enumerate().skip(1) {
+        let figure = |metric: Metric, unit| {
+            let what = format!("connections of one call, {name}, {}", metric.name);
+            let metric = Metric { unit, ..metric };
+            rounds.compared("TLS", what, metric, subject, (0, SUBJECTS[0]))
+        };
+        let more = rounds.difference(subject, 0, CPU_EACH.of).median;
+        figures.extend([
+            figure(RATE, "connections/s").with_note(
+                "the clients' half of all handshakes runs on one thread, on the same processors",
+            ),
+            figure(CPU_EACH, "us/connection")
+                .with_note(format!("handshake and login add {more:.0} us")),
+        ]);
     }
-}
-
-fn cpu(rounds: &Rounds, subject: usize) -> Figure {
-    let microseconds = Pass::cpu_microseconds_per_batch;
-    let more = rounds.difference(subject, 0, microseconds).median;
-    Figure {
-        target: "TLS",
-        what: format!("connections of one call, {}, broker CPU", SUBJECTS[subject]),
-        measured: rounds.values(subject, microseconds),
-        unit: "us/connection",
-        floor_is: SUBJECTS[0],
-        floor: Some(rounds.values(0, microseconds)),
-        compared: rounds.ratio(subject, 0, microseconds),
-        compared_unit: "x",
-        bound: Bound::None,
-        note: format!("handshake and login add {more:.0} us"),
-    }
+    Ok(figures)
 }

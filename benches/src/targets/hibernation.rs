@@ -41,18 +41,9 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     let mut note = |target, what: &str, value: f64, unit, bound| {
         eprintln!("  {what}: {value:.2} {unit}");
-        figures.push(Figure {
-            target,
-            what: format!("{partitions} idle partitions of three replicas: {what}"),
-            measured: Spread::single(value),
-            unit,
-            floor_is: "",
-            floor: None,
-            compared: Spread::single(value),
-            compared_unit: unit,
-            bound,
-            note: "three brokers share the machine".to_owned(),
-        });
+        let what = format!("{partitions} idle partitions of three replicas: {what}");
+        let figure = Figure::once(target, what, value, unit).with_bound(bound);
+        figures.push(figure.with_note("three brokers share the machine"));
     };
     let scratch = Scratch::new()?;
     let mut cluster = Cluster::start(&setup.broker, scratch.path())?;

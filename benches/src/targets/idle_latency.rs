@@ -6,16 +6,17 @@ use super::Setup;
 use super::durable::BATCH_BYTES;
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
+use crate::harness::metric::P50;
 use crate::harness::{
-    Bound, Figure, Pass, Rounds, Scratch, Subject, alternate, unpinned_and_pinned,
+    Bound, Figure, Floor, Rounds, Scratch, Subject, alternate, unpinned_and_pinned,
 };
 use crate::load::{Producer, Protocol, encoded_batch, raw_ping_pong};
 
 const ROUND_TRIPS: u64 = 4_000;
 
-/// The floors' subject indexes, after the two ports.
-const TONIC_ECHO: usize = 2;
-const RAW_ECHO: usize = 3;
+/// The floors follow the two ports.
+const TONIC_ECHO: Floor = (2, "tonic echo");
+const RAW_ECHO: Floor = (3, "raw TCP echo");
 
 /// P6: the median latency in excess of an echo's: tonic's for the gRPC port, plain TCP for the Kafka port. gRPC against
 /// plain TCP is shown for comparison.
@@ -33,28 +34,18 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-fn over(rounds: &Rounds, how: &str, protocol: Protocol, floor: usize, bound: Bound) -> Figure {
-    Figure {
-        target: "P6",
-        what: format!("idle acknowledge latency, 1 KiB on {protocol}, page-cache, {how}, p50"),
-        measured: rounds.values(protocol as usize, Pass::p50),
-        unit: "us",
-        floor_is: match floor {
-            TONIC_ECHO => "tonic echo",
-            _ => "raw TCP echo",
-        },
-        floor: Some(rounds.values(floor, Pass::p50)),
-        compared: rounds.difference(protocol as usize, floor, Pass::p50),
-        compared_unit: "us more",
-        bound,
-        note: match protocol {
-            Protocol::Grpc => "limited by wake-ups, between processors above all",
-            Protocol::Kafka => {
-                "limited by the broker's own work on a batch: the tasks that it goes through"
-            }
+fn over(rounds: &Rounds, how: &str, protocol: Protocol, floor: Floor, bound: Bound) -> Figure {
+    let what = format!("idle acknowledge latency, 1 KiB on {protocol}, page-cache, {how}, p50");
+    let note = match protocol {
+        Protocol::Grpc => "limited by wake-ups, between processors above all",
+        Protocol::Kafka => {
+            "limited by the broker's own work on a batch: the tasks that it goes through"
         }
-        .to_owned(),
-    }
+    };
+    let mut figure = rounds.compared("P6", what, P50, protocol as usize, floor);
+    figure.compared = rounds.difference(protocol as usize, floor.0, P50.of);
+    figure.compared_unit = "us more";
+    figure.with_bound(bound).with_note(note)
 }
 
 fn rounds(setup: &Setup) -> Result<Rounds> {

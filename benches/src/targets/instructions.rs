@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::Setup;
 use crate::broker::{Broker, Durability};
-use crate::harness::{Bound, Figure, Scratch, Spread};
+use crate::harness::{Bound, Figure, Scratch};
 use crate::load::{Producer, Protocol, batch_of, encoded_batch};
 use crate::rivals::on_path;
 
@@ -36,27 +36,16 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     };
     let measure = |protocol: Protocol| -> Result<Figure> {
         let (many, one) = (per_batch(protocol, RECORDS)?, per_batch(protocol, 1)?);
-        Ok(figure(counter, protocol, bytes, many, one))
+        let unit = counter.unit();
+        let what = format!(
+            "{unit} per batch of {bytes} bytes on {protocol}, 655 records against 1, page-cache"
+        );
+        Ok(Figure::once("P3", what, many, unit)
+            .over_once("one record of the same bytes", one)
+            .with_bound(Bound::AtMost(1.1))
+            .with_note(counter.note()))
     };
     Ok(vec![measure(Protocol::Grpc)?, measure(Protocol::Kafka)?])
-}
-
-fn figure(counter: Counter, protocol: Protocol, batch_bytes: usize, many: f64, one: f64) -> Figure {
-    Figure {
-        target: "P3",
-        what: format!(
-            "{} per batch of {batch_bytes} bytes on {protocol}, 655 records against 1, page-cache",
-            counter.unit(),
-        ),
-        measured: Spread::single(many),
-        unit: counter.unit(),
-        floor_is: "one record of the same bytes",
-        floor: Some(Spread::single(one)),
-        compared: Spread::single(many / one),
-        compared_unit: "x",
-        bound: Bound::AtMost(1.1),
-        note: counter.note().to_owned(),
-    }
 }
 
 #[derive(Clone, Copy)]

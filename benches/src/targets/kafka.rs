@@ -17,9 +17,10 @@ mod warm_up;
 use anyhow::Result;
 
 use super::Setup;
-use super::beside::{Metric, NamedServer, ratios};
+use super::beside::{NamedServer, ratios};
 use crate::apache_kafka::ApacheKafka;
 use crate::floor::FloorServer;
+use crate::harness::metric::Metric;
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, take_turns};
 use life::{Batches, Load};
 use rows::{ROWS, SINK_ROW};

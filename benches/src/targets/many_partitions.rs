@@ -9,6 +9,7 @@ use super::Setup;
 use super::durable::BATCH_BYTES;
 use crate::broker::Durability;
 use crate::cluster::{BROKERS, Cluster, files_of, with_retries};
+use crate::harness::metric::RATE;
 use crate::harness::{Bound, Figure, Pass, Scratch, Subject, alternate, concurrently};
 use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame};
 
@@ -42,23 +43,15 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         let (open, maps) = files_of(process)?;
         most = (open.max(most.0), maps.max(most.1));
     }
-    Ok(vec![Figure {
-        target: "P12",
-        what: format!(
-            "produce, 1 KiB, page-cache, {IN_FLIGHT} in flight on three streams over {many} partitions, rate"
-        ),
-        measured: rounds.values(0, Pass::batches_per_second),
-        unit: "batches/s",
-        floor_is: "the same over 10 partitions",
-        floor: Some(rounds.values(1, Pass::batches_per_second)),
-        compared: rounds.ratio(0, 1, Pass::batches_per_second),
-        compared_unit: "x",
-        bound: Bound::AtLeast(0.7),
-        note: format!(
-            "with 10 partitions many batches go in one write and one frame; at most {} open files and {} maps a broker",
-            most.0, most.1
-        ),
-    }])
+    let what = format!(
+        "produce, 1 KiB, page-cache, {IN_FLIGHT} in flight on three streams over {many} partitions, rate"
+    );
+    let note = format!(
+        "with 10 partitions many batches go in one write and one frame; at most {} open files and {} maps a broker",
+        most.0, most.1
+    );
+    let figure = rounds.compared("P12", what, RATE, 0, (1, "the same over 10 partitions"));
+    Ok(vec![figure.with_bound(Bound::AtLeast(0.7)).with_note(note)])
 }
 
 fn pass(cluster: &Cluster, topic: &str, batch: &Bytes) -> Result<Pass> {

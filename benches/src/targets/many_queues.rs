@@ -12,7 +12,7 @@ use rustix::process::{Resource, getrlimit, setrlimit};
 use super::Setup;
 use super::memory::AT_REST;
 use crate::broker::Broker;
-use crate::harness::{Figure, Pass, Resident, Scratch, Spread, concurrently};
+use crate::harness::{Figure, Pass, Resident, Scratch, concurrently};
 use crate::load::{
     AmqpPublisher, QueueAt, SMALL_BYTES, Tally, WINDOW, consume, first_delivery, publish,
 };
@@ -189,22 +189,23 @@ pub(super) fn p99_over(
     floor: &Pass,
 ) -> Figure {
     let what = format!("{of}: confirm p99, one in flight");
-    let [p99, floor_p99, ratio] =
-        [pass.p99(), floor.p99(), pass.p99() / floor.p99()].map(Spread::single);
-    let mut figure = Figure::plain(target, what, p99, "us").over(floor_is, floor_p99, ratio);
-    figure.note = format!("{} confirms; p50 {:.0} us", pass.batches, pass.p50());
-    figure
+    Figure::once(target, what, pass.p99(), "us")
+        .over_once(floor_is, floor.p99())
+        .with_note(format!(
+            "{} confirms; p50 {:.0} us",
+            pass.batches,
+            pass.p50()
+        ))
 }
 
 fn memory(of: &str, before: f64, after: f64, count: usize) -> Figure {
-    let each = Spread::single((after - before) * 1024.0 / count as f64);
-    let mut figure = Figure::plain(TARGET, format!("anonymous memory of {of}"), each, "KiB");
-    figure.note = format!("{before:.1} MiB before, {after:.1} MiB after");
-    figure
+    let each = (after - before) * 1024.0 / count as f64;
+    Figure::once(TARGET, format!("anonymous memory of {of}"), each, "KiB")
+        .with_note(format!("{before:.1} MiB before, {after:.1} MiB after"))
 }
 
 /// Also prints the time, as progress.
 fn seconds(what: String, time: Duration) -> Figure {
     eprintln!("  {what}: {time:.2?}");
-    Figure::plain(TARGET, what, Spread::single(time.as_secs_f64()), "s")
+    Figure::once(TARGET, what, time.as_secs_f64(), "s")
 }

@@ -28,32 +28,15 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         anonymous.push(memory.anonymous);
     }
     let anonymous = Spread::of(anonymous).median;
-    let compared = Spread::of(all);
-    let resting = Spread::single(resting_kibibytes(setup, anonymous)?);
-    let resting = Figure {
-        target: "P9",
-        what: format!("anonymous memory of a hibernating partition, {PARTITIONS} of one replica"),
-        measured: resting,
-        unit: "KiB",
-        floor_is: "",
-        floor: None,
-        compared: resting,
-        compared_unit: "KiB",
-        bound: Bound::AtMost(4.0),
-        note: "after a restart".to_owned(),
-    };
-    let empty = Figure {
-        target: "P9",
-        what: "resident memory at rest, empty broker".to_owned(),
-        measured: compared,
-        unit: "MiB",
-        floor_is: "",
-        floor: None,
-        compared,
-        compared_unit: "MiB",
-        bound: Bound::AtMost(16.0),
-        note: format!("{anonymous:.1} MiB of it are anonymous, the rest is the program's file"),
-    };
+    let what = "resident memory at rest, empty broker";
+    let note = format!("{anonymous:.1} MiB of it are anonymous, the rest is the program's file");
+    let empty = Figure::plain("P9", what, Spread::of(all), "MiB")
+        .with_bound(Bound::AtMost(16.0))
+        .with_note(note);
+    let what = format!("anonymous memory of a hibernating partition, {PARTITIONS} of one replica");
+    let resting = Figure::once("P9", what, resting_kibibytes(setup, anonymous)?, "KiB")
+        .with_bound(Bound::AtMost(4.0))
+        .with_note("after a restart");
     Ok(vec![empty, resting])
 }
 

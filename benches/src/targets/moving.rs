@@ -11,7 +11,8 @@ use super::Setup;
 use super::many_queues::{declare_all, fill_in_turn};
 use crate::broker::Broker;
 use crate::cluster::free_ports;
-use crate::harness::{Bound, Figure, Pass, Scratch, Spread, Subject, alternate};
+use crate::harness::metric::{MESSAGE_RATE, TIME};
+use crate::harness::{Bound, Figure, Pass, Scratch, Subject, alternate};
 use crate::load::{AmqpPublisher, QueueAt, SMALL_BYTES, WINDOW, block_on, publish};
 use crate::rivals::{Rival, rabbitmq_4};
 use crate::wire::{AmqpConnection, timed_page};
@@ -96,19 +97,10 @@ impl MovingServers<'_> {
                 ..drain(here)?
             })
         });
-        let (rounds, rate) = (
-            alternate(self.setup.long_rounds, vec![import, floor])?,
-            Pass::batches_per_second,
-        );
-        let figure = Figure::plain(TARGET, what, rounds.values(0, rate), "messages/s");
-        Ok(Figure {
-            bound: Bound::AtLeast(0.8),
-            ..figure.over(
-                "the slower of consuming there and sending here",
-                rounds.values(1, rate),
-                rounds.ratio(0, 1, rate),
-            )
-        })
+        let rounds = alternate(self.setup.long_rounds, vec![import, floor])?;
+        let floor = (1, "the slower of consuming there and sending here");
+        let figure = rounds.compared(TARGET, what, MESSAGE_RATE, 0, floor);
+        Ok(figure.with_bound(Bound::AtLeast(0.8)))
     }
 
     fn listing(&self, ours: SocketAddr, theirs: SocketAddr) -> Result<Vec<Figure>> {
@@ -117,7 +109,6 @@ impl MovingServers<'_> {
             let (text, time) = block_on(timed_page(server, "/api/queues"))?;
             listed(&text, time.as_secs_f64())
         };
-        let milliseconds = |pass: &Pass| pass.seconds * 1e3;
         let against = |name, bound, floor: &dyn Fn() -> Result<Pass>| -> Result<Figure> {
             let rounds = alternate(
                 self.setup.rounds,
@@ -126,29 +117,13 @@ impl MovingServers<'_> {
                     Subject::new(name, floor),
                 ],
             )?;
-            let figure = Figure::plain(
-                TARGET,
-                format!("listing {QUEUES} queues over HTTP"),
-                rounds.values(0, milliseconds),
-                "ms",
-            );
-            Ok(Figure {
-                bound: Bound::AtMost(bound),
-                ..figure.over(
-                    name,
-                    rounds.values(1, milliseconds),
-                    rounds.ratio(0, 1, milliseconds),
-                )
-            })
+            let what = format!("listing {QUEUES} queues over HTTP");
+            let figure = rounds.compared(TARGET, what, TIME, 0, (1, name));
+            Ok(figure.with_bound(Bound::AtMost(bound)))
         };
         populate(self.broker.amqp_address()?)?;
-        let first = Spread::single(milliseconds(&by_http(ours)?));
-        let first = Figure::plain(
-            TARGET,
-            "the first listing, which waits for rates".to_owned(),
-            first,
-            "ms",
-        );
+        let what = "the first listing, which waits for rates";
+        let first = Figure::once(TARGET, what, by_http(ours)?.seconds * 1e3, "ms");
         // Before RabbitMQ has its queues, which take CPU time while idle.
         let command = against("strand queue list", 1.5, &|| {
             let (text, seconds) = self.strand(&["queue", "list"])?;

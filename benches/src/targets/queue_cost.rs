@@ -5,7 +5,8 @@ use anyhow::{Context, Result, ensure};
 
 use super::Setup;
 use crate::broker::{Broker, Durability};
-use crate::harness::{Figure, Pass, Scratch, Spread, Subject, alternate};
+use crate::harness::metric::{CPU, THROUGHPUT};
+use crate::harness::{Figure, Pass, Scratch, Subject, alternate};
 use crate::load::{BusyWindow, CatchUp, Producer, Protocol, encoded_batch};
 
 const TARGET: &str = "queue-cost";
@@ -33,7 +34,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         for (name, topic) in &topics[1..] {
             let added = (log_bytes(&broker, topic)? - plain) / batches as f64;
             let what = format!("{size}, {name}: log bytes added per batch");
-            figures.push(Figure::plain(TARGET, what, Spread::single(added), "B"));
+            figures.push(Figure::once(TARGET, what, added, "B"));
         }
         for protocol in [Protocol::Kafka, Protocol::Grpc] {
             let (broker, bytes) = (&broker, (batch_bytes * batches) as u64);
@@ -42,18 +43,11 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
             });
             let rounds = alternate(setup.long_rounds, subjects.collect())?;
             for (subject, (name, _)) in topics.iter().enumerate().skip(1) {
-                let figure = |of: &str, value: fn(&Pass) -> f64, unit: &'static str| {
+                figures.extend([THROUGHPUT, CPU].map(|metric| {
+                    let of = metric.name;
                     let what = format!("{size}, {name}: catch-up fetch on {protocol}, {of}");
-                    Figure::plain(TARGET, what, rounds.values(subject, value), unit).over(
-                        FLOOR,
-                        rounds.values(0, value),
-                        rounds.ratio(subject, 0, value),
-                    )
-                };
-                figures.extend([
-                    figure("throughput", Pass::gigabytes_per_second, "GB/s"),
-                    figure("broker CPU", Pass::cpu_seconds_per_gigabyte, "cpu-s/GB"),
-                ]);
+                    rounds.compared(TARGET, what, metric, subject, (0, FLOOR))
+                }));
             }
         }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 
 use super::Setup;
+use crate::harness::metric::{CPU_EACH, MESSAGE_RATE, Metric, P50, P99, metric};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, take_turns};
 use crate::load::{SMALL_BYTES, WINDOW};
 use contenders::{
@@ -22,18 +23,17 @@ const LARGE: usize = 1;
 const CONFIRMS: usize = 2;
 const ONE_WORKER: usize = 3;
 
-/// A load, the name of a figure, its value and its unit.
-type Row = (usize, &'static str, fn(&Pass) -> f64, &'static str);
+const CPU: Metric = metric("CPU", "us", CPU_EACH.of);
 
-const RATE: &str = "messages/s";
-const ROWS: [Row; 7] = [
-    (SMALL, "16 B, throughput", Pass::batches_per_second, RATE),
-    (SMALL, "16 B, CPU", Pass::cpu_microseconds_per_batch, "us"),
-    (LARGE, "1 KiB, throughput", Pass::batches_per_second, RATE),
-    (LARGE, "1 KiB, CPU", Pass::cpu_microseconds_per_batch, "us"),
-    (CONFIRMS, "one in flight, confirm p50", Pass::p50, "us"),
-    (CONFIRMS, "one in flight, confirm p99", Pass::p99, "us"),
-    (ONE_WORKER, "one at a time", Pass::batches_per_second, RATE),
+/// A load, the name of a figure, and its metric.
+const ROWS: [(usize, &str, Metric); 7] = [
+    (SMALL, "16 B, throughput", MESSAGE_RATE),
+    (SMALL, "16 B, CPU", CPU),
+    (LARGE, "1 KiB, throughput", MESSAGE_RATE),
+    (LARGE, "1 KiB, CPU", CPU),
+    (CONFIRMS, "one in flight, confirm p50", P50),
+    (CONFIRMS, "one in flight, confirm p99", P99),
+    (ONE_WORKER, "one at a time", MESSAGE_RATE),
 ];
 
 /// A subject, what it is compared with, and the target for throughput.
@@ -73,15 +73,10 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         let (Some(subject), Some(floor)) = (index(name), index(floor_is)) else {
             continue;
         };
-        for (load, of, value, unit) in ROWS {
-            let rounds = rounds_of(&turns, load);
-            let measured = rounds.values(subject, value);
-            let mut figure = Figure::plain(TARGET, format!("{name}: {of}"), measured, unit).over(
-                floor_is,
-                rounds.values(floor, value),
-                rounds.ratio(subject, floor, value),
-            );
-            if unit == RATE && load != ONE_WORKER {
+        for (load, of, metric) in ROWS {
+            let (rounds, what) = (rounds_of(&turns, load), format!("{name}: {of}"));
+            let mut figure = rounds.compared(TARGET, what, metric, subject, (floor, floor_is));
+            if metric.unit == MESSAGE_RATE.unit && load != ONE_WORKER {
                 figure.bound = bound;
             }
             figures.push(figure);

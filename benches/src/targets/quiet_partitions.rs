@@ -50,7 +50,7 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let figures = LOADS.iter().enumerate().map(|(index, (name, _))| {
         let share = rounds.values(index, |pass| 100.0 * pass.server_cpu_seconds / pass.seconds);
         let what = format!("three brokers, {PARTITIONS} partitions, each written once a second, {name}, page-cache: CPU");
-        Figure { bound: Bound::AtMost(6.0), ..Figure::plain("H8", what, share, "% of a core") }
+        Figure::plain("H8", what, share, "% of a core").with_bound(Bound::AtMost(6.0))
     });
     Ok(figures.collect())
 }

@@ -9,7 +9,8 @@ use super::durable::{BATCH_BYTES, MEASURED, WARM_UP};
 use crate::broker::{Broker, Durability};
 use crate::cluster::Cluster;
 use crate::floor::{FloorServer, group_commit};
-use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, alternate};
+use crate::harness::metric::{CPU_EACH, P50};
+use crate::harness::{Bound, Figure, Latencies, Pass, Scratch, Subject, alternate};
 use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame, raw_ping_pong};
 
 /// Batches per pass with one in flight (`ALONE`) and with 64 (`TOGETHER`).
@@ -58,7 +59,19 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
             }),
         ],
     )?;
-    Ok(vec![latency(&rounds), against_one(&rounds), cpu(&rounds)])
+    let what = "durable produce on three brokers, 1 KiB, one in flight, p50";
+    let latency = rounds
+        .compared("P7", what, P50, 0, (1, "TCP round trip + write and sync"))
+        .with_bound(Bound::AtMost(1.5))
+        .with_note("the leader and a follower sync at once, on one disk and on shared processors");
+    let what = "the same, against one broker";
+    let against_one = rounds.compared("P7", what, P50, 0, (2, "one broker"));
+    let what = "CPU of three brokers, durable produce, 1 KiB, 64 in flight";
+    let cpu = rounds
+        .compared("P7", what, CPU_EACH, 3, (4, "one broker"))
+        .with_bound(Bound::AtMost(3.3))
+        .with_note("all three together: each writes and syncs, the leader sends twice");
+    Ok(vec![latency, against_one, cpu])
 }
 
 /// A pass with only one latency sample.
@@ -68,53 +81,5 @@ fn one_latency(microseconds: f64) -> Pass {
     Pass {
         latencies,
         ..Pass::default()
-    }
-}
-
-fn latency(rounds: &Rounds) -> Figure {
-    Figure {
-        target: "P7",
-        what: "durable produce on three brokers, 1 KiB, one in flight, p50".to_owned(),
-        measured: rounds.values(0, Pass::p50),
-        unit: "us",
-        floor_is: "TCP round trip + write and sync",
-        floor: Some(rounds.values(1, Pass::p50)),
-        compared: rounds.ratio(0, 1, Pass::p50),
-        compared_unit: "x",
-        bound: Bound::AtMost(1.5),
-        note: "the leader and a follower sync at the same time, on one disk here, and every process shares the \
-               processors"
-            .to_owned(),
-    }
-}
-
-fn against_one(rounds: &Rounds) -> Figure {
-    Figure {
-        target: "P7",
-        what: "the same, against one broker".to_owned(),
-        measured: rounds.values(0, Pass::p50),
-        unit: "us",
-        floor_is: "one broker",
-        floor: Some(rounds.values(2, Pass::p50)),
-        compared: rounds.ratio(0, 2, Pass::p50),
-        compared_unit: "x",
-        bound: Bound::None,
-        note: String::new(),
-    }
-}
-
-fn cpu(rounds: &Rounds) -> Figure {
-    let microseconds = Pass::cpu_microseconds_per_batch;
-    Figure {
-        target: "P7",
-        what: "CPU of three brokers, durable produce, 1 KiB, 64 in flight".to_owned(),
-        measured: rounds.values(3, microseconds),
-        unit: "us/batch",
-        floor_is: "one broker",
-        floor: Some(rounds.values(4, microseconds)),
-        compared: rounds.ratio(3, 4, microseconds),
-        compared_unit: "x",
-        bound: Bound::AtMost(3.3),
-        note: "all three together: each writes and syncs, the leader sends twice".to_owned(),
     }
 }

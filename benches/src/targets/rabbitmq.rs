@@ -7,9 +7,10 @@ use amqp_wire::{FieldTable, FieldValue};
 use anyhow::Result;
 
 use super::Setup;
-use super::beside::{Comparison, Metric, Turn, compare, metric};
+use super::beside::{Comparison, Turn, compare};
 use crate::broker::Broker;
 use crate::harness::Bound::AtLeast;
+use crate::harness::metric::MESSAGE_RATE;
 use crate::harness::{Figure, Pass, Scratch, measure_processes};
 use crate::load::{QueueAt, SMALL_BYTES, get_each, large_messages, request_and_reply};
 use crate::rivals::{RABBITMQ_VERSION, Rival, rabbitmq_4};
@@ -25,8 +26,6 @@ const BACKLOG: u64 = 2_000;
 const STEADY_RATIO: f64 = 1.05;
 const STEADY_PASSES: usize = 3;
 const MEASURED_PASSES: usize = 3;
-
-const RATE: Metric = metric("rate", "messages/s", Pass::batches_per_second);
 
 type AmqpLoad = fn(SocketAddr, Duration) -> Result<Pass>;
 
@@ -69,8 +68,9 @@ pub(super) fn method() -> String {
 
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let rabbitmq = rabbitmq_4()?;
-    let rows = LOADS
-        .map(|(target, name, least, _)| -> Comparison { (target, name, RATE, AtLeast(least)) });
+    let rows = LOADS.map(|(target, name, least, _)| -> Comparison {
+        (target, name, MESSAGE_RATE, AtLeast(least))
+    });
     compare(setup, "RabbitMQ", &rows, &|program| {
         let scratch = Scratch::new()?;
         let home = std::path::absolute(scratch.path().join("data"))?;

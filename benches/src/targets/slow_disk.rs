@@ -9,6 +9,7 @@ use super::Setup;
 use super::durable::BATCH_BYTES;
 use super::many_partitions::MANY;
 use crate::broker::{Broker, Durability};
+use crate::harness::metric::P99;
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, SlowDisk, Spread, Subject, take_turns};
 use crate::load::{OpenLoop, encoded_batch, produce_frame};
 
@@ -54,44 +55,25 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let passes = |turns: &Vec<Synced>| turns.iter().map(|(pass, _)| pass.clone()).collect();
     let rounds = Rounds::new(turns.iter().map(passes).collect());
     let syncs = |turns: &Vec<Synced>| Spread::of(turns.iter().map(|(_, syncs)| *syncs).collect());
-    let [syncs_of_many, syncs_of_one] = [syncs(&turns[0]), syncs(&turns[1])];
     let cpu = |subject| rounds.values(subject, Pass::cpu_microseconds_per_batch);
     let what = format!(
         "durable produce, 1 KiB, {rate:.0} batches/s over {MANY} partitions, syncs of 2 ms more"
     );
-    let p99 = Figure {
-        target: "P16",
-        what: format!("{what}, p99"),
-        measured: rounds.values(0, Pass::p99),
-        unit: "us",
-        floor_is: "the same over one partition",
-        floor: Some(rounds.values(1, Pass::p99)),
-        compared: rounds.ratio(0, 1, Pass::p99),
-        compared_unit: "x",
-        bound: Bound::AtMost(2.0),
-        note: "limited by a sync for each file; counted from when a batch was due".to_owned(),
+    let floor_is = "the same over one partition";
+    let p99 = rounds
+        .compared("P16", format!("{what}, p99"), P99, 0, (1, floor_is))
+        .with_bound(Bound::AtMost(2.0))
+        .with_note("counted from when a batch was due");
+    let absolute = |unit, many, one, bound| {
+        Figure::plain("P16", &what, many, unit)
+            .beside(floor_is, one)
+            .with_bound(Bound::AtMost(bound))
     };
     Ok(vec![
         p99.unless_fell_behind(rounds.fell_behind(1)),
-        alone(&what, "syncs/s", (syncs_of_many, syncs_of_one), 600.0),
-        alone(&what, "cpu-us/batch", (cpu(0), cpu(1)), 60.0),
+        absolute("syncs/s", syncs(&turns[0]), syncs(&turns[1]), 600.0),
+        absolute("cpu-us/batch", cpu(0), cpu(1), 60.0),
     ])
-}
-
-/// A figure with an absolute bound, independent of the one-partition result.
-fn alone(what: &str, unit: &'static str, (many, one): (Spread, Spread), bound: f64) -> Figure {
-    Figure {
-        target: "P16",
-        what: what.to_owned(),
-        measured: many,
-        unit,
-        floor_is: "the same over one partition",
-        floor: Some(one),
-        compared: many,
-        compared_unit: unit,
-        bound: Bound::AtMost(bound),
-        note: String::new(),
-    }
 }
 
 /// Uses the same number of streams in both cases: responses on one stream are ordered and would delay each other.

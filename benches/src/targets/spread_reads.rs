@@ -7,7 +7,8 @@ use super::Setup;
 use super::bulk_produce::{BATCH_BYTES, BATCHES};
 use super::many_partitions::MANY;
 use crate::broker::{Broker, Durability};
-use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, alternate};
+use crate::harness::metric::THROUGHPUT;
+use crate::harness::{Bound, Figure, Rounds, Scratch, Subject, alternate};
 use crate::load::{CatchUp, ClosedLoop, Protocol, Until, encoded_batch, produce_frame};
 
 /// P17: bytes per second on either port.
@@ -35,23 +36,15 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
 }
 
 fn figure(rounds: &Rounds, protocol: Protocol) -> Figure {
-    let (many, one) = (protocol as usize, protocol as usize + 2);
-    Figure {
-        target: "P17",
-        what: format!("read {MANY} partitions from start to end on {protocol}, 0.5 GiB in all"),
-        measured: rounds.values(many, Pass::gigabytes_per_second),
-        unit: "GB/s",
-        floor_is: "one partition with the same bytes",
-        floor: Some(rounds.values(one, Pass::gigabytes_per_second)),
-        compared: rounds.ratio(many, one, Pass::gigabytes_per_second),
-        compared_unit: "x",
-        bound: Bound::AtLeast(0.8),
-        note: match protocol {
+    let what = format!("read {MANY} partitions from start to end on {protocol}, 0.5 GiB in all");
+    let floor = (protocol as usize + 2, "one partition with the same bytes");
+    rounds
+        .compared("P17", what, THROUGHPUT, protocol as usize, floor)
+        .with_bound(Bound::AtLeast(0.8))
+        .with_note(match protocol {
             Protocol::Grpc => "limited by the maps and small runs of many files",
             Protocol::Kafka => "as Kafka's client asks: 1 MiB a partition, 50 MiB a response",
-        }
-        .to_owned(),
-    }
+        })
 }
 
 /// Creates a topic and writes the batches to its partitions in turn.

@@ -10,6 +10,7 @@ use super::bulk_produce;
 use super::durable::BATCH_BYTES;
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
+use crate::harness::metric::TIME;
 use crate::harness::{Bound, Figure, Pass, Scratch, Spread, Subject, alternate};
 use crate::load::{ClosedLoop, Until, encoded_batch, produce_frame};
 
@@ -45,19 +46,13 @@ fn first_start(setup: &Setup) -> Result<Figure> {
             }),
         ],
     )?;
-    let milliseconds = |pass: &Pass| pass.seconds * 1e3;
-    Ok(Figure {
-        target: "P10",
-        what: "start on an empty directory to the first acknowledged record, topic created by it, fsync".to_owned(),
-        measured: rounds.values(0, milliseconds),
-        unit: "ms",
-        floor_is: "start of a process",
-        floor: Some(rounds.values(1, milliseconds)),
-        compared: rounds.values(0, milliseconds),
-        compared_unit: "ms",
-        bound: Bound::AtMost(50.0),
-        note: "limited by the syncs of new files and directories, one behind the other".to_owned(),
-    })
+    let what =
+        "start on an empty directory to the first acknowledged record, topic created by it, fsync";
+    Ok(rounds
+        .alone("P10", what, TIME, 0)
+        .beside("start of a process", rounds.values(1, TIME.of))
+        .with_bound(Bound::AtMost(50.0))
+        .with_note("limited by the syncs of new files and directories, one after the other"))
 }
 
 fn after_kill(setup: &Setup) -> Result<Figure> {
@@ -84,22 +79,13 @@ fn after_kill(setup: &Setup) -> Result<Figure> {
         std::fs::remove_dir_all(&data)?;
     }
     let tail_bytes = TAIL_BATCHES as f64 * bulk_produce::BATCH_BYTES as f64;
-    let compared = Spread::of(taken);
-    Ok(Figure {
-        target: "P10",
-        what: format!(
-            "start after kill -9 to the first acknowledged record, {:.0} MB in the last segment",
-            tail_bytes / 1e6
-        ),
-        measured: compared,
-        unit: "ms",
-        floor_is: "",
-        floor: None,
-        compared,
-        compared_unit: "ms",
-        bound: Bound::AtMost(100.0 + tail_bytes / SCAN_RATE * 1e3),
-        note: "100 ms and the tail at 5 GB/s; the tail is in the page cache".to_owned(),
-    })
+    let what = format!(
+        "start after kill -9 to the first acknowledged record, {:.0} MB in the last segment",
+        tail_bytes / 1e6
+    );
+    Ok(Figure::plain("P10", what, Spread::of(taken), "ms")
+        .with_bound(Bound::AtMost(100.0 + tail_bytes / SCAN_RATE * 1e3))
+        .with_note("100 ms and the tail at 5 GB/s; the tail is in the page cache"))
 }
 
 /// Measures the time to start a broker and get one batch acknowledged.

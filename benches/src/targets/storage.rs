@@ -19,7 +19,8 @@ use super::bulk_produce::{BATCH_BYTES, BATCHES};
 use super::catch_up::write_file;
 use super::durable::{self, CALLERS, MEASURED, WARM_UP};
 use crate::floor::group_commit;
-use crate::harness::{Bound, Figure, Latencies, Pass, Rounds, Scratch, Subject, alternate};
+use crate::harness::metric::{RATE, THROUGHPUT};
+use crate::harness::{Figure, Latencies, Pass, Scratch, Subject, alternate};
 use crate::load::encoded_batch;
 
 const READ_BYTES: usize = 1 << 20;
@@ -61,12 +62,8 @@ fn append(rounds: usize) -> Result<Figure> {
         Subject::new("pwrite", bare),
     ];
     let what = "append of 64 KiB batches, page-cache";
-    Ok(figure(
-        &alternate(rounds, subjects)?,
-        what,
-        "pwrite, growing file",
-        SPEED,
-    ))
+    let floor = (1, "pwrite, growing file");
+    Ok(alternate(rounds, subjects)?.compared("-", what, THROUGHPUT, 0, floor))
 }
 
 fn durable_append(rounds: usize) -> Result<Figure> {
@@ -85,12 +82,8 @@ fn durable_append(rounds: usize) -> Result<Figure> {
         }),
     ];
     let what = "durable append of 1 KiB batches, one caller with 64 in flight";
-    Ok(figure(
-        &alternate(rounds, subjects)?,
-        what,
-        "group commit, 64 callers",
-        RATE,
-    ))
+    let floor = (1, "group commit, 64 callers");
+    Ok(alternate(rounds, subjects)?.compared("-", what, RATE, 0, floor))
 }
 
 fn read(rounds: usize) -> Result<Figure> {
@@ -123,12 +116,8 @@ fn read(rounds: usize) -> Result<Figure> {
         Subject::new("populated map", slice),
     ];
     let what = "read of 1 MiB at a time, warm, not touching the bytes";
-    Ok(figure(
-        &alternate(rounds, subjects)?,
-        what,
-        "slices of a populated map",
-        SPEED,
-    ))
+    let floor = (1, "slices of a populated map");
+    Ok(alternate(rounds, subjects)?.compared("-", what, THROUGHPUT, 0, floor))
 }
 
 fn validate(rounds: usize) -> Result<Figure> {
@@ -165,31 +154,8 @@ fn validate(rounds: usize) -> Result<Figure> {
         Subject::new("CRC-32C alone", crc),
     ];
     let what = "validation of 64 KiB batches of 655 records, in cache";
-    Ok(figure(
-        &alternate(rounds, subjects)?,
-        what,
-        "CRC-32C alone",
-        SPEED,
-    ))
-}
-
-type Unit = (&'static str, fn(&Pass) -> f64);
-const SPEED: Unit = ("GB/s", Pass::gigabytes_per_second);
-const RATE: Unit = ("batches/s", Pass::batches_per_second);
-
-fn figure(rounds: &Rounds, what: &str, floor_is: &'static str, (unit, of): Unit) -> Figure {
-    Figure {
-        target: "-",
-        what: what.to_owned(),
-        measured: rounds.values(0, of),
-        unit,
-        floor_is,
-        floor: Some(rounds.values(1, of)),
-        compared: rounds.ratio(0, 1, of),
-        compared_unit: "x",
-        bound: Bound::None,
-        note: String::new(),
-    }
+    let floor = (1, "CRC-32C alone");
+    Ok(alternate(rounds, subjects)?.compared("-", what, THROUGHPUT, 0, floor))
 }
 
 /// Times `work`, which must process `BATCHES` batches of 64 KiB.

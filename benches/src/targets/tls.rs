@@ -15,6 +15,7 @@ use rustls::ClientConfig;
 use super::{Setup, bulk_produce, durable};
 use crate::broker::{Broker, Durability};
 use crate::closed::{ALLOWED_PREFIX, add_rules, add_user, start_closed};
+use crate::harness::metric::{CPU, CPU_EACH, Metric, RATE, THROUGHPUT};
 use crate::harness::{Bound, Figure, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::{CatchUp, Connects, Producer, Protocol, encoded_batch};
 use crate::wire::Route;
@@ -34,13 +35,7 @@ const SUBJECTS: [[&str; 2]; 3] = [
     ["closed, TLS, gRPC", "closed, TLS, Kafka"],
 ];
 
-/// A unit, and the function that computes it.
-pub(super) type Metric = (&'static str, fn(&Pass) -> f64);
-
-pub(super) const CPU_PER_GIGABYTE: Metric = ("cpu-s/GB", Pass::cpu_seconds_per_gigabyte);
-pub(super) const CPU_PER_BATCH: Metric = ("us/batch", Pass::cpu_microseconds_per_batch);
-pub(super) const THROUGHPUT: Metric = ("GB/s", Pass::gigabytes_per_second);
-const RATE: Metric = ("batches/s", Pass::batches_per_second);
+pub(super) const OPEN: &str = "open, without a key";
 
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let scratch = Scratch::new()?;
@@ -54,10 +49,10 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         broker.produce(protocol, &small, SMALL_IN_FLIGHT, SMALL_BATCHES)
     })?;
     let fetch = fetch(setup, &brokers, &large)?;
-    let by_bytes = [CPU_PER_GIGABYTE, THROUGHPUT];
+    let by_bytes = [CPU, THROUGHPUT];
     let all = [
         figures(&bulk, "produce, 64 KiB batches", by_bytes),
-        figures(&batches, "produce, 1 KiB batches", [CPU_PER_BATCH, RATE]),
+        figures(&batches, "produce, 1 KiB batches", [CPU_EACH, RATE]),
         figures(&fetch, "catch-up fetch", by_bytes),
     ];
     Ok(all.concat())
@@ -187,35 +182,11 @@ fn figures(rounds: &Rounds, load: &str, [cpu, rate]: [Metric; 2]) -> Vec<Figure>
             let closed = broker * PROTOCOLS.len() + open;
             let figure = |name: &str, metric: Metric| {
                 let what = format!("{load} on {protocol}, {how}, {name}");
-                against_open(rounds, what, [closed, open], metric)
+                rounds.compared("TLS", what, metric, closed, (open, OPEN))
             };
-            figures.push(Figure {
-                bound,
-                ..figure("broker CPU", cpu)
-            });
+            figures.push(figure("broker CPU", cpu).with_bound(bound));
             figures.push(figure("throughput", rate));
         }
     }
     figures
-}
-
-/// The ratio of two subjects, without a bound.
-pub(super) fn against_open(
-    rounds: &Rounds,
-    what: String,
-    [closed, open]: [usize; 2],
-    (unit, value): Metric,
-) -> Figure {
-    Figure {
-        target: "TLS",
-        what,
-        measured: rounds.values(closed, value),
-        unit,
-        floor_is: "open, without a key",
-        floor: Some(rounds.values(open, value)),
-        compared: rounds.ratio(closed, open, value),
-        compared_unit: "x",
-        bound: Bound::None,
-        note: String::new(),
-    }
 }

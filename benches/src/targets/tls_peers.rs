@@ -6,18 +6,17 @@ use anyhow::Result;
 use bytes::Bytes;
 
 use super::quorum::{ALONE, IN_FLIGHT, TOGETHER};
-use super::tls::{CPU_PER_BATCH, CPU_PER_GIGABYTE, Metric, THROUGHPUT, against_open};
+use super::tls::OPEN;
 use super::{Setup, bulk_produce, durable};
 use crate::broker::Durability;
 use crate::closed::{ALLOWED_PREFIX, add_rules, key_flags};
 use crate::cluster::Cluster;
+use crate::harness::metric::{CPU, CPU_EACH, P50, THROUGHPUT};
 use crate::harness::{Figure, Pass, Scratch, Subject, alternate};
 use crate::load::{Producer, Protocol, encoded_batch};
 
 /// 64 MiB per pass. Six replicas keep all passes until the end.
 const BULK_BATCHES: u64 = 1 << 10;
-
-const MEDIAN_LATENCY: Metric = ("us", Pass::p50);
 
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let homes = [Scratch::new()?, Scratch::new()?];
@@ -51,18 +50,14 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     // This comes last, because its writeback would delay the syncs of the others.
     let bulk = compare(&cached, &large, IN_FLIGHT, BULK_BATCHES)?;
     let rows = [
-        (&alone, "durable, 1 KiB, one in flight, p50", MEDIAN_LATENCY),
-        (
-            &together,
-            "durable, 1 KiB, 64 in flight, CPU",
-            CPU_PER_BATCH,
-        ),
-        (&bulk, "page-cache, 64 KiB, CPU", CPU_PER_GIGABYTE),
+        (&alone, "durable, 1 KiB, one in flight, p50", P50),
+        (&together, "durable, 1 KiB, 64 in flight, CPU", CPU_EACH),
+        (&bulk, "page-cache, 64 KiB, CPU", CPU),
         (&bulk, "page-cache, 64 KiB, throughput", THROUGHPUT),
     ];
     let figures = rows.map(|(rounds, load, metric)| {
         let what = format!("produce on three brokers with TLS between them, {load}");
-        against_open(rounds, what, [0, 1], metric)
+        rounds.compared("TLS", what, metric, 0, (1, OPEN))
     });
     Ok(figures.into())
 }

@@ -13,10 +13,11 @@ use rpc::v1::{self, produce_batch::Payload};
 use tonic::transport::Channel;
 
 use super::Setup;
-use super::beside::{CPU, Comparison, P50, P99, RATE, metric};
+use super::beside::Comparison;
 use crate::broker::{Broker, Durability, connected};
 use crate::cluster::Cluster;
 use crate::harness::Bound::{self, AtLeast, AtMost};
+use crate::harness::metric::{CPU, P50, P99, RATE, metric};
 use crate::harness::{
     Figure, Pass, Rounds, Scratch, Subject, WarmPages, alternate, children_of, joined,
     measure_processes, take_turns,
@@ -53,20 +54,9 @@ fn figure(
     (target, load, metric, bound): Comparison,
     first: &'static str,
 ) -> Figure {
-    let plain = Figure::plain(
-        target,
-        format!("{load}, {}", metric.name),
-        rounds.values(subject, metric.of),
-        metric.unit,
-    );
-    Figure {
-        bound,
-        ..plain.over(
-            first,
-            rounds.values(0, metric.of),
-            rounds.ratio(subject, 0, metric.of),
-        )
-    }
+    let what = format!("{load}, {}", metric.name);
+    let figure = rounds.compared(target, what, metric, subject, (0, first));
+    figure.with_bound(bound)
 }
 
 fn latency(setup: &Setup, scratch: &Scratch) -> Result<Vec<Figure>> {

@@ -9,7 +9,8 @@ use anyhow::{Result, bail};
 use super::bulk_produce::Bulk;
 use super::{Setup, durable};
 use crate::broker::{Broker, Durability};
-use crate::harness::{Figure, OneProcessor, Pass, Rounds, Scratch, Subject, alternate};
+use crate::harness::metric::{CPU, P50, P99, RATE};
+use crate::harness::{Figure, Floor, OneProcessor, Pass, Rounds, Scratch, Subject, alternate};
 use crate::load::{ClosedLoop, Producer, Protocol, Until, encoded_batch, produce_frame};
 
 /// Short passes of each build for one of `--rounds`.
@@ -23,6 +24,7 @@ const DURABLE_PASS: Until = Until::Time {
     measured: Duration::from_millis(200),
 };
 
+const BEFORE: Floor = (1, "the other build");
 const PORTS: [(Protocol, &str); 2] = [(Protocol::Grpc, "gRPC"), (Protocol::Kafka, "Kafka")];
 
 /// Each figure of `--broker` against that of `--before`.
@@ -64,8 +66,7 @@ impl Builds {
         for (protocol, port) in PORTS {
             let rounds = self.alternate(|broker| load.pass(broker, protocol))?;
             let what = format!("bulk produce, {port}, broker CPU, one processor");
-            let cpu = Pass::cpu_seconds_per_gigabyte;
-            figures.push(figure("P1", what, &rounds, cpu, "s/GB"));
+            figures.push(rounds.compared("P1", what, CPU, 0, BEFORE));
         }
         Ok(figures)
     }
@@ -80,8 +81,7 @@ impl Builds {
         for (target, size, load) in loads {
             let rounds = self.alternate(|broker| load.pass(broker, Protocol::Kafka))?;
             let what = format!("produce {size} batches, 64 in flight, Kafka, rate");
-            let rate = Pass::batches_per_second;
-            figures.push(figure(target, what, &rounds, rate, "batches/s"));
+            figures.push(rounds.compared(target, what, RATE, 0, BEFORE));
         }
         Ok(figures)
     }
@@ -99,9 +99,8 @@ impl Builds {
             };
             let rounds = self.alternate(|broker| broker.measure(|address| load.run(address)))?;
             let what = |name| format!("durable produce, {streams} x {in_flight} in flight, {name}");
-            let rate = Pass::batches_per_second;
-            figures.push(figure("P4", what("rate"), &rounds, rate, "batches/s"));
-            figures.push(figure("P4", what("p99"), &rounds, Pass::p99, "us"));
+            figures.push(rounds.compared("P4", what("rate"), RATE, 0, BEFORE));
+            figures.push(rounds.compared("P4", what("p99"), P99, 0, BEFORE));
         }
         Ok(figures)
     }
@@ -120,7 +119,7 @@ impl Builds {
                 broker.measure_at(protocol, |address| load.run(protocol, address))
             })?;
             let what = format!("idle acknowledgement, {port}, p50");
-            figures.push(figure("P6", what, &rounds, Pass::p50, "us"));
+            figures.push(rounds.compared("P6", what, P50, 0, BEFORE));
         }
         Ok(figures)
     }
@@ -135,21 +134,5 @@ impl Builds {
         let now = Subject::new("now", || pass(&self.now));
         let before = Subject::new("before", || pass(&self.before));
         alternate(self.passes, vec![now, before])
-    }
-}
-
-fn figure(
-    target: &'static str,
-    what: String,
-    rounds: &Rounds,
-    value: fn(&Pass) -> f64,
-    unit: &'static str,
-) -> Figure {
-    Figure {
-        floor_is: "the other build",
-        floor: Some(rounds.values(1, value)),
-        compared: rounds.ratio(0, 1, value),
-        compared_unit: "x",
-        ..Figure::plain(target, what, rounds.values(0, value), unit)
     }
 }

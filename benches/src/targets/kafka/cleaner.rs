@@ -14,13 +14,12 @@ use super::server::{Contender, Server};
 use crate::apache_kafka::ApacheKafka;
 use crate::broker::with_topics;
 use crate::harness::Bound::{self, AtLeast, AtMost};
-use crate::harness::{Figure, Pass, Resident, Scratch, Spread, WarmPages, joined, wait_for};
+use crate::harness::metric::{CPU, P99, THROUGHPUT};
+use crate::harness::{Figure, Pass, Resident, Scratch, WarmPages, joined, wait_for};
 use crate::kafka_topics::set_config;
 use crate::load::{DirtyLog, KafkaOpenLoop, encoded_batch};
 use crate::targets::Setup;
-use crate::targets::beside::{
-    CPU, Comparison, OwnComparison, P99, THROUGHPUT, compare_also_with_own,
-};
+use crate::targets::beside::{Comparison, OwnComparison, compare_also_with_own};
 
 const CLEANING: &str = "cleaning 100 B records, five for each key";
 const BESIDE: &str = "durable produce beside the cleaner";
@@ -71,10 +70,8 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
         Ok(turn)
     })?;
     let speed = figures.first().context("no figure")?;
-    figures.push(Figure {
-        bound: AtLeast(0.25),
-        ..Figure::plain("X6", speed.what.clone(), speed.measured, speed.unit)
-    });
+    let speed = Figure::plain("X6", &speed.what, speed.measured, speed.unit);
+    figures.push(speed.with_bound(AtLeast(0.25)));
     Ok(figures)
 }
 
@@ -84,30 +81,14 @@ pub(crate) fn memory(setup: &Setup) -> Result<Vec<Figure>> {
     let few = (keys / 3).min(1_000_000);
     let growth = |keys| peak_growth(&setup.broker, keys);
     let per_key = (growth(3 * few)? - growth(few)?) * f64::from(1 << 20) / (2 * few) as f64;
-    let each = Figure::plain(
-        "X7",
-        "the cleaner's memory per key".to_owned(),
-        Spread::single(per_key),
-        "B",
-    );
-    let [kafka, ratio] = [KAFKA_BYTES_PER_KEY, per_key / KAFKA_BYTES_PER_KEY].map(Spread::single);
-    let all = Figure::plain(
-        "X7",
-        format!("the cleaner's memory for {keys} keys"),
-        Spread::single(growth(keys)?),
-        "MiB",
-    );
-    let figures = [
-        (each.clone(), 19.0),
-        (each.over("Kafka's map, computed", kafka, ratio), 0.7),
-        (all, 96.0),
-    ];
-    Ok(figures
-        .map(|(figure, limit)| Figure {
-            bound: AtMost(limit),
-            ..figure
-        })
-        .into())
+    let each = Figure::once("X7", "the cleaner's memory per key", per_key, "B");
+    let what = format!("the cleaner's memory for {keys} keys");
+    Ok(vec![
+        each.clone().with_bound(AtMost(19.0)),
+        each.over_once("Kafka's map, computed", KAFKA_BYTES_PER_KEY)
+            .with_bound(AtMost(0.7)),
+        Figure::once("X7", what, growth(keys)?, "MiB").with_bound(AtMost(96.0)),
+    ])
 }
 
 /// The most anonymous memory that a new broker adds while it cleans distinct keys, in MiB.

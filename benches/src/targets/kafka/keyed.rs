@@ -9,10 +9,11 @@ use super::warm_up::until_steady;
 use crate::apache_kafka::ApacheKafka;
 use crate::cluster::with_retries;
 use crate::harness::Bound::{self, AtLeast, AtMost};
+use crate::harness::metric::{CPU_EACH, MEMORY, P99, RATE};
 use crate::harness::{Figure, Pass, Scratch, WarmPages};
 use crate::load::{KeyedProducer, encoded_batch};
 use crate::targets::Setup;
-use crate::targets::beside::{CPU_EACH, Comparison, MEMORY, P99, RATE, Turn, compare};
+use crate::targets::beside::{Comparison, Turn, compare};
 
 const WARM_UP_PASS: Duration = Duration::from_secs(2);
 const MEASURED: Duration = Duration::from_secs(8);

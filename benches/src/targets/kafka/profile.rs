@@ -5,7 +5,7 @@ use anyhow::Result;
 use super::life::{Batches, Load};
 use crate::broker::{Broker, Durability};
 use crate::floor::FloorServer;
-use crate::harness::{Bound, Figure, HOPS, Pass, Scratch, Spread, WarmPages, profile};
+use crate::harness::{Figure, HOPS, Pass, Scratch, Spread, WarmPages, profile};
 use crate::load::Protocol;
 use crate::targets::Setup;
 
@@ -27,17 +27,11 @@ pub(crate) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
             by_hop(broker.process_id(), load.warm_pages(&scratch)?, run)?
         };
         let hops = HOPS.iter().zip(ours).zip(sunk);
-        figures.extend(hops.map(|(((hop, _), ours), bare)| Figure {
-            target: load.target(),
-            what: format!("{}: {hop}", load.what()),
-            measured: Spread::single(ours),
-            unit: "us",
-            floor_is: "the bare sink",
-            floor: Some(Spread::single(bare)),
-            compared: Spread::single(ours - bare),
-            compared_unit: "us more",
-            bound: Bound::None,
-            note: String::new(),
+        figures.extend(hops.map(|(((hop, _), ours), bare)| {
+            let what = format!("{}: {hop}", load.what());
+            let mut figure = Figure::once(load.target(), what, ours, "us");
+            (figure.compared, figure.compared_unit) = (Spread::single(ours - bare), "us more");
+            figure.beside("the bare sink", Spread::single(bare))
         }));
     }
     Ok(figures)

@@ -2,7 +2,7 @@
 
 use super::life::Load;
 use crate::harness::Bound;
-use crate::targets::beside::{
+use crate::harness::metric::{
     CPU, CPU_EACH, MEMORY, Metric, P50, P99, P999, RATE, RESIDENT, THROUGHPUT,
 };
 

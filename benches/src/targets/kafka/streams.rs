@@ -11,6 +11,7 @@ use rpc::v1::TransformAction::{self, Pause, Resume};
 use super::server::{Contender, Server};
 use crate::apache_kafka::ApacheKafka;
 use crate::harness::Bound::{self, AtLeast, AtMost};
+use crate::harness::metric::{CPU_EACH, MEMORY, Metric, RATE, metric};
 use crate::harness::{
     Child, Figure, Pass, Scratch, WarmPages, children_of, measure_processes, target_directory,
     wait_for,
@@ -20,9 +21,7 @@ use crate::load::transform::{
     BenchTransform, FILTER_AND_MASK, ORDERS_PER_BATCH, order, write_orders,
 };
 use crate::targets::Setup;
-use crate::targets::beside::{
-    CPU_EACH, Comparison, MEMORY, Metric, OwnComparison, RATE, compare_also_with_own, metric,
-};
+use crate::targets::beside::{Comparison, OwnComparison, compare_also_with_own};
 
 const LOAD: &str = "filter and mask, 1 KiB of JSON";
 const JAQ: &str = "the jaq command";

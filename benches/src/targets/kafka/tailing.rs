@@ -6,10 +6,11 @@ use super::server::Contender;
 use super::warm_up::until_steady;
 use crate::apache_kafka::ApacheKafka;
 use crate::harness::Bound::AtMost;
+use crate::harness::metric::{CPU_EACH, P50, P99};
 use crate::harness::{Figure, Scratch};
 use crate::load::TailingClients;
 use crate::targets::Setup;
-use crate::targets::beside::{CPU_EACH, Comparison, P50, P99, compare};
+use crate::targets::beside::{Comparison, compare};
 
 const TOPIC: &str = "tailed";
 const PER_SECOND: u64 = 200;

@@ -9,13 +9,11 @@ use super::server::{Contender, Server};
 use super::warm_up::until_steady;
 use crate::apache_kafka::ApacheKafka;
 use crate::harness::Bound::{AtLeast, AtMost};
+use crate::harness::metric::{CPU, Metric, P50, P99, RATE, THROUGHPUT, metric};
 use crate::harness::{Figure, Pass, Scratch, WarmPages};
 use crate::load::{CatchUp, Protocol, SequencedLoad, SequencedProducer, batch_of, encoded_batch};
 use crate::targets::Setup;
-use crate::targets::beside::{
-    CPU, Comparison, Metric, OwnComparison, P50, P99, RATE, THROUGHPUT, Turn,
-    compare_also_with_own, metric,
-};
+use crate::targets::beside::{Comparison, OwnComparison, Turn, compare_also_with_own};
 
 const ONE: &str = "one producer, a record per transaction";
 const ONE_PLAIN: &str = "one idempotent producer";
