@@ -27,14 +27,16 @@ class SecureScenarios(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
+        names = [name for name in CHOSEN if name in cls.CLIENTS]
+        if not names:
+            raise unittest.SkipTest("none of its clients is chosen")
         cls.files = cls.enterClassContext(Files())
         cls.broker = cls.enterClassContext(cls.start_broker())
-        names = [name for name in CHOSEN if name in cls.CLIENTS]
         cls.clients = [cls.enterClassContext(start_client(name, cls.broker.kafka)) for name in names]
 
     def with_each_client(self, column, check, meanwhile=lambda: None):
         """Runs `check(client)` for all clients, and `meanwhile()` beside them. `column` of the table may be None."""
-        with concurrent.futures.ThreadPoolExecutor(len(self.clients) or 1) as threads:
+        with concurrent.futures.ThreadPoolExecutor(len(self.clients)) as threads:
             running = [(client, threads.submit(check, client)) for client in self.clients]
             meanwhile()
         for client, run in running:
