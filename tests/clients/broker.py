@@ -5,6 +5,7 @@ import re
 import select
 import subprocess
 import tempfile
+import urllib.request
 
 from ports import free_port
 
@@ -90,13 +91,25 @@ def start(home, *flags, log_level=LOG_LEVEL, log=None):
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True, env=without_settings())
 
 
-def strand(server, *arguments):
-    """Runs a command against a gRPC address, and returns its output."""
-    command = [os.environ["STRAND"], *arguments, "--server", server]
-    done = subprocess.run(command, capture_output=True, text=True, env=without_settings(), timeout=COMMAND_S, check=False)
+def strand(server, *arguments, stdin=""):
+    """Runs a command against a gRPC address or an admin socket, and returns its output."""
+    return run_strand("--server", server, *arguments, stdin=stdin)
+
+
+def run_strand(*arguments, stdin=""):
+    command = [os.environ["STRAND"], *arguments]
+    done = subprocess.run(command, input=stdin, capture_output=True, text=True, env=without_settings(), timeout=COMMAND_S, check=False)
     if done.returncode:
         raise AssertionError(f"{command} ended with {done.returncode}: {done.stderr}")
     return done.stdout
+
+
+def metric(origin, series, tls=None):
+    """The value of a series such as `name{label="x"}`, or None. `tls` is the `ssl.SSLContext` for an origin with https."""
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=tls))
+    with direct.open(f"{origin}/metrics", timeout=READY_S) as response:
+        found = re.search(rf"^{re.escape(series)} (\S+)$", response.read().decode(), re.MULTILINE)
+    return found and float(found[1])
 
 
 def without_settings():

@@ -4,28 +4,12 @@ import itertools
 import json
 import os
 import pathlib
-import re
 import shlex
 import ssl
-import subprocess
 import tempfile
-import urllib.request
 
-from broker import Broker, without_settings
+from broker import Broker, metric, run_strand, strand
 from issuers import IdentityProvider
-
-COMMAND_S = 60
-
-
-def strand(*arguments, stdin=""):
-    """Runs the program, which must succeed, and returns what it printed."""
-    command = [os.environ["STRAND"], *arguments]
-    done = subprocess.run(
-        command, input=stdin, capture_output=True, text=True, timeout=COMMAND_S, env=without_settings(), check=False
-    )
-    if done.returncode:
-        raise AssertionError(f"`strand {shlex.join(arguments)}` ended with {done.returncode}: {done.stderr}")
-    return done.stdout
 
 
 def security_of(ca, certificate=None, key=None, mechanism=None, user=None, secret=None):
@@ -68,7 +52,7 @@ class ClosedBroker(Broker):
 
     def __init__(self, files, *flags, cluster_key=None, ca=None):
         self.files, self.provider, self.passwords = files, IdentityProvider(), {}
-        self.cluster_key = files.write(cluster_key or strand("security", "key"))
+        self.cluster_key = files.write(cluster_key or run_strand("security", "key"))
         jwt = ["--jwt-issuer", self.provider.ISSUER, "--jwt-audience", self.provider.AUDIENCE]
         super().__init__("--cluster-key", self.cluster_key, "--jwt-keys", files.write(self.provider.keys()), *jwt, *flags)
         try:
@@ -79,7 +63,7 @@ class ClosedBroker(Broker):
 
     def run(self, line, stdin=""):
         """Runs a command line of `strand` as the admin."""
-        return strand("--server", os.path.join(self.home.name, "data", "admin.sock"), *shlex.split(line), stdin=stdin)
+        return strand(os.path.join(self.home.name, "data", "admin.sock"), *shlex.split(line), stdin=stdin)
 
     def json(self, line):
         """The same with `--json`. Returns what it printed, parsed."""
@@ -110,8 +94,5 @@ class ClosedBroker(Broker):
         return security_of(self.ca, mechanism=method, user=user, secret=secret)
 
     def metric(self, series):
-        """The value of a series such as `name{label="x"}`. Anonymous clients must be allowed to describe the cluster."""
-        direct = urllib.request.ProxyHandler({})
-        trusting = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.ca))
-        with urllib.request.build_opener(direct, trusting).open(f"https://{self.http}/metrics", timeout=COMMAND_S) as response:
-            return float(re.search(rf"^{re.escape(series)} (\S+)$", response.read().decode(), re.MULTILINE)[1])
+        """Anonymous clients must be allowed to describe the cluster."""
+        return metric(f"https://{self.http}", series, ssl.create_default_context(cafile=self.ca))

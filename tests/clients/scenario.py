@@ -85,7 +85,7 @@ def with_client(test, name):
         client = self.start(name)
         self.has = {}  # Optional client features, as the scenario detects them.
         version = client.do("about")["version"]
-        outcome = "**failed**"
+        outcome = results.FAILED
         try:
             test(self, client)
             outcome = "passed" + but_for(self.has)

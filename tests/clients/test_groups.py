@@ -148,7 +148,3 @@ class Groups(unittest.TestCase):
                 self.groups.Heartbeat(group_pb2.HeartbeatRequest(group=group, member="b"), timeout=30)
             self.assertEqual(caught.exception.code(), grpc.StatusCode.FAILED_PRECONDITION)
             self.assertEqual(reason(caught.exception), "UNKNOWN_MEMBER")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -2,12 +2,11 @@
 
 import time
 import unittest
-import urllib.request
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from broker import Cluster
+from broker import Cluster, metric
 from peer_links import PeerLinks
 from scenario import AGAINST
 
@@ -58,22 +57,12 @@ class CutOff(unittest.TestCase):
         self.addCleanup(consumer.close)
         self.produce(producer)
         self.commit(consumer, 1)
-        self.wait_for_hibernation(old)
+        wait_until("it hibernates", lambda: metric(f"http://{self.cluster.http[old]}", "strandline_hibernating_partitions") == 1)
         self.links.cut(cut(old, others))
         began = time.monotonic()
         self.produce(producer)
         self.commit(consumer, 2)
         print(f"went on after {time.monotonic() - began:.1f} s", end=" ")
-
-    def wait_for_hibernation(self, id):
-        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        deadline = time.monotonic() + WAIT_S
-        while True:
-            with direct.open(f"http://{self.cluster.http[id]}/metrics", timeout=WAIT_S) as response:
-                if b"strandline_hibernating_partitions 1" in response.read().splitlines():
-                    return
-            self.assertLess(time.monotonic(), deadline, "the partition does not hibernate")
-            time.sleep(0.01)
 
     def produce(self, producer):
         errors = []

@@ -5,8 +5,8 @@ import unittest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from broker import Cluster
-from closed_broker import Files, strand
+from broker import Cluster, run_strand, strand
+from closed_broker import Files
 from scenario import AGAINST
 from test_kafka_cut_off import QUIET, WAIT_S, coordinator, next_offset, wait_until
 
@@ -47,7 +47,7 @@ class FormerCoordinator(unittest.TestCase):
 
     def test_an_admin_client_lists_the_offsets_that_it_may_see(self):
         files = self.enterContext(Files())
-        self.start("--cluster-key", files.write(strand("security", "key")))
+        self.start("--cluster-key", files.write(run_strand("security", "key")))
         self.settings |= {"security.protocol": "SSL", "ssl.ca.location": files.write(self.operate("security ca"))}
         for right in ["read group readers", "read topic *", "write topic *"]:
             self.operate(f"security allow anonymous {right}")
@@ -70,7 +70,7 @@ class FormerCoordinator(unittest.TestCase):
         self.settings = {**QUIET, "bootstrap.servers": self.cluster.kafka}
 
     def operate(self, line):
-        return strand("--server", f"{self.cluster.home.name}/0/data/admin.sock", *line.split())
+        return strand(f"{self.cluster.home.name}/0/data/admin.sock", *line.split())
 
     def commit(self):
         """Returns a consumer that has committed the first of two records in each topic."""

@@ -9,6 +9,7 @@ import subprocess
 import threading
 import unittest
 
+from broker import without_settings
 from driver import ClientError
 from kafka_clients import CHOSEN, REFERENCE
 from records import record
@@ -177,8 +178,7 @@ class StrandMember(RoundReader):
         super().__init__("strand consume")
         self.is_terminated = False
         command = [os.environ["STRAND"], "consume", topic, "--group", group, "--from-beginning", "--json"]
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("STRAND")}
-        self.process = subprocess.Popen([*command, "--server", broker().grpc], stdout=subprocess.PIPE, env=environment)
+        self.process = subprocess.Popen([*command, "--server", broker().grpc], stdout=subprocess.PIPE, env=without_settings())
         self.start()
 
     def run(self):

@@ -58,7 +58,7 @@ class LeaderKills(unittest.TestCase):
             load.read_all_again()
             about = load.consumer.do("about")
             wrong[name] = load.verdict(may_read_again="consumers without a group" in about.get("lacks", []))
-            outcome = "**failed**" if wrong[name] else f"passed, {KILLS} kills"
+            outcome = results.FAILED if wrong[name] else f"passed, {KILLS} kills"
             results.note(name, about["version"], "leaders killed", outcome)
         self.assertEqual(wrong, {name: [] for name in CHOSEN})
         self.judge()

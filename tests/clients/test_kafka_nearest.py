@@ -1,15 +1,13 @@
 """Consumers with `client.rack`. Broker 0 leads, and broker 1 is in their rack."""
 
-import re
 import unittest
-import urllib.request
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from apache.jvm import Jvm, require_installed
 from apache.tools import Tools
-from broker import Cluster
+from broker import Cluster, metric
 from kafka_clients import CHOSEN, start_client
 from peer_links import PeerLinks
 from scenario import AGAINST
@@ -91,8 +89,4 @@ class Nearest(unittest.TestCase):
         self.assertEqual(self.producer.flush(WAIT_S), 0)
 
     def fetched(self):
-        counts = []
-        for address in self.cluster.http:
-            with urllib.request.urlopen(f"http://{address}/metrics") as page:
-                counts.append(int(re.search(rb"\nstrandline_fetched_records_total (\d+)", page.read())[1]))
-        return counts
+        return [metric(f"http://{address}", "strandline_fetched_records_total") for address in self.cluster.http]

@@ -9,7 +9,8 @@ import time
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 
-from closed_broker import ClosedBroker, security_of, strand
+from broker import run_strand
+from closed_broker import ClosedBroker, security_of
 from driver import ANSWER_S
 from issuers import Authority
 from scenario import WAIT_S
@@ -105,7 +106,7 @@ class OperatorsCertificate(Rotation):
 class ClusterKeyOrder(Rotation):
     @classmethod
     def start_broker(cls):
-        cls.keys = [strand("security", "key") for _ in range(2)]
+        cls.keys = [run_strand("security", "key") for _ in range(2)]
         return ClosedBroker(cls.files, *RELOAD, cluster_key="".join(cls.keys))
 
     def test_the_two_keys_change_places_under_load(self):

@@ -163,7 +163,7 @@ class PlainGrpc(unittest.TestCase):
         self.assertLess(time.monotonic() - began, 20)
         self.assertEqual(len(self.fetch("polled", 1, max_wait_ms=100).records), 0)
 
-    def test_a_subscription_delivers_as_far_as_its_credit_goes(self):
+    def test_a_subscription_goes_on_as_credit_is_granted(self):
         for number in range(20):
             self.produce(self.batch("subscribed", [common_pb2.Record(value=b"x" * 1_000)]))
         place = consumer_pb2.FetchPartition(topic="subscribed", partition=0, offset=0)
@@ -247,7 +247,3 @@ class PlainGrpc(unittest.TestCase):
         for program in programs:
             program = program.replace("127.0.0.1:7700", self.broker.grpc)
             exec(compile(program, str(README), "exec"), {"__name__": "__main__"})  # noqa: S102
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -46,8 +46,8 @@ def main() -> None:
         time.sleep(arguments.minutes * 30)
         get_stuck()
         time.sleep(arguments.minutes * 30)
-        is_stuck = f"/group?name={STUCK_GROUP}"
-        wait_until("a group is stuck", lambda: b"Skip it" in ask(origin, is_stuck).body, 60 + PATIENCE_SECONDS)
+        group_page = f"/group?name={STUCK_GROUP}"
+        wait_until("a group is stuck", lambda: b"Skip it" in ask(origin, group_page).body, 60 + PATIENCE_SECONDS)
         take_for_the_manual(browser, origin)
         if arguments.all:
             take_all(browser, origin, arguments.all)

@@ -9,8 +9,7 @@ import grpc
 from confluent_kafka import Consumer, Producer, TopicPartition
 from strandline.v1 import schema_pb2, schema_pb2_grpc
 
-from broker import Broker
-from closed_broker import strand
+from broker import Broker, strand
 
 WAIT_S = 60
 
@@ -66,7 +65,7 @@ class RegistryCase(unittest.TestCase):
         return payloads
 
     def strand(self, *arguments, stdin=""):
-        return strand("--server", self.broker.grpc, *arguments, stdin=stdin)
+        return strand(self.broker.grpc, *arguments, stdin=stdin)
 
     def new_topic(self, *configs):
         topic = f"topic-{next(self.numbers)}"
