@@ -84,16 +84,22 @@ impl QueueService {
     pub async fn await_forwarding(self: &Arc<Self>, numbers: &[QueueNumber]) -> bool {
         let forwarded = async {
             for number in numbers {
-                while let Some(queue) = self.topology(|it| it.queue_by_number(*number).cloned())
-                    && queue.settings.dead_letters == DeadLetterPolicy::Forward
-                    && let Ok(status) = self.queue_status(&queue).await
-                    && status.total.dead > 0
-                {
+                while self.has_letters_to_forward(*number).await {
                     sleep(FORWARD_CHECK_INTERVAL).await;
                 }
             }
         };
         timeout(FORWARD_WAIT_MAX, forwarded).await.is_ok()
+    }
+
+    pub(crate) async fn has_letters_to_forward(self: &Arc<Self>, number: QueueNumber) -> bool {
+        match self.topology(|it| it.queue_by_number(number).cloned()) {
+            Some(queue) if queue.settings.dead_letters == DeadLetterPolicy::Forward => {
+                let status = self.queue_status(&queue).await;
+                status.is_ok_and(|status| status.total.dead > 0)
+            }
+            _ => false,
+        }
     }
 
     /// Deletes queues that are unused, or have lost their connection or their topic, and reports their messages.
@@ -115,13 +121,18 @@ impl QueueService {
         }
         for (queue, counts) in queues.iter().zip(totals) {
             let messages = counts.map(|it| it.ready + it.delayed + it.held + it.dead);
-            (self.drops.with_queues).fetch_add(messages.unwrap_or(0), Ordering::Relaxed);
-            if messages != Some(0) {
-                let messages = messages.map_or_else(|| "?".to_owned(), |it| it.to_string());
-                (self.drops).write(queue.path(), &format!("{messages} queue_unused"));
-            }
+            self.report_unused(queue, messages);
         }
         Ok(())
+    }
+
+    /// Counts and logs messages that go with their queue.
+    pub(crate) fn report_unused(&self, queue: &QueueDefinition, messages: Option<u64>) {
+        (self.drops.with_queues).fetch_add(messages.unwrap_or(0), Ordering::Relaxed);
+        if messages != Some(0) {
+            let messages = messages.map_or_else(|| "?".to_owned(), |it| it.to_string());
+            (self.drops).write(queue.path(), &format!("{messages} queue_unused"));
+        }
     }
 }
 

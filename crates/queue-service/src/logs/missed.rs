@@ -1,7 +1,8 @@
 //! Decides about records that have met a deleted queue.
 //!
 //! As in RabbitMQ they count as stored: they might have arrived just before the deletion. That does not hold if the
-//! name has a newer queue, for which the publisher may have meant them.
+//! name has a newer queue, for which the publisher may have meant them, nor while the queue stays for its dead letters:
+//! that may last long, and all the while messages are routed to it.
 
 use std::sync::Arc;
 
@@ -15,6 +16,8 @@ use crate::{QueueError, QueueService};
 #[derive(Debug)]
 pub(super) struct MissedRecords {
     pub(super) queue: Arc<QueueDefinition>,
+    pub(super) count: u32,
+    pub(super) are_dead_letters: bool,
     pub(super) verdict: Arc<TicketOutcome>,
 }
 
@@ -27,7 +30,15 @@ impl Drop for MissedRecords {
 pub(super) async fn decide(service: Arc<QueueService>, missed: Vec<MissedRecords>) {
     let confirmed = service.confirm_topology().await;
     for one in &missed {
-        let checked = (confirmed.clone()).and_then(|()| check_not_replaced(&service, &one.queue));
+        let mut checked =
+            (confirmed.clone()).and_then(|()| check_not_replaced(&service, &one.queue));
+        if checked.is_ok() && service.has_letters_to_forward(one.queue.number).await {
+            match one.are_dead_letters {
+                // Two such queues could wait for each other.
+                true => service.report_unused(&one.queue, Some(one.count.into())),
+                false => checked = Err(deleted(&one.queue)),
+            }
+        }
         (one.verdict).finish(checked.map(|()| RoundReplies::default()));
     }
 }

@@ -310,7 +310,12 @@ impl LinkRound {
                 let verdict = Arc::new(TicketOutcome::default());
                 let records = run.first..run.first + run.count;
                 outcome.missed.push((records, verdict.clone()));
-                missed.push(MissedRecords { queue, verdict });
+                missed.push(MissedRecords {
+                    queue,
+                    count: run.count,
+                    are_dead_letters: self.priority == SpacePriority::Forwarding,
+                    verdict,
+                });
             }
             outcome.replies.push(reply);
         }

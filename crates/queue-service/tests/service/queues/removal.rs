@@ -111,6 +111,17 @@ async fn an_auto_delete_queue_outlasts_its_consumer_until_a_full_target_has_its_
     subscription.cancel().await.unwrap();
     let is_listed = || node.queues.topology(|known| known.queue("/", "q").is_ok());
     assert!(is_listed());
+    let late = queue.send("late").await.wait().await;
+    assert!(matches!(late, Err(QueueError::Deleted { .. })), "{late:?}");
+    let into_queue = [
+        ("x-dead-letter-exchange", "".into()),
+        ("x-dead-letter-routing-key", "q".into()),
+        ("x-message-ttl", 0_i64.into()),
+    ];
+    let source = TestQueue::declare(&node.queues, "source", &into_queue).await;
+    source.publish(&numbered("dead", 1)).await;
+    let is_counted = async || node.queues.dropped_with_queues() == 1;
+    eventually("a dead letter for it is dropped", is_counted).await;
     assert_eq!(target.consume(2).await, ["filler0", "m0"]);
     eventually("the queue is deleted", async || !is_listed()).await;
     node.stop().await;
