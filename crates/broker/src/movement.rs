@@ -2,6 +2,7 @@
 //! keeps no state, so a new leader resumes by comparing the two.
 
 mod decommission;
+mod repair_wait;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +12,8 @@ use metadata::command::{CompleteMoves, CompletedMove};
 use metadata::{Command, Topic};
 use model::{PartitionIndex, ReplicaId};
 use replication::{GroupHandle, Members, ReconfigureError, Reconfigured};
+
+pub(crate) use repair_wait::RepairWait;
 
 use crate::partitions::LocalPartition;
 use crate::services::{AnyStateGroup, StateGroupFounding};
@@ -140,7 +143,7 @@ async fn step_all(broker: &Broker) -> bool {
         return are_there_more;
     }
     let completed: Vec<CompletedMove> = stream::iter(moving)
-        .map(step)
+        .map(|moving| step(broker, moving))
         .buffer_unordered(MOVES_AT_A_TIME)
         .filter_map(|completed| async move { completed })
         .collect()
@@ -195,15 +198,17 @@ fn moving(broker: &Broker) -> (Vec<MovingPartition>, bool) {
 }
 
 /// Advances one partition; returns the move once it is complete.
-async fn step(moving: MovingPartition) -> Option<CompletedMove> {
+async fn step(broker: &Broker, moving: MovingPartition) -> Option<CompletedMove> {
     let wanted = Members::of_voters(moving.replicas.iter().copied());
     let group = &moving.local.group;
     for _ in 0..STEPS_MAX {
         let step = tokio::time::timeout(STEP_WAIT_MAX, group.reconfigure(&wanted)).await;
         let problem = match step {
             Ok(Ok(Reconfigured::Done)) => {
-                moving.local.set_moving_problem(None);
-                return Some(CompletedMove {
+                let problem = repair_wait::problem(broker, &moving);
+                let is_complete = problem.is_none();
+                moving.local.set_moving_problem(problem);
+                return is_complete.then(|| CompletedMove {
                     topic: moving.topic.id(),
                     partition: moving.index,
                     epoch: moving.epoch,

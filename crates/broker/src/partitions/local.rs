@@ -12,6 +12,7 @@ use replication::{GroupStatus, LogGroup, LogSettings, ReadIndexError};
 
 use super::ReplicaNames;
 use crate::list_offsets::KnownGaps;
+use crate::movement::RepairWait;
 use crate::stats::Traffic;
 use crate::{At, PartitionError};
 
@@ -37,6 +38,7 @@ pub struct LocalPartition {
     elections: AtomicU64,
     /// What blocks its move, for display.
     moving_problem: Mutex<Option<String>>,
+    pub(crate) repair_wait: Mutex<Option<Box<RepairWait>>>,
 }
 
 impl LocalPartition {
@@ -61,6 +63,7 @@ impl LocalPartition {
             elections: AtomicU64::default(),
             is_page_cache: AtomicBool::new(durability == Durability::PageCache),
             moving_problem: Mutex::default(),
+            repair_wait: Mutex::default(),
         }
     }
 

@@ -2,14 +2,16 @@
 
 use std::path::Path;
 
+use broker::ReassignmentRequest;
 use broker_fixture::{
-    compact, eventually, eventually_some, keyed, keyed_records, name, replica_of, start,
+    compact, eventually, eventually_some, keyed, keyed_records, name, partition, replica_of, start,
 };
+use model::BrokerId;
 use salvage::{RepairPlan, RepairVerdict};
 use segment_log::disk::SimulatedDisk;
 
 use crate::cluster::{delete_for_good, settled};
-use crate::{comes_to_hold, create};
+use crate::{DAY, comes_to_hold, create};
 
 #[derive(Clone, Copy, Debug)]
 enum FileHarm {
@@ -68,6 +70,45 @@ async fn a_broker_is_not_ready_until_its_damaged_file_is_replaced() {
     drop(held);
     stage.all_ready().await;
     assert_eq!(keyed_records(&group).unwrap(), ["0 a=secret", "1 b=1"]);
+}
+
+#[tokio::test]
+async fn a_move_keeps_the_leaving_replicas_until_the_last_one_is_repaired_or_cannot_be() {
+    for is_repaired in [true, false] {
+        let stage = settled(3, "fsync").await;
+        let staying = (stage.leader("t").await + 1) % 3;
+        let broker = stage.broker(staying);
+        let group = replica_of(broker, "t").await;
+        let (log, files) = (group.log().path(), group.log().settled().unwrap());
+        let held = eventually_some("no repair can begin", async || files.writer()).await;
+        harm(stage.disk(staying), log, ".settled", FileHarm::Flip(7));
+        broker.scrub_now().await;
+        let shrink = ReassignmentRequest {
+            topic: name("t"),
+            partition: partition(0),
+            brokers: vec![BrokerId::new(staying)],
+        };
+        broker
+            .reassign(vec![shrink], false)
+            .await
+            .remove(0)
+            .unwrap();
+        eventually("the move waits", async || {
+            let problem = broker
+                .moves(None)
+                .pop()
+                .expect("the move has not ended")
+                .problem;
+            problem.is_some_and(|it| it.contains(".settled is damaged"))
+        })
+        .await;
+        match is_repaired {
+            true => drop(held),
+            false => stage.node(staying).clock.advance(DAY),
+        }
+        eventually("the move ends", async || broker.moves(None).is_empty()).await;
+        assert_eq!(keyed_records(&group).is_ok(), is_repaired);
+    }
 }
 
 #[tokio::test]
