@@ -5,14 +5,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use boxed::boxed;
+use model::PartitionIndex;
 use replication::ReadLogError;
 use replication::process::blocking;
+use tokio::time::Instant;
 
 use crate::Broker;
-use crate::partitions::{Located, heal};
+use crate::partitions::{LocalPartition, Located, OpenTopic};
 
 /// How long after a start the first round begins.
 const FIRST_AFTER: Duration = Duration::from_secs(10 * 60);
+
+/// How long a round waits for a replica that is being repaired.
+const REPAIR_WAIT_MAX: Duration = Duration::from_secs(10 * 60);
+const REPAIR_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Scrubs periodically until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
@@ -34,75 +40,73 @@ impl Broker {
             .map(|(_, it)| (it.topic.clone(), it.partition))
             .collect();
         for (topic, index) in names {
-            if !self.is_stopping()
-                && let Ok(found) = self.partitions.find(&topic, index)
-                && scrub(self, &found).await
-                && scrub_settled(self, &found).await
-            {
-                heal::heal_if_damaged(self, &found.topic, &found.partition).await;
+            if let Ok(found) = self.partitions.find(&topic, index) {
+                scrub(self, found).await;
             }
         }
     }
 }
 
-/// Scrubs one partition, segment after segment. False if it had to stop early.
-async fn scrub(broker: &Broker, found: &Located) -> bool {
-    let partition = &found.partition;
-    let segments = partition.group.log().segments();
+/// Scrubs one partition, file after file. The log marks what is damaged, for `heal`.
+async fn scrub(broker: &Broker, found: Located) -> Option<()> {
+    let (topic, number) = (found.topic.topic.name(), found.partition.partition);
+    let replica = || current_replica(broker, &found.topic, number);
+    let failed =
+        |error| tracing::error!(%topic, partition = %number, %error, "a segment cannot be checked");
+    let pace = |bytes| broker.pause(time_for(bytes, broker.settings.scrub_bytes_per_second));
+    let segments = found.partition.group.log().segments();
+    drop(found.partition);
     for segment in segments.into_iter().filter(|segment| segment.sealed) {
-        let log = partition.group.log().clone();
-        let base = segment.base_index;
-        let checked = blocking(move || log.verify(base..base.next())).await;
-        let (topic, number) = (&partition.topic, partition.partition);
-        match checked {
-            Ok(Ok(damages)) => {
-                broker.meters.scrubbed_bytes.increment(segment.bytes);
-                broker.meters.damage_found.increment(damages.len() as u64);
-                for damage in damages {
-                    tracing::error!(%topic, partition = %number, file = %damage.file.display(), byte = damage.byte, reason = %damage.reason, "a segment is damaged");
-                }
+        let checked = loop {
+            let opened = replica().await?;
+            let (log, base) = (opened.group.log().clone(), segment.base_index);
+            let checked = blocking(move || log.verify(base..base.next())).await.ok()?;
+            // A repair that has begun meanwhile may not know of this segment.
+            if (found.topic.slot(number)?.open()).is_some_and(|now| Arc::ptr_eq(&now, &opened)) {
+                break checked;
             }
-            Ok(Err(error)) => {
-                tracing::error!(%topic, partition = %number, %error, "a segment cannot be checked");
+        };
+        if let Ok(damages) = checked.map_err(failed) {
+            broker.meters.scrubbed_bytes.increment(segment.bytes);
+            broker.meters.damage_found.increment(damages.len() as u64);
+            for damage in damages {
+                tracing::error!(%topic, partition = %number, file = %damage.file.display(), byte = damage.byte, reason = %damage.reason, "a segment is damaged");
             }
-            Err(_) => return false,
         }
-        if !pace(broker, found, segment.bytes).await {
-            return false;
-        }
+        pace(segment.bytes).await;
     }
-    true
+    let entries = replica().await?.group.log().settled()?.entries();
+    for entry in entries {
+        let files = replica().await?.group.log().settled()?.clone();
+        match blocking(move || files.verify(&entry)).await.ok()? {
+            Ok(()) => broker.meters.scrubbed_bytes.increment(entry.bytes),
+            // Settled files log their damage themselves.
+            Err(ReadLogError::Damaged { .. }) => broker.meters.damage_found.increment(1),
+            Err(error) => failed(error),
+        }
+        pace(entry.bytes).await;
+    }
+    Some(())
 }
 
-/// Like [`scrub`], for the settled files, which log their damage themselves.
-async fn scrub_settled(broker: &Broker, found: &Located) -> bool {
-    let partition = &found.partition;
-    let Some(files) = partition.group.log().settled() else {
-        return true;
-    };
-    for entry in files.entries() {
-        let files = files.clone();
-        match blocking(move || files.verify(&entry)).await {
-            Ok(Ok(())) => broker.meters.scrubbed_bytes.increment(entry.bytes),
-            Ok(Err(ReadLogError::Damaged { .. })) => broker.meters.damage_found.increment(1),
-            Ok(Err(error)) => {
-                tracing::error!(topic = %partition.topic, partition = %partition.partition, %error, "a segment cannot be checked");
-            }
-            Err(_) => return false,
+/// The replica as it is open now; a repair reopens it. `None` once the broker stops or the replica has left it, since its
+/// missing files would pass for damage, and if it stays closed.
+async fn current_replica(
+    broker: &Broker,
+    topic: &OpenTopic,
+    index: PartitionIndex,
+) -> Option<Arc<LocalPartition>> {
+    let deadline = Instant::now() + REPAIR_WAIT_MAX;
+    while !broker.is_stopping()
+        && broker.partitions.still_holds(topic, index)
+        && Instant::now() < deadline
+    {
+        if let Some(replica) = topic.slot(index)?.open() {
+            return Some(replica);
         }
-        if !pace(broker, found, entry.bytes).await {
-            return false;
-        }
+        broker.pause(REPAIR_CHECK_INTERVAL).await;
     }
-    true
-}
-
-/// Waits as long as `bytes` take. False once the broker stops or the replica has left it: its missing files would pass
-/// for damage.
-async fn pace(broker: &Broker, found: &Located, bytes: u64) -> bool {
-    let time = time_for(bytes, broker.settings.scrub_bytes_per_second);
-    let index = found.partition.partition;
-    broker.pause(time).await && broker.partitions.still_holds(&found.topic, index)
+    None
 }
 
 /// How long `bytes` take at this rate.

@@ -15,7 +15,7 @@ use crate::{Broker, Explain, FetchError, PartitionError};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Checks for damage found by reads, until shutdown.
+/// Repairs the damage that reads and the scrub find, until shutdown. No other task stops a replica for that.
 pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         tokio::select! {
@@ -30,11 +30,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 }
 
 /// Repairs a partition in which damage was met, if others hold it too. Only a damaged segment stops it.
-pub(crate) async fn heal_if_damaged(
-    broker: &Broker,
-    topic: &Arc<OpenTopic>,
-    partition: &Arc<LocalPartition>,
-) {
+async fn heal_if_damaged(broker: &Broker, topic: &Arc<OpenTopic>, partition: &Arc<LocalPartition>) {
     if partition
         .group
         .log()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker::CreateTopic;
-use broker_fixture::{Stage, eventually, name, numbered, request};
+use broker_fixture::{Stage, eventually, name, numbered, replica_of, request};
 
 #[tokio::test]
 async fn a_scrub_finds_flipped_bits_and_the_replica_gets_the_same_bytes_again() {
@@ -56,5 +56,42 @@ async fn a_scrub_finds_flipped_bits_and_the_replica_gets_the_same_bytes_again() 
             reader.fetch(&wanted).await.partitions == again.partitions
         })
         .await;
+    }
+}
+
+#[tokio::test]
+async fn a_scrub_goes_on_after_a_repair_and_stops_the_replica_only_for_new_damage() {
+    for damaged_segments in [1, 2] {
+        let stage = Stage::calm(3).await;
+        stage
+            .node(0)
+            .create("t", 1, &[("segment.bytes", "65536")])
+            .await;
+        stage.all_ready().await;
+        stage.produce_values("t", vec!["x".repeat(60_000); 4]).await;
+        let damaged = stage.leader("t").await;
+        let broker = stage.broker(damaged);
+        let before = replica_of(broker, "t").await;
+        let sealed = || {
+            before
+                .log()
+                .segments()
+                .iter()
+                .filter(|it| it.sealed)
+                .count()
+        };
+        eventually("it has sealed segments", async || sealed() == 3).await;
+        let whole = &stage.segments(damaged, "t")[..damaged_segments];
+        for (file, _) in whole {
+            stage.flip_bit(damaged, file, 30_000);
+        }
+        let mut round = Box::pin(broker.scrub_now());
+        assert!(futures_util::poll!(&mut round).is_pending());
+        eventually("the repair begins", async || before.stopped().is_some()).await;
+        let repaired = replica_of(broker, "t").await;
+        round.await;
+        let is_whole = async || stage.segments(damaged, "t").starts_with(whole);
+        eventually("the bytes are as before", is_whole).await;
+        assert_eq!(repaired.stopped().is_some(), damaged_segments > 1);
     }
 }
