@@ -51,12 +51,11 @@ impl ClusterState {
             Command::PaceQueues => self.pace_queues(),
             Command::RaiseFormat(_) => {
                 self.formed()?;
-                self.raised_format = self.raised_format.max(Some(command.least_version()));
                 Ok(CommandOutcome::unchanged(CommandReply::FormatRaised))
             }
         };
         // Also after a refusal: the log holds the command, which older brokers cannot read.
-        if self.formed.is_some() && command.least_version() >= crate::CATALOG_SINCE {
+        if self.formed.is_some() && command.least_version() >= crate::format::TRANSACTIONS_SINCE {
             self.raised_format = self.raised_format.max(Some(command.least_version()));
         }
         debug_assert_eq!(self.broken_after_command(), None, "after {command:?}");

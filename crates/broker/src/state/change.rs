@@ -71,6 +71,12 @@ impl Broker {
             return Err(ChangeError::ShuttingDown);
         }
         self.check_all_read(command.least_version())?;
+        // A refused command would stay in the log, where it stops a broker that is downgraded.
+        let trial = || self.state(Clone::clone).apply(command).map(drop);
+        if command.least_version() > self.metadata_version() && trial().is_err() {
+            self.refresh_metadata().await;
+            trial()?;
+        }
         let bytes = command.encode().map_err(|error| ChangeError::TooLarge {
             reason: error.to_string(),
         })?;

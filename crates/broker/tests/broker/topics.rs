@@ -243,3 +243,19 @@ async fn the_cluster_describes_itself() {
     assert_eq!(node.broker.readiness().partitions, 3);
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_refused_command_keeps_the_metadata_format() {
+    let node = node().await;
+    let version = node.broker.metadata_version();
+    let validate = metadata::command::UpdateTopicConfigs {
+        topic: model::TopicId::from_bytes([7; 16]),
+        set: [("schema.validation.value".to_owned(), "id".to_owned())].into(),
+        remove: BTreeSet::new(),
+    };
+    let validate = metadata::Command::UpdateTopicConfigs(validate);
+    assert!(validate.least_version() > version);
+    node.broker.change(validate).await.unwrap_err();
+    assert_eq!(node.broker.metadata_version(), version);
+    node.stop().await;
+}

@@ -2,7 +2,6 @@
 
 use crate::access::{AccessChange, AccessCounts, AccessRefusal, AccessState};
 use crate::command::FormCluster;
-use crate::format::RABBITMQ_SINCE;
 use crate::outcome::{CommandOutcome, CommandReply, Effect};
 use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
@@ -42,9 +41,6 @@ impl ClusterState {
                 return Err(MetadataRefusal::Access(refusal));
             }
         };
-        if matches!(change, AccessChange::PutAmqpUser(_)) {
-            self.raised_format = self.raised_format.max(Some(RABBITMQ_SINCE));
-        }
         let answer = CommandReply::AccessChanged {
             added: counts.added as u64,
             removed: counts.removed as u64,

@@ -48,6 +48,22 @@ fn a_raised_format_needs_no_queues_and_pacing_does_not_lower_it() {
 }
 
 #[test]
+fn a_refused_command_in_the_log_raises_the_format() {
+    let for_unknown_user = Command::ChangeAccess(crate::access::AccessChange::AddScram {
+        name: model::access::UserName::new("app").unwrap(),
+        password_serial: 1,
+        set: Vec::new(),
+    });
+    let mut state = cluster_of(1);
+    let _ = state.apply(&for_unknown_user);
+    assert_eq!(state.least_version(), for_unknown_user.least_version());
+    assert_eq!(
+        ClusterState::decode_snapshot(&state.encode_snapshot()),
+        Ok(state)
+    );
+}
+
+#[test]
 fn pacing_needs_queues_and_raises_the_format_of_every_later_snapshot() {
     let pace = Command::decode(&Command::PaceQueues.encode().unwrap()).unwrap();
     assert_eq!(pace.least_version(), 11);
