@@ -39,7 +39,7 @@ pub struct Broker {
     pub(crate) fetch_budget: FetchBudget,
     /// Bounds how many batches are decompressed at a time to check their records.
     pub(crate) surveys: [Arc<tokio::sync::Semaphore>; 2],
-    /// The same for searches by time. They wait for the disk, so producers share no permits with them.
+    /// The same for searches for offsets. They wait for the disk, so producers share no permits with them.
     pub(crate) searches: Arc<tokio::sync::Semaphore>,
     pub(crate) producer_ids: ProducerIds,
     /// Serializes automatic topic creation, so that a topic is proposed once.

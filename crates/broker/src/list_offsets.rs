@@ -95,7 +95,8 @@ impl Broker {
         match at {
             OffsetAt::Earliest => Ok(found(partition.group.status().log_start)),
             OffsetAt::Latest => Ok(found(latest)),
-            OffsetAt::RecordFrom(wanted) => match partition.pass_gap(isolation, wanted).await {
+            OffsetAt::RecordFrom(wanted) => match partition.pass_gap(self, isolation, wanted).await
+            {
                 Ok((reached, None)) if wanted < reached && reached < latest => {
                     Err(ListOffsetsError::Unfinished { reached })
                 }

@@ -44,7 +44,7 @@ const JOIN_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Each may decompress a batch to 64 MiB.
 const SURVEYS_MAX: usize = 2;
 
-/// So may each search by time.
+/// So may each search for an offset.
 const SEARCHES_MAX: usize = 4;
 
 impl StartingBroker {

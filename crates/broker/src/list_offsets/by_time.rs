@@ -83,7 +83,10 @@ fn largest_in_batch(batch: &Batch, log_start: Offset) -> Option<Timestamp> {
     if batch.header().base_offset() < log_start
         && let Ok(records) = Records::of(batch, DECOMPRESSED_BYTES_MAX)
     {
-        let kept = records.flatten().filter(|it| it.offset >= log_start);
+        let kept = records
+            .without_headers()
+            .flatten()
+            .filter(|it| it.offset >= log_start);
         return kept.map(|it| it.timestamp).max();
     }
     Some(batch.header().max_timestamp())
@@ -156,7 +159,7 @@ fn first_in_batch(
             leader_epoch: None,
         }));
     }
-    for record in Records::of(batch, DECOMPRESSED_BYTES_MAX)? {
+    for record in Records::of(batch, DECOMPRESSED_BYTES_MAX)?.without_headers() {
         let record = record?;
         if record.timestamp >= wanted && record.offset >= log_start {
             return Ok(Some(FoundOffset {

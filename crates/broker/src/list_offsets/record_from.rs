@@ -13,7 +13,7 @@ use replication::process::blocking;
 
 use crate::fetch::read_error;
 use crate::partitions::LocalPartition;
-use crate::{FetchError, PartitionError};
+use crate::{Broker, FetchError, PartitionError};
 
 /// How many batches a search looks at before it moves to a blocking thread. The first is usually the answer.
 const HOT_BATCHES_MAX: usize = 4;
@@ -31,6 +31,7 @@ impl LocalPartition {
     #[boxed]
     pub async fn pass_gap(
         self: &Arc<Self>,
+        broker: &Broker,
         isolation: Isolation,
         start: Offset,
     ) -> Result<(Offset, Option<BatchHeader>), FetchError> {
@@ -42,7 +43,9 @@ impl LocalPartition {
         }
         for bytes_max in READ_BYTES {
             let partition = self.clone();
+            let turn = broker.searches.clone().acquire_owned().await;
             let read = blocking(move || {
+                let _turn = turn;
                 let read = partition.group.read_records(isolation, from, bytes_max);
                 read.map(|read| (first_record(read.batches, from), read.next_offset))
             });
@@ -98,7 +101,9 @@ fn first_record(runs: Vec<Bytes>, from: Offset) -> Option<(Offset, BatchHeader)>
             let Some(Ok(records)) = records else {
                 return Some((start, header));
             };
-            let mut offsets = records.map(|record| record.map_or(start, |it| it.offset));
+            let mut offsets = records
+                .without_headers()
+                .map(|record| record.map_or(start, |it| it.offset));
             if let Some(offset) = offsets.find(|offset| *offset >= from) {
                 return Some((offset, header));
             }

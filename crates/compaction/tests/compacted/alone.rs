@@ -1,5 +1,7 @@
 //! A single broker.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use broker::{OffsetAt, OffsetQuery};
@@ -373,4 +375,35 @@ async fn orders_and_log_starts_are_synced_whatever_the_durability() {
         assert_eq!(ends.durable_index, ends.end_index);
     }
     node.stop().await;
+}
+
+#[test]
+fn searches_past_gaps_decompress_a_few_batches_at_a_time() {
+    let threads = Arc::new(AtomicUsize::new(0));
+    let started = threads.clone();
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime.on_thread_start(move || {
+        started.fetch_add(1, Ordering::Relaxed);
+    });
+    runtime.enable_all().build().unwrap().block_on(async {
+        let node = start(SimulatedDisk::new(1).mount()).await;
+        create(&node, &[]).await;
+        let large = format!("b={}", "v".repeat(8 << 20));
+        let batch = keyed_as(Codec::Gzip, START, &["a=1", "b=1", &large]);
+        node.produce("t", batch).await.unwrap();
+        compact(&node.broker, "t", 1).await;
+        let before = threads.load(Ordering::Relaxed);
+        let query = OffsetQuery {
+            isolation: Isolation::default(),
+            topic: name("t"),
+            partition: partition(0),
+            at: OffsetAt::RecordFrom(Offset::new(1)),
+        };
+        for answer in node.broker.list_offsets(vec![query; 100]).await {
+            assert_eq!(answer.unwrap().unwrap().offset, Offset::new(2));
+        }
+        let added = threads.load(Ordering::Relaxed) - before;
+        assert!(added < 16, "{added} blocking threads");
+        node.stop().await;
+    });
 }

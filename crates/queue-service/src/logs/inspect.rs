@@ -103,7 +103,7 @@ impl ServedLog {
             if let Some(next) = next.as_mut().filter(|_| messages.is_empty())
                 && let Ok((end, _)) = self
                     .partition
-                    .pass_gap(isolation, Offset::new(next.id.0))
+                    .pass_gap(&self.service.broker, isolation, Offset::new(next.id.0))
                     .await
             {
                 next.id = next.id.max(MessageId(end.get()));

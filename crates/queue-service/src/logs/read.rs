@@ -49,7 +49,7 @@ impl QueueService {
         isolation: Isolation,
         from: Offset,
     ) {
-        if let Ok((end, _)) = partition.pass_gap(isolation, from).await
+        if let Ok((end, _)) = partition.pass_gap(&self.broker, isolation, from).await
             && end > from
         {
             let pass = QueueOperation::PassGap(from..end);
@@ -315,7 +315,7 @@ impl ServedLog {
             // After a failure, the next fetch reports it.
             next = self
                 .partition
-                .pass_gap(ReadCommitted, next)
+                .pass_gap(&self.service.broker, ReadCommitted, next)
                 .await
                 .map_or(next, |(end, _)| end);
         }

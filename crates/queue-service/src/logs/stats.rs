@@ -235,8 +235,13 @@ impl LedLog {
     async fn search_on_disk(&self, queue: QueueNumber, mut search: WindowSearch) -> WindowSearch {
         let partition = &self.served.partition;
         if !self.is_over(&search)
-            && let Ok((reached, header)) =
-                partition.pass_gap(search.isolation, search.reached).await
+            && let Ok((reached, header)) = partition
+                .pass_gap(
+                    &self.served.service.broker,
+                    search.isolation,
+                    search.reached,
+                )
+                .await
         {
             (search.reached, search.time) = (reached, header.map(|it| it.base_timestamp()));
             self.window_searches.lock().insert(queue, search);
