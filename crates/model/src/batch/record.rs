@@ -10,13 +10,17 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use thiserror::Error;
 
-use super::codec::{self, CodecError};
+use super::codec::{self, Codec, CodecError};
 use super::stored::Batch;
 use super::varint::{put_varint, take_varint, varint_bytes};
+use crate::limits::DECOMPRESSED_BYTES_MAX;
 use crate::{Offset, Timestamp, TimestampType};
 
 /// Maximum number of headers to preallocate for a record.
 const HEADERS_RESERVED_MAX: usize = 16;
+
+/// In memory, more headers of one record would exceed [`DECOMPRESSED_BYTES_MAX`].
+const HEADERS_MAX: usize = 1 << 20;
 
 /// A header of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,6 +80,8 @@ pub struct Records {
     read: usize,
     done: bool,
     keeps_headers: bool,
+    has_too_many_headers: bool,
+    codec: Codec,
 }
 
 impl Records {
@@ -103,6 +109,8 @@ impl Records {
             read: 0,
             done: header.is_control(),
             keeps_headers: true,
+            has_too_many_headers: false,
+            codec,
         })
     }
 
@@ -141,6 +149,11 @@ impl Records {
         let key = take_nullable(&mut body)?;
         let value = take_nullable(&mut body)?;
         let header_count = usize::try_from(take_varint(&mut body)?).ok()?;
+        if self.keeps_headers && header_count > HEADERS_MAX {
+            // Otherwise the count is wrong.
+            self.has_too_many_headers = header_count <= body.len() / 2;
+            return None;
+        }
         // The count is untrusted, so preallocation is capped.
         let reserved_max = if self.keeps_headers {
             HEADERS_RESERVED_MAX
@@ -196,6 +209,11 @@ impl Iterator for Records {
             Some(record) => {
                 self.read += 1;
                 Some(Ok(record))
+            }
+            None if self.has_too_many_headers => {
+                self.done = true;
+                let (codec, limit) = (self.codec, DECOMPRESSED_BYTES_MAX);
+                Some(Err(CodecError::TooLarge { codec, limit }.into()))
             }
             None => {
                 self.done = true;

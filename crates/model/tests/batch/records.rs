@@ -291,3 +291,25 @@ fn random_blocks_never_panic_under_any_codec() {
         }
     }
 }
+
+#[test]
+fn headers_that_would_take_more_memory_than_a_batch_are_not_decoded() {
+    let empty = RecordHeader {
+        key: Bytes::new(),
+        value: None,
+    };
+    let mut builder = BatchBuilder::new(Codec::Lz4);
+    builder.push(
+        Timestamp::default(),
+        None,
+        None,
+        &vec![empty; (1 << 20) + 1],
+    );
+    let records = Records::of(&builder.build().unwrap(), 4 << 20).unwrap();
+    let refused = records.clone().next().unwrap().err();
+    assert!(matches!(
+        refused,
+        Some(RecordError::Codec(CodecError::TooLarge { .. }))
+    ));
+    assert!(records.without_headers().next().unwrap().is_ok());
+}
