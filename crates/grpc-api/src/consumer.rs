@@ -59,8 +59,8 @@ impl ConsumerService {
         Self {
             hints: LeaderHints::new(Arc::clone(&broker)),
             forward,
+            responder: Responder::new(Arc::clone(&broker), jobs, settings),
             broker,
-            responder: Responder::new(jobs, settings),
             settings: settings.clone(),
             stop,
             meters: ConsumerRpcMeters {

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::{join_all, select_all};
 use prost::Message as _;
 use rpc::v1;
@@ -32,7 +33,23 @@ impl ConsumerService {
     ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
         let (message, held) = match forward {
             None => self.read_here(request, deadline).await?,
-            Some(forward) => self.read_anywhere(request, deadline, &forward).await?,
+            Some(forward) => loop {
+                let (message, held) = self
+                    .read_anywhere(request.clone(), deadline, &forward)
+                    .await?;
+                if message.results.iter().all(|it| it.leader.is_none()) {
+                    break (message, held);
+                }
+                // Forwarded records are in memory, whatever their format.
+                drop(held);
+                let bytes = message.encoded_len() as u64;
+                if let Some(permit) = self.broker.reserve_fetched(bytes).now_or_never() {
+                    break (message, ResponsePermit::new(permit));
+                }
+                // Nothing is held while it waits, and the next read may need memory itself.
+                drop(message);
+                self.broker.reserve_fetched(bytes).await;
+            },
         };
         let hinted = |result: v1::FetchResult| v1::FetchResult {
             error: result.error.map(|error| self.hints.complete(error)),

@@ -64,6 +64,8 @@ pub(super) struct DecodedRecords {
     pub(super) next_offset: Offset,
     /// Stored bytes of the fully consumed batches.
     pub(super) used_bytes: u64,
+    /// The bytes that the records hold in memory.
+    pub(super) memory: usize,
     /// Whether every batch was fully consumed.
     pub(super) whole: bool,
     /// Why there is no record.
@@ -127,6 +129,9 @@ impl DecodedRecords {
                 }
                 return false;
             }
+            // An empty header has two bytes when it is encoded.
+            budget.left = budget.left.saturating_sub(size_of_val(&*message.headers));
+            self.memory += bytes + size_of_val(&message) + size_of_val(&*message.headers);
             self.records.push(message);
             self.next_offset = offset.next();
         }
@@ -264,5 +269,17 @@ mod tests {
         assert!(
             matches!(plain.error, Some(PlainError::Records { batch_end, .. }) if batch_end == end)
         );
+    }
+
+    #[test]
+    fn empty_headers_count_with_their_memory() {
+        let record = v1::Record {
+            headers: vec![Default::default(); 20_000],
+            ..v1::Record::default()
+        };
+        let batch = rpc::encode(&vec![record; 3], Codec::Lz4, None, Timestamp::default());
+        let runs = vec![batch.unwrap().to_bytes()];
+        let plain = decode(runs, Offset::ZERO, &mut RecordBudget::new(1 << 20, 1 << 20));
+        assert_eq!(offsets(&plain), [0]);
     }
 }

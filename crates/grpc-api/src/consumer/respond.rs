@@ -1,6 +1,9 @@
 //! Converts fetched batches to results in the requested record format.
 
-use broker::{At, FetchError, FetchOutput, FetchPermit, FetchedPartition};
+use std::sync::Arc;
+
+use broker::{At, Broker, FetchError, FetchOutput, FetchPermit, FetchedPartition};
+use futures_util::FutureExt;
 use model::batch::{Batch, Codec};
 use rpc::{Reason, v1, wire_offset};
 
@@ -12,6 +15,7 @@ use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
 
 #[derive(Clone)]
 pub(super) struct Responder {
+    broker: Arc<Broker>,
     jobs: CodecJobs,
     message_bytes_max: usize,
 }
@@ -26,8 +30,9 @@ pub(super) struct FetchResults {
 }
 
 impl Responder {
-    pub(super) fn new(jobs: CodecJobs, settings: &GrpcApiSettings) -> Self {
+    pub(super) fn new(broker: Arc<Broker>, jobs: CodecJobs, settings: &GrpcApiSettings) -> Self {
         Self {
+            broker,
             jobs,
             message_bytes_max: settings.message_bytes_max,
         }
@@ -42,28 +47,19 @@ impl Responder {
         bytes_max: u64,
     ) -> Result<FetchResults, v1::Error> {
         let FetchOutput { partitions, permit } = answer;
-        let (results, used_bytes, permit) = match format {
-            v1::RecordFormat::Encoded => {
-                let (results, used_bytes) = self.encoded(partitions, asked);
-                (results, used_bytes, FetchPermit::default())
-            }
-            v1::RecordFormat::Plain => {
-                let (results, used_bytes) = self.plain(partitions, asked, bytes_max).await?;
-                (results, used_bytes, permit)
-            }
-        };
-        Ok(FetchResults {
-            results,
-            used_bytes,
-            permit,
-        })
+        // It covers the stored bytes, which may be a thousandth of their records.
+        drop(permit);
+        match format {
+            v1::RecordFormat::Encoded => Ok(self.encoded(partitions, asked)),
+            v1::RecordFormat::Plain => self.plain(partitions, asked, bytes_max).await,
+        }
     }
 
     fn encoded(
         &self,
         partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
         asked: &[RequestedPosition],
-    ) -> (Vec<v1::FetchResult>, u64) {
+    ) -> FetchResults {
         let mut used_bytes = 0;
         let result =
             |(fetched, asked): (Result<FetchedPartition, At<FetchError>>, &RequestedPosition)| {
@@ -82,7 +78,11 @@ impl Responder {
                 }
             };
         let results = partitions.into_iter().zip(asked).map(result).collect();
-        (results, used_bytes)
+        FetchResults {
+            results,
+            used_bytes,
+            permit: FetchPermit::default(),
+        }
     }
 
     async fn plain(
@@ -90,7 +90,7 @@ impl Responder {
         mut partitions: Vec<Result<FetchedPartition, At<FetchError>>>,
         asked: &[RequestedPosition],
         bytes_max: u64,
-    ) -> Result<(Vec<v1::FetchResult>, u64), v1::Error> {
+    ) -> Result<FetchResults, v1::Error> {
         let fetched = partitions.iter_mut().map(Result::as_mut);
         let runs: Vec<_> = fetched
             .map(|fetched| {
@@ -103,17 +103,26 @@ impl Responder {
         let any_compressed = runs.iter().flatten().any(is_compressed);
         let offsets: Vec<_> = asked.iter().map(|asked| asked.offset).collect();
         let record_max = self.message_bytes_max;
-        let mut budget =
-            RecordBudget::new(usize::try_from(bytes_max).unwrap_or(usize::MAX), record_max);
+        let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
         let decode_all = move || -> Vec<DecodedRecords> {
+            let mut budget = RecordBudget::new(bytes_max, record_max);
             let each = runs.into_iter().zip(offsets);
             each.map(|(runs, from)| decode(runs, from, &mut budget))
                 .collect()
         };
-        let decoded = self
-            .jobs
-            .decompress(any_compressed, bytes, decode_all)
-            .await?;
+        let decoding = || {
+            self.jobs
+                .decompress(any_compressed, bytes, decode_all.clone())
+        };
+        let decoded = decoding().await?;
+        let memory = decoded.iter().map(|plain| plain.memory as u64).sum();
+        let (permit, decoded) = match self.broker.reserve_fetched(memory).now_or_never() {
+            Some(permit) => (permit, decoded),
+            None => {
+                drop(decoded);
+                (self.broker.reserve_fetched(memory).await, decoding().await?)
+            }
+        };
         let used_bytes = decoded.iter().map(|plain| plain.used_bytes).sum();
         let each = partitions.into_iter().zip(decoded).zip(asked);
         let result = |((fetched, plain), asked): (
@@ -135,7 +144,11 @@ impl Responder {
                 ..ends(asked, &fetched)
             },
         };
-        Ok((each.map(result).collect(), used_bytes))
+        Ok(FetchResults {
+            results: each.map(result).collect(),
+            used_bytes,
+            permit,
+        })
     }
 
     fn batch_too_large(&self, asked: &RequestedPosition, bytes: u64) -> v1::Error {

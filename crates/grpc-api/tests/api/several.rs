@@ -326,6 +326,31 @@ async fn fetches_offsets_and_deletions_reach_the_leaders_of_all_partitions() {
 }
 
 #[tokio::test]
+async fn decompressed_and_forwarded_records_wait_for_fetch_memory() {
+    let several = Several::open().await;
+    several.create("t", 1).await;
+    let leader = several.leader("t", 0).await;
+    let value = "v".repeat(2 << 20);
+    let batches = vec![encoded("t", batch(&[&value], Codec::Zstd).to_bytes())];
+    let produced = v1::ProduceRequest { batches, acks: 0 };
+    several.producer(leader).produce(produced).await.unwrap();
+    for via in [leader, (leader + 1) % 3] {
+        let (broker, mut api) = (&several.0[via].broker, several.consumer(via));
+        let all_but_the_small = broker.reserve_fetched(u64::MAX).await;
+        let request = v1::FetchRequest {
+            partitions: vec![from("t", 0, 0)],
+            ..v1::FetchRequest::default()
+        };
+        let fetch = tokio::spawn(async move { api.fetch(request).await });
+        eventually(|| fetch.is_finished() || broker.is_short_of_fetch_memory()).await;
+        assert!(!fetch.is_finished(), "through broker {via} of {leader}");
+        drop(all_but_the_small);
+        let results = fetch.await.unwrap().unwrap().into_inner().results;
+        assert!(values(&results[0].records) == [&*value]);
+    }
+}
+
+#[tokio::test]
 async fn a_fetch_that_waits_at_several_leaders_ends_with_the_first_record() {
     let several = Several::open().await;
     several.create("t", 3).await;
