@@ -1,5 +1,7 @@
 //! Adds, removes and lists bindings.
 
+mod position;
+
 use std::iter;
 use std::sync::Arc;
 
@@ -15,6 +17,7 @@ use rpc::{InvalidField, v1};
 
 use super::ExchangeService;
 use super::definitions::audited;
+use position::BindingPosition;
 
 impl ExchangeService {
     pub(super) async fn add_binding(
@@ -55,7 +58,6 @@ impl ExchangeService {
         Ok(v1::UnbindResponse { removed })
     }
 
-    /// A page's token holds its last source, and how many bindings from that source have been listed.
     pub(super) async fn binding_page(
         &self,
         caller: &GrpcCaller,
@@ -65,26 +67,19 @@ impl ExchangeService {
         let vhost = amqp_fields::vhost(&request.vhost)?;
         let size = page::size(request.page_size)?;
         let target = request.destination.map(read_target).transpose()?;
-        let position = page::position(&request.page_token, |position| {
-            let (listed, source) = position.split_once(':')?;
-            Some((Arc::<str>::from(source), listed.parse::<usize>().ok()?))
-        })?;
-        let (first, listed) = position.unwrap_or_default();
+        let after = page::position(&request.page_token, BindingPosition::parse)?;
+        let first = after
+            .as_ref()
+            .map(|it| it.source.clone())
+            .unwrap_or_default();
         refresh_vhost(&self.queues, &vhost).await?;
         let source = request.source.as_deref();
         let visible = self.bindings_by_source(caller, &vhost, source, target.as_ref(), &first);
-        let unlisted = visible
-            .enumerate()
-            .skip_while(|(at, one)| *at < listed && one.source.name == first);
-        let (bindings, has_more) =
-            first_page(unlisted.map(|(_, one)| one), size, |one| &one.arguments);
+        let unlisted = visible.skip_while(|one| Some(BindingPosition::of(one)) <= after);
+        let (bindings, has_more) = first_page(unlisted, size, |one| &one.arguments);
         caller.check_still_admitted()?;
-        let token = bindings.last().filter(|_| has_more).map(|last| {
-            let last = &last.source.name;
-            let here = bindings.iter().filter(|one| one.source.name == *last);
-            let before = if *last == first { listed } else { 0 };
-            page::token(&format!("{}:{last}", before.saturating_add(here.count())))
-        });
+        let last = bindings.last().filter(|_| has_more);
+        let token = last.map(|last| page::token(&BindingPosition::of(last)));
         Ok(v1::ListBindingsResponse {
             bindings: bindings.iter().map(info).collect(),
             next_page_token: token.unwrap_or_default(),
@@ -100,19 +95,20 @@ impl ExchangeService {
         target: Option<&BindingTarget>,
         first: &'a Arc<str>,
     ) -> impl Iterator<Item = ExchangeBinding> + use<'a> {
+        let sorted = |mut found: Vec<ExchangeBinding>| {
+            found.sort_by_cached_key(BindingPosition::of);
+            found.into_iter()
+        };
         let from = move |name: Arc<str>| {
             let path = exchange_in(vhost, &name);
-            self.queues.topology(|known| known.bindings_from(&path))
+            sorted(self.queues.topology(|known| known.bindings_from(&path)))
         };
         let found: Box<dyn Iterator<Item = ExchangeBinding> + 'a> = match (source, target) {
-            (_, Some(target)) => {
-                let mut found = self
-                    .queues
-                    .topology(|known| known.bindings_to(vhost, target));
-                found.sort_by(|one, other| one.source.name.cmp(&other.source.name));
-                Box::new(found.into_iter())
-            }
-            (Some(source), None) => Box::new(from(source.into()).into_iter()),
+            (_, Some(target)) => Box::new(sorted(
+                self.queues
+                    .topology(|known| known.bindings_to(vhost, target)),
+            )),
+            (Some(source), None) => Box::new(from(source.into())),
             (None, None) => {
                 let later = self.visible_exchanges(caller, vhost, Some(Arc::clone(first)));
                 let sources = iter::once(Arc::clone(first)).chain(later.map(|one| one.path.name));

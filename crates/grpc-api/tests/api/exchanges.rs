@@ -257,6 +257,40 @@ async fn pages_of_bindings_continue_within_and_across_exchanges() {
 }
 
 #[tokio::test]
+async fn removing_listed_bindings_skips_no_other() {
+    let stage = bound_stage().await;
+    for (key, number) in [("a", 1), ("a", 2), ("a", 3), ("1:2:é", 1)] {
+        let mut binding = binding("amq.direct", "q", key).unwrap();
+        binding.arguments = [("n".to_owned(), amqp(Kind::Integer(number)))].into();
+        bind(&stage, Some(binding)).await.unwrap();
+    }
+    let mut request = v1::ListBindingsRequest {
+        page_size: 1,
+        // As version 0.1.0 writes it.
+        page_token: "after:3:amq.direct".to_owned(),
+        ..Default::default()
+    };
+    let page = api(&stage).list_bindings(request.clone()).await.unwrap();
+    assert_eq!(page.into_inner().bindings[0].source, "amq.direct");
+    request.page_token.clear();
+    for key in ["1:2:é", "a", "a", "a", "order.*"] {
+        let mut page = api(&stage)
+            .list_bindings(request.clone())
+            .await
+            .unwrap()
+            .into_inner();
+        assert_eq!(page.bindings[0].key, key);
+        let (vhost, binding) = (String::new(), page.bindings.pop());
+        api(&stage)
+            .unbind(v1::UnbindRequest { vhost, binding })
+            .await
+            .unwrap();
+        request.page_token = page.next_page_token;
+    }
+    assert_eq!(request.page_token, "");
+}
+
+#[tokio::test]
 async fn a_vhost_has_its_own_queues_and_policies() {
     let stage = Stage::open().await;
     let (mut api, shop) = (api(&stage), || "shop".to_owned());
