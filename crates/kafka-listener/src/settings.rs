@@ -1,8 +1,10 @@
 //! Settings of the Kafka listener and their defaults.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tls::BrokerTls;
+use tokio::sync::Mutex;
 
 use crate::memory::KafkaMemory;
 
@@ -32,6 +34,8 @@ pub struct KafkaListenerSettings {
     pub data_directory: String,
     /// Secures the connections that the listener opens: forwarded requests and the address probe. Default: no TLS.
     pub tls: BrokerTls,
+    /// Held from reading a list config until its changed value is stored.
+    pub list_edits: Arc<Mutex<()>>,
 }
 
 impl KafkaListenerSettings {
@@ -44,6 +48,7 @@ impl KafkaListenerSettings {
             stall_max: Duration::from_secs(30),
             data_directory: String::new(),
             tls: BrokerTls::default(),
+            list_edits: Arc::default(),
         }
     }
 

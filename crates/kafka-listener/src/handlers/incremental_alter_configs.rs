@@ -50,6 +50,13 @@ async fn alter(
 ) -> Result<(), KafkaRefusal> {
     let (kind, name) = (resource.resource_type, &resource.resource_name);
     check_resource(kind, name, Operation::AlterConfigs, call)?;
+    let edits_list =
+        |it: &IncrementalAlterableConfig| matches!(it.config_operation, APPEND | SUBTRACT);
+    let mut _turn = None;
+    if resource.configs.iter().any(edits_list) {
+        _turn = Some(call.settings.list_edits.lock().await);
+        call.broker.refresh_metadata().await;
+    }
     let (mut set, mut remove) = (BTreeMap::new(), BTreeSet::new());
     for config in &resource.configs {
         let name = &config.name;

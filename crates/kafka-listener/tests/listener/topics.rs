@@ -133,6 +133,18 @@ async fn configs_are_set_shown_with_their_source_and_given_back() {
         .ask(&alter(2, "cleanup.policy", Some("compact")), 1)
         .await;
     assert_eq!(appended.responses[0].error_code, 0, "{appended:?}");
+    let (mut other, list) = (
+        stage.client().await,
+        "leader.replication.throttled.replicas",
+    );
+    for partition in 0..50 {
+        let [first, second] =
+            [1, 2].map(|broker| alter(2, list, Some(&format!("{partition}:{broker}"))));
+        tokio::join!(client.ask(&first, 1), other.ask(&second, 1));
+    }
+    all.resources[0].configuration_keys = Some(vec![list.to_owned()]);
+    let shown = client.ask(&all, 4).await.results[0].configs.remove(0).value;
+    assert_eq!(shown.unwrap().split(',').count(), 100);
     let unknown = client.ask(&alter(0, "retention.years", Some("7")), 1).await;
     assert_eq!(
         unknown.responses[0].error_code,
