@@ -87,34 +87,45 @@ async fn of_group(
         }
     };
     let by_id = call.version >= IDS_SINCE;
-    let mut topics = Vec::new();
+    let (mut topics, mut asked_ids) = (Vec::new(), BTreeMap::new());
     let mut named = |topic: OffsetFetchRequestTopics| {
         if !by_id {
             return Some((topic.name, topic.partition_indexes));
         }
         match rights::topic_of_id(call, Operation::Describe, topic.topic_id) {
-            Ok(name) => return Some((name.to_string(), topic.partition_indexes)),
-            Err(refusal) => topics.push(OffsetFetchResponseTopics {
-                name: topic.name,
-                topic_id: topic.topic_id,
-                partitions: (topic.partition_indexes.iter())
-                    .map(|index| blank(*index, refusal.code))
-                    .collect(),
-            }),
+            Ok(name) => {
+                asked_ids.insert(name.to_string(), topic.topic_id);
+                return Some((name.to_string(), topic.partition_indexes));
+            }
+            Err(refusal) => topics.push(refused(
+                topic.topic_id,
+                topic.partition_indexes,
+                refusal.code,
+            )),
         }
         None
     };
     let asked = (group.topics).map(|asked| asked.into_iter().filter_map(&mut named).collect());
     let found = find(group_name, asked, lookup, call).await;
+    if by_id && lookup.forwards_until.is_some() {
+        // The coordinator answers by name, and may know a newer topic.
+        call.broker.refresh_metadata().await;
+    }
     let code = found.as_ref().err().copied().unwrap_or(ErrorCode::None);
     for (name, partitions) in found.unwrap_or_default() {
         let id = numbers::topic(&name)
             .ok()
-            .and_then(|name| call.broker.id_of_topic(&name));
-        if id.is_some() || !by_id {
+            .and_then(|name| Some(*call.broker.id_of_topic(&name)?.as_bytes()));
+        if let Some(&deleted) = asked_ids.get(&name).filter(|asked| id != Some(**asked)) {
+            topics.push(refused(
+                deleted,
+                partitions.into_keys().collect(),
+                ErrorCode::UnknownTopicId,
+            ));
+        } else if id.is_some() || !by_id {
             topics.push(OffsetFetchResponseTopics {
                 name,
-                topic_id: id.map_or([0; 16], |id| *id.as_bytes()),
+                topic_id: id.unwrap_or_default(),
                 partitions: partitions.into_values().collect(),
             });
         }
@@ -123,6 +134,14 @@ async fn of_group(
         group_id: group.group_id,
         topics,
         error_code: code.into(),
+    }
+}
+
+fn refused(topic_id: [u8; 16], partitions: Vec<i32>, code: ErrorCode) -> OffsetFetchResponseTopics {
+    OffsetFetchResponseTopics {
+        name: String::new(),
+        topic_id,
+        partitions: partitions.into_iter().map(|it| blank(it, code)).collect(),
     }
 }
 

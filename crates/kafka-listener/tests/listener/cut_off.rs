@@ -9,7 +9,7 @@ use kafka_wire::messages::describe_cluster::DescribeClusterRequest;
 use kafka_wire::messages::find_coordinator::FindCoordinatorRequest;
 use kafka_wire::messages::metadata::MetadataRequest;
 use kafka_wire::messages::offset_fetch::{
-    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic,
+    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
 use kafka_wire::{ApiRequest, ErrorCode};
 use model::{BrokerId, GroupName, Offset, PartitionIndex};
@@ -162,6 +162,38 @@ async fn librdkafka_gets_its_offsets_from_another_broker_while_the_coordinator_i
     stage.cut_off(old);
     // One of the two becomes the coordinator itself.
     tokio::join!(finds_offset(old + 1), finds_offset(old + 2));
+}
+
+#[tokio::test]
+async fn a_topic_that_is_created_again_during_a_request_does_not_answer_for_the_old_id() {
+    let stage = Stage::calm(3).await;
+    let group = GroupName::new("g").unwrap();
+    let known = async || stage.broker(0).coordinator_of(&group);
+    let via = (eventually_some("it has a coordinator", known).await.get() + 1) % 3;
+    stage.create(via, "t", 1, 3).await;
+    let broker = stage.broker(via);
+    let topic_id = *broker.id_of_topic(&name("t")).unwrap().as_bytes();
+    let fetch = OffsetFetchRequest {
+        groups: vec![OffsetFetchRequestGroup {
+            group_id: group.to_string(),
+            topics: Some(vec![OffsetFetchRequestTopics {
+                topic_id,
+                partition_indexes: vec![0],
+                ..Default::default()
+            }]),
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    let mut client = connect_librdkafka(&stage, via).await;
+    let replies = stage.hold_service_replies();
+    let (answer, ()) = tokio::join!(client.ask(&fetch, 10), async {
+        broker.delete_topic(&name("t")).await.unwrap();
+        stage.node(via).create("t", 1, &[]).await;
+        replies.add_permits(1_000);
+    });
+    let answered = answer.groups[0].topics.iter().map(|it| it.topic_id);
+    assert_eq!(Vec::from_iter(answered), [topic_id]);
 }
 
 #[tokio::test]
