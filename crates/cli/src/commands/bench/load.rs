@@ -35,7 +35,10 @@ impl BatchShape {
     ) -> Result<Batch, CliError> {
         let too_large = |message| CliError::new(ExitKind::OverLimit, "BATCH_TOO_LARGE", message);
         // The builder checks the length only once it has all records in memory.
-        let bytes = self.record_bytes.max(1).saturating_mul(records as usize);
+        let bytes = self
+            .record_bytes
+            .saturating_add(RECORD_OVERHEAD_BYTES as usize)
+            .saturating_mul(records as usize);
         if i32::try_from(bytes).is_err() {
             return Err(too_large(format!(
                 "a batch cannot hold {bytes} bytes; choose smaller records or batches"
@@ -76,5 +79,11 @@ mod tests {
         let bytes = batch.total_bytes();
         assert!((60 << 10..=64 << 10).contains(&bytes), "{bytes}");
         assert_eq!(BatchShape::filling(10, 100).records, 1);
+    }
+
+    #[test]
+    fn too_many_tiny_records_are_refused_before_they_are_built() {
+        let built = BatchShape::filling(1, 1).batch(Codec::None, 300_000_000, Timestamp::default());
+        assert!(format!("{:?}", built.err()).contains("a batch cannot hold"));
     }
 }
