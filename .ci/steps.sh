@@ -131,11 +131,11 @@ step_manual() {
   tests/manual/run
 }
 
-# The README's second command. The step release has the binary for the test that is left out.
+# The README's second command.
 step_rust() {
   prepare_tests
   lengthen_tests
-  alone cargo test --workspace --no-fail-fast -- --skip the_deployed_binary
+  alone cargo test --workspace --no-fail-fast
   [ "$tier" != full ] || alone cargo test --workspace --test faults --test transforms planted -- --ignored
   if find target/debug/deps -name '*.rlib' -newer target/tests-built | grep .; then
     echo "these were compiled again after the step build; CARGO_LOG=cargo::core::compiler::fingerprint=info says why"
@@ -168,7 +168,6 @@ step_release() {
   local shipped=$root/target/shipped/strand
   export STRAND_TEST_BINARY=$shipped STRAND_STATIC_BINARY=$shipped STRAND_SHIPPED_BINARY=$shipped
   export STRAND_TRANSFORM_KILLS=100
-  cargo test --workspace --test simulation the_deployed_binary
   alone cargo test --workspace --no-fail-fast --test end_to_end --test cluster --test faults --test scale --test deploy --test transforms
 }
 

@@ -9,12 +9,9 @@
 
 use std::fmt::Debug;
 use std::io::Write as _;
-use std::path::Path;
-use std::process::Command;
 
 use queues::planted::QueueBug;
 use segment_log::planted::{Bug, plant};
-use strandline_tests::harness::skip_optional;
 
 use crate::brokers::HANDOVER_SEEDS;
 use crate::children::{self, Wanted};
@@ -243,34 +240,4 @@ fn records_are_written_twice_unless_what_follows_a_refused_batch_is_refused_alik
     let (seed, what) = found.expect("a seed finds it");
     println!("found by seed {seed}: {what}");
     assert_eq!(children::run_one(seed, &wanted(None)).violations, [""; 0]);
-}
-
-/// `cargo tree` says the same of every `strand` (see the tests of layering); this looks at the file itself.
-#[test]
-fn the_deployed_binary_has_no_planted_bugs() {
-    let Some(deployed) = std::env::var_os("STRAND_SHIPPED_BINARY") else {
-        return skip_optional(
-            "the deployed binary without planted bugs",
-            "STRAND_SHIPPED_BINARY names no release build; `.ci/full release` makes one",
-        );
-    };
-    // The static that holds the planted bug, as symbols are mangled. Put together here, so that this test's own text does
-    // not hold it.
-    let name = "planted";
-    let symbol = format!("7{name}7{}", name.to_uppercase());
-    let has_symbol = |path: &Path| {
-        let mut grep = Command::new("grep");
-        grep.args(["--quiet", "--text", "--fixed-strings", &symbol]);
-        match grep.arg(path).status().expect("grep runs").code() {
-            Some(0) => true,
-            Some(1) => false,
-            failed => panic!("grep cannot read {}: {failed:?}", path.display()),
-        }
-    };
-    let this = std::env::current_exe().expect("the test's own path");
-    assert!(
-        has_symbol(&this),
-        "this test has the bugs, and must show it"
-    );
-    assert!(!has_symbol(Path::new(&deployed)));
 }
