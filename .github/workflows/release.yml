@@ -27,7 +27,7 @@ jobs:
       - name: Build
         shell: bash
         run: >-
-          deploy/packages/build --image "ghcr.io/${GITHUB_REPOSITORY,,}"
+          deploy/packages/build --repository "ghcr.io/${GITHUB_REPOSITORY,,}"
           --maintainer "$GITHUB_REPOSITORY_OWNER <$GITHUB_REPOSITORY_OWNER@users.noreply.github.com>"
       - name: Run the first steps
         env:
