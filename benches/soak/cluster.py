@@ -77,21 +77,20 @@ class Cluster:
         with opener.open(request, timeout=WAIT_SECONDS_MAX) as response:
             return bytes(response.read())
 
-    def sizes(self) -> dict[str, float]:
-        """The sums over the brokers and their workers."""
-        assert all(process.poll() is None for process in self.processes), "a broker has ended"
+    def sizes(self, broker: int) -> dict[str, float]:
+        """The sums over a broker and its workers."""
+        assert self.processes[broker].poll() is None, f"broker {broker} has ended"
         sizes = dict.fromkeys(("memory MiB", "threads", "open files", "mappings", "files", "disk MiB"), 0.0)
-        brokers = {process.pid for process in self.processes}
         for process in Path("/proc").glob("[0-9]*"):
             # Processes and files come and go meanwhile.
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):
                 status = dict(re.findall(r"^(\w+):\s+(\d+)", (process / "status").read_text(), re.MULTILINE))
-                if brokers & {int(status["Pid"]), int(status["PPid"])}:
+                if self.processes[broker].pid in {int(status["Pid"]), int(status["PPid"])}:
                     sizes["memory MiB"] += int(status.get("RssAnon", 0)) / 1024
                     sizes["threads"] += int(status["Threads"])
                     sizes["open files"] += len(os.listdir(process / "fd"))
                     sizes["mappings"] += len((process / "maps").read_bytes().splitlines())
-        for directory, _, files in os.walk(self.home / "data"):
+        for directory, _, files in os.walk(self.home / f"data/{broker}"):
             sizes["files"] += 1 + len(files)
             for file in files:
                 with contextlib.suppress(FileNotFoundError):

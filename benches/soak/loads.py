@@ -67,16 +67,18 @@ def write_events(cluster: Cluster) -> Iterator[int]:
     numbers = itertools.count()
     while True:
         writer = producer(cluster)
-        for _ in range(600):
-            for number in itertools.islice(numbers, 100):
-                writer.produce("events", json.dumps({"n": number, "pad": "x" * 200}), str(number % KEYS))
-                if number % 4 == 0:
-                    writer.produce("state", b"x" * 200, str(number // 40 + random.randrange(KEYS)))
-                if number % 40 == 0:
-                    writer.produce("state", None, str(number // 40 - 1))
-            writer.poll(0)
-            yield 100
-        assert writer.flush(WAIT_SECONDS_MAX) == 0
+        try:
+            for _ in range(600):
+                for number in itertools.islice(numbers, 100):
+                    writer.produce("events", json.dumps({"n": number, "pad": "x" * 200}), str(number % KEYS))
+                    if number % 4 == 0:
+                        writer.produce("state", b"x" * 200, str(number // 40 + random.randrange(KEYS)))
+                    if number % 40 == 0:
+                        writer.produce("state", None, str(number // 40 - 1))
+                writer.poll(0)
+                yield 100
+        finally:
+            assert writer.flush(WAIT_SECONDS_MAX) == 0
 
 
 def check_events(topic: str, is_expected: Callable[[int], bool]) -> Load:
@@ -167,6 +169,18 @@ def watch(cluster: Cluster) -> Iterator[int]:
             assert cluster.get(cluster.addresses(listener)[broker], path)
         cluster.strand("group list")
         yield 1
+
+
+def expected(counts: collections.Counter[str]) -> dict[str, int]:
+    """What each reader must have got once the writers have stopped."""
+    events, transactions = range(counts["events written"]), range(counts["transactions"])
+    return {
+        "events read": len(events),
+        "outputs read": len(events) - len(events[::1000]),
+        "outputs worked on": len(events[::10]) - len(events[::1000]),
+        "committed records read": 4 * (len(transactions) - len(transactions[::10])),
+        "orders worked on": counts["orders confirmed"],
+    }
 
 
 # Each load, and the seconds from one of its steps to the next.
