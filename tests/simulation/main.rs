@@ -4,11 +4,8 @@
 //! ```text
 //! cargo test -p strandline-tests --test simulation                             a few seeds of each kind
 //! STRAND_SIM_COVER=1 cargo test -p strandline-tests --test simulation          enough to meet every fault and action
-//! STRAND_SIM_SEEDS=10000 cargo test --release -p strandline-tests --test simulation every_fault -- --nocapture
+//! .ci/long seeds 1000 whole_brokers                                            many, in an optimised build
 //! STRAND_SIM_SEED=17 cargo test -p strandline-tests --test simulation every_fault -- --nocapture    prints its whole trace
-//! STRAND_SIM_BROKER_SEEDS=1000 cargo test -p strandline-tests --test simulation whole_brokers -- --nocapture
-//! STRAND_SIM_QUEUE_SEEDS=1000 cargo test -p strandline-tests --test simulation seed_of_queues -- --nocapture
-//! STRAND_SIM_TRANSACTION_SEEDS=10000 cargo test --release -p strandline-tests --test simulation seed_of_transactions -- --nocapture
 //! cargo test -p strandline-tests --test simulation planted -- --nocapture      the bugs that it must find, and by which seed
 //! ```
 
