@@ -88,7 +88,7 @@ impl<L: Send + 'static> ProduceSession<L> {
     }
 
     /// Submits a batch as it came from the client. Its result, good or bad, comes out of [`ProduceResults`] with `tag`;
-    /// a batch with [`Acks::None`] has none.
+    /// a batch with [`Acks::None`] has one only if it is refused.
     ///
     /// Waits until a missing topic is created, while this broker takes the partition over, while too many bytes are in
     /// flight, and while `produce_session_batches_max` results are not taken: take them meanwhile.

@@ -208,9 +208,7 @@ impl<L> ResultSlots<L> {
 
     fn done(&self, queue: &mut SlotQueue<L>, at: SlotPosition) {
         let is_first = at.0 == queue.first;
-        if is_first {
-            self.drop_unwanted(queue);
-        }
+        self.drop_unwanted(queue);
         let wakes = match queue.awaited {
             Some(awaited) => at == awaited,
             None => is_first && (queue.is_ready() || queue.is_over()),
@@ -277,6 +275,7 @@ impl<L> ResultSlots<L> {
             let unknown = ProduceBatchError::OutcomeUnknown;
             queue.refused.record(numbered, &unknown, Instant::now());
         }
+        let has_result = slot.acks == Acks::Quorum || slot.is_refused();
         let outcome = match slot.state {
             ResultSlotState::Done(outcome) => outcome,
             ResultSlotState::Submitted => None,
@@ -285,17 +284,21 @@ impl<L> ResultSlots<L> {
                 None
             }
         };
-        if slot.acks == Acks::Quorum {
+        if has_result {
             let tag = slot.label;
             results.push(ProduceResult { tag, outcome });
         }
     }
 
-    /// Drops leading results that no caller will take.
+    /// Drops leading results that no caller will take. A client that wants no acknowledgements may never read, so its
+    /// refusals go once the slots run out.
     fn drop_unwanted(&self, queue: &mut SlotQueue<L>) {
+        let waits = |slot: &ResultSlot<L>| {
+            slot.acks == Acks::Quorum || (slot.is_refused() && self.free.available_permits() > 0)
+        };
         while queue.is_ready()
             && let Some(slot) = queue.slots.front()
-            && (slot.acks == Acks::None || queue.is_abandoned)
+            && (queue.is_abandoned || !waits(slot))
         {
             self.pop(queue);
         }
@@ -356,6 +359,12 @@ impl<L> ResultSlots<L> {
         meters.produced_records.increment(records);
         meters.produced_bytes.increment(bytes);
         proposed.partition.traffic.produced(records, bytes);
+    }
+}
+
+impl<L> ResultSlot<L> {
+    fn is_refused(&self) -> bool {
+        matches!(&self.state, ResultSlotState::Done(Some(Err(it))) if it.error != ProduceBatchError::OutcomeUnknown)
     }
 }
 

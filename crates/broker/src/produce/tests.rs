@@ -78,7 +78,7 @@ async fn results_leave_in_the_order_of_submission_however_they_come() {
             thread.join().unwrap();
         }
         let wanted: Vec<_> = (0..count)
-            .filter(|tag| tag % 7 != 3)
+            .filter(|tag| tag % 7 != 3 || outcome(*tag).is_err())
             .map(|tag| ProduceResult {
                 tag,
                 outcome: Some(outcome(tag)),
@@ -130,6 +130,18 @@ async fn batches_without_acknowledgement_need_no_reader_of_results() {
     }
     order.end();
     assert_eq!(all_results(&order).await, []);
+}
+
+#[tokio::test]
+async fn refusals_without_acknowledgement_are_kept_until_their_slots_are_needed() {
+    let order = order(3);
+    for tag in 0..10 {
+        let begun = futures_util::FutureExt::now_or_never(order.begin(tag, Acks::None, None));
+        order.finish(begun.expect("it does not wait"), outcome(0));
+    }
+    order.end();
+    let kept = all_results(&order).await.into_iter().map(|it| it.tag);
+    assert_eq!(Vec::from_iter(kept), [8, 9]);
 }
 
 #[tokio::test]

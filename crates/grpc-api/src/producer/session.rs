@@ -187,6 +187,10 @@ impl Submitter {
             acks,
             asked,
         } = routed;
+        // The failure of a forwarded batch without acknowledgement is not reported, so its client would stay at a broker
+        // that is cut off. The local replica refuses it instead.
+        let leader =
+            leader.filter(|it| acks != Acks::None || !self.broker.has_fallen_silent(it.broker));
         if let Some((passer, leader)) = self.passer.as_mut().zip(leader) {
             let request = outgoing(topic, partition, &batch, owner, expected, acks);
             passer
