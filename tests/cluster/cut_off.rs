@@ -4,15 +4,24 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use kafka_wire::ErrorCode;
+use model::batch::{BatchBuilder, Codec};
+use model::{Acks, Clock, PartitionIndex, SystemClock, TopicName};
+use strandline_client::{BatchProducer, BatchProducerSettings, OutgoingBatch};
 use strandline_tests::harness::kafka::{ask, metadata, produce};
 use strandline_tests::harness::{
-    Cluster, Location, Network, Ran, TIMEOUT, eventually, skip, strand, words,
+    Cluster, Location, Network, Ran, TIMEOUT, eventually, runs_shipped_binary, skip, strand, words,
 };
 
 const TOPIC: &str = "numbered";
 
-/// On a quiet machine it takes a few seconds.
-const MOVED_WITHIN: Duration = Duration::from_secs(12);
+/// How soon writes go on, and every other call. The unoptimised binary has slower elections.
+fn moved_within(is_write: bool) -> Duration {
+    Duration::from_secs(match (runs_shipped_binary(), is_write) {
+        (true, true) => 5,
+        (true, false) => 10,
+        (false, _) => 12,
+    })
+}
 
 /// A client that follows the brokers' metadata, as Kafka clients do.
 struct Client {
@@ -88,7 +97,7 @@ fn kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers() {
     let took = began.elapsed();
     println!("acknowledged by another leader after {took:?}");
     assert_ne!(taken_by, old.cast_signed());
-    assert!(took < MOVED_WITHIN, "{took:?}");
+    assert!(took < moved_within(true), "{took:?}");
     // Even then a client that knows the old one alone finds the others through it.
     eventually("it knows that it reaches nobody", || {
         (complaints() >= before + others.len()).then_some(())
@@ -96,7 +105,7 @@ fn kafkas_clients_leave_a_leader_that_is_cut_off_from_the_other_brokers() {
     let mut newcomer = Client::of(cluster.kafka(old));
     let began = Instant::now();
     assert_ne!(newcomer.produce(), old.cast_signed());
-    assert!(began.elapsed() < MOVED_WITHIN);
+    assert!(began.elapsed() < moved_within(true));
     network.rejoin(old, &others);
 }
 
@@ -193,11 +202,57 @@ fn commands_for_topics_groups_and_queues_get_around_a_broker_that_is_cut_off() {
     });
 }
 
-/// Runs a command that must end within [`MOVED_WITHIN`].
+#[test]
+fn producers_without_idempotence_leave_their_only_address() {
+    const NAME: &str = "cut_off::producers_without_idempotence_leave_their_only_address";
+    let Some((network, mut cluster)) = cluster_in_network(NAME) else {
+        return;
+    };
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let _entered = runtime.enter();
+    let producers = [Acks::Quorum, Acks::None, Acks::Quorum].map(|acks| {
+        let client = strandline_client::Client::connect(&cluster.grpc(0)).unwrap();
+        let settings = BatchProducerSettings {
+            acks,
+            idempotent: false,
+            ..BatchProducerSettings::default()
+        };
+        BatchProducer::open(&client, settings)
+    });
+    let read = format!(
+        "consume {TOPIC} --from-beginning --until-end --server {}",
+        cluster.grpc(1)
+    );
+    let writes = |producer: usize, when: &str| {
+        let value = format!("producer {producer} writes {when}");
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.push(SystemClock.now(), None, Some(value.as_bytes()), &[]);
+        let (topic, batch) = (TopicName::new(TOPIC).unwrap(), builder.build().unwrap());
+        let batch = OutgoingBatch::encoded(topic, PartitionIndex::new(0), &batch);
+        eventually(&value, || {
+            let delivery = runtime.block_on(producers[producer].send(batch.clone()));
+            runtime.block_on(delivery.unwrap()).ok()?;
+            strand(&words(&read), b"")
+                .text()
+                .contains(&value)
+                .then_some(())
+        });
+    };
+    (0..3).for_each(|producer| writes(producer, "before"));
+    network.isolate(0, &[1, 2]);
+    (0..2).for_each(|producer| writes(producer, "after the cut"));
+    cluster.kill(0);
+    writes(2, "after the kill");
+}
+
+/// Runs a command that must end within [`moved_within`].
 fn in_time(server: &str, line: &str, stdin: &[u8]) -> Ran {
     let ran = strand(&words(&format!("{line} --server {server}")), stdin);
     println!("{line} took {:?}\n{}", ran.took, ran.stderr);
-    assert!(ran.took < MOVED_WITHIN, "{ran}");
+    assert!(
+        ran.took < moved_within(line.starts_with("produce")),
+        "{ran}"
+    );
     ran
 }
 

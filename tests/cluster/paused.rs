@@ -6,12 +6,16 @@ use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, lines_of};
+use strandline_tests::harness::{
+    Cluster, Running, TIMEOUT, eventually, lines_of, runs_shipped_binary,
+};
 
 const TOPIC: &str = "numbered";
 
 /// Keep-alive detects the silence within 8 seconds; the rest allows for elections and a busy machine.
-const NOTICED_WITHIN: Duration = Duration::from_secs(16);
+fn noticed_within() -> Duration {
+    Duration::from_secs(if runs_shipped_binary() { 10 } else { 16 })
+}
 
 /// `strand produce` and `strand consume`, both given one broker's address.
 struct Clients {
@@ -65,7 +69,7 @@ fn produce_and_consume_switch_brokers_when_theirs_is_paused() {
         };
         cluster.signal(paused, Signal::STOP);
         let took = clients.pass(line);
-        assert!(took < NOTICED_WITHIN, "{line}: {took:?}");
+        assert!(took < noticed_within(), "{line}: {took:?}");
         println!("{line}: {took:?}");
         cluster.signal(paused, Signal::CONT);
         eventually("it is back", || {

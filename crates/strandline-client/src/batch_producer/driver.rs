@@ -23,6 +23,9 @@ use crate::wire::Problem;
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
+/// Overdue batches wait this long for a new stream. Under load one is always overdue, so no stream could connect otherwise.
+const CONNECT_GRACE: Duration = Duration::from_secs(1);
+
 pub(super) struct NonIdempotentDriver {
     client: Client,
     settings: BatchProducerSettings,
@@ -60,6 +63,11 @@ impl NonIdempotentDriver {
     /// Runs until the producer is closed and every batch has its result.
     pub(super) async fn run(mut self) -> Result<(), ProduceError> {
         while let Some(first) = self.next().await {
+            if self.client.brokers_known() == 1 {
+                // The other brokers are needed only for failover, so no batch waits for this.
+                let client = self.client.clone();
+                tokio::spawn(async move { client.learn_others().await });
+            }
             let mut stream = ProduceStream::open(&self.client, self.settings.acks);
             let mut ledger = InFlightLedger::default();
             self.send(first, &stream, &mut ledger);
@@ -103,6 +111,9 @@ impl NonIdempotentDriver {
         tokio::pin!(alarm);
         let (mut queue_ended, mut finished) = (false, false);
         let mut left_before = 0;
+        let connected_by = Instant::now() + CONNECT_GRACE;
+        // Whether the broker reaches no leader, and another one may.
+        let mut is_astray = false;
         loop {
             if ledger.is_drained() && ledger.must_pause() {
                 self.back_off().await;
@@ -117,10 +128,17 @@ impl NonIdempotentDriver {
                 biased;
                 response = stream.response() => match response {
                     Some(Ok(response)) => {
-                        self.backoff = BACKOFF_MIN;
+                        let errors = response.results.iter().filter_map(|it| it.error.clone());
+                        if errors.map(Refusal::from).any(|it| it.should_fail_over()) {
+                            self.client.fail_over_from(&stream.address);
+                            is_astray = self.client.address() != stream.address;
+                        } else {
+                            self.backoff = BACKOFF_MIN;
+                        }
                         for result in response.results {
                             if let Err(problem) = self.settle(result, ledger) {
-                                return ProduceStreamEnd::Broken(self.client.malformed(problem));
+                                let address = stream.address.clone();
+                                return ProduceStreamEnd::Broken(CallError::Malformed { address, problem });
                             }
                         }
                     }
@@ -129,6 +147,9 @@ impl NonIdempotentDriver {
                         if error.should_fail_over() {
                             self.client.fail_over_from(&stream.address);
                         }
+                        if matches!(error, CallError::Unreachable { .. }) {
+                            self.client.unreachable_addresses().mark(&stream.address);
+                        }
                         return ProduceStreamEnd::Broken(error);
                     }
                     None if finished => return ProduceStreamEnd::Finished,
@@ -136,7 +157,7 @@ impl NonIdempotentDriver {
                 },
                 next = self.next(), if !queue_ended && !ledger.must_pause() => match next {
                     // This stream ends as if the queue had, and the next one takes the batch.
-                    Some(in_flight) if stream.is_outdated() => {
+                    Some(in_flight) if is_astray || stream.is_outdated() => {
                         self.again.push_front(in_flight);
                         queue_ended = true;
                     }
@@ -151,6 +172,10 @@ impl NonIdempotentDriver {
                     let is_late = stream.next_deadline().is_some_and(|deadline| deadline <= now);
                     let left = stream.sent_count();
                     let is_stuck = is_late && left == std::mem::replace(&mut left_before, left);
+                    if left == 0 && now < connected_by {
+                        alarm.as_mut().reset(connected_by);
+                        continue;
+                    }
                     if is_stuck || ledger.has_overdue_after(left, now) {
                         // The broker has stopped reading. Only a new stream frees the unsent batches.
                         let (address, timeout) =
@@ -214,7 +239,7 @@ impl NonIdempotentDriver {
         }
     }
 
-    /// Sleeps with exponential backoff. A response resets the backoff.
+    /// Sleeps with exponential backoff. A response from a broker with a leader resets it.
     async fn back_off(&mut self) {
         sleep(self.backoff).await;
         self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
@@ -281,16 +306,67 @@ mod tests {
         let producer = BatchProducer::open(&client, settings);
         let batch = OutgoingBatch::of_values(0, &["the value"]);
         let delivery = producer.send(batch).await.unwrap();
-        let (mut socket, _) = failing.accept().await.unwrap();
-        let mut received = Vec::new();
-        while !String::from_utf8_lossy(&received).contains("the value") {
-            assert_ne!(socket.read_buf(&mut received).await.unwrap(), 0);
-        }
+        let socket = receive_the_value(&failing).await;
         client.fail_over_from(&addresses[0]);
         drop(socket);
         let error = delivery.await.unwrap_err().to_string();
         assert!(error.contains(&addresses[0]), "{error}");
         assert_eq!(client.address(), addresses[1]);
+    }
+
+    #[tokio::test]
+    async fn an_overdue_batch_does_not_end_a_stream_that_is_still_connecting() {
+        for acks in [Acks::Quorum, Acks::None] {
+            let broker = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let addresses = [
+                broker.local_addr().unwrap().to_string(),
+                "127.0.0.1:1".to_owned(),
+            ];
+            let client = Client::connect_to_any(&addresses, Default::default()).unwrap();
+            let settings = BatchProducerSettings {
+                acks,
+                idempotent: false,
+                ..BatchProducerSettings::default()
+            };
+            let producer = BatchProducer::open(&client, settings);
+            let batch = OutgoingBatch::of_values(0, &["the value"]);
+            let overdue = Instant::now() - BACKOFF_MAX;
+            let _delivery = producer.send_by(batch, overdue).await.unwrap();
+            timeout(Duration::from_secs(20), receive_the_value(&broker))
+                .await
+                .unwrap();
+        }
+    }
+
+    #[tokio::test]
+    #[cfg(target_os = "linux")]
+    async fn a_batch_whose_stream_never_connects_is_not_sent() {
+        // Linux drops the packets of connections beyond the backlog.
+        let silent = tokio::net::TcpSocket::new_v4().unwrap();
+        silent.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let silent = silent.listen(0).unwrap();
+        let address = silent.local_addr().unwrap().to_string();
+        let _backlog = tokio::net::TcpStream::connect(&address).await.unwrap();
+        let settings = BatchProducerSettings {
+            idempotent: false,
+            ..BatchProducerSettings::default()
+        };
+        let producer = BatchProducer::open(&Client::connect(&address).unwrap(), settings);
+        let delivery = producer.send_by(OutgoingBatch::of_values(0, &[""]), Instant::now());
+        let ended = delivery.await.unwrap().await;
+        assert!(
+            matches!(ended, Err(ProduceError::NotSent { .. })),
+            "{ended:?}"
+        );
+    }
+
+    async fn receive_the_value(broker: &TcpListener) -> tokio::net::TcpStream {
+        let (mut socket, _) = broker.accept().await.unwrap();
+        let mut received = Vec::new();
+        while !String::from_utf8_lossy(&received).contains("the value") {
+            assert_ne!(socket.read_buf(&mut received).await.unwrap(), 0);
+        }
+        socket
     }
 
     async fn unread_batches_end_as_not_sent(acks: Acks) {
