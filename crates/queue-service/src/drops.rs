@@ -84,7 +84,7 @@ impl QueueService {
     pub async fn await_forwarding(self: &Arc<Self>, numbers: &[QueueNumber]) -> bool {
         let forwarded = async {
             for number in numbers {
-                while self.has_letters_to_forward(*number).await {
+                while self.has_letters_to_forward(*number).await == Ok(true) {
                     sleep(FORWARD_CHECK_INTERVAL).await;
                 }
             }
@@ -92,13 +92,15 @@ impl QueueService {
         timeout(FORWARD_WAIT_MAX, forwarded).await.is_ok()
     }
 
-    pub(crate) async fn has_letters_to_forward(self: &Arc<Self>, number: QueueNumber) -> bool {
+    pub(crate) async fn has_letters_to_forward(
+        self: &Arc<Self>,
+        number: QueueNumber,
+    ) -> Result<bool, QueueError> {
         match self.topology(|it| it.queue_by_number(number).cloned()) {
             Some(queue) if queue.settings.dead_letters == DeadLetterPolicy::Forward => {
-                let status = self.queue_status(&queue).await;
-                status.is_ok_and(|status| status.total.dead > 0)
+                Ok(self.queue_status(&queue).await?.total.dead > 0)
             }
-            _ => false,
+            _ => Ok(false),
         }
     }
 

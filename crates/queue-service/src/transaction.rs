@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use boxed::boxed;
 use model::SpacePriority;
-use queues::{QueueOperation, QueueOverflow, Settlement};
+use queues::{DeadLetterPolicy, QueueOperation, QueueOverflow, Settlement};
 use topology::{Publication, QueueDefinition};
 
 use crate::logs::QueueLogId;
@@ -40,10 +40,13 @@ impl QueueService {
         let is_single_log = by_log.len() == 1;
         for (log, operations) in by_log {
             // Only the last round may carry both, and only if no queue can refuse a message of it.
-            let joins = is_single_log
-                && enqueues
-                    .get(&log)
-                    .is_some_and(|own| !may_be_full(own) && !self.has_deleted_target(own));
+            let joins = match enqueues
+                .get(&log)
+                .filter(|own| is_single_log && !may_be_full(own))
+            {
+                Some(own) => !self.has_deleted_target(own).await?,
+                None => false,
+            };
             let own = if joins { enqueues.remove(&log) } else { None };
             let link = self.queue_link(&log);
             // Read before the leases are checked, so that the end of their session cannot pass unnoticed.
@@ -113,9 +116,26 @@ impl QueueService {
         })
     }
 
-    fn has_deleted_target(&self, enqueues: &[(Queues, &Publication)]) -> bool {
-        let mut targets = enqueues.iter().flat_map(|(queues, _)| queues);
-        self.topology(|known| targets.any(|queue| known.was_deleted(queue.number)))
+    /// Also one that has deleted itself and stays for its dead letters, which only its log knows.
+    async fn has_deleted_target(
+        self: &Arc<Self>,
+        enqueues: &[(Queues, &Publication)],
+    ) -> Result<bool, QueueError> {
+        let targets = enqueues.iter().flat_map(|(queues, _)| queues);
+        let targets: BTreeMap<_, _> = targets.map(|queue| (queue.number, queue)).collect();
+        for queue in targets.values() {
+            let settings = &queue.settings;
+            if settings.dead_letters == DeadLetterPolicy::Forward
+                && (settings.is_auto_delete || settings.unused_after.is_some())
+            {
+                let nothing = QueueOperation::Redrive(Some(Vec::new()));
+                match self.operate_everywhere(queue, nothing).await {
+                    Err(QueueError::Deleted { .. }) => return Ok(true),
+                    other => other?,
+                };
+            }
+        }
+        Ok(self.topology(|known| targets.keys().any(|number| known.was_deleted(*number))))
     }
 
     fn settles_by_log(

@@ -4,6 +4,8 @@
 //! name has a newer queue, for which the publisher may have meant them, nor while the queue stays for its dead letters:
 //! that may last long, and all the while messages are routed to it.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use topology::{QueueDefinition, Topology};
@@ -29,17 +31,26 @@ impl Drop for MissedRecords {
 
 pub(super) async fn decide(service: Arc<QueueService>, missed: Vec<MissedRecords>) {
     let confirmed = service.confirm_topology().await;
+    let mut staying = BTreeMap::new();
     for one in &missed {
-        let mut checked =
-            (confirmed.clone()).and_then(|()| check_not_replaced(&service, &one.queue));
-        if checked.is_ok() && service.has_letters_to_forward(one.queue.number).await {
-            match one.are_dead_letters {
+        let verdict = async {
+            confirmed.clone()?;
+            check_not_replaced(&service, &one.queue)?;
+            let stays = match staying.entry(one.queue.number) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => {
+                    new.insert(service.has_letters_to_forward(one.queue.number).await)
+                }
+            };
+            match (stays.clone()?, one.are_dead_letters) {
+                (false, _) => {}
                 // Two such queues could wait for each other.
-                true => service.report_unused(&one.queue, Some(one.count.into())),
-                false => checked = Err(deleted(&one.queue)),
+                (true, true) => service.report_unused(&one.queue, Some(one.count.into())),
+                (true, false) => return Err(deleted(&one.queue)),
             }
-        }
-        (one.verdict).finish(checked.map(|()| RoundReplies::default()));
+            Ok(RoundReplies::default())
+        };
+        one.verdict.finish(verdict.await);
     }
 }
 

@@ -7,6 +7,7 @@ use queue_service::{
 };
 use segment_log::disk::SimulatedDisk;
 
+use super::transactions::{hold_one, result_for};
 use super::{TestQueue, bodies, number, policy, receive};
 
 #[tokio::test]
@@ -113,6 +114,14 @@ async fn an_auto_delete_queue_outlasts_its_consumer_until_a_full_target_has_its_
     assert!(is_listed());
     let late = queue.send("late").await.wait().await;
     assert!(matches!(late, Err(QueueError::Deleted { .. })), "{late:?}");
+    // One of them shares its log, where a transaction is a single round.
+    for name in ["a", "b", "c", "d"] {
+        let input = TestQueue::declare(&node.queues, name, &[]).await;
+        let (output, settles) = ([result_for(&queue, 1)], vec![hold_one(&input).await]);
+        let committed = node.queues.commit_queue_transaction(&output, settles);
+        assert!(matches!(committed.await, Err(QueueError::Deleted { .. })));
+        assert_eq!(input.counts().await.held, 1);
+    }
     let into_queue = [
         ("x-dead-letter-exchange", "".into()),
         ("x-dead-letter-routing-key", "q".into()),

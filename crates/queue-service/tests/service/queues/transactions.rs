@@ -15,13 +15,13 @@ use super::TestQueue;
 type Acceptance = (Arc<QueueDefinition>, Vec<MessageLease>, Settlement);
 
 /// Publishes and takes one message.
-async fn hold_one(queue: &TestQueue) -> Acceptance {
+pub(super) async fn hold_one(queue: &TestQueue) -> Acceptance {
     queue.publish(&numbered("m", 1)).await;
     let lease = queue.take(1, LeaseTerm::Session).await[0].lease;
     (queue.queue.clone(), vec![lease], Settlement::Accept)
 }
 
-fn result_for(queue: &TestQueue, bytes: usize) -> Publication {
+pub(super) fn result_for(queue: &TestQueue, bytes: usize) -> Publication {
     Publication {
         queues: vec![queue.queue.clone()],
         value: Some(Bytes::from(vec![b'x'; bytes])),
