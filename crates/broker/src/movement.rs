@@ -205,7 +205,7 @@ async fn step(broker: &Broker, moving: MovingPartition) -> Option<CompletedMove>
         let step = tokio::time::timeout(STEP_WAIT_MAX, group.reconfigure(&wanted)).await;
         let problem = match step {
             Ok(Ok(Reconfigured::Done)) => {
-                let problem = repair_wait::problem(broker, &moving);
+                let problem = repair_wait::problem(broker, &moving).await;
                 let is_complete = problem.is_none();
                 moving.local.set_moving_problem(problem);
                 return is_complete.then(|| CompletedMove {

@@ -1,46 +1,94 @@
 //! Keeps the replicas that a move removes while its leader is damaged. A replica with a damaged settled file counts as
 //! in sync, so the leaving ones may have the only good copy.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use model::Timestamp;
-use replication::SettledEntry;
+use model::{Offset, Term, Timestamp};
+use replication::process::blocking;
+use replication::{ReadLogError, SettledEntry, SettledFiles};
+use tokio::time::Instant;
 
-use super::MovingPartition;
+use super::{MovingPartition, STEP_WAIT_MAX};
 use crate::Broker;
 
 /// After this long without progress, no replica has the records. The move then ends, because only a sole replica can be
 /// repaired offline.
 const STALL_MAX: Duration = Duration::from_secs(3600);
 
-/// The last progress of a repair that a move waits for.
+/// What a leader remembers of one move.
+#[derive(Default)]
 pub(crate) struct RepairWait {
-    /// The move's epoch, the leader's term, and its settled files.
-    progress: (u64, model::Term, Vec<SettledEntry>),
-    since: Timestamp,
+    epoch: u64,
+    /// The settled files below this offset are checked.
+    verified_to: Offset,
+    /// The leader's term and its files, and since when the repair has not changed them.
+    stalled: Option<((Term, Vec<SettledEntry>), Timestamp)>,
 }
 
 /// Why a move whose members are as wanted must not end yet.
-pub(super) fn problem(broker: &Broker, moving: &MovingPartition) -> Option<String> {
-    let (group, placed) = (&moving.local.group, moving.topic.partition(moving.index)?);
-    let files = group.log().settled()?;
-    let damaged = files.damaged_file()?;
+pub(super) async fn problem(broker: &Broker, moving: &MovingPartition) -> Option<String> {
+    let files = moving.local.group.log().settled()?;
+    let placed = moving.topic.partition(moving.index)?;
     if broker.brokers_of(&placed.removing).is_empty() {
         return None;
     }
-    let holders = broker.brokers_of(placed.replicas.iter().chain(&placed.removing));
-    let are_all_asked = !broker.unreachable().iter().any(|it| holders.contains(it));
-    let progress = (moving.epoch, group.leader().1, files.entries());
-    let (now, mut wait) = (broker.clock().now(), moving.local.repair_wait.lock());
-    let stalled = wait
-        .take()
-        .filter(|it| are_all_asked && it.progress == progress);
-    let since = stalled.map_or(now, |it| it.since);
-    *wait = Some(Box::new(RepairWait { progress, since }));
-    (now < since.plus(STALL_MAX)).then(|| {
+    let earlier = moving.local.repair_wait.lock().take();
+    let mut wait = earlier
+        .filter(|it| it.epoch == moving.epoch)
+        .unwrap_or_default();
+    wait.epoch = moving.epoch;
+    // A restart forgets damage, so the last copy is read once more.
+    let problem = if placed.replicas.len() == 1 && !wait.verify(files).await {
+        "the last replica's settled files are being checked".to_owned()
+    } else {
+        let damaged = files.damaged_file()?;
+        let holders = broker.brokers_of(placed.replicas.iter().chain(&placed.removing));
+        let are_all_asked = !broker.unreachable().iter().any(|it| holders.contains(it));
+        let (progress, now) = (
+            (moving.local.group.leader().1, files.entries()),
+            broker.clock().now(),
+        );
+        wait.stalled
+            .take_if(|it| !are_all_asked || it.0 != progress);
+        if now
+            >= wait
+                .stalled
+                .get_or_insert((progress, now))
+                .1
+                .plus(STALL_MAX)
+        {
+            return None;
+        }
         format!(
             "{} is damaged on the leader; the leaving replicas stay until it is repaired, or until that has failed for an hour with all their brokers running",
             damaged.display()
         )
-    })
+    };
+    *moving.local.repair_wait.lock() = Some(wait);
+    Some(problem)
+}
+
+impl RepairWait {
+    /// Checks some more files, which record their damage. Returns whether none is left.
+    async fn verify(&mut self, files: &Arc<SettledFiles>) -> bool {
+        let (from, until) = (self.verified_to, Instant::now() + STEP_WAIT_MAX);
+        for entry in files
+            .entries()
+            .into_iter()
+            .filter(|it| it.end.offset > from)
+        {
+            let files = files.clone();
+            match blocking(move || files.verify(&entry)).await {
+                Ok(Ok(()) | Err(ReadLogError::Damaged { .. })) => {
+                    self.verified_to = entry.end.offset
+                }
+                _ => return false,
+            }
+            if Instant::now() >= until {
+                return false;
+            }
+        }
+        true
+    }
 }

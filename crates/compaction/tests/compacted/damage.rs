@@ -82,7 +82,6 @@ async fn a_move_keeps_the_leaving_replicas_until_the_last_one_is_repaired_or_can
         let (log, files) = (group.log().path(), group.log().settled().unwrap());
         let held = eventually_some("no repair can begin", async || files.writer()).await;
         harm(stage.disk(staying), log, ".settled", FileHarm::Flip(7));
-        broker.scrub_now().await;
         let shrink = ReassignmentRequest {
             topic: name("t"),
             partition: partition(0),
