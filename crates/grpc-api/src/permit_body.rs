@@ -14,12 +14,21 @@ use tonic::codegen::{Body as HttpBody, Bytes};
 #[derive(Clone, Default)]
 pub(crate) struct ResponsePermit {
     _permit: Arc<FetchPermit>,
+    _forwarded: Option<Arc<FetchPermit>>,
 }
 
 impl ResponsePermit {
     pub(crate) fn new(permit: FetchPermit) -> Self {
         Self {
             _permit: Arc::new(permit),
+            _forwarded: None,
+        }
+    }
+
+    pub(crate) fn with_forwarded(self, permit: FetchPermit) -> Self {
+        Self {
+            _forwarded: Some(Arc::new(permit)),
+            ..self
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use boxed::boxed;
 use replication::ByteBudget;
 
 use super::FetchPermit;
@@ -15,6 +16,8 @@ const SMALL_BYTES: u64 = 64 << 10;
 pub(crate) struct FetchBudget {
     any: ByteBudget,
     small: ByteBudget,
+    /// Comes on top. Its holders may wait for the other two, at any broker, but never the reverse.
+    forwarded: ByteBudget,
     /// Each fetch that waits holds a clone.
     waiters: Arc<()>,
 }
@@ -24,6 +27,7 @@ impl FetchBudget {
         Self {
             any: ByteBudget::new(bytes - bytes / 8),
             small: ByteBudget::new(bytes / 8),
+            forwarded: ByteBudget::new(bytes / 4),
             waiters: Arc::default(),
         }
     }
@@ -37,7 +41,14 @@ impl FetchBudget {
         } else {
             &self.any
         };
-        let share = match self.any.try_take(bytes).or_else(|| own.try_take(bytes)) {
+        match self.any.try_take(bytes) {
+            Some(share) => FetchPermit { share },
+            None => self.take_from(own, bytes).await,
+        }
+    }
+
+    async fn take_from(&self, own: &ByteBudget, bytes: u64) -> FetchPermit {
+        let share = match own.try_take(bytes) {
             Some(share) => share,
             None => {
                 let _waiting = self.waiters.clone();
@@ -49,6 +60,13 @@ impl FetchBudget {
 }
 
 impl Broker {
+    /// Waits for memory to hold records from another broker. Hold no other permit meanwhile.
+    #[boxed]
+    pub async fn reserve_forwarded(&self, bytes: u64) -> FetchPermit {
+        let budget = &self.fetch_budget;
+        budget.take_from(&budget.forwarded, bytes).await
+    }
+
     /// Whether a fetch is waiting for memory. Listeners then close connections that read their responses too slowly.
     pub fn is_short_of_fetch_memory(&self) -> bool {
         Arc::strong_count(&self.fetch_budget.waiters) > 1

@@ -5,11 +5,13 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::FutureExt;
-use futures_util::future::{join_all, select_all};
+use futures_util::future::{select_all, try_join_all};
 use prost::Message as _;
 use rpc::v1;
 
+use super::plain::overhead_of;
 use super::{ConsumerService, RequestedPosition, request};
 use crate::deadline::Deadline;
 use crate::forward::{ForwardTarget, Forwarder, TargetParts, groups};
@@ -33,23 +35,7 @@ impl ConsumerService {
     ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
         let (message, held) = match forward {
             None => self.read_here(request, deadline).await?,
-            Some(forward) => loop {
-                let (message, held) = self
-                    .read_anywhere(request.clone(), deadline, &forward)
-                    .await?;
-                if message.results.iter().all(|it| it.leader.is_none()) {
-                    break (message, held);
-                }
-                // Forwarded records are in memory, whatever their format.
-                drop(held);
-                let bytes = message.encoded_len() as u64;
-                if let Some(permit) = self.broker.reserve_fetched(bytes).now_or_never() {
-                    break (message, ResponsePermit::new(permit));
-                }
-                // Nothing is held while it waits, and the next read may need memory itself.
-                drop(message);
-                self.broker.reserve_fetched(bytes).await;
-            },
+            Some(forward) => self.read_within_budget(request, deadline, &forward).await?,
         };
         let hinted = |result: v1::FetchResult| v1::FetchResult {
             error: result.error.map(|error| self.hints.complete(error)),
@@ -57,6 +43,41 @@ impl ConsumerService {
         };
         let results = message.results.into_iter().map(hinted).collect();
         Ok((v1::FetchResponse { results }, held))
+    }
+
+    /// Records from other brokers are in memory, whatever their format. If that is short, they are dropped and read again
+    /// once it is reserved.
+    async fn read_within_budget(
+        &self,
+        mut request: v1::FetchRequest,
+        deadline: Deadline,
+        forward: &Forwarder,
+    ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
+        let (message, held) = self
+            .read_anywhere(request.clone(), deadline, forward)
+            .await?;
+        let mut bytes = 0;
+        for result in message.results.iter().filter(|it| it.leader.is_some()) {
+            bytes += result.batches.iter().map(Bytes::len).sum::<usize>();
+            bytes += result
+                .records
+                .iter()
+                .map(|it| it.encoded_len() + overhead_of(it))
+                .sum::<usize>();
+        }
+        if let Some(permit) = self.broker.reserve_forwarded(bytes as u64).now_or_never() {
+            return Ok((message, held.with_forwarded(permit)));
+        }
+        // More may arrive meanwhile.
+        request.max_bytes = message
+            .encoded_len()
+            .try_into()
+            .unwrap_or(request.max_bytes);
+        request.max_wait_ms = 0;
+        drop((message, held));
+        let permit = self.broker.reserve_forwarded(bytes as u64).await;
+        let (message, held) = self.read_anywhere(request, deadline, forward).await?;
+        Ok((message, held.with_forwarded(permit)))
     }
 
     async fn read_anywhere(
@@ -87,13 +108,15 @@ impl ConsumerService {
             max_wait_ms: 0,
             ..request.clone()
         };
-        let first = groups
-            .iter()
-            .map(|group| self.fetch_from_leader(group, &at_once, deadline, forward));
-        let mut parts: Vec<LeaderFetchResults> = join_all(first)
-            .await
-            .into_iter()
-            .collect::<Result<_, _>>()?;
+        // The local read comes last: brokers that hold memory while they wait for each other could deadlock.
+        groups.sort_by_key(|group| group.target.is_none());
+        let mut parts = Vec::new();
+        for together in groups.chunk_by(|_, next| next.target.is_some()) {
+            let reads = together
+                .iter()
+                .map(|group| self.fetch_from_leader(group, &at_once, deadline, forward));
+            parts.extend(try_join_all(reads).await?);
+        }
         if request.max_wait_ms > 0 && parts.iter().all(LeaderFetchResults::is_empty) {
             let waiting = groups
                 .iter()

@@ -131,7 +131,7 @@ impl DecodedRecords {
             }
             // An empty header has two bytes when it is encoded.
             budget.left = budget.left.saturating_sub(size_of_val(&*message.headers));
-            self.memory += bytes + size_of_val(&message) + size_of_val(&*message.headers);
+            self.memory += bytes + overhead_of(&message);
             self.records.push(message);
             self.next_offset = offset.next();
         }
@@ -147,6 +147,11 @@ impl DecodedRecords {
         }
         false
     }
+}
+
+/// What a record takes in memory beside its bytes.
+pub(super) fn overhead_of(record: &v1::Record) -> usize {
+    size_of_val(record) + size_of_val(&*record.headers)
 }
 
 /// Copies a record's bytes out of the block that they are a slice of.

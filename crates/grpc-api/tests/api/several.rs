@@ -336,7 +336,11 @@ async fn decompressed_and_forwarded_records_wait_for_fetch_memory() {
     several.producer(leader).produce(produced).await.unwrap();
     for via in [leader, (leader + 1) % 3] {
         let (broker, mut api) = (&several.0[via].broker, several.consumer(via));
-        let all_but_the_small = broker.reserve_fetched(u64::MAX).await;
+        let taken = match via == leader {
+            // Small responses still pass.
+            true => broker.reserve_fetched(u64::MAX).await,
+            false => broker.reserve_forwarded(u64::MAX).await,
+        };
         let request = v1::FetchRequest {
             partitions: vec![from("t", 0, 0)],
             ..v1::FetchRequest::default()
@@ -344,7 +348,11 @@ async fn decompressed_and_forwarded_records_wait_for_fetch_memory() {
         let fetch = tokio::spawn(async move { api.fetch(request).await });
         eventually(|| fetch.is_finished() || broker.is_short_of_fetch_memory()).await;
         assert!(!fetch.is_finished(), "through broker {via} of {leader}");
-        drop(all_but_the_small);
+        // It keeps its turn, although the next in line takes everything.
+        let mut next = Box::pin(broker.reserve_forwarded(u64::MAX));
+        let _ = futures_util::poll!(&mut next);
+        drop(taken);
+        eventually(|| fetch.is_finished()).await;
         let results = fetch.await.unwrap().unwrap().into_inner().results;
         assert!(values(&results[0].records) == [&*value]);
     }
