@@ -22,9 +22,9 @@ def helm(*arguments, values=None):
     return subprocess.run(command, input=json.dumps(values or {}), capture_output=True, text=True, check=False)
 
 
-def rendered(values=None, release="strandline"):
+def rendered(values=None, release="strandline", namespace="strandline"):
     """The objects by kind and name."""
-    ran = helm("template", release, CHART, "--namespace=strandline", values=values)
+    ran = helm("template", release, CHART, f"--namespace={namespace}", values=values)
     assert ran.returncode == 0, ran.stderr
     return {(thing["kind"], thing["metadata"]["name"]): thing for thing in yaml.safe_load_all(ran.stdout) if thing}
 
@@ -80,12 +80,12 @@ class Chart(unittest.TestCase):
                 self.assertEqual(thing, theirs[key], overlay)
 
     def test_two_releases_in_a_namespace_share_no_name(self):
-        objects = rendered(PRODUCTION | {"outside": {"enabled": True}}, release="queue")
+        objects = rendered(PRODUCTION | {"outside": {"enabled": True}}, release="queue", namespace="shared")
         for _, name in objects:
             self.assertTrue(name.startswith("queue-strandline"), name)
         # What remains are paths, metrics, the labels of clients, the image and the chart.
         left = set(re.findall(r"[\w./-]*(?<!queue-)strandline(?![_]|\.io/)[\w.:-]*", json.dumps(list(objects.values()))))
-        left = {word for word in left if not re.match(r"/|registry\.example\.com/|strandline-\d|strandline$", word)}
+        left = {word for word in left if not re.match(r"/|registry\.example\.com/|strandline-\d", word)}
         self.assertEqual(left, set())
         self.assertEqual(pod_of(objects)["metadata"]["labels"], {"app.kubernetes.io/name": "queue-strandline"})
         self.assertIn("--cluster-name=$(POD_NAMESPACE).queue-strandline", pod_of(objects)["spec"]["containers"][0]["args"])
