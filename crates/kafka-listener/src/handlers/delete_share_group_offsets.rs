@@ -69,6 +69,8 @@ async fn delete(
         ));
     };
     call.queues.await_forwarding(&[number]).await;
+    // A member may have joined meanwhile.
+    call.queues.require_empty_share_group(group, false).await?;
     let change = TopologyChange::DeleteQueues(vec![number]);
     let error = call.queues.change_topology(change).await.err();
     let code = error.as_ref().map_or(ErrorCode::None, failure::queue);

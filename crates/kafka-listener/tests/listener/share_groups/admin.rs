@@ -21,7 +21,7 @@ use kafka_wire::messages::incremental_alter_configs::{
 use kafka_wire::messages::list_config_resources::ListConfigResourcesRequest;
 use kafka_wire::messages::list_groups::ListGroupsRequest;
 
-use super::member::{ACCEPT, GROUP, Member, heartbeat};
+use super::member::{ACCEPT, GROUP, Member, REJECT, heartbeat};
 use super::{produce, two_members};
 use crate::stage::{Client, Stage};
 
@@ -115,6 +115,33 @@ async fn offsets_change_only_while_the_group_is_empty() {
     assert_eq!(offsets(client).await, []);
     let again = delete_offsets(client).await;
     assert_eq!(again, ErrorCode::UnknownTopicOrPartition as i16);
+}
+
+#[tokio::test]
+async fn a_member_that_joins_while_dead_letters_are_awaited_keeps_its_offsets() {
+    let (stage, mut a, mut b) = two_members(1).await;
+    let (client, joiner) = (
+        &mut stage.client_of("dead", 1).await,
+        &mut stage.client().await,
+    );
+    assert_eq!(
+        set_config(client, "errors.deadletterqueue.topic.name", "dead").await,
+        0
+    );
+    stage
+        .broker
+        .delete_topic(&broker_fixture::name("dead"))
+        .await
+        .unwrap();
+    assert_eq!(a.fetch(1).await.len(), 1);
+    assert_eq!(a.acknowledge(&[(0, 0, &[REJECT])]).await, 0);
+    a.leave().await;
+    b.leave().await;
+    let (deleted, _) = tokio::join!(delete_offsets(client), async {
+        offsets(joiner).await;
+        heartbeat(joiner, "c", 0).await
+    });
+    assert_eq!(deleted, HAS_MEMBERS);
 }
 
 #[tokio::test]
