@@ -274,7 +274,13 @@ impl ConnectionIo<'_> {
         let caller = state.handlers.login.begin_request(api)?;
         let call = self.context(&mut asked, caller);
         let reply = self.answer(asked, &call, state).await?;
-        if matches!(&reply, KafkaReply::Produced(produced) if !produced.may_be_pipelined()) {
+        if let KafkaReply::Produced(produced) = &reply
+            && !produced.may_be_pipelined()
+        {
+            let (memory, bytes) = (&self.listener.settings.memory, produced.refused_bytes);
+            let _waiting = memory
+                .try_keep(bytes)
+                .ok_or(KafkaCloseReason::NoMemory(bytes))?;
             drop(permit);
             permit = slots.clone().acquire_many_owned(UNANSWERED_MAX).await.ok();
         }

@@ -53,7 +53,7 @@ pub(crate) struct PendingProduceResponse {
     /// The number of results to take next from the connection's queue.
     waiting: usize,
     /// The memory of the entries without a batch, which no other budget counts.
-    refused_bytes: usize,
+    pub(crate) refused_bytes: usize,
     deadline: Instant,
     /// `acks=0`: no response is sent.
     is_silent: bool,

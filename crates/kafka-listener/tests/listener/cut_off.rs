@@ -22,7 +22,14 @@ use crate::stage::Client;
 
 /// A connection to one of the cluster's brokers.
 async fn connect(stage: &Stage, broker: u32) -> Client {
-    let settings = KafkaListenerSettings::new(1 << 20, 8 << 20);
+    connect_with(stage, broker, KafkaListenerSettings::new(1 << 20, 8 << 20)).await
+}
+
+pub(crate) async fn connect_with(
+    stage: &Stage,
+    broker: u32,
+    settings: KafkaListenerSettings,
+) -> Client {
     let kafka = KafkaProtocolListener::new(stage.queues(broker).clone(), settings);
     let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let stream = TcpStream::connect(port.local_addr().unwrap())

@@ -154,6 +154,37 @@ async fn refusals_do_not_pile_up_for_a_client_that_does_not_read() {
 }
 
 #[tokio::test]
+async fn refusals_that_wait_behind_a_batch_count_as_responses() {
+    let stage = broker_fixture::Stage::calm(3).await;
+    stage.create(0, "t", 1, 3).await;
+    let leader = stage.leader("t").await;
+    // An eighth is for responses.
+    let settings = KafkaListenerSettings::new(4 << 20, 32 << 20);
+    let valid = produce_request("t", -1, vec![broker_fixture::batch(&["v"]).to_bytes()]);
+    let _uncommitted = stage.node(leader).pause_core().await;
+    let mut clients = Vec::new();
+    for _ in 0..2 {
+        let mut client = crate::cut_off::connect_with(&stage, leader, settings.clone()).await;
+        client
+            .send(
+                &ProduceRequest {
+                    timeout_ms: 3_000,
+                    ..valid.clone()
+                },
+                9,
+            )
+            .await;
+        client.send(&refused_request(), 9).await;
+        clients.push(client);
+    }
+    let mut answered = 0;
+    for mut client in clients {
+        answered += usize::from(client.next().await.is_some() && client.next().await.is_some());
+    }
+    assert_eq!(answered, 1);
+}
+
+#[tokio::test]
 async fn a_request_behind_an_unread_response_blocks_no_other_producer() {
     let stage = Stage::open_with(|settings| settings.stall_max = Duration::from_secs(6)).await;
     let mut producer = stage.client_of("t", 1).await;
