@@ -115,10 +115,9 @@ pub(crate) fn answer_filtered(
             .collect::<Vec<_>>()
             .join(",")
     };
-    let Some(page) = number(call, "page", usize::MAX)? else {
+    let Some((page, size)) = page(call)? else {
         return Ok(json_text(format!("[{}]", joined(&order))));
     };
-    let size = number(call, "page_size", PAGE_SIZE_MAX)?.unwrap_or(PAGE_SIZE_DEFAULT);
     let Some(chosen) = order
         .chunks(size)
         .nth(page - 1)
@@ -134,6 +133,15 @@ pub(crate) fn answer_filtered(
     Ok(json_text(format!(
         r#"{{"total_count":{total},"filtered_count":{filtered},"item_count":{count},"page":{page},"page_size":{size},"page_count":{pages},"items":[{items}]}}"#
     )))
+}
+
+/// The page's number and size, if one is asked for.
+pub(crate) fn page(call: &ManagementCall) -> ApiResult<Option<(usize, usize)>> {
+    let Some(page) = number(call, "page", usize::MAX)? else {
+        return Ok(None);
+    };
+    let size = number(call, "page_size", PAGE_SIZE_MAX)?;
+    Ok(Some((page, size.unwrap_or(PAGE_SIZE_DEFAULT))))
 }
 
 /// Paths such as `message_stats.publish`; none for all.

@@ -147,17 +147,23 @@ pub(crate) async fn list(call: &ManagementCall, vhost: Option<&str>) -> ApiResul
     }
     let is_policy = |path: &str| path.starts_with("effective_policy_definition");
     let columns = listing::columns(call)?;
-    let is_asked = columns.is_empty()
-        || columns.into_iter().any(is_policy)
-        || call.parameter("sort").is_some_and(is_policy);
+    let is_sort_key = call.parameter("sort").is_some_and(is_policy);
+    let is_asked = columns.is_empty() || columns.into_iter().any(is_policy) || is_sort_key;
     let policies = policies_of(call, if is_asked { &queues } else { &[] }).await?;
     // Each queue repeats its policy, which can be far larger than the queue itself.
     call.listed.reset();
-    for policy in queues
-        .iter()
-        .filter_map(|it| policy_of(&it.info, &policies))
-    {
-        call.listed.add(policy.to_string().len())?;
+    let size = |policy: &Value| policy.to_string().len();
+    match listing::page(call)?.filter(|(_, shown)| *shown < queues.len() && !is_sort_key) {
+        Some((_, shown)) => {
+            let largest = policies.values().flat_map(Map::values).map(size).max();
+            call.listed.add(shown * largest.unwrap_or(0))?;
+        }
+        None => {
+            let mut used = queues
+                .iter()
+                .filter_map(|it| policy_of(&it.info, &policies));
+            used.try_for_each(|policy| call.listed.add(size(policy)))?;
+        }
     }
     listing::answer_filtered(call, total, queues.len(), &|at| {
         shown(&queues[at], &policies)

@@ -93,6 +93,7 @@ async fn a_policy_counts_towards_the_size_of_a_list_with_each_of_its_queues() {
     for (count, query, status, words) in [
         (1, "", 200, "ha-params"),
         (600, "", 400, "more than 32 MiB"),
+        (600, "?page=1&page_size=1", 200, "ha-params"),
         (600, "?columns=policy", 200, r#"{"policy":"p"}"#),
     ] {
         let policies = ("ListPolicies", listed.encode_to_vec());
