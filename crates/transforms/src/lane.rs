@@ -115,7 +115,7 @@ impl Lane<'_> {
                 self.has_failed_round = ran.is_err();
                 ran?;
             } else {
-                if !self.has_failed_round {
+                if !self.has_failed_round || self.intakes.problem.is_some() {
                     self.pause = PAUSE_MIN;
                     self.report(inputs.lag());
                 }
