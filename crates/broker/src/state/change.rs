@@ -107,6 +107,11 @@ impl Broker {
         Ok(())
     }
 
+    /// Whether a broker may be older than 0.3.0.
+    pub fn may_have_old_brokers(&self) -> bool {
+        self.check_all_read(metadata::CATALOG_SINCE).is_err()
+    }
+
     /// Every other broker that is not decommissioned, including initial brokers that have not registered yet.
     pub(crate) fn other_brokers(&self) -> BTreeSet<BrokerId> {
         let here = self.settings.identity.broker;

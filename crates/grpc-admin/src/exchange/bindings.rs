@@ -17,7 +17,7 @@ use rpc::{InvalidField, v1};
 
 use super::ExchangeService;
 use super::definitions::audited;
-use position::BindingPosition;
+use position::{BindingPageStart, BindingPosition};
 
 impl ExchangeService {
     pub(super) async fn add_binding(
@@ -67,19 +67,32 @@ impl ExchangeService {
         let vhost = amqp_fields::vhost(&request.vhost)?;
         let size = page::size(request.page_size)?;
         let target = request.destination.map(read_target).transpose()?;
-        let after = page::position(&request.page_token, BindingPosition::parse)?;
-        let first = after
-            .as_ref()
-            .map(|it| it.source.clone())
-            .unwrap_or_default();
+        let start = page::position(&request.page_token, BindingPageStart::parse)?;
+        let BindingPageStart { after, listed } = start.unwrap_or_else(|| BindingPageStart {
+            listed: self.broker.may_have_old_brokers().then_some(0),
+            ..Default::default()
+        });
+        let first = &after.source;
         refresh_vhost(&self.queues, &vhost).await?;
         let source = request.source.as_deref();
-        let visible = self.bindings_by_source(caller, &vhost, source, target.as_ref(), &first);
-        let unlisted = visible.skip_while(|one| Some(BindingPosition::of(one)) <= after);
+        let visible = self.bindings_by_source(caller, &vhost, source, target.as_ref(), first);
+        let unlisted = visible.enumerate().skip_while(|(at, one)| match listed {
+            Some(listed) => *at < listed && one.source.name == *first,
+            None => BindingPosition::of(one) <= after,
+        });
+        let unlisted = unlisted.map(|(_, one)| one);
         let (bindings, has_more) = first_page(unlisted, size, |one| &one.arguments);
         caller.check_still_admitted()?;
         let last = bindings.last().filter(|_| has_more);
-        let token = last.map(|last| page::token(&BindingPosition::of(last)));
+        let token = last.map(|last| {
+            let Some(listed) = listed else {
+                return page::token(&BindingPosition::of(last));
+            };
+            let last = &last.source.name;
+            let here = bindings.iter().filter(|one| one.source.name == *last);
+            let before = if last == first { listed } else { 0 };
+            page::token(&format!("{}:{last}", before.saturating_add(here.count())))
+        });
         Ok(v1::ListBindingsResponse {
             bindings: bindings.iter().map(info).collect(),
             next_page_token: token.unwrap_or_default(),

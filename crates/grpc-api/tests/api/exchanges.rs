@@ -271,7 +271,11 @@ async fn removing_listed_bindings_skips_no_other() {
         ..Default::default()
     };
     let page = api(&stage).list_bindings(request.clone()).await.unwrap();
-    assert_eq!(page.into_inner().bindings[0].source, "amq.direct");
+    let page = page.into_inner();
+    assert_eq!(
+        (&*page.bindings[0].key, &*page.next_page_token),
+        ("a", "after:4:amq.direct")
+    );
     request.page_token.clear();
     for key in ["1:2:é", "a", "a", "a", "order.*"] {
         let mut page = api(&stage)
