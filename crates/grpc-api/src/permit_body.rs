@@ -12,24 +12,17 @@ use tonic::codegen::{Body as HttpBody, Bytes};
 
 /// The response extension that carries the permit.
 #[derive(Clone, Default)]
-pub(crate) struct ResponsePermit {
-    _permit: Arc<FetchPermit>,
-    _forwarded: Option<Arc<FetchPermit>>,
-}
+pub(crate) struct ResponsePermit(Vec<Arc<FetchPermit>>);
 
 impl ResponsePermit {
     pub(crate) fn new(permit: FetchPermit) -> Self {
-        Self {
-            _permit: Arc::new(permit),
-            _forwarded: None,
-        }
+        Self(vec![Arc::new(permit)])
     }
+}
 
-    pub(crate) fn with_forwarded(self, permit: FetchPermit) -> Self {
-        Self {
-            _forwarded: Some(Arc::new(permit)),
-            ..self
-        }
+impl Extend<Self> for ResponsePermit {
+    fn extend<I: IntoIterator<Item = Self>>(&mut self, others: I) {
+        self.0.extend(others.into_iter().flat_map(|other| other.0));
     }
 }
 

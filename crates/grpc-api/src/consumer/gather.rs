@@ -21,10 +21,7 @@ use crate::stop::shutting_down;
 type LeaderFetchPartitions = TargetParts<(v1::FetchPartition, RequestedPosition)>;
 
 /// One leader's results.
-struct LeaderFetchResults {
-    results: Vec<v1::FetchResult>,
-    held: ResponsePermit,
-}
+type LeaderFetchResults = Vec<v1::FetchResult>;
 
 impl ConsumerService {
     pub(super) async fn read(
@@ -35,7 +32,7 @@ impl ConsumerService {
     ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
         let (message, held) = match forward {
             None => self.read_here(request, deadline).await?,
-            Some(forward) => self.read_within_budget(request, deadline, &forward).await?,
+            Some(forward) => self.read_anywhere(request, deadline, &forward).await?,
         };
         let hinted = |result: v1::FetchResult| v1::FetchResult {
             error: result.error.map(|error| self.hints.complete(error)),
@@ -43,41 +40,6 @@ impl ConsumerService {
         };
         let results = message.results.into_iter().map(hinted).collect();
         Ok((v1::FetchResponse { results }, held))
-    }
-
-    /// Records from other brokers are in memory, whatever their format. If that is short, they are dropped and read again
-    /// once it is reserved.
-    async fn read_within_budget(
-        &self,
-        mut request: v1::FetchRequest,
-        deadline: Deadline,
-        forward: &Forwarder,
-    ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
-        let (message, held) = self
-            .read_anywhere(request.clone(), deadline, forward)
-            .await?;
-        let mut bytes = 0;
-        for result in message.results.iter().filter(|it| it.leader.is_some()) {
-            bytes += result.batches.iter().map(Bytes::len).sum::<usize>();
-            bytes += result
-                .records
-                .iter()
-                .map(|it| it.encoded_len() + overhead_of(it))
-                .sum::<usize>();
-        }
-        if let Some(permit) = self.broker.reserve_forwarded(bytes as u64).now_or_never() {
-            return Ok((message, held.with_forwarded(permit)));
-        }
-        // More may arrive meanwhile.
-        request.max_bytes = message
-            .encoded_len()
-            .try_into()
-            .unwrap_or(request.max_bytes);
-        request.max_wait_ms = 0;
-        drop((message, held));
-        let permit = self.broker.reserve_forwarded(bytes as u64).await;
-        let (message, held) = self.read_anywhere(request, deadline, forward).await?;
-        Ok((message, held.with_forwarded(permit)))
     }
 
     async fn read_anywhere(
@@ -97,12 +59,12 @@ impl ConsumerService {
                     .follows_near(&request.client_rack, topic, partition, asked.offset);
             forward.remote_leader(topic, partition).filter(|_| !is_near)
         });
-        if let [group] = &mut groups[..] {
-            let part = self
-                .fetch_from_leader(group, &request, deadline, forward)
+        if groups.len() == 1 {
+            let (mut parts, held) = self
+                .fetch_counted(&groups, &request, deadline, forward)
                 .await?;
-            let results = part.results;
-            return Ok((v1::FetchResponse { results }, part.held));
+            let results = parts.pop().unwrap_or_default();
+            return Ok((v1::FetchResponse { results }, held));
         }
         let at_once = v1::FetchRequest {
             max_wait_ms: 0,
@@ -110,41 +72,76 @@ impl ConsumerService {
         };
         // The local read comes last: brokers that hold memory while they wait for each other could deadlock.
         groups.sort_by_key(|group| group.target.is_none());
-        let mut parts = Vec::new();
+        let (mut parts, mut held) = (Vec::new(), ResponsePermit::default());
         for together in groups.chunk_by(|_, next| next.target.is_some()) {
-            let reads = together
-                .iter()
-                .map(|group| self.fetch_from_leader(group, &at_once, deadline, forward));
-            parts.extend(try_join_all(reads).await?);
+            let (read, permit) = self
+                .fetch_counted(together, &at_once, deadline, forward)
+                .await?;
+            parts.extend(read);
+            held.extend([permit]);
         }
-        if request.max_wait_ms > 0 && parts.iter().all(LeaderFetchResults::is_empty) {
+        let has_nothing = |it: &v1::FetchResult| {
+            it.records.is_empty() && it.batches.is_empty() && it.error.is_none()
+        };
+        if request.max_wait_ms > 0 && parts.iter().flatten().all(has_nothing) {
             let waiting = groups
-                .iter()
-                .map(|group| Box::pin(self.fetch_from_leader(group, &request, deadline, forward)));
-            let (part, at, _) = select_all(waiting).await;
-            if let Some(slot) = parts.get_mut(at) {
-                *slot = part?;
-            }
+                .chunks(1)
+                .map(|one| Box::pin(self.fetch_counted(one, &request, deadline, forward)));
+            let (first, at, _) = select_all(waiting).await;
+            let (read, permit) = first?;
+            parts.splice(at..=at, read);
+            held = permit;
         }
-        Ok(merge(&groups, parts, wanted.bytes_max))
+        Ok((merge(&groups, parts, wanted.bytes_max), held))
+    }
+
+    /// Reads from these leaders at once. Records from other brokers are in memory, whatever their format. If that is
+    /// short, they are dropped, and read again once it is reserved.
+    async fn fetch_counted(
+        &self,
+        groups: &[LeaderFetchPartitions],
+        request: &v1::FetchRequest,
+        deadline: Deadline,
+        forward: &Forwarder,
+    ) -> Result<(Vec<LeaderFetchResults>, ResponsePermit), v1::Error> {
+        let read = |group, request| self.fetch_from_leader(group, request, deadline, forward);
+        let first = try_join_all(groups.iter().map(|group| read(group, request.clone()))).await?;
+        let (parts, held): (Vec<_>, ResponsePermit) = first.into_iter().unzip();
+        if groups.iter().all(|group| group.target.is_none()) {
+            return Ok((parts, held));
+        }
+        let bytes = parts.iter().flatten().map(memory_of).sum();
+        if let Some(permit) = self.broker.reserve_forwarded(bytes).now_or_never() {
+            return Ok((parts, ResponsePermit::new(permit)));
+        }
+        // More may arrive meanwhile.
+        let no_more = |part: LeaderFetchResults| v1::FetchRequest {
+            max_bytes: part.iter().map(|it| it.encoded_len() as i32).sum(),
+            max_wait_ms: 0,
+            ..request.clone()
+        };
+        let again: Vec<_> = groups
+            .iter()
+            .zip(parts)
+            .map(|(group, part)| read(group, no_more(part)))
+            .collect();
+        let permit = self.broker.reserve_forwarded(bytes).await;
+        let parts = try_join_all(again).await?.into_iter().map(|(part, _)| part);
+        Ok((parts.collect(), ResponsePermit::new(permit)))
     }
 
     async fn fetch_from_leader(
         &self,
         group: &LeaderFetchPartitions,
-        request: &v1::FetchRequest,
+        mut request: v1::FetchRequest,
         deadline: Deadline,
         forward: &Forwarder,
-    ) -> Result<LeaderFetchResults, v1::Error> {
+    ) -> Result<(LeaderFetchResults, ResponsePermit), v1::Error> {
         let (partitions, _): (Vec<_>, Vec<_>) = group.cloned_parts().into_iter().unzip();
-        let mut request = v1::FetchRequest {
-            partitions,
-            ..request.clone()
-        };
+        request.partitions = partitions;
         let Some(target) = &group.target else {
             let (message, held) = self.read_here(request, deadline).await?;
-            let results = message.results;
-            return Ok(LeaderFetchResults { results, held });
+            return Ok((message.results, held));
         };
         let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or_default());
         let wait = deadline.cap(wait);
@@ -163,20 +160,21 @@ impl ConsumerService {
             answered = answer => answered,
             () = stop.stopped() => Err(shutting_down()),
         };
-        Ok(LeaderFetchResults {
-            results: results_of(asked, answered, target),
-            held: ResponsePermit::default(),
-        })
+        Ok((
+            results_of(asked, answered, target),
+            ResponsePermit::default(),
+        ))
     }
 }
 
-impl LeaderFetchResults {
-    fn is_empty(&self) -> bool {
-        let has_nothing = |result: &v1::FetchResult| {
-            result.records.is_empty() && result.batches.is_empty() && result.error.is_none()
-        };
-        self.results.iter().all(has_nothing)
-    }
+fn memory_of(result: &v1::FetchResult) -> u64 {
+    let records = result
+        .records
+        .iter()
+        .map(|it| it.encoded_len() + overhead_of(it));
+    records
+        .chain(result.batches.iter().map(Bytes::len))
+        .sum::<usize>() as u64
 }
 
 /// One result for each partition, each with its leader.
@@ -208,18 +206,14 @@ fn merge(
     groups: &[LeaderFetchPartitions],
     parts: Vec<LeaderFetchResults>,
     bytes_max: u64,
-) -> (v1::FetchResponse, ResponsePermit) {
+) -> v1::FetchResponse {
     let mut indexed = Vec::new();
-    let mut held = ResponsePermit::default();
     for (group, part) in groups.iter().zip(parts) {
         let offsets = group
             .parts
             .iter()
             .map(|(index, (asked, _))| (*index, asked.offset));
-        indexed.extend(offsets.zip(part.results));
-        if group.target.is_none() {
-            held = part.held;
-        }
+        indexed.extend(offsets.zip(part));
     }
     indexed.sort_by_key(|((index, _), _)| *index);
     let mut used = 0;
@@ -236,5 +230,5 @@ fn merge(
         result
     });
     let results = results.collect();
-    (v1::FetchResponse { results }, held)
+    v1::FetchResponse { results }
 }
