@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use futures_util::StreamExt;
 use rpc::v1;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::task::JoinHandle;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Status, Streaming};
 
@@ -20,6 +21,7 @@ pub(crate) type ForwardCallback = Box<dyn FnOnce(v1::ProduceResult) + Send>;
 /// The queue is unbounded, but each pending batch holds a share of the session's window.
 pub(crate) struct LeaderStream {
     queue: mpsc::UnboundedSender<Unsent>,
+    task: JoinHandle<()>,
 }
 
 /// A queued batch. Dropping it unsent reports the leader as unreachable.
@@ -41,7 +43,7 @@ impl LeaderStream {
         let sent = Arc::new(Mutex::new(VecDeque::new()));
         let request = forward.request(outbound(unsent, Arc::clone(&sent)), None);
         let target = target.clone();
-        tokio::spawn(async move {
+        let task = tokio::spawn(async move {
             let ended = match api.produce_stream(request).await {
                 Ok(responses) => settle_all(&sent, responses.into_inner()).await,
                 Err(status) => Err(status),
@@ -60,7 +62,12 @@ impl LeaderStream {
                 }
             }
         });
-        Ok(Self { queue })
+        Ok(Self { queue, task })
+    }
+
+    /// Ends the stream. The result resolves once the leader has too, or the stream is broken.
+    pub(crate) fn finish(self) -> JoinHandle<()> {
+        self.task
     }
 
     /// Whether the stream has ended.

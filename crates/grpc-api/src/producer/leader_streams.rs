@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use broker::ProduceSession;
+use futures_util::future::join_all;
 use model::batch::Batch;
 use model::{Acks, BrokerId, Offset, PartitionIndex, TopicName};
 use prost::Message as _;
@@ -69,6 +70,11 @@ impl LeaderStreams {
             drop(share);
         };
         lane.send(&leader, request, Some(Box::new(answered)), None);
+    }
+
+    /// Waits until the leaders have all batches.
+    pub(super) async fn finish(self) {
+        join_all(self.lanes.into_values().map(|(_, lane)| lane.finish())).await;
     }
 
     /// The partition's leader, if it is known and remote.

@@ -239,6 +239,16 @@ impl Submitter {
         self.session.abandoned()
     }
 
+    /// Ends the session after the forwarded batches. The client's next stream could overtake those without a result.
+    pub(super) async fn finish(mut self) {
+        if let Some(passer) = self.passer.take() {
+            tokio::select! {
+                () = passer.finish() => {}
+                () = self.abandoned() => {}
+            }
+        }
+    }
+
     /// Ends the session with a status, after the results of submitted batches.
     pub(super) async fn end(mut self, status: Status) {
         self.flush().await;

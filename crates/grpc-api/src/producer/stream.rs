@@ -54,7 +54,7 @@ async fn read_each(
         };
         let request = match request {
             Ok(Some(request)) => request,
-            Ok(None) => return,
+            Ok(None) => return submitter.finish().await,
             Err(status) => return submitter.end(explained(status)).await,
         };
         let gone = submitter.abandoned();

@@ -359,6 +359,53 @@ async fn decompressed_and_forwarded_records_wait_for_fetch_memory() {
 }
 
 #[tokio::test]
+async fn forwarded_records_are_counted_while_the_local_ones_wait() {
+    let several = Several::open().await;
+    several.create("t", 3).await;
+    let via = several.leader("t", 0).await;
+    let (broker, value) = (&several.0[via].broker, "v".repeat(100_000));
+    let batches = (0..3)
+        .map(|partition| plain("t", partition, &[&value]))
+        .collect();
+    several
+        .producer(via)
+        .produce(v1::ProduceRequest { batches, acks: 0 })
+        .await
+        .unwrap();
+    let _taken = broker.reserve_fetched(u64::MAX).await;
+    let request = v1::FetchRequest {
+        partitions: (0..3).map(|partition| from("t", partition, 0)).collect(),
+        ..v1::FetchRequest::default()
+    };
+    let mut api = several.consumer(via);
+    tokio::spawn(async move { api.fetch(request).await });
+    eventually(|| broker.is_short_of_fetch_memory()).await;
+    assert!(futures_util::poll!(broker.reserve_forwarded(u64::MAX)).is_pending());
+}
+
+#[tokio::test]
+async fn a_stream_without_acknowledgements_ends_after_its_forwarded_batches() {
+    let network = Arc::<Network>::default();
+    let several = Several::open_on(network.clone()).await;
+    several.create("t", 1).await;
+    let mut api = several.producer((several.leader("t", 0).await + 1) % 3);
+    let request = v1::ProduceStreamRequest {
+        batch: Some(plain("t", 0, &["v"])),
+        acks: v1::Acks::None.into(),
+    };
+    let commits = network.hold_responses();
+    let mut responses = api
+        .produce_stream(tokio_stream::once(request))
+        .await
+        .unwrap()
+        .into_inner();
+    let early = tokio::time::timeout(Duration::from_millis(200), responses.message()).await;
+    assert!(early.is_err(), "{early:?}");
+    commits.add_permits(1_000);
+    assert_eq!(responses.message().await.unwrap(), None);
+}
+
+#[tokio::test]
 async fn a_fetch_that_waits_at_several_leaders_ends_with_the_first_record() {
     let several = Several::open().await;
     several.create("t", 3).await;

@@ -26,6 +26,9 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// Overdue batches wait this long for a new stream. Under load one is always overdue, so no stream could connect otherwise.
 const CONNECT_GRACE: Duration = Duration::from_secs(1);
 
+/// A broker is left once it has lacked a leader for longer than an election takes.
+const LEADERLESS_MAX: Duration = Duration::from_secs(1);
+
 pub(super) struct NonIdempotentDriver {
     client: Client,
     settings: BatchProducerSettings,
@@ -113,7 +116,7 @@ impl NonIdempotentDriver {
         let mut left_before = 0;
         let connected_by = Instant::now() + CONNECT_GRACE;
         // Whether the broker reaches no leader, and another one may.
-        let mut is_astray = false;
+        let (mut is_astray, mut leaderless_since) = (false, None);
         loop {
             if ledger.is_drained() && ledger.must_pause() {
                 self.back_off().await;
@@ -129,11 +132,11 @@ impl NonIdempotentDriver {
                 response = stream.response() => match response {
                     Some(Ok(response)) => {
                         let errors = response.results.iter().filter_map(|it| it.error.clone());
-                        if errors.map(Refusal::from).any(|it| it.should_fail_over()) {
+                        if !errors.map(Refusal::from).any(|it| it.should_fail_over()) {
+                            (self.backoff, leaderless_since) = (BACKOFF_MIN, None);
+                        } else if leaderless_since.get_or_insert_with(Instant::now).elapsed() >= LEADERLESS_MAX {
                             self.client.fail_over_from(&stream.address);
                             is_astray = self.client.address() != stream.address;
-                        } else {
-                            self.backoff = BACKOFF_MIN;
                         }
                         for result in response.results {
                             if let Err(problem) = self.settle(result, ledger) {
@@ -177,6 +180,9 @@ impl NonIdempotentDriver {
                         continue;
                     }
                     if is_stuck || ledger.has_overdue_after(left, now) {
+                        if left == 0 {
+                            self.client.fail_over_from(&stream.address);
+                        }
                         // The broker has stopped reading. Only a new stream frees the unsent batches.
                         let (address, timeout) =
                             (stream.address.clone(), self.settings.delivery_timeout);
@@ -351,13 +357,16 @@ mod tests {
             idempotent: false,
             ..BatchProducerSettings::default()
         };
-        let producer = BatchProducer::open(&Client::connect(&address).unwrap(), settings);
+        let addresses = [address, "127.0.0.1:1".to_owned()];
+        let client = Client::connect_to_any(&addresses, Default::default()).unwrap();
+        let producer = BatchProducer::open(&client, settings);
         let delivery = producer.send_by(OutgoingBatch::of_values(0, &[""]), Instant::now());
         let ended = delivery.await.unwrap().await;
         assert!(
             matches!(ended, Err(ProduceError::NotSent { .. })),
             "{ended:?}"
         );
+        assert_eq!(client.address(), addresses[1]);
     }
 
     async fn receive_the_value(broker: &TcpListener) -> tokio::net::TcpStream {
