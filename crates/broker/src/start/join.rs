@@ -165,7 +165,7 @@ impl Broker {
                 formed.map_err(|error| not_yet(error, StartError::Form))
             }
             _ if leader.is_none() => Err(JoinFailure::Wait(
-                "the cluster's metadata has no leader yet; too few of the brokers that vote are there"
+                "the cluster's metadata has no leader yet; too few of the brokers that vote are there, or they refuse this one, which its log would say"
                     .to_owned(),
             )),
             _ => Err(JoinFailure::Wait(

@@ -9,7 +9,7 @@ use crate::failure::{CliError, ExitKind};
 const AFTER_HELP: &str = "\
 Examples:
   strand broker                        data in ./strandline-data, loopback only
-  strand broker --data /var/lib/strandline --grpc 0.0.0.0:7700
+  strand broker --data /var/lib/strandline --grpc 0.0.0.0:7700 --cluster-key cluster.pem
   strand broker --print-config         print the effective settings, also with --json
 
 SIGTERM or SIGINT stops the broker cleanly; a second signal ends it at once. Flags override STRAND_* variables, \

@@ -349,7 +349,7 @@ pub(crate) static AMQP_CONSUMER_TIMEOUT: Setting<Interval> = Setting {
     placeholder: "DURATION",
     kind: Interval::within(Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 3600)),
     default: Default::Time(AmqpListenerSettings::CONSUMER_TIMEOUT_DEFAULT),
-    help: "How long an AMQP client may leave a delivery unacknowledged. Then its consumer is cancelled, and its messages \
+    help: "How long an AMQP client may leave a delivery unacknowledged. Then its channel is closed, and its messages \
            return to the queue. The queue argument x-consumer-timeout overrides this.",
 };
 

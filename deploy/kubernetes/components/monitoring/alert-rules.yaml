@@ -46,7 +46,7 @@ spec:
             summary: "{{ $value }} partitions have no leader"
             description: >-
               They accept no writes and serve no reads. Most likely too few of their brokers are up to form a quorum.
-              `strand cluster describe` lists the brokers and partitions.
+              `strand cluster health` names the brokers and partitions.
         - alert: StrandlineUnderReplicatedPartitions
           expr: sum by (namespace, job) (strandline_under_replicated_partitions) > 0
           for: 10m
@@ -56,7 +56,7 @@ spec:
             summary: "{{ $value }} partitions have replicas that are not in sync"
             description: >-
               Replicas have been down or lagging for 10 minutes. No acknowledged record is lost, but the partitions
-              tolerate fewer failures. `strand cluster describe` lists the brokers and partitions.
+              tolerate fewer failures. `strand cluster health` names the brokers and partitions.
         - alert: StrandlineFollowerLags
           expr: max by (namespace, job, follower) (strandline_follower_lag_entries) > 10000
           for: 10m
@@ -78,7 +78,7 @@ spec:
               A broker with a full disk rejects writes until there is space again; nothing is lost. Lower retention
               (retention.ms, retention.bytes), add a broker and rebalance, or enlarge the volumes: raise the size in each
               claim, run `kubectl delete statefulset strandline --cascade=orphan`, then apply the new size.
-        # A broker rejects writes only at about 1 MiB free, plus 8 KiB per log (crates/segment-log/src/space.rs).
+        # A broker rejects writes only when a few MiB are free (deploy/SIZING.md).
         - alert: StrandlineDiskFull
           expr: strandline_data_free_bytes / strandline_data_size_bytes < 0.05
           for: 1m
