@@ -324,3 +324,27 @@ fn a_union_never_changes_its_branch_unnoticed() {
     assert_eq!(broker.values("out"), [r#"[{"id":11}]"#]);
     assert!(header(&broker.records("t.errors")[0], "transform.reason").contains("looks like"));
 }
+
+#[test]
+fn a_full_list_is_named_after_a_failed_round() {
+    let broker = broker();
+    broker.ok("queue create jobs --max-length 0 --overflow reject");
+    broker.ok("topic create under");
+    broker.ok("queue create window --topic under");
+    broker.feed("produce in", "1").ok();
+    let program =
+        r#"(range(.) | "x" * 900000 | emit({to: "jobs"})), ("y" | ., emit({to: "window"}))"#;
+    let line = "t --from in --to out --to-queue jobs,window --output text --tombstones drop";
+    broker.create(line, program).ok();
+    broker.drained("t");
+    // Two destinations now share a topic, so the round that fills the intake's window fails.
+    broker.ok("queue delete window --yes");
+    broker.ok("queue create window --topic out");
+    broker.feed("produce in", "10").ok();
+    broker.described("t", |it| {
+        it["lag"] == 1
+            && it["problem"]
+                .to_string()
+                .contains("wait for the queue `jobs`")
+    });
+}
