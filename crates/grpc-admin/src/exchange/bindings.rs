@@ -75,7 +75,14 @@ impl ExchangeService {
         let first = &after.source;
         refresh_vhost(&self.queues, &vhost).await?;
         let source = request.source.as_deref();
-        let visible = self.bindings_by_source(caller, &vhost, source, target.as_ref(), first);
+        let visible = self.bindings_by_source(
+            caller,
+            &vhost,
+            source,
+            target.as_ref(),
+            first,
+            listed.is_some(),
+        );
         let unlisted = visible.enumerate().skip_while(|(at, one)| match listed {
             Some(listed) => *at < listed && one.source.name == *first,
             None => BindingPosition::of(one) <= after,
@@ -107,9 +114,14 @@ impl ExchangeService {
         source: Option<&'a str>,
         target: Option<&BindingTarget>,
         first: &'a Arc<str>,
+        is_counted: bool,
     ) -> impl Iterator<Item = ExchangeBinding> + use<'a> {
-        let sorted = |mut found: Vec<ExchangeBinding>| {
-            found.sort_by_cached_key(BindingPosition::of);
+        let sorted = move |mut found: Vec<ExchangeBinding>| {
+            match is_counted {
+                // The order of version 0.1.0.
+                true => found.sort_by(|one, other| one.source.name.cmp(&other.source.name)),
+                false => found.sort_by_cached_key(BindingPosition::of),
+            }
             found.into_iter()
         };
         let from = move |name: Arc<str>| {
