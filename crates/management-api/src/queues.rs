@@ -152,19 +152,22 @@ pub(crate) async fn list(call: &ManagementCall, vhost: Option<&str>) -> ApiResul
     let policies = policies_of(call, if is_asked { &queues } else { &[] }).await?;
     // Each queue repeats its policy, which can be far larger than the queue itself.
     call.listed.reset();
-    let size = |policy: &Value| policy.to_string().len();
-    match listing::page(call)?.filter(|(_, shown)| *shown < queues.len() && !is_sort_key) {
-        Some((_, shown)) => {
-            let largest = policies.values().flat_map(Map::values).map(size).max();
-            call.listed.add(shown * largest.unwrap_or(0))?;
-        }
-        None => {
-            let mut used = queues
-                .iter()
-                .filter_map(|it| policy_of(&it.info, &policies));
-            used.try_for_each(|policy| call.listed.add(size(policy)))?;
-        }
+    let (mut known, mut sizes) = (BTreeMap::new(), Vec::new());
+    for MeasuredQueue { info, .. } in &queues {
+        let size = || policy_of(info, &policies).map_or(0, |it| it.to_string().len());
+        sizes.push(
+            *known
+                .entry((&info.vhost, &info.policy))
+                .or_insert_with(size),
+        );
     }
+    sizes.sort_unstable();
+    let page = listing::page(call)?.filter(|_| !is_sort_key);
+    let largest = sizes
+        .iter()
+        .rev()
+        .take(page.map_or(usize::MAX, |(_, size)| size));
+    call.listed.add(largest.sum())?;
     listing::answer_filtered(call, total, queues.len(), &|at| {
         shown(&queues[at], &policies)
     })

@@ -82,7 +82,7 @@ async fn a_sender_who_may_not_read_policies_gets_queues_without_their_definition
 #[tokio::test]
 async fn a_policy_counts_towards_the_size_of_a_list_with_each_of_its_queues() {
     let kind = Some(v1::amqp_value::Kind::Text("x".repeat(60_000)));
-    let listed = v1::ListPoliciesResponse {
+    let mut listed = v1::ListPoliciesResponse {
         policies: vec![v1::PolicyInfo {
             name: "p".to_owned(),
             definition: [("ha-params".to_owned(), v1::AmqpValue { kind })].into(),
@@ -90,10 +90,16 @@ async fn a_policy_counts_towards_the_size_of_a_list_with_each_of_its_queues() {
         }],
         ..Default::default()
     };
+    let kind = Some(v1::amqp_value::Kind::Text("x".repeat(1 << 20)));
+    listed.policies.push(v1::PolicyInfo {
+        name: "unused".to_owned(),
+        definition: [("ha-params".to_owned(), v1::AmqpValue { kind })].into(),
+        ..Default::default()
+    });
     for (count, query, status, words) in [
         (1, "", 200, "ha-params"),
         (600, "", 400, "more than 32 MiB"),
-        (600, "?page=1&page_size=1", 200, "ha-params"),
+        (600, "?page=1&page_size=40", 200, "ha-params"),
         (600, "?columns=policy", 200, r#"{"policy":"p"}"#),
     ] {
         let policies = ("ListPolicies", listed.encode_to_vec());
