@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::FutureExt;
 use futures_util::future::{select_all, try_join_all};
+use futures_util::{FutureExt, TryFutureExt};
 use prost::Message as _;
 use rpc::v1;
 
@@ -106,7 +106,7 @@ impl ConsumerService {
     ) -> Result<(Vec<LeaderFetchResults>, ResponsePermit), v1::Error> {
         let read = |group, request| self.fetch_from_leader(group, request, deadline, forward);
         let first = try_join_all(groups.iter().map(|group| read(group, request.clone()))).await?;
-        let (parts, held): (Vec<_>, ResponsePermit) = first.into_iter().unzip();
+        let (mut parts, held): (Vec<_>, ResponsePermit) = first.into_iter().unzip();
         if groups.iter().all(|group| group.target.is_none()) {
             return Ok((parts, held));
         }
@@ -114,20 +114,21 @@ impl ConsumerService {
         if let Some(permit) = self.broker.reserve_forwarded(bytes).now_or_never() {
             return Ok((parts, ResponsePermit::new(permit)));
         }
-        // More may arrive meanwhile.
-        let no_more = |part: LeaderFetchResults| v1::FetchRequest {
-            max_bytes: part.iter().map(|it| it.encoded_len() as i32).sum(),
-            max_wait_ms: 0,
-            ..request.clone()
-        };
-        let again: Vec<_> = groups
-            .iter()
-            .zip(parts)
-            .map(|(group, part)| read(group, no_more(part)))
-            .collect();
+        let mut again = Vec::new();
+        for (group, part) in groups.iter().zip(&mut parts) {
+            // More may arrive meanwhile, which the permit would not cover.
+            if part.iter().any(|it| memory_of(it) > 0) {
+                let no_more = v1::FetchRequest {
+                    max_bytes: part.drain(..).map(|it| it.encoded_len() as i32).sum(),
+                    max_wait_ms: 0,
+                    ..request.clone()
+                };
+                again.push(read(group, no_more).map_ok(|(read, _)| *part = read));
+            }
+        }
         let permit = self.broker.reserve_forwarded(bytes).await;
-        let parts = try_join_all(again).await?.into_iter().map(|(part, _)| part);
-        Ok((parts.collect(), ResponsePermit::new(permit)))
+        try_join_all(again).await?;
+        Ok((parts, ResponsePermit::new(permit)))
     }
 
     async fn fetch_from_leader(
