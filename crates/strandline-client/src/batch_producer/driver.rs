@@ -26,8 +26,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// Overdue batches wait this long for a new stream. Under load one is always overdue, so no stream could connect otherwise.
 const CONNECT_GRACE: Duration = Duration::from_secs(1);
 
-/// A broker is left once it has lacked a leader for longer than an election takes.
-const LEADERLESS_MAX: Duration = Duration::from_secs(1);
+/// A broker that lacks a leader is left no sooner after the stream has opened: all of them may lack it.
+const STAY_MIN: Duration = Duration::from_secs(1);
 
 pub(super) struct NonIdempotentDriver {
     client: Client,
@@ -116,10 +116,13 @@ impl NonIdempotentDriver {
         let mut left_before = 0;
         let connected_by = Instant::now() + CONNECT_GRACE;
         // Whether the broker reaches no leader, and another one may.
-        let (mut is_astray, mut leaderless_since) = (false, None);
+        let mut is_astray = false;
+        let stays_until = Instant::now() + STAY_MIN.min(self.settings.delivery_timeout / 4);
         loop {
             if ledger.is_drained() && ledger.must_pause() {
-                self.back_off().await;
+                if !is_astray {
+                    self.back_off().await;
+                }
                 self.send_again_first(ledger.take_refused());
             }
             if queue_ended && !finished && ledger.is_drained() {
@@ -133,8 +136,8 @@ impl NonIdempotentDriver {
                     Some(Ok(response)) => {
                         let errors = response.results.iter().filter_map(|it| it.error.clone());
                         if !errors.map(Refusal::from).any(|it| it.should_fail_over()) {
-                            (self.backoff, leaderless_since) = (BACKOFF_MIN, None);
-                        } else if leaderless_since.get_or_insert_with(Instant::now).elapsed() >= LEADERLESS_MAX {
+                            self.backoff = BACKOFF_MIN;
+                        } else if Instant::now() >= stays_until {
                             self.client.fail_over_from(&stream.address);
                             is_astray = self.client.address() != stream.address;
                         }
