@@ -47,13 +47,15 @@ impl StoredLogStart {
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, SmallFileError> {
         let mut fields = PayloadReader(small_file::decode(MAGIC, bytes)?);
+        // Larger positions would overflow as the log grows.
+        let position = |fields: &mut PayloadReader<'_>| fields.u64().filter(|it| *it < 1 << 62);
         let parse = |fields: &mut PayloadReader<'_>| {
             Some(Self {
                 purged: LogId {
                     term: Term::new(fields.u64()?)?,
-                    index: LogIndex::new(fields.u64()?),
+                    index: LogIndex::new(position(fields)?),
                 },
-                offset: Offset::new(fields.u64()?),
+                offset: Offset::new(position(fields)?),
             })
         };
         parse(&mut fields).ok_or(SmallFileError::Malformed)
@@ -95,6 +97,12 @@ mod tests {
             ]
         );
         assert_eq!(StoredLogStart::decode(&bytes), Ok(start));
+        let mut endless = start;
+        endless.purged.index = LogIndex::new(u64::MAX);
+        assert_eq!(
+            StoredLogStart::decode(&endless.encode()),
+            Err(SmallFileError::Malformed)
+        );
         for cut in 0..bytes.len() {
             assert!(StoredLogStart::decode(&bytes[..cut]).is_err());
         }

@@ -116,7 +116,7 @@ impl QueueStep<'_> {
 
     fn give_back(&mut self, run: ReadyRun, wait: Duration) {
         let (message, due) = (run.state, self.now.plus(wait));
-        if message.is_expired(self.now) {
+        if message.is_immediate() || message.is_expired(self.now) {
             self.kill(run, DeathReason::Expired);
         } else if due > self.now {
             let delayed = DelayedState { message, due };
