@@ -180,6 +180,13 @@ fn no_seed_of_queues_breaks_a_promise() {
     run_brokers(Subject::Queues, &QUEUE_SEEDS, actions);
 }
 
+/// In this seed faults interrupt the adding of a coordinator's voter.
+#[test]
+fn an_interrupted_change_of_a_state_groups_voters_is_finished() {
+    let outcome = children::run_one(965, &Wanted::of(Subject::Queues));
+    assert_eq!(outcome.violations, [""; 0]);
+}
+
 #[test]
 fn no_seed_of_transactions_breaks_a_promise() {
     let actions = brokers::transactions::EXPECTED_ACTIONS;

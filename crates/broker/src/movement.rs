@@ -118,7 +118,8 @@ async fn reconfigure(broker: &Broker, group: &GroupHandle, name: &'static str) -
         voters: wanted.voters,
         learners: wanted.learners,
     };
-    if wanted.voters.is_empty() || now == wanted {
+    // A change that only adds voters looks complete while it is still joint.
+    if wanted.voters.is_empty() || (now == wanted && group.half_voters().is_empty()) {
         return false;
     }
     let step = tokio::time::timeout(STEP_WAIT_MAX, group.reconfigure(&wanted));

@@ -189,11 +189,14 @@ impl Broker {
 
     fn state_group_problem(&self, group: &GroupHandle, what: &str) -> Option<String> {
         let status = group.status();
-        let voters = group.members().voters;
+        let mut voters = group.members().voters;
         // With two brokers the survivor serves what it can, as with partitions.
         let can_spare_one = voters.len() > 2;
         let is_there = |leader: &ReplicaId| !can_spare_one || self.is_replica_reachable(*leader);
         let leader = status.leader.filter(is_there);
+        if group.half_voters().contains(&self.replica()) {
+            voters.remove(&self.replica());
+        }
         match status.stopped {
             Some(reason) => Some(reason.to_string()),
             None if !status.serves && leader.is_none() => Some(format!("{what} has no leader")),

@@ -250,6 +250,15 @@ impl RaftGroup {
         Some(failed.to_string().into())
     }
 
+    pub(crate) fn half_voters(&self) -> Vec<ReplicaId> {
+        self.leadership
+            .borrow()
+            .half_voters
+            .iter()
+            .copied()
+            .collect()
+    }
+
     pub(crate) fn members(&self) -> Members {
         self.leadership.borrow().members.clone()
     }

@@ -51,6 +51,11 @@ impl GroupHandle {
         self.group.members()
     }
 
+    /// The voters that an unfinished change adds or removes. Until it ends, the old voters still need a quorum of their own.
+    pub fn half_voters(&self) -> Vec<ReplicaId> {
+        self.group.half_voters()
+    }
+
     /// What the leader knows of the other members; empty if this replica does not lead.
     pub fn followers(&self) -> Vec<Follower> {
         self.group.followers()

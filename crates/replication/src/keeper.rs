@@ -6,6 +6,7 @@ mod idle_time;
 mod succession;
 mod tickets;
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -44,6 +45,8 @@ pub(crate) struct Leadership {
     pub(crate) leader: Option<ReplicaId>,
     pub(crate) term: u64,
     pub(crate) members: Members,
+    /// The voters in only one half of a joint configuration.
+    pub(crate) half_voters: BTreeSet<ReplicaId>,
     /// How many elections were seen decided.
     pub(crate) elections: u64,
     /// Why the group has stopped, if it has.
@@ -179,6 +182,10 @@ impl Keeper {
                     members: Members {
                         voters: replicas(&mut members.voter_ids()),
                         learners: replicas(&mut members.learner_ids()),
+                    },
+                    half_voters: match &members.get_joint_config()[..] {
+                        [old, new] => replicas(&mut old.symmetric_difference(new).copied()),
+                        _ => BTreeSet::new(),
                     },
                     elections: 0,
                     stopped: None,

@@ -204,6 +204,26 @@ async fn a_voter_set_without_an_in_sync_quorum_is_deferred() {
 }
 
 #[tokio::test]
+async fn a_new_voter_knows_that_the_old_ones_still_need_their_own_quorum() {
+    let cluster = Cluster::of_three_calm(small_segments()).await;
+    let leader = cluster.leader().await;
+    let [old, new] = [(leader + 1) % 3, (leader + 2) % 3];
+    let mut two = voters(&[leader, old]);
+    two.learners.insert(ReplicaId::new(new));
+    reconfigure(&cluster, &two).await;
+    until(|| cluster.group(new).members() == two).await;
+    cluster.network.cut(leader, old);
+    let all = voters(&[0, 1, 2]);
+    tokio::join!(reconfigure(&cluster, &all), async {
+        until(|| cluster.group(new).members() == all).await;
+        assert_eq!(cluster.group(new).half_voters(), [ReplicaId::new(new)]);
+        cluster.network.heal();
+    });
+    until(|| cluster.group(new).half_voters().is_empty()).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
 async fn a_learner_gets_everything_and_says_that_it_is_one() {
     let mut cluster = Cluster::found(&[0], small_segments()).await;
     cluster.start(1).await;
