@@ -227,10 +227,12 @@ impl Keeper {
         if is_alone && matches!(self.instances.group(), GroupId::Log { .. }) {
             let mut pause = self.instances.ticks.heartbeat;
             loop {
-                self.instances.hand_over_to_sole().await;
+                let has_held_up = self.instances.hand_over_to_sole().await;
                 tokio::time::sleep(pause.min(self.instances.pulses.settings.hibernate_after)).await;
-                // On a slow disk each attempt holds up proposals.
-                pause = pause.saturating_mul(2);
+                // On a slow disk such an attempt holds up proposals for long, and fails.
+                if has_held_up {
+                    pause = pause.saturating_mul(2);
+                }
             }
         }
         let is_only_voter = self.leadership.borrow().members.is_only_voter(self.replica);

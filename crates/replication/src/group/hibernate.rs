@@ -35,13 +35,13 @@ impl Instances {
     }
 
     /// Replaces the instance of a partition's only member by its [writer](crate::sole), also under load: new proposals
-    /// wait until the instance has answered the earlier ones.
-    pub(crate) async fn hand_over_to_sole(self: &Arc<Self>) {
+    /// wait until the instance has answered the earlier ones. Returns whether they had to; not if it was in use.
+    pub(crate) async fn hand_over_to_sole(self: &Arc<Self>) -> bool {
         let this = self.clone();
         let handed_over = self.change(async move {
             let _alone = this.replacing.lock().await;
             let Some(raft) = this.close_uses() else {
-                return;
+                return false;
             };
             let (shared, mut metrics) = (&this.shared, raft.data_metrics());
             let is_done = metrics
@@ -51,10 +51,12 @@ impl Instances {
                 Some(dormant) => this.replace_by(&raft, dormant).await,
                 None => this.uses.open(),
             }
+            true
         });
-        if let Err(error) = handed_over.await {
+        handed_over.await.unwrap_or_else(|error| {
             tracing::error!(log = %self.shared.log.path().display(), %error, "hibernation has crashed");
-        }
+            true
+        })
     }
 
     /// Hibernates at the leader's request. Returns whether this replica holds the ticket; `None` if it does not

@@ -54,10 +54,19 @@ pub(super) async fn open_on(
     disk: Arc<dyn Disk>,
     settings: LogSettings,
 ) -> (Arc<LogDirectory>, Arc<RaftGroup>) {
+    open_as(GroupId::METADATA, home, disk, settings).await
+}
+
+pub(super) async fn open_as(
+    id: GroupId,
+    home: &Handle,
+    disk: Arc<dyn Disk>,
+    settings: LogSettings,
+) -> (Arc<LogDirectory>, Arc<RaftGroup>) {
     let around = surroundings(disk);
     let directory = around.directory.clone();
     let opening = OpenGroupSpec {
-        id: GroupId::METADATA,
+        id,
         path: Path::new("partitions/t/0").to_owned(),
         key: b"p".to_vec(),
         settings,

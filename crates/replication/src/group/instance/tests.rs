@@ -1,15 +1,15 @@
-//! Replacing an instance while the disk is full or slow.
+//! Replacing an instance while it is in use, or the disk is full or slow.
 
 use std::time::Duration;
 
-use model::Offset;
 use model::batch::{Batch, BatchBuilder, Codec};
+use model::{GroupId, Offset, PartitionIndex, TopicId};
 use segment_log::LogSettings;
 use segment_log::disk::SimulatedDisk;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
-use super::super::tests::open_on;
+use super::super::tests::{open_as, open_on};
 use super::super::{GroupOccupant, RaftGroup};
 use crate::process::SimulatedProcess;
 use crate::raft::proposal::{LogStartChange, Proposal};
@@ -101,4 +101,28 @@ async fn nothing_is_applied_by_two_instances_however_long_the_first_one_takes() 
         group.stop().await;
     });
     replaced.await.unwrap();
+}
+
+/// Under load, attempt after attempt may meet a proposer that is using the instance.
+#[tokio::test(start_paused = true)]
+async fn a_sole_writer_takes_over_a_heartbeat_after_the_last_use_however_long_that_took() {
+    let taken_over = SimulatedProcess::new(1).spawn(async {
+        let id = GroupId::Log {
+            topic: TopicId::from_bytes([1; 16]),
+            partition: PartitionIndex::new(0),
+        };
+        let (home, disk) = (Handle::current(), SimulatedDisk::new(1).mount());
+        let (_directory, group) = open_as(id, &home, disk, LogSettings::default()).await;
+        assert!(group.serving().await.serves);
+        for seconds in 1..8 {
+            let in_use = group.instances.awake().await.unwrap();
+            sleep(Duration::from_secs(seconds)).await;
+            assert!(!group.instances.sole.is_open());
+            drop(in_use);
+            sleep(2 * group.instances.ticks.heartbeat).await;
+            assert!(group.instances.sole.is_open(), "after {seconds} s of use");
+        }
+        group.stop().await;
+    });
+    taken_over.await.unwrap();
 }
