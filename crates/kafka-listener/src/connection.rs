@@ -10,6 +10,7 @@ use std::time::Duration;
 use broker::{ByteShare, Caller, ProduceResults};
 use futures_util::FutureExt;
 use kafka_wire::{Api, RequestHeader, WireReader};
+use parking_lot::Mutex;
 use tls::{DetachedSocket, Socket};
 use tokio::io::{AsyncWriteExt, copy, sink};
 use tokio::runtime::Handle;
@@ -66,6 +67,8 @@ struct ConnectionIo<'a> {
     stream: &'a Socket,
     /// Whether a request holds memory while it waits for earlier responses.
     has_queued_request: AtomicBool,
+    /// The memory of a large refusal, until the earlier responses are sent.
+    queued_refusal: Mutex<ByteShare>,
 }
 
 struct ReceivedKafkaRequest {
@@ -121,6 +124,7 @@ impl KafkaConnection {
             client: &self.client,
             stream: &stream,
             has_queued_request: AtomicBool::new(false),
+            queued_refusal: Mutex::default(),
         };
         // Bounded by the `UNANSWERED_MAX` permits.
         let (queue, unanswered) = mpsc::unbounded_channel();
@@ -278,7 +282,7 @@ impl ConnectionIo<'_> {
             && !produced.may_be_pipelined()
         {
             let (memory, bytes) = (&self.listener.settings.memory, produced.refused_bytes);
-            let _waiting = memory
+            *self.queued_refusal.lock() = memory
                 .try_keep(bytes)
                 .ok_or(KafkaCloseReason::NoMemory(bytes))?;
             drop(permit);

@@ -6,7 +6,7 @@ mod from_file;
 use std::collections::{HashMap, VecDeque};
 use std::io::{self, ErrorKind, IoSlice};
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use broker::{FetchPermit, FetchedPartition, FilePart};
 use bytes::{Buf, Bytes};
@@ -68,7 +68,7 @@ pub(crate) async fn send(
     pieces: Vec<Bytes>,
     files: &SendfileSources,
     kept: ResponseMemory,
-    has_queued_request: &AtomicBool,
+    is_queued_memory_needed: impl Fn() -> bool,
     listener: &KafkaProtocolListener,
 ) -> Result<(), KafkaCloseReason> {
     let sent = AtomicUsize::new(0);
@@ -91,7 +91,7 @@ pub(crate) async fn send(
         }
         let moved = sent.load(Ordering::Relaxed);
         let is_in_the_way = (share.is_some() && room.is_short_for_responses())
-            || (has_queued_request.load(Ordering::Relaxed) && room.is_short_for_requests())
+            || is_queued_memory_needed()
             || (kept.permit.holds_memory() && listener.broker.is_short_of_fetch_memory());
         if is_in_the_way && moved < bytes_due_in(interval) {
             let what = "read a response too slowly, while others need its memory,";

@@ -1,6 +1,7 @@
 //! The writing half of a connection.
 
 use std::pin::pin;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{io, mem};
 
@@ -83,6 +84,11 @@ impl ConnectionIo<'_> {
                     (fetched.body, fetched.files, Some(fetched.kept))
                 }
                 KafkaReply::Produced(produced) => {
+                    if !produced.may_be_pipelined() {
+                        self.send(&mut ready, &SendfileSources::default(), None)
+                            .await?;
+                        self.queued_refusal.lock().take();
+                    }
                     let mut finish =
                         pin!(produced.finish(results, &self.listener.broker, next.version));
                     let finished = finish.as_mut().now_or_never();
@@ -121,6 +127,13 @@ impl ConnectionIo<'_> {
         io::Error::new(io::ErrorKind::ConnectionAborted, reason).into()
     }
 
+    /// Whether others need the memory of what waits behind the response that is being sent.
+    fn is_queued_memory_needed(&self) -> bool {
+        let memory = &self.listener.settings.memory;
+        (self.has_queued_request.load(Ordering::Relaxed) && memory.is_short_for_requests())
+            || (self.queued_refusal.lock().is_some() && memory.is_short_for_responses())
+    }
+
     /// `kept` is the memory held by a fetch response. Other responses hold their own size.
     async fn send(
         &self,
@@ -138,15 +151,8 @@ impl ConnectionIo<'_> {
                 bytes,
                 ..ResponseMemory::default()
             });
-            send(
-                self.stream,
-                pieces,
-                files,
-                kept,
-                &self.has_queued_request,
-                self.listener,
-            )
-            .await?;
+            let holds_up = || self.is_queued_memory_needed();
+            send(self.stream, pieces, files, kept, holds_up, self.listener).await?;
         }
         for (api, since) in requests {
             self.listener.meters.answered(api, since.elapsed());

@@ -5,13 +5,16 @@ use std::time::Duration;
 
 use broker_fixture::eventually;
 use bytes::Bytes;
-use kafka_listener::KafkaListenerSettings;
+use kafka_listener::{KafkaListenerSettings, KafkaProtocolListener};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::delete_groups::DeleteGroupsRequest;
 use kafka_wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
 use kafka_wire::messages::produce::ProduceRequest;
 use kafka_wire::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
-use tokio::io::AsyncWriteExt;
+use tls::BrokerTls;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpSocket;
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::fetching::fetch_request;
@@ -182,6 +185,33 @@ async fn refusals_that_wait_behind_a_batch_count_as_responses() {
         answered += usize::from(client.next().await.is_some() && client.next().await.is_some());
     }
     assert_eq!(answered, 1);
+}
+
+#[tokio::test]
+async fn a_client_that_does_not_read_a_small_response_cannot_keep_a_large_one_waiting() {
+    let stage = Stage::open().await;
+    let mut settings = KafkaListenerSettings::new(4 << 20, 32 << 20);
+    settings.stall_max = Duration::from_secs(6);
+    let kafka = KafkaProtocolListener::new(stage.queues.clone(), settings);
+    // The smallest buffers cannot take the small response.
+    let (port, deaf) = (TcpSocket::new_v4().unwrap(), TcpSocket::new_v4().unwrap());
+    port.set_send_buffer_size(1).unwrap();
+    deaf.set_recv_buffer_size(1).unwrap();
+    port.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let port = port.listen(1).unwrap();
+    let mut deaf = Client::new(deaf.connect(port.local_addr().unwrap()).await.unwrap());
+    let served = tokio::spawn(async move {
+        let (accepted, _) = port.accept().await.unwrap();
+        let socket = BrokerTls::default().accept(accepted).await.unwrap();
+        let (_stop, stopped) = watch::channel(false);
+        kafka.serve(socket, None, Box::new(|| {}), stopped).await;
+    });
+    let small = produce_request(&"x".repeat(14_000), -1, vec![Bytes::new()]);
+    deaf.send(&small, 9).await;
+    assert!(deaf.stream.read_u32().await.unwrap() < 16 << 10);
+    deaf.send(&refused_request(), 9).await;
+    let closed = timeout(Duration::from_secs(20), served).await;
+    closed.expect("the broker closes the connection").unwrap();
 }
 
 #[tokio::test]
