@@ -201,6 +201,8 @@ async fn a_topic_that_is_created_again_during_a_request_does_not_answer_for_the_
     });
     let answered = answer.groups[0].topics.iter().map(|it| it.topic_id);
     assert_eq!(Vec::from_iter(answered), [topic_id]);
+    let code = answer.groups[0].topics[0].partitions[0].error_code;
+    assert_eq!(code, i16::from(ErrorCode::UnknownTopicId));
 }
 
 #[tokio::test]
