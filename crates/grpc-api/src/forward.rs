@@ -31,7 +31,7 @@ use tonic::transport::Channel;
 use crate::access::{GrpcCaller, ends_call};
 use crate::failure;
 use crate::numbers::broker_id;
-use crate::settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
+use crate::settings::GrpcApiSettings;
 pub use by_target::{TargetParts, groups};
 use channels::Channels;
 use headers::{FOR_HEADER, FORWARDED_HEADER};
@@ -113,7 +113,7 @@ pub struct Forwarder {
     /// Separate connections for batches: backpressure from a full partition fills the whole connection and must not
     /// block reads.
     batch_channels: Arc<Channels>,
-    message_bytes_max: usize,
+    response_bytes_max: usize,
     /// The client whose rights the target checks. `None`: this broker acts for itself.
     client: Option<Caller>,
 }
@@ -123,7 +123,7 @@ macro_rules! clients {
         /// A client of this service at the target.
         $visibility fn $service(&self, to: &ForwardTarget) -> Result<$Client<Channel>, v1::Error> {
             let client = $Client::new(self.channels.to(to)?);
-            Ok(client.max_decoding_message_size(self.response_bytes_max()))
+            Ok(client.max_decoding_message_size(self.response_bytes_max))
         }
     )*};
 }
@@ -135,7 +135,7 @@ impl Forwarder {
             channels: Arc::new(Channels::new(&broker, settings.tls.clone())),
             batch_channels: Arc::new(Channels::new(&broker, settings.tls.clone())),
             broker,
-            message_bytes_max: settings.message_bytes_max,
+            response_bytes_max: settings.response_bytes_max(),
             client: None,
         }
     }
@@ -198,7 +198,7 @@ impl Forwarder {
         to: &ForwardTarget,
     ) -> Result<ProducerClient<Channel>, v1::Error> {
         let client = ProducerClient::new(self.batch_channels.to(to)?);
-        Ok(client.max_encoding_message_size(self.response_bytes_max()))
+        Ok(client.max_encoding_message_size(self.response_bytes_max))
     }
 
     clients! {
@@ -210,10 +210,6 @@ impl Forwarder {
         pub cluster: ClusterClient,
         pub monitor: MonitorClient,
         pub security: SecurityClient,
-    }
-
-    fn response_bytes_max(&self) -> usize {
-        self.message_bytes_max + RESPONSE_EXTRA_BYTES
     }
 }
 

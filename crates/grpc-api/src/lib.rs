@@ -42,6 +42,6 @@ mod transport;
 pub use access::GrpcOrigin;
 pub use broken_message::ExplainBrokenMessages;
 pub use routes::GuardedRoutes;
-pub use settings::{GrpcApiSettings, RESPONSE_EXTRA_BYTES};
+pub use settings::GrpcApiSettings;
 pub use stop::StreamStopper;
 pub use transport::tuned;

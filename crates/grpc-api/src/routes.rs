@@ -35,9 +35,7 @@ macro_rules! limited {
         $crate::ExplainBrokenMessages(
             $server::from_arc($service)
                 .max_decoding_message_size($settings.message_bytes_max)
-                .max_encoding_message_size(
-                    $settings.message_bytes_max + $crate::RESPONSE_EXTRA_BYTES,
-                ),
+                .max_encoding_message_size($settings.response_bytes_max()),
         )
     };
 }

@@ -7,12 +7,15 @@ use model::limits::GRPC_MESSAGE_BYTES_DEFAULT;
 use tls::BrokerTls;
 
 /// Response bytes allowed above the message limit, so that a maximum-size batch fits with its partition's offsets.
-pub const RESPONSE_EXTRA_BYTES: usize = 64 << 10;
+pub(crate) const RESPONSE_EXTRA_BYTES: usize = 64 << 10;
+
+/// What gRPC's clients accept by default. Listings may be this large, however small the limit on messages is.
+const LISTING_BYTES_MAX: usize = 4 << 20;
 
 /// Settings of the gRPC API.
 #[derive(Clone, Debug)]
 pub struct GrpcApiSettings {
-    /// The largest message that a client may send, in bytes; responses may have 64 KiB more.
+    /// The largest message that a client may send, in bytes; responses with records may have 64 KiB more.
     pub message_bytes_max: usize,
     /// The broker version that DescribeCluster reports.
     pub version: String,
@@ -46,5 +49,10 @@ impl GrpcApiSettings {
             data_directory: None,
             monitor_interval: Self::MONITOR_INTERVAL_DEFAULT,
         }
+    }
+
+    /// The largest response of any kind.
+    pub fn response_bytes_max(&self) -> usize {
+        (self.message_bytes_max + RESPONSE_EXTRA_BYTES).max(LISTING_BYTES_MAX)
     }
 }

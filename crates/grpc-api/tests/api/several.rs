@@ -16,9 +16,11 @@ use futures_util::future::join_all;
 use grpc_api::GrpcApiSettings;
 use model::batch::Codec;
 use model::{BrokerId, Clock, ClusterId, PartitionIndex, ReplicaId, SystemClock, TopicName};
+use queue_service::QueueConnectionDetails;
 use replication::ReplicationSettings;
 use rpc::v1;
 use rpc::v1::consumer_client::ConsumerClient;
+use rpc::v1::exchange_client::ExchangeClient;
 use rpc::v1::producer_client::ProducerClient;
 use rpc::v1::topic_client::TopicClient;
 use segment_log::disk::SimulatedDisk;
@@ -44,7 +46,7 @@ struct Member {
     channel: Channel,
     /// Proxies the other brokers' connections to this API.
     relay: Arc<Relay>,
-    _started: StartedBroker,
+    started: StartedBroker,
 }
 
 /// Three brokers that have formed a cluster.
@@ -56,8 +58,13 @@ impl Several {
     }
 
     async fn open_on(network: Arc<Network>) -> Self {
+        Self::open_with(network, GrpcApiSettings::new("0.0.0-test")).await
+    }
+
+    async fn open_with(network: Arc<Network>, api: GrpcApiSettings) -> Self {
         let gossip = Arc::<FakeGossip>::default();
-        let starting = (0..BROKERS).map(|id| member(id, network.clone(), gossip.clone()));
+        let starting =
+            (0..BROKERS).map(|id| member(id, network.clone(), gossip.clone(), api.clone()));
         let several = Self(join_all(starting).await);
         for member in &several.0 {
             eventually(|| member.broker.readiness().is_ready()).await;
@@ -116,7 +123,12 @@ impl Several {
     }
 }
 
-async fn member(id: u32, network: Arc<Network>, gossip: Arc<FakeGossip>) -> Member {
+async fn member(
+    id: u32,
+    network: Arc<Network>,
+    gossip: Arc<FakeGossip>,
+    api: GrpcApiSettings,
+) -> Member {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let direct = listener.local_addr().unwrap();
     let relay = Relay::before(direct).await;
@@ -145,11 +157,7 @@ async fn member(id: u32, network: Arc<Network>, gossip: Arc<FakeGossip>) -> Memb
     };
     let started = StartedBroker::start(disk.mount(), clock.clone(), settings, around);
     let started = started.await.unwrap();
-    let api = grpc_admin::routes(
-        started.transforms.clone(),
-        clock,
-        GrpcApiSettings::new("0.0.0-test"),
-    );
+    let api = grpc_admin::routes(started.transforms.clone(), clock, api);
     let server = grpc_api::tuned(Server::builder(), 100)
         .initial_connection_window_size(WINDOW_BYTES)
         .initial_stream_window_size(WINDOW_BYTES)
@@ -162,7 +170,7 @@ async fn member(id: u32, network: Arc<Network>, gossip: Arc<FakeGossip>) -> Memb
         channel: channel.connect_lazy(),
         address,
         relay,
-        _started: started,
+        started,
     }
 }
 
@@ -482,4 +490,25 @@ async fn a_subscription_joins_what_several_leaders_have_within_the_credit() {
     }
     seen.sort_unstable();
     assert_eq!(seen, expected);
+}
+
+#[tokio::test]
+async fn a_small_limit_on_messages_does_not_limit_the_listings_of_another_broker() {
+    let mut api = GrpcApiSettings::new("0.0.0-test");
+    api.message_bytes_max = 64 << 10;
+    let several = Several::open_with(Arc::default(), api).await;
+    let details = || QueueConnectionDetails {
+        user: "u".repeat(250),
+        ..Default::default()
+    };
+    let queues = &several.0[1].started.queues;
+    let _connections = Vec::from_iter((0..1_000).map(|_| queues.open_queue_connection(details())));
+    let request = v1::ListConnectionsRequest {
+        broker: Some(1),
+        page_size: 1_000,
+        ..Default::default()
+    };
+    let mut client = ExchangeClient::new(several.0[0].channel.clone());
+    let listed = client.list_connections(request).await.unwrap().into_inner();
+    assert_eq!(listed.connections.len(), 1_000);
 }

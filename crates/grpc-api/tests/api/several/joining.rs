@@ -24,7 +24,8 @@ async fn a_broker_that_has_not_joined_says_not_ready_instead_of_what_it_knew() {
     for other in 0..2 {
         network.cut(2, other);
     }
-    let starting = (0..BROKERS).map(|id| member(id, network.clone(), gossip.clone()));
+    let api = grpc_api::GrpcApiSettings::new("0.0.0-test");
+    let starting = (0..BROKERS).map(|id| member(id, network.clone(), gossip.clone(), api.clone()));
     let members = join_all(starting).await;
     eventually(|| members[0].broker.joined().is_ok()).await;
     let create = v1::CreateTopicRequest {
