@@ -241,6 +241,18 @@ pub(crate) fn check_member_count(group: &GroupName, others: usize) -> Result<(),
     Ok(())
 }
 
+/// Version 0.1.0 counts less of each member, so a group may be stored above the limit. It then only cannot grow.
+pub(crate) fn check_group_growth(
+    group: &GroupName,
+    before: impl FnOnce() -> usize,
+    bytes: usize,
+) -> Result<(), GroupError> {
+    match check_group_bytes(group, bytes) {
+        Err(_) if bytes <= before() => Ok(()),
+        checked => checked,
+    }
+}
+
 pub(crate) fn check_group_bytes(group: &GroupName, bytes: usize) -> Result<(), GroupError> {
     if bytes > GROUP_BYTES_MAX {
         return Err(GroupError::TooLarge {

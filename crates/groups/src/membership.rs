@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::assign::ServerAssignor;
 use super::consumer::{ConsumerGroup, ConsumerMember, MemberSettings};
-use super::group::{GroupProtocol, GroupRecord, check_group_bytes, check_member_count};
+use super::group::{GroupProtocol, GroupRecord, check_group_growth, check_member_count};
 use super::mixed::upgrade_to_consumer;
 use super::request::{CoordinatorRequest, DecisionContext, GroupDecision};
 use super::round::{CoordinatorRound, NamedPartition};
@@ -203,7 +203,9 @@ impl JoinGroup {
             bytes += other.settings.bytes(id);
         }
         check_member_count(&self.group, count)?;
-        check_group_bytes(&self.group, bytes)
+        let sizes = consumer.members.iter();
+        let before = || sizes.map(|(id, one)| one.settings.bytes(id)).sum();
+        check_group_growth(&self.group, before, bytes)
     }
 }
 

@@ -7,7 +7,7 @@ use model::{GroupName, MemberId};
 use tokio::time::Instant;
 
 use super::super::group::{
-    GROUP_BYTES_MAX, GroupProtocol, GroupRecord, check_group_bytes, check_member_count,
+    GROUP_BYTES_MAX, GroupProtocol, GroupRecord, check_group_growth, check_member_count,
 };
 use super::super::membership::{JoinGroup, unknown_member};
 use super::super::mixed;
@@ -229,7 +229,9 @@ impl JoinClassicGroup {
         if !is_known && replaced.is_none() {
             check_member_count(&self.group, classic.members.len() + classic.issued.len())?;
         }
-        check_group_bytes(&self.group, own_bytes + classic.joined_bytes(others))
+        let bytes = own_bytes + classic.joined_bytes(others);
+        let before = || classic.joined_bytes(None) + classic.protocol_type.len();
+        check_group_growth(&self.group, before, bytes)
     }
 
     /// Builds the member, keeping its previous assignment.

@@ -76,19 +76,23 @@ impl CoordinatorRequest for SyncClassicGroup {
         let member = (name, id, self.instance.as_deref());
         let group = check_member(context, member, self.generation)?;
         let is_mixed = !group.consumer.members.is_empty();
+        let (phase, leads) = (
+            group.classic.phase,
+            group.classic.leader.as_ref() == Some(id),
+        );
         self.progress.renew_session(context, name, id);
         if is_mixed {
             return Ok(Some(mixed::assignment(context.round, name, id)));
         }
         let bytes = self.assignments.values().map(Bytes::len).sum();
         context.round.check_capacity(name, bytes)?;
-        let classic = &mut context.round.group_mut(name).classic;
-        if classic.phase == ClassicPhase::Completing && classic.leader.as_ref() == Some(id) {
+        if phase == ClassicPhase::Completing && leads {
             check_group_bytes(name, bytes)?;
+            let classic = &mut context.round.group_mut(name).classic;
             classic.assign(std::mem::take(&mut self.assignments));
             context.round.add_bytes(bytes);
         }
-        let classic = &context.round.group_mut(name).classic;
+        let classic = &check_member(context, member, self.generation)?.classic;
         match classic.phase {
             ClassicPhase::Preparing => Err(GroupError::RebalanceInProgress {
                 group: name.clone(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::{GroupName, Offset};
 
-use super::super::classic::ClassicMember;
+use super::super::classic::{ClassicMember, ClassicPhase};
 use super::super::delete::{DeleteGroup, expire_offsets};
 use super::super::group::{GROUP_BYTES_MAX, GroupRecord, MEMBER_BYTES};
 use super::super::machine::encode;
@@ -15,7 +15,7 @@ use super::super::request::{CoordinatorRequest, DecisionContext};
 use super::super::round::{CoordinatorRound, ROUND_BYTES_MAX};
 use super::super::sessions::MemberSessions;
 use super::super::state::{CoordinatorEntry, CoordinatorState, StoredGroup};
-use super::super::{CommitOffsets, JoinClassicGroup, JoinGroup, NewOffset};
+use super::super::{CommitOffsets, JoinClassicGroup, JoinGroup, NewOffset, SyncClassicGroup};
 use super::classic::joining;
 use super::stage::{Stage, member, named_partition, settings};
 use crate::GroupError;
@@ -170,6 +170,76 @@ fn all_that_a_member_sends_counts_towards_the_size_of_its_group() {
         Vec::from_iter(answers.into_iter().map(is_refused)),
         [true; 6]
     );
+}
+
+/// Version 0.1.0 counts less of each member.
+#[test]
+fn a_group_that_is_stored_above_its_size_keeps_its_members_and_does_not_grow() {
+    let stage = Stage::of(&[]);
+    let client_id = "x".repeat(GROUP_BYTES_MAX / 2);
+    let classic = |id: &str| JoinClassicGroup {
+        client_id: client_id.clone(),
+        ..join_classic("filler-0", id, 10)
+    };
+    let consumer = |id: &str| {
+        let mut request = join("filler-0", id);
+        request.settings.client_id.clone_from(&client_id);
+        request
+    };
+    let is_too_large = |answer| matches!(answer, Err(GroupError::TooLarge { .. }));
+    let with_twin = |state: &mut CoordinatorState| {
+        let mut group = GroupRecord::clone(&state.groups[&name("filler-0")].group);
+        let classic = group.classic.members.get(&member("a")).cloned();
+        (group.classic.members).extend(classic.map(|it| (member("b"), it)));
+        let consumer = group.consumer.members.get(&member("a")).cloned();
+        (group.consumer.members).extend(consumer.map(|it| (member("b"), it)));
+        fill(state, 1, &group);
+    };
+
+    let mut state = CoordinatorState::default();
+    admit(&stage, &mut state, classic("a")).unwrap();
+    with_twin(&mut state);
+    let mut again = classic("a");
+    again.member = Some(member("a"));
+    admit(&stage, &mut state, again.clone()).unwrap();
+    again.client_id.push('x');
+    assert!(is_too_large(admit(&stage, &mut state, again)));
+    assert!(is_too_large(admit(&stage, &mut state, classic("c"))));
+
+    let mut state = CoordinatorState::default();
+    admit(&stage, &mut state, consumer("a")).unwrap();
+    with_twin(&mut state);
+    admit(&stage, &mut state, consumer("a")).unwrap();
+    assert!(is_too_large(admit(&stage, &mut state, consumer("c"))));
+}
+
+#[test]
+fn a_follower_that_asks_for_its_assignment_takes_nothing_of_a_round() {
+    let (stage, mut state) = (Stage::of(&[]), CoordinatorState::default());
+    let large = ClassicMember {
+        assignment: Bytes::from(vec![0_u8; ROUND_BYTES_MAX]),
+        ..ClassicMember::default()
+    };
+    let mut group = GroupRecord::default();
+    group.classic.phase = ClassicPhase::Stable;
+    group.classic.members.insert(member("a"), Arc::new(large));
+    fill(&mut state, 1, &group);
+    let mut request = SyncClassicGroup {
+        group: name("filler-0"),
+        member: member("a"),
+        instance: None,
+        generation: group.generation_of(&member("a")),
+        assignments: Default::default(),
+        progress: Default::default(),
+    };
+    let clocks = (stage.now, stage.time);
+    let mut round = CoordinatorRound::new(&state, &stage.cluster, clocks, &|_| false, u64::MAX);
+    let assignment = request.decide(&mut DecisionContext {
+        round: &mut round,
+        sessions: &mut MemberSessions::default(),
+    });
+    assert_eq!(assignment.unwrap().unwrap().len(), ROUND_BYTES_MAX);
+    assert!(!round.is_full());
 }
 
 #[test]
