@@ -41,7 +41,8 @@ use window::InFlightWindow;
 pub struct BatchProducerSettings {
     /// The acknowledgement to wait for.
     pub acks: Acks,
-    /// Time limit from [`BatchProducer::send`] to a batch's result, including retries.
+    /// Time limit from [`BatchProducer::send`] to a batch's result, including retries. Without idempotence, a stream that
+    /// is still connecting may add a second.
     pub delivery_timeout: Duration,
     /// Maximum number of batches without a result; at least 1.
     pub in_flight_batches_max: usize,

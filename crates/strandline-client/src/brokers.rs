@@ -1,9 +1,13 @@
 //! The known brokers and their connections, which open lazily and reconnect after a failure.
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::sleep;
 use tonic::transport::Endpoint;
 
 use crate::admin_socket::admin_socket_path;
@@ -11,7 +15,7 @@ use crate::client::AddressError;
 use crate::close_guard::{ConnectionCloseGuard, ConnectionTasks};
 use crate::connector::{BrokerChannel, ClientTransport, Connector};
 use crate::settings::ClientSettings;
-use crate::unreachable::UnreachableAddresses;
+use crate::unreachable::{UnreachableAddresses, connects};
 
 /// Detects a paused or cut-off broker quickly, since another one leads within a second. Pings are sent only while calls
 /// are open, because servers and gateways built on gRPC's own libraries close a connection that pings without any
@@ -23,6 +27,9 @@ const PING_TIMEOUT_OF_STREAMS: Duration = Duration::from_secs(2);
 
 /// Ping timeout for connections whose loss leaves a call's outcome unknown.
 const PING_TIMEOUT_OF_CALLS: Duration = Duration::from_secs(6);
+
+/// The head start of each probe, which keeps the order of failover.
+const PROBE_STAGGER: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub(crate) struct BrokerPool {
@@ -177,10 +184,27 @@ impl BrokerPool {
     /// Switches to the next broker if `address` is the current one. Skips unreachable brokers unless all are
     /// unreachable.
     pub(crate) fn fail_over_from(&self, address: &str) {
+        self.switch(address, |other| !self.detours.contains(other));
+    }
+
+    /// Switches from a broker that still answers, once another one accepts a connection. Behind a load balancer none may.
+    pub(crate) async fn leave_for_reachable(&self, address: &str) {
+        let others = self.known().others.clone();
+        let probes = (0..).zip(others).map(|(turn, other)| async move {
+            sleep(PROBE_STAGGER * turn).await;
+            let accepts = connects(&other, self.settings.connect_timeout).await;
+            accepts.then_some(other)
+        });
+        let probes: FuturesUnordered<_> = probes.collect();
+        if let Some(reachable) = probes.filter_map(ready).next().await {
+            self.switch(address, |other| *other == reachable);
+        }
+    }
+
+    fn switch(&self, from: &str, is_preferred: impl Fn(&String) -> bool) {
         let mut known = self.known();
-        if known.current == address && !known.others.is_empty() {
-            let mut others = known.others.iter();
-            let next = others.position(|other| !self.detours.contains(other));
+        if known.current == from && !known.others.is_empty() {
+            let next = known.others.iter().position(is_preferred);
             let next = known.others.remove(next.unwrap_or(0));
             let last = std::mem::replace(&mut known.current, next);
             known.others.push(last);

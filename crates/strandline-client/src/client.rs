@@ -169,6 +169,11 @@ impl Client {
         self.brokers.fail_over_from(address);
     }
 
+    /// The same for a broker that still answers, once another one accepts a connection.
+    pub(crate) async fn leave_for_reachable(self, address: String) {
+        self.brokers.leave_for_reachable(&address).await;
+    }
+
     pub(crate) fn unreachable_addresses(&self) -> &UnreachableAddresses {
         self.brokers.unreachable_addresses()
     }

@@ -55,8 +55,7 @@ impl UnreachableAddresses {
                 if around.strong_count() == 0 {
                     return;
                 }
-                let connected = timeout(connect_timeout, TcpStream::connect(&address)).await;
-                if matches!(connected, Ok(Ok(_))) {
+                if connects(&address, connect_timeout).await {
                     break;
                 }
             }
@@ -65,6 +64,13 @@ impl UnreachableAddresses {
             }
         });
     }
+}
+
+pub(crate) async fn connects(address: &str, within: Duration) -> bool {
+    matches!(
+        timeout(within, TcpStream::connect(address)).await,
+        Ok(Ok(_))
+    )
 }
 
 fn locked(around: &Mutex<BTreeSet<String>>) -> MutexGuard<'_, BTreeSet<String>> {

@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, OptionFuture};
 use model::Acks;
 use rpc::v1;
 use tokio::select;
@@ -117,7 +119,9 @@ impl NonIdempotentDriver {
         let connected_by = Instant::now() + CONNECT_GRACE;
         // Whether the broker reaches no leader, and another one may.
         let mut is_astray = false;
-        let stays_until = Instant::now() + STAY_MIN.min(self.settings.delivery_timeout / 4);
+        let stay = STAY_MIN.min(self.settings.delivery_timeout / 4);
+        let mut stays_until = Instant::now() + stay;
+        let mut leaving: Option<BoxFuture<'_, ()>> = None;
         loop {
             if ledger.is_drained() && ledger.must_pause() {
                 if !is_astray {
@@ -137,9 +141,9 @@ impl NonIdempotentDriver {
                         let errors = response.results.iter().filter_map(|it| it.error.clone());
                         if !errors.map(Refusal::from).any(|it| it.should_fail_over()) {
                             self.backoff = BACKOFF_MIN;
-                        } else if Instant::now() >= stays_until {
-                            self.client.fail_over_from(&stream.address);
-                            is_astray = self.client.address() != stream.address;
+                        } else if leaving.is_none() && Instant::now() >= stays_until {
+                            let left = self.client.clone().leave_for_reachable(stream.address.clone());
+                            leaving = Some(left.boxed());
                         }
                         for result in response.results {
                             if let Err(problem) = self.settle(result, ledger) {
@@ -161,6 +165,10 @@ impl NonIdempotentDriver {
                     None if finished => return ProduceStreamEnd::Finished,
                     None => return ProduceStreamEnd::Broken(CallError::stream_ended(&stream.address)),
                 },
+                Some(()) = OptionFuture::from(leaving.as_mut()) => {
+                    is_astray = self.client.address() != stream.address;
+                    (leaving, stays_until) = (None, Instant::now() + stay);
+                }
                 next = self.next(), if !queue_ended && !ledger.must_pause() => match next {
                     // This stream ends as if the queue had, and the next one takes the batch.
                     Some(in_flight) if is_astray || stream.is_outdated() => {

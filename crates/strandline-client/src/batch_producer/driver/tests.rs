@@ -1,10 +1,17 @@
 //! Brokers that are silent, unreachable or without a leader.
 
+use futures_util::StreamExt;
+use futures_util::stream::BoxStream;
+use rpc::v1::producer_server::{Producer, ProducerServer};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
+use tokio_stream::wrappers::TcpListenerStream;
+use tonic::transport::Server;
+use tonic::{Request, Response, Status, Streaming};
 
 use super::*;
+use crate::ClientSettings;
 use crate::batch_producer::{BatchProducer, OutgoingBatch};
 
 #[tokio::test]
@@ -89,12 +96,7 @@ async fn an_overdue_batch_does_not_end_a_stream_that_is_still_connecting() {
 #[tokio::test]
 #[cfg(target_os = "linux")]
 async fn a_batch_whose_stream_never_connects_is_not_sent() {
-    // Linux drops the packets of connections beyond the backlog.
-    let silent = tokio::net::TcpSocket::new_v4().unwrap();
-    silent.bind(([127, 0, 0, 1], 0).into()).unwrap();
-    let silent = silent.listen(0).unwrap();
-    let address = silent.local_addr().unwrap().to_string();
-    let _backlog = tokio::net::TcpStream::connect(&address).await.unwrap();
+    let (address, _open) = silent_address().await;
     let settings = BatchProducerSettings {
         idempotent: false,
         ..BatchProducerSettings::default()
@@ -109,6 +111,94 @@ async fn a_batch_whose_stream_never_connects_is_not_sent() {
         "{ended:?}"
     );
     assert_eq!(client.address(), addresses[1]);
+}
+
+/// Behind a load balancer or a port forward, an election must not send the producer to an address that drops packets.
+#[tokio::test]
+#[cfg(target_os = "linux")]
+async fn a_broker_without_a_leader_is_left_only_for_one_that_accepts_a_connection() {
+    let (silent, _open) = silent_address().await;
+    // Eight attempts take longer than `STAY_MIN`.
+    for (refusals, last, expected) in [(8, silent.clone(), 0), (i64::MAX, serve(0).await, 2)] {
+        let addresses = [serve(refusals).await, silent.clone(), last];
+        let settings = ClientSettings {
+            connect_timeout: Duration::from_secs(3600),
+            ..ClientSettings::default()
+        };
+        let client = Client::connect_to_any(&addresses, settings).unwrap();
+        let settings = BatchProducerSettings {
+            idempotent: false,
+            ..BatchProducerSettings::default()
+        };
+        let producer = BatchProducer::open(&client, settings);
+        let delivery = producer.send(OutgoingBatch::of_values(0, &[""])).await;
+        delivery.unwrap().await.unwrap();
+        assert_eq!(client.address(), addresses[expected]);
+    }
+}
+
+/// Linux drops the packets of connections beyond the backlog.
+#[cfg(target_os = "linux")]
+async fn silent_address() -> (String, impl Sized) {
+    let silent = tokio::net::TcpSocket::new_v4().unwrap();
+    silent.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let silent = silent.listen(0).unwrap();
+    let address = silent.local_addr().unwrap().to_string();
+    let backlog = tokio::net::TcpStream::connect(&address).await.unwrap();
+    (address, (silent, backlog))
+}
+
+/// A broker that has no leader for the first `refusals` batches of each stream.
+struct ElectingBroker {
+    refusals: i64,
+}
+
+async fn serve(refusals: i64) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let service = ProducerServer::new(ElectingBroker { refusals });
+    tokio::spawn(Server::builder().serve_with_incoming(service, TcpListenerStream::new(listener)));
+    address
+}
+
+#[tonic::async_trait]
+impl Producer for ElectingBroker {
+    type ProduceStreamStream = BoxStream<'static, Result<v1::ProduceStreamResponse, Status>>;
+
+    async fn produce_stream(
+        &self,
+        request: Request<Streaming<v1::ProduceStreamRequest>>,
+    ) -> Result<Response<Self::ProduceStreamStream>, Status> {
+        let refusals = self.refusals;
+        let numbered = request.into_inner().zip(futures_util::stream::iter(0..));
+        let responses = numbered.map(move |(request, batch)| {
+            let result = v1::ProduceResult {
+                batch,
+                topic: request?.batch.unwrap().topic,
+                records: 1,
+                durability: v1::Durability::Fsync.into(),
+                error: (batch < refusals).then(|| v1::Error::new(rpc::Reason::NotLeader, "none")),
+                ..Default::default()
+            };
+            let results = vec![result];
+            Ok(v1::ProduceStreamResponse { results })
+        });
+        Ok(Response::new(responses.boxed()))
+    }
+
+    async fn produce(
+        &self,
+        _: Request<v1::ProduceRequest>,
+    ) -> Result<Response<v1::ProduceResponse>, Status> {
+        Err(Status::unimplemented("only streams"))
+    }
+
+    async fn init_producer(
+        &self,
+        _: Request<v1::InitProducerRequest>,
+    ) -> Result<Response<v1::InitProducerResponse>, Status> {
+        Err(Status::unimplemented("only streams"))
+    }
 }
 
 async fn receive_the_value(broker: &TcpListener) -> tokio::net::TcpStream {
