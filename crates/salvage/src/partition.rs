@@ -22,6 +22,8 @@ pub(crate) struct SalvagedPartition {
     pub(crate) number: PartitionIndex,
     pub(crate) group: SurveyedGroup,
     pub(crate) members: Vec<ReplicaId>,
+    /// Whether its snapshot is lost, so that its members may be a guess.
+    pub(crate) is_made_up: bool,
     /// The queues that have state here, with the revisions of their settings.
     pub(crate) queues: Vec<(QueueNumber, u64)>,
     /// The highest queue number that its commands name.
@@ -56,6 +58,7 @@ impl SalvagedPartition {
             topic,
             number,
             members: Vec::new(),
+            is_made_up: false,
             queues: Vec::new(),
             last_queue: 0,
             has_lists: false,
@@ -69,7 +72,7 @@ impl SalvagedPartition {
             orphaned: Vec::new(),
         };
         let lost_settled = partition.salvage_settled()?;
-        let is_made_up = partition.replace_lost_snapshot(replica)?;
+        partition.is_made_up = partition.replace_lost_snapshot(replica)?;
         let mut replay = partition.replay()?;
         partition.members = replay.members();
         let losses = partition.group.log.losses();
@@ -77,7 +80,8 @@ impl SalvagedPartition {
         let start = replay.log_start();
         partition.lost_records = at_or_above(start.max(partition.settled.end), &lost);
         partition.lost_settled = at_or_above(start, &lost_settled);
-        let needs_checkpoint = !lost.is_empty() || is_made_up || replay.has_passed_fence();
+        let needs_checkpoint =
+            !lost.is_empty() || partition.is_made_up || replay.has_passed_fence();
         let lost = at_or_above(partition.settled.end, &lost);
         if let Some(machine) = replay.attached::<SalvageEngine>() {
             partition.queues = machine.engine.queues().collect();

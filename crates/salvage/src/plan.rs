@@ -166,8 +166,9 @@ impl RepairPlan {
     ) -> Result<Vec<SalvagedPartition>, OfflineRepairError> {
         let (replica, mut partitions) = (self.owner.replica, Vec::new());
         for (topic, number) in stored {
-            match state.topic(topic).and_then(|topic| topic.partition(number)) {
-                Some(placed) if placed.replicas != [replica] || placed.is_moving() => {
+            let placed = state.topic(topic).and_then(|topic| topic.partition(number));
+            match placed {
+                Some(placed) if placed.replicas != [replica] => {
                     self.report.logs_replicated += 1;
                     continue;
                 }
@@ -175,7 +176,12 @@ impl RepairPlan {
                 _ => {}
             }
             let partition = SalvagedPartition::read(&self.directory, (topic, number), replica)?;
-            match partition.members.iter().all(|member| *member == replica) {
+            let is_sole = match placed.is_some_and(|placed| placed.is_moving()) {
+                // The move waits for this repair once the others have left the group.
+                true => partition.members == [replica] && !partition.is_made_up,
+                false => partition.members.iter().all(|member| *member == replica),
+            };
+            match is_sole {
                 true => partitions.push(partition),
                 false => self.report.logs_replicated += 1,
             }

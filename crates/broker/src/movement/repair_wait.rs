@@ -1,20 +1,15 @@
 //! Keeps the replicas that a move removes while its leader is damaged. A replica with a damaged settled file counts as
-//! in sync, so the leaving ones may have the only good copy.
+//! in sync, so the leaving ones may have the only good copy. Only an operator's offline repair gives the records up.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use model::{Offset, Term, Timestamp};
+use model::Offset;
 use replication::process::blocking;
-use replication::{ReadLogError, SettledEntry, SettledFiles};
+use replication::{ReadLogError, SettledFiles};
 use tokio::time::Instant;
 
 use super::{MovingPartition, STEP_WAIT_MAX};
 use crate::Broker;
-
-/// After this long without progress, no replica has the records. The move then ends, because only a sole replica can be
-/// repaired offline.
-const STALL_MAX: Duration = Duration::from_secs(3600);
 
 /// What a leader remembers of one move.
 #[derive(Default)]
@@ -22,8 +17,6 @@ pub(crate) struct RepairWait {
     epoch: u64,
     /// The settled files below this offset are checked.
     verified_to: Offset,
-    /// The leader's term and its files, and since when the repair has not changed them.
-    stalled: Option<((Term, Vec<SettledEntry>), Timestamp)>,
 }
 
 /// Why a move whose members are as wanted must not end yet.
@@ -43,25 +36,8 @@ pub(super) async fn problem(broker: &Broker, moving: &MovingPartition) -> Option
         "the last replica's settled files are being checked".to_owned()
     } else {
         let damaged = files.damaged_file()?;
-        let holders = broker.brokers_of(placed.replicas.iter().chain(&placed.removing));
-        let are_all_asked = !broker.unreachable().iter().any(|it| holders.contains(it));
-        let (progress, now) = (
-            (moving.local.group.leader().1, files.entries()),
-            broker.clock().now(),
-        );
-        wait.stalled
-            .take_if(|it| !are_all_asked || it.0 != progress);
-        if now
-            >= wait
-                .stalled
-                .get_or_insert((progress, now))
-                .1
-                .plus(STALL_MAX)
-        {
-            return None;
-        }
         format!(
-            "{} is damaged on the leader; the leaving replicas stay until it is repaired, or until that has failed for an hour with all their brokers running",
+            "{} is damaged on the leader; the leaving replicas stay until it is repaired. If its log says that no replica has the records, move the partition to one broker, stop that, and run `strand log repair`",
             damaged.display()
         )
     };
