@@ -194,7 +194,8 @@ impl Broker {
         let can_spare_one = voters.len() > 2;
         let is_there = |leader: &ReplicaId| !can_spare_one || self.is_replica_reachable(*leader);
         let leader = status.leader.filter(is_there);
-        if group.half_voters().contains(&self.replica()) {
+        // A leader of 0.1.0 may never finish the change, and an upgrade that waited here would not reach it.
+        if group.half_voters().contains(&self.replica()) && !self.may_have_old_brokers() {
             voters.remove(&self.replica());
         }
         match status.stopped {
@@ -240,6 +241,12 @@ impl Broker {
             && partition.moved_from.iter().all(is_known)
     }
 
+    /// Whether a move has taken this replica's vote. It hears no leader once it has left the group, and stays until
+    /// the move ends.
+    fn has_left(&self, partition: &Partition, voters: &[ReplicaId]) -> bool {
+        partition.removing.contains(&self.replica()) && !voters.contains(&self.replica())
+    }
+
     /// Whether a move adds or removes the local replica.
     fn is_moving(&self, topic: &Topic, partition: PartitionIndex) -> bool {
         let here = self.replica();
@@ -255,7 +262,10 @@ impl Broker {
             return Some(NotReadyReason::Unusable(partition.at(stopped)));
         }
         let placed = topic.partition(partition.partition);
-        if placed.is_some_and(|placed| self.is_incoming_learner(placed, &status.voters)) {
+        let voters = &status.voters;
+        if placed
+            .is_some_and(|it| self.is_incoming_learner(it, voters) || self.has_left(it, voters))
+        {
             return None;
         }
         // With one or two replicas none can be spared. If the survivor became unready, one failure would take all

@@ -4,10 +4,11 @@ use std::path::Path;
 
 use broker::ReassignmentRequest;
 use broker_fixture::{
-    compact, eventually, eventually_some, keyed, keyed_records, name, partition, replica_of, start,
+    Stage, compact, eventually, eventually_some, keyed, keyed_records, name, partition, replica_of,
+    start,
 };
-use model::BrokerId;
-use salvage::{RepairPlan, RepairVerdict};
+use model::{BrokerId, ReplicaId};
+use salvage::{DiskOwner, RepairPlan, RepairVerdict};
 use segment_log::disk::SimulatedDisk;
 
 use crate::cluster::{delete_for_good, settled};
@@ -72,42 +73,109 @@ async fn a_broker_is_not_ready_until_its_damaged_file_is_replaced() {
     assert_eq!(keyed_records(&group).unwrap(), ["0 a=secret", "1 b=1"]);
 }
 
+async fn begin_move(stage: &Stage, via: u32, brokers: &[u32]) {
+    let request = ReassignmentRequest {
+        topic: name("t"),
+        partition: partition(0),
+        brokers: brokers.iter().copied().map(BrokerId::new).collect(),
+    };
+    let mut moved = stage.broker(via).reassign(vec![request], false).await;
+    moved.remove(0).unwrap();
+}
+
+/// Waits until the leader reports damage instead of ending the move.
+async fn begin_waiting_move(stage: &Stage, leader: u32, brokers: &[u32]) {
+    begin_move(stage, leader, brokers).await;
+    let broker = stage.broker(leader);
+    eventually("the move waits", async || {
+        let waiting = broker.moves(None).pop().expect("the move has not ended");
+        (waiting.problem).is_some_and(|it| it.contains(".settled is damaged"))
+    })
+    .await;
+}
+
 #[tokio::test]
-async fn a_move_keeps_the_leaving_replicas_until_the_last_one_is_repaired_or_cannot_be() {
-    for is_repaired in [true, false] {
-        let stage = settled(3, "fsync").await;
-        let staying = (stage.leader("t").await + 1) % 3;
-        let broker = stage.broker(staying);
-        let group = replica_of(broker, "t").await;
-        let (log, files) = (group.log().path(), group.log().settled().unwrap());
-        let held = eventually_some("no repair can begin", async || files.writer()).await;
-        harm(stage.disk(staying), log, ".settled", FileHarm::Flip(7));
-        let shrink = ReassignmentRequest {
-            topic: name("t"),
-            partition: partition(0),
-            brokers: vec![BrokerId::new(staying)],
-        };
-        broker
-            .reassign(vec![shrink], false)
-            .await
-            .remove(0)
-            .unwrap();
-        eventually("the move waits", async || {
-            let problem = broker
-                .moves(None)
-                .pop()
-                .expect("the move has not ended")
-                .problem;
-            problem.is_some_and(|it| it.contains(".settled is damaged"))
-        })
-        .await;
-        match is_repaired {
-            true => drop(held),
-            false => stage.node(staying).clock.advance(DAY),
-        }
-        eventually("the move ends", async || broker.moves(None).is_empty()).await;
-        assert_eq!(keyed_records(&group).is_ok(), is_repaired);
+async fn a_move_keeps_the_leaving_replicas_however_long_the_repair_of_the_last_one_takes() {
+    let stage = settled(3, "fsync").await;
+    let staying = (stage.leader("t").await + 1) % 3;
+    let broker = stage.broker(staying);
+    let group = replica_of(broker, "t").await;
+    let (log, files) = (group.log().path(), group.log().settled().unwrap());
+    let held = eventually_some("no repair can begin", async || files.writer()).await;
+    harm(stage.disk(staying), log, ".settled", FileHarm::Flip(7));
+    begin_waiting_move(&stage, staying, &[staying]).await;
+    stage.node(staying).clock.advance(DAY);
+    // By then the move has had many passes.
+    let leaving = replica_of(stage.broker((staying + 1) % 3), "t").await;
+    eventually("a leaving replica is left alone", async || {
+        !leaving.hears_leader()
+    })
+    .await;
+    assert_eq!(broker.moves(None).len(), 1);
+    drop(held);
+    eventually("the move ends", async || broker.moves(None).is_empty()).await;
+    assert_eq!(keyed_records(&group).unwrap(), ["0 a=secret", "1 b=1"]);
+}
+
+#[tokio::test]
+async fn the_broker_of_a_leaving_replica_stays_ready_while_the_move_waits() {
+    let mut stage = settled(3, "fsync").await;
+    stage.join(3).await;
+    stage.all_ready().await;
+    begin_move(&stage, 0, &[0, 1, 2, 3]).await;
+    stage.settled().await;
+    let leader = stage.leader("t").await;
+    let group = replica_of(stage.broker(leader), "t").await;
+    let (log, files) = (group.log().path(), group.log().settled().unwrap());
+    let _held = eventually_some("no repair can begin", async || files.writer()).await;
+    harm(stage.disk(leader), log, ".settled", FileHarm::Flip(7));
+    stage.broker(leader).scrub_now().await;
+    begin_waiting_move(&stage, leader, &[0, 1, 2].map(|it| (leader + it) % 4)).await;
+    let broker = stage.broker((leader + 3) % 4);
+    let leaving = replica_of(broker, "t").await;
+    eventually("it is left alone", async || !leaving.hears_leader()).await;
+    assert_eq!(broker.readiness().not_ready, []);
+}
+
+fn owner_of(stage: &Stage, broker: u32) -> DiskOwner {
+    let identity = &stage.broker(broker).settings().identity;
+    DiskOwner {
+        cluster: broker_fixture::CLUSTER,
+        broker: identity.broker,
+        disk: identity.disk,
+        replica: ReplicaId::new(stage.replica(broker)),
+        starts: identity.start_counter,
+        epoch: identity.epoch,
+        began_alone: false,
     }
+}
+
+#[tokio::test]
+async fn records_that_are_damaged_on_all_replicas_are_given_up_offline_after_a_move_to_one() {
+    let mut stage = settled(3, "fsync").await;
+    let staying = stage.leader("t").await;
+    let log = replica_of(stage.broker(staying), "t")
+        .await
+        .log()
+        .path()
+        .to_owned();
+    for broker in 0..3 {
+        harm(stage.disk(broker), &log, ".settled", FileHarm::Flip(70));
+    }
+    begin_waiting_move(&stage, staying, &[staying]).await;
+    let mut lost = Vec::new();
+    for broker in [(staying + 1) % 3, staying] {
+        let owner = owner_of(&stage, broker);
+        stage.stop(broker).await;
+        let plan = RepairPlan::read(stage.disk(broker).mount(), Some(owner), false);
+        lost.push(plan.unwrap().commit().unwrap().lost.len());
+        stage.start(broker).await;
+    }
+    assert_eq!(lost, [0, 1]);
+    let broker = stage.broker(staying);
+    eventually("the move ends", async || broker.moves(None).is_empty()).await;
+    stage.produce("t", keyed(&["c=2"])).await;
+    assert_eq!(stage.values("t").await, ["2"]);
 }
 
 #[tokio::test]

@@ -195,3 +195,37 @@ async fn disks_may_be_replaced_one_after_the_other_as_soon_as_all_are_ready() {
     // The metadata has its quorum still.
     stage.create(0, "t", 1, 3).await;
 }
+
+#[tokio::test]
+async fn a_voter_of_half_the_metadata_is_unready_until_a_new_leader_finishes_the_change() {
+    let mut stage = Stage::calm(2).await;
+    let (leader, gossip) = (stage.controller().await, stage.gossip.clone());
+    let hide_only = |broker: Option<u32>| {
+        *gossip.hidden.lock() = broker.map(BrokerId::new).into_iter().collect();
+    };
+    // An unreachable broker becomes only a learner.
+    hide_only(Some(2));
+    stage.join(2).await;
+    let is_to_vote = |stage: &Stage| {
+        let problem = stage.broker(2).readiness().metadata;
+        problem.is_some_and(|it| it.contains("is to vote on the cluster's metadata"))
+    };
+    eventually("it has joined", async || is_to_vote(&stage)).await;
+    let old = stage.replica(1 - leader);
+    stage.network.alter(move |_, to, request| {
+        let is_append = request.kind == RequestKind::Append && !request.entries.is_empty();
+        if is_append && request.group == GroupId::METADATA && to.get() == old {
+            request.head = bytes::Bytes::new();
+        }
+    });
+    // A broker of unknown version may be an old leader, which never finishes: an upgrade must not wait for it.
+    hide_only(Some(1 - leader));
+    eventually("it votes in the new half", async || !is_to_vote(&stage)).await;
+    hide_only(None);
+    assert!(is_to_vote(&stage));
+
+    stage.kill(leader).await;
+    stage.network.alter(|_, _, _| ());
+    stage.start(leader).await;
+    stage.all_ready().await;
+}
