@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use checker::{ReplicaEntries, diverging};
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::segment_files;
+use strandline_tests::harness::data_files;
 
 use crate::scenario::Scenario;
 
@@ -20,13 +20,9 @@ pub(crate) struct Segment {
 }
 
 /// The segments of one partition on one broker's disk, in order, but for those without a batch; the last is in use.
-pub(crate) fn segments(data: &Path, partition: u32) -> Vec<Segment> {
-    let number = partition.to_string();
-    let of_partition = |path: &PathBuf| {
-        let directory = path.parent().and_then(Path::file_name);
-        directory.is_some_and(|directory| directory == number.as_str())
-    };
-    let files = segment_files(data).into_iter().filter(of_partition);
+pub(crate) fn segments(log: &Path) -> Vec<Segment> {
+    let is_segment = |file: &PathBuf| file.extension().is_some_and(|it| it == "log");
+    let files = data_files(log).into_iter().filter(is_segment);
     let about = files.map(|path| {
         let batches = segment_log::dump(&path).expect("a segment opens");
         let end = |bytes: u64, batch: segment_log::DumpedBatch| {
@@ -78,7 +74,7 @@ impl Segment {
 pub(crate) fn assert_equal(scenario: &Scenario<'_>, partitions: u32) {
     for partition in 0..partitions {
         let entries = |id: u32| {
-            let log = read(scenario.cluster.data(id), partition);
+            let log = read(&scenario.log(id, partition));
             (format!("broker {id}"), log)
         };
         let logs: BTreeMap<_, _> = scenario.members().into_iter().map(entries).collect();
@@ -96,9 +92,9 @@ pub(crate) fn assert_equal(scenario: &Scenario<'_>, partitions: u32) {
     }
 }
 
-fn read(data: &Path, partition: u32) -> ReplicaEntries {
+fn read(log: &Path) -> ReplicaEntries {
     let mut entries = ReplicaEntries::new();
-    for segment in segments(data, partition) {
+    for segment in segments(log) {
         let bytes = fs::read(&segment.path).expect("a segment reads");
         for batch in segment_log::dump(&segment.path).expect("a segment opens") {
             let batch = batch.expect("a batch reads");

@@ -1,6 +1,7 @@
 //! The target of a fault: brokers under load, and the random generator that picks among them.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -30,6 +31,7 @@ pub(crate) struct Scenario<'a> {
     pub(crate) fixture: &'a Fixture,
     pub(crate) stage: Stage,
     pub(crate) chance: Chance,
+    topic_id: String,
     members: BTreeSet<u32>,
     runtime: Handle,
 }
@@ -53,7 +55,11 @@ impl<'a> Scenario<'a> {
         let config = [&["segment.bytes=65536"], config].concat();
         let created = cluster.create_topic(TOPIC, PARTITIONS, BROKERS, &config);
         created.ok();
+        let described = cluster
+            .strand(&["topic", "describe", TOPIC, "--json"])
+            .json();
         Self {
+            topic_id: described["id"].as_str().expect("an id").to_owned(),
             cluster,
             fixture,
             stage,
@@ -66,6 +72,12 @@ impl<'a> Scenario<'a> {
     /// The brokers that belong to the cluster.
     pub(crate) fn members(&self) -> Vec<u32> {
         self.members.iter().copied().collect()
+    }
+
+    /// The directory of a partition of the topic on a broker's disk.
+    pub(crate) fn log(&self, id: u32, partition: u32) -> PathBuf {
+        let log = format!("partitions/{}/{partition}", self.topic_id);
+        self.cluster.data(id).join(log)
     }
 
     /// A random member.

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use strandline_tests::harness::{TIMEOUT, fault_cycles};
-use strandline_tests::load::{PARTITIONS, Workload, judge, verify};
+use strandline_tests::load::{PARTITIONS, Workload, verify};
 use strandline_tests::transactions::TransactionLoad;
 use strandline_tests::transforms::{RECORD_TIME, TransformLoad};
 use tokio::runtime::Runtime;
@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::fault::Fault;
 use crate::fixture::Fixture;
-use crate::injection::{BROKERS, calm_down};
+use crate::injection::{BROKERS, calm_down, conclude};
 use crate::queues;
 use crate::scenario::Scenario;
 use crate::transactions::{self, KafkaTransport, crash};
@@ -78,12 +78,12 @@ fn every_kind_of_load_survives_kills_and_power_cuts() {
     }
 
     runtime.block_on(calm_down(&mut scenario, records));
-    judge(&stage);
     transactions::conclude(&runtime, transactions);
     for queue in queues {
         queue.drain_and_judge(Duration::ZERO);
     }
     assert_eq!(transform.wrong_places(&scenario.cluster), [""; 0]);
+    conclude(&mut scenario);
     let batches = stage.acknowledged();
     println!("survived {kills} kills and {power_cuts} power cuts; {batches} batches acknowledged");
 }

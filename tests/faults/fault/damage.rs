@@ -60,8 +60,7 @@ pub(super) fn of_two(scenario: &mut Scenario<'_>) {
 
 /// The segments of each partition.
 fn partitions(scenario: &Scenario<'_>, id: u32) -> impl Iterator<Item = Vec<Segment>> {
-    let data = scenario.cluster.data(id).to_owned();
-    (0..PARTITIONS).map(move |partition| segments(&data, partition))
+    (0..PARTITIONS).map(move |partition| segments(&scenario.log(id, partition)))
 }
 
 fn older_half(mut segments: Vec<Segment>) -> Vec<Segment> {
