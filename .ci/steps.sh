@@ -155,6 +155,7 @@ step_dist() {
   rm -rf target/distrib
   deploy/packages/build
   install -D target/dist/strand target/shipped/strand
+  git rev-parse HEAD >target/shipped/strand.commit
 }
 
 step_installed() {

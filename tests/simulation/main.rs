@@ -44,6 +44,8 @@ use tally::Tally;
 struct Seeds {
     /// Sets another number.
     variable: &'static str,
+    /// Added to the number of each seed.
+    base: u64,
     quick: u64,
     /// With `STRAND_SIM_COVER`. From this many on, every fault and action must occur.
     covering: u64,
@@ -51,22 +53,31 @@ struct Seeds {
 
 const SEEDS: Seeds = Seeds {
     variable: "STRAND_SIM_SEEDS",
+    base: 0,
     quick: 20,
     covering: 200,
 };
 const BROKER_SEEDS: Seeds = Seeds {
     variable: "STRAND_SIM_BROKER_SEEDS",
+    base: 0,
     quick: 4,
     covering: 30,
+};
+const HANDOVER_SEEDS: Seeds = Seeds {
+    base: brokers::HANDOVER_SEEDS,
+    quick: 1,
+    ..BROKER_SEEDS
 };
 /// Two for each size of the clocks' jumps cover them.
 const QUEUE_SEEDS: Seeds = Seeds {
     variable: "STRAND_SIM_QUEUE_SEEDS",
+    base: 0,
     quick: 1,
     covering: 6,
 };
 const TRANSACTION_SEEDS: Seeds = Seeds {
     variable: "STRAND_SIM_TRANSACTION_SEEDS",
+    base: 0,
     quick: 4,
     covering: 20,
 };
@@ -175,16 +186,14 @@ fn no_seed_of_whole_brokers_breaks_a_promise() {
 }
 
 #[test]
+fn no_seed_of_handovers_breaks_a_promise() {
+    run_brokers(Subject::Brokers, &HANDOVER_SEEDS, &[]);
+}
+
+#[test]
 fn no_seed_of_queues_breaks_a_promise() {
     let actions = brokers::queues::EXPECTED_ACTIONS;
     run_brokers(Subject::Queues, &QUEUE_SEEDS, actions);
-}
-
-/// In this seed faults interrupt the adding of a coordinator's voter.
-#[test]
-fn an_interrupted_change_of_a_state_groups_voters_is_finished() {
-    let outcome = children::run_one(965, &Wanted::of(Subject::Queues));
-    assert_eq!(outcome.violations, [""; 0]);
 }
 
 #[test]
@@ -200,7 +209,7 @@ fn run_brokers(subject: Subject, seeds: &Seeds, actions: &[&str]) {
     if let Some(seed) = number("STRAND_SIM_SEED") {
         return children::show(seed, &wanted);
     }
-    let first = number("STRAND_SIM_FIRST").unwrap_or(1);
+    let first = seeds.base + number("STRAND_SIM_FIRST").unwrap_or(1);
     let (mut acknowledged, mut bad) = (0, Vec::new());
     let mut done: BTreeMap<String, u64> = BTreeMap::new();
     children::run_all(first..first + count, &wanted, |outcome| {
