@@ -13,7 +13,7 @@ ELSEWHERE = {
     "deploy/SCHEMAS.md": "tests/transforms/pages.rs",
     "deploy/TRANSFORMS.md": "tests/transforms/pages.rs",
     "deploy/kubernetes/README.md": "deploy/check/on_kubernetes/scenarios.py",
-    # Its Python blocks; tests/clients/run generates the stubs.
+    # Its Python blocks; tests/clients/run runs its command for the stubs.
     "proto/README.md": "tests/clients/test_plain_grpc.py",
 }
 

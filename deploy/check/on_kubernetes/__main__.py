@@ -38,6 +38,10 @@ class Skipped(Exception):
     """This machine cannot run the test."""
 
 
+class Unavailable(Skipped):
+    """It has root and a cluster tool, but cannot all the same. With STRAND_TEST_NO_SKIPS=1 that is a failure."""
+
+
 def main() -> int:
     for stop in STOP_SIGNALS:
         signal.signal(stop, lambda number, _frame: sys.exit(128 + number))
@@ -45,6 +49,9 @@ def main() -> int:
         with step("all"), tempfile.TemporaryDirectory(prefix="strandline-kubernetes-") as directory:
             test(Path(directory))
     except Skipped as why:
+        if isinstance(why, Unavailable) and os.environ.get("STRAND_TEST_NO_SKIPS") == "1":
+            say(f"FAILED: {why}")
+            return 1
         list_skip("the test on Kubernetes", str(why))
     except Failure as failure:
         say(f"FAILED: {failure}")
@@ -58,7 +65,7 @@ def test(directory: Path) -> None:
     if not os.access(TOOL, os.X_OK):
         raise Skipped(f"there is no cluster tool {TOOL} (STRAND_TEST_KUBERNETES)")
     if not shutil.which("helm"):
-        raise Skipped("helm cannot be installed")
+        raise Unavailable("helm cannot be installed")
     released = {commit: unpack_release(commit, directory) for commit in (FIRST_RELEASE, SECOND_RELEASE)}
     if not os.access(STRAND, os.X_OK):
         raise Failure(f"there is no program {STRAND}: build it with deploy/image/build-static, or name another with STRAND")
@@ -74,7 +81,7 @@ def test(directory: Path) -> None:
                 for commit, program in released.items():
                     call_tool(cluster, "load-strand", str(program), commit)
         except Failure as failure:
-            raise Skipped(f"Kubernetes does not come up here: {failure}") from failure
+            raise Unavailable(f"Kubernetes does not come up here: {failure}") from failure
         call_tool(cluster, "load-image", str(image))
         scenarios = [sys.executable, "-u", "-m", "on_kubernetes.scenarios", str(STRAND), str(directory), *sys.argv[1:]]
         call_tool(cluster, "run", *scenarios, seconds_max=SCENARIOS_SECONDS_MAX)
