@@ -170,8 +170,8 @@ impl Client {
     }
 
     /// The same for a broker that still answers, once another one accepts a connection.
-    pub(crate) async fn leave_for_reachable(self, address: String) {
-        self.brokers.leave_for_reachable(&address).await;
+    pub(crate) async fn leave_for_reachable(&self, address: &str) {
+        self.brokers.leave_for_reachable(address).await;
     }
 
     pub(crate) fn unreachable_addresses(&self) -> &UnreachableAddresses {

@@ -1,10 +1,10 @@
 //! The non-idempotent producer's task: sends queued batches, delivers results and reopens a broken stream.
 
+mod departure;
+
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, OptionFuture};
 use model::Acks;
 use rpc::v1;
 use tokio::select;
@@ -21,15 +21,13 @@ use crate::client::Client;
 use crate::refusal::Refusal;
 use crate::settings::capped;
 use crate::wire::Problem;
+use departure::Departure;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// Overdue batches wait this long for a new stream. Under load one is always overdue, so no stream could connect otherwise.
 const CONNECT_GRACE: Duration = Duration::from_secs(1);
-
-/// A broker that lacks a leader is left no sooner after the stream has opened: all of them may lack it.
-const STAY_MIN: Duration = Duration::from_secs(1);
 
 pub(super) struct NonIdempotentDriver {
     client: Client,
@@ -117,15 +115,15 @@ impl NonIdempotentDriver {
         let (mut queue_ended, mut finished) = (false, false);
         let mut left_before = 0;
         let connected_by = Instant::now() + CONNECT_GRACE;
-        // Whether the broker reaches no leader, and another one may.
-        let mut is_astray = false;
-        let stay = STAY_MIN.min(self.settings.delivery_timeout / 4);
-        let mut stays_until = Instant::now() + stay;
-        let mut leaving: Option<BoxFuture<'_, ()>> = None;
+        let mut departure = Departure::new(self.settings.delivery_timeout);
         loop {
             if ledger.is_drained() && ledger.must_pause() {
-                if !is_astray {
-                    self.back_off().await;
+                if !departure.has_left {
+                    select! {
+                        biased;
+                        () = departure.searched() => {}
+                        () = self.back_off() => {}
+                    }
                 }
                 self.send_again_first(ledger.take_refused());
             }
@@ -141,9 +139,8 @@ impl NonIdempotentDriver {
                         let errors = response.results.iter().filter_map(|it| it.error.clone());
                         if !errors.map(Refusal::from).any(|it| it.should_fail_over()) {
                             self.backoff = BACKOFF_MIN;
-                        } else if leaving.is_none() && Instant::now() >= stays_until {
-                            let left = self.client.clone().leave_for_reachable(stream.address.clone());
-                            leaving = Some(left.boxed());
+                        } else {
+                            departure.begin(&self.client, &stream.address);
                         }
                         for result in response.results {
                             if let Err(problem) = self.settle(result, ledger) {
@@ -165,13 +162,10 @@ impl NonIdempotentDriver {
                     None if finished => return ProduceStreamEnd::Finished,
                     None => return ProduceStreamEnd::Broken(CallError::stream_ended(&stream.address)),
                 },
-                Some(()) = OptionFuture::from(leaving.as_mut()) => {
-                    is_astray = self.client.address() != stream.address;
-                    (leaving, stays_until) = (None, Instant::now() + stay);
-                }
+                () = departure.searched() => {}
                 next = self.next(), if !queue_ended && !ledger.must_pause() => match next {
                     // This stream ends as if the queue had, and the next one takes the batch.
-                    Some(in_flight) if is_astray || stream.is_outdated() => {
+                    Some(in_flight) if departure.has_left || stream.is_outdated() => {
                         self.again.push_front(in_flight);
                         queue_ended = true;
                     }

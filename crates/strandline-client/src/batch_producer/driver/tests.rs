@@ -118,7 +118,7 @@ async fn a_batch_whose_stream_never_connects_is_not_sent() {
 #[cfg(target_os = "linux")]
 async fn a_broker_without_a_leader_is_left_only_for_one_that_accepts_a_connection() {
     let (silent, _open) = silent_address().await;
-    // Eight attempts take longer than `STAY_MIN`.
+    // Eight attempts take longer than its first stay.
     for (refusals, last, expected) in [(8, silent.clone(), 0), (i64::MAX, serve(0).await, 2)] {
         let addresses = [serve(refusals).await, silent.clone(), last];
         let settings = ClientSettings {
