@@ -22,8 +22,8 @@ pub(crate) struct SalvagedPartition {
     pub(crate) number: PartitionIndex,
     pub(crate) group: SurveyedGroup,
     pub(crate) members: Vec<ReplicaId>,
-    /// Whether its snapshot is lost, so that its members may be a guess.
-    pub(crate) is_made_up: bool,
+    /// Whether its snapshot is lost, and no stored state replaces it.
+    is_made_up: bool,
     /// The queues that have state here, with the revisions of their settings.
     pub(crate) queues: Vec<(QueueNumber, u64)>,
     /// The highest queue number that its commands name.
@@ -92,6 +92,11 @@ impl SalvagedPartition {
             }
         }
         Ok(partition)
+    }
+
+    /// Whether the stored entries say so. What replaces a lost entry or snapshot always names `replica` alone.
+    pub(crate) fn is_known_sole(&self, replica: ReplicaId) -> bool {
+        self.members == [replica] && !self.is_made_up && self.group.log.losses().next().is_none()
     }
 
     /// Returns the offsets whose records are lost.

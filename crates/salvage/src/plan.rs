@@ -176,10 +176,13 @@ impl RepairPlan {
                 _ => {}
             }
             let partition = SalvagedPartition::read(&self.directory, (topic, number), replica)?;
-            let is_sole = match placed.is_some_and(|placed| placed.is_moving()) {
-                // The move waits for this repair once the others have left the group.
-                true => partition.members == [replica] && !partition.is_made_up,
-                false => partition.members.iter().all(|member| *member == replica),
+            let is_sole = match placed.filter(|placed| placed.is_moving()) {
+                // The move waits for this repair once the others have left the group. A new replica may have replayed
+                // only an earlier time as the only member.
+                Some(placed) => {
+                    placed.moved_from.contains(&replica) && partition.is_known_sole(replica)
+                }
+                None => partition.members.iter().all(|member| *member == replica),
             };
             match is_sole {
                 true => partitions.push(partition),

@@ -36,9 +36,15 @@ pub(super) async fn problem(broker: &Broker, moving: &MovingPartition) -> Option
         "the last replica's settled files are being checked".to_owned()
     } else {
         let damaged = files.damaged_file()?;
+        let holders = broker.brokers_of(placed.replicas.iter().chain(&placed.removing));
+        let away = broker.unreachable();
+        let remedy = match holders.iter().find(|it| away.contains(it)) {
+            Some(holder) => format!("start broker {holder}, which may have a good copy"),
+            None => "if the leader logs that every replica is damaged there, reduce the topic to one replica, stop this partition's broker, and give the records up with `strand log repair`".to_owned(),
+        };
+        let damaged = damaged.display();
         format!(
-            "{} is damaged on the leader; the leaving replicas stay until it is repaired. If its log says that no replica has the records, move the partition to one broker, stop that, and run `strand log repair`",
-            damaged.display()
+            "{damaged} is damaged on the leader, so the leaving replicas stay until it is repaired; {remedy}"
         )
     };
     *moving.local.repair_wait.lock() = Some(wait);

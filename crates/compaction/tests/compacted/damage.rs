@@ -7,7 +7,7 @@ use broker_fixture::{
     Stage, compact, eventually, eventually_some, keyed, keyed_records, name, partition, replica_of,
     start,
 };
-use model::{BrokerId, ReplicaId};
+use model::{BrokerId, GroupId, ReplicaId};
 use salvage::{DiskOwner, RepairPlan, RepairVerdict};
 use segment_log::disk::SimulatedDisk;
 
@@ -88,7 +88,7 @@ async fn begin_waiting_move(stage: &Stage, leader: u32, brokers: &[u32]) {
     begin_move(stage, leader, brokers).await;
     let broker = stage.broker(leader);
     eventually("the move waits", async || {
-        let waiting = broker.moves(None).pop().expect("the move has not ended");
+        let waiting = broker.moves(None).remove(0);
         (waiting.problem).is_some_and(|it| it.contains(".settled is damaged"))
     })
     .await;
@@ -163,10 +163,18 @@ async fn records_that_are_damaged_on_all_replicas_are_given_up_offline_after_a_m
         harm(stage.disk(broker), &log, ".settled", FileHarm::Flip(70));
     }
     begin_waiting_move(&stage, staying, &[staying]).await;
+    let says = async |stage: &Stage, text: &str| {
+        let problem = || stage.broker(staying).moves(None).remove(0).problem;
+        eventually(text, async || problem().is_some_and(|it| it.contains(text))).await;
+    };
+    says(&stage, "strand log repair").await;
     let mut lost = Vec::new();
     for broker in [(staying + 1) % 3, staying] {
         let owner = owner_of(&stage, broker);
         stage.stop(broker).await;
+        if broker != staying {
+            says(&stage, &format!("start broker {broker}")).await;
+        }
         let plan = RepairPlan::read(stage.disk(broker).mount(), Some(owner), false);
         lost.push(plan.unwrap().commit().unwrap().lost.len());
         stage.start(broker).await;
@@ -176,6 +184,30 @@ async fn records_that_are_damaged_on_all_replicas_are_given_up_offline_after_a_m
     eventually("the move ends", async || broker.moves(None).is_empty()).await;
     stage.produce("t", keyed(&["c=2"])).await;
     assert_eq!(stage.values("t").await, ["2"]);
+}
+
+/// The entries that fill a gap name the repaired replica as the only member.
+#[tokio::test]
+async fn the_offline_repair_leaves_the_target_of_a_move_alone_while_others_vote() {
+    let mut stage = settled(3, "fsync").await;
+    for key in ["c=1", "d=1", "e=1", "f=1"] {
+        stage.produce("t", keyed(&[key])).await;
+    }
+    let staying = stage.leader("t").await;
+    let group = replica_of(stage.broker(staying), "t").await;
+    let log = group.log().path().to_owned();
+    drop(group);
+    stage.network.alter(|_, _, request| {
+        if matches!(request.group, GroupId::Log { .. }) && !request.entries.is_empty() {
+            request.head = Default::default();
+        }
+    });
+    begin_move(&stage, staying, &[staying]).await;
+    let owner = owner_of(&stage, staying);
+    stage.stop(staying).await;
+    harm(stage.disk(staying), &log, ".log", FileHarm::CutTo(70));
+    let plan = RepairPlan::read(stage.disk(staying).mount(), Some(owner), false);
+    assert_eq!(plan.unwrap().report().verdict(), RepairVerdict::Whole);
 }
 
 #[tokio::test]
