@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 
+use super::ports::hold;
 use super::ran::{Ran, admin_socket, against, run, strand_under, words};
 use super::running::{Running, TIMEOUT, lines_of};
 
@@ -34,6 +36,8 @@ pub struct Broker {
     log: PathBuf,
     addresses: Addresses,
     running: Running,
+    /// Its ports when it last stopped, at which clients may still look for it.
+    held: Vec<TcpSocket>,
     _home: TempDir,
 }
 
@@ -91,6 +95,7 @@ impl Broker {
             log,
             addresses,
             running,
+            held: Vec::new(),
             _home: home,
         }
     }
@@ -121,6 +126,18 @@ impl Broker {
     /// `kill -9`.
     pub fn kill(&mut self) {
         self.running.kill();
+        self.hold_ports();
+    }
+
+    fn hold_ports(&mut self) {
+        let addresses = [
+            self.grpc(),
+            self.kafka(),
+            self.amqp(),
+            self.registry(),
+            self.http(),
+        ];
+        self.held = addresses.into_iter().filter_map(hold).collect();
     }
 
     /// SIGTERM, and waits for the end.
@@ -141,6 +158,7 @@ impl Broker {
                 self.log()
             );
         };
+        self.hold_ports();
         Ended {
             code: status.code(),
             took: began.elapsed(),

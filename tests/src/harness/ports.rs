@@ -1,7 +1,9 @@
-//! Allocates ports before brokers bind them, since each broker needs its peers' ports.
+//! Allocates ports before brokers bind them, since each broker needs its peers' ports, and holds those of stopped ones.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::atomic::{AtomicU32, Ordering};
+
+use tokio::net::TcpSocket;
 
 /// Below the range that the system takes ports of outgoing connections from.
 const FIRST: u32 = 12_000;
@@ -23,4 +25,12 @@ pub fn free_port() -> u16 {
         }
     }
     panic!("every port from {FIRST} on is taken");
+}
+
+/// Keeps the system from giving an address to another test. Connections are refused, and a broker that names it can bind it.
+pub(super) fn hold(address: &str) -> Option<TcpSocket> {
+    let socket = TcpSocket::new_v4().ok()?;
+    socket.set_reuseaddr(true).ok()?;
+    socket.bind(address.parse().ok()?).ok()?;
+    Some(socket)
 }
