@@ -2,9 +2,13 @@
 //!
 //! `STRAND_POWER_CUTS` sets the number of cuts (3 unless set).
 
+use std::process::{Command, Stdio};
+
 use checker::history::Action;
 use strandline_tests::chance::Chance;
-use strandline_tests::harness::{Broker, LoopDisk, Plan, number_from_environment, skip};
+use strandline_tests::harness::{
+    Broker, LoopDisk, Plan, Running, TIMEOUT, lines_of, number_from_environment, skip,
+};
 use strandline_tests::load::{PARTITIONS, Stage, Workload, judge, read_to_end, verify};
 use tokio::runtime::Runtime;
 
@@ -49,4 +53,20 @@ fn no_acknowledged_record_is_lost_when_the_power_of_a_broker_alone_is_cut() {
     });
     judge(&stage);
     assert_eq!(broker.terminate().code, Some(0));
+}
+
+#[test]
+fn the_power_returns_although_another_mount_namespace_has_the_disk() {
+    let disk = match LoopDisk::make(32) {
+        Ok(disk) => disk,
+        Err(lacking) => return skip("a power cut beside a mount namespace", &lacking),
+    };
+    let mut other = Command::new("unshare");
+    other.args(["--mount", "sh", "-c", "echo made && exec sleep 600"]);
+    let (_other, pipes) = Running::spawn(other.stdout(Stdio::piped()));
+    let lines = lines_of(pipes.stdout.unwrap());
+    lines.recv_timeout(TIMEOUT).unwrap();
+    disk.cut_power();
+    disk.restore_power();
+    std::fs::write(disk.path().join("file"), "written").unwrap();
 }

@@ -3,7 +3,7 @@
 //! A power cut is `EXT4_IOC_SHUTDOWN` without a journal flush. Every later operation fails, and unsynced data is lost
 //! on remount.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -32,7 +32,7 @@ impl LoopDisk {
         let home = tempfile::tempdir().map_err(failed)?;
         let image = home.path().join("image");
         let mounted = home.path().join("mounted");
-        std::fs::create_dir(&mounted).map_err(failed)?;
+        fs::create_dir(&mounted).map_err(failed)?;
         let file = File::create(&image).map_err(failed)?;
         file.set_len(mebibytes << 20).map_err(failed)?;
         let mut format = Command::new("mkfs.ext4");
@@ -67,6 +67,10 @@ impl LoopDisk {
         eventually("the disk is free", || {
             succeeds(Command::new("umount").arg(&self.mounted)).ok()
         });
+        // A mount namespace that another program has made meanwhile keeps the dead file system, and `mount` would
+        // return that. Removing its directory unmounts it there too.
+        fs::remove_dir(&self.mounted).expect("the directory is removed");
+        fs::create_dir(&self.mounted).expect("the directory is created");
         self.mount().expect("the disk is mounted again");
     }
 
