@@ -25,7 +25,7 @@ use crate::disk::{DirectoryEntry, DiskFile};
 use crate::error::{OpenLogError, is_transient};
 use crate::planted::{self, Bug};
 use crate::recorded_ends::EndPosition;
-use crate::segment::file::read_index;
+use crate::segment::file::{read_index, write_index};
 use crate::segment::scan::{ScanCursor, ScanDepth, walk};
 use crate::segment::{SealedSegment, SegmentFile, SegmentName, SegmentSummary, SparseIndex};
 use crate::settled::{SettledFiles, is_settled_name};
@@ -320,6 +320,12 @@ impl<'a> Recovery<'a> {
                     // A process that was killed may have left it unsynced.
                     self.truncate_and_sync(&*scanned.file, facts.bytes, scanned.noted_position)
                         .map_err(|error| self.io(error))?;
+                }
+                // Or every start would scan it again. If entries are missing, a repair needs the old index.
+                let bytes = scanned.index.encode(&facts);
+                let has_room = || self.shared.budget.take_ahead(disk, bytes.len() as u64);
+                if facts.end() == next.base() && has_room() {
+                    write_index(disk, &index_path, &bytes);
                 }
                 facts
             }

@@ -1,16 +1,14 @@
 //! Seals full segments: truncates, syncs and writes the index, while appends continue in the next segment.
 
-use std::io::IoSlice;
 use std::sync::Arc;
-
-use model::FilePosition;
 
 use super::LogInner;
 use super::append::BACKGROUND_SYNC_BYTES;
 use super::state::LogMemoryState;
+use crate::disk::DiskFile;
 use crate::disk::durable::remove_if_there;
-use crate::disk::{Disk, DiskFile};
 use crate::error::SyncFailed;
+use crate::segment::file::write_index;
 use crate::segment::{SegmentFile, SegmentSummary};
 
 /// Full segments that are not synced yet, ascending. No end above them may be recorded until they are sealed.
@@ -87,11 +85,8 @@ impl LogInner {
             facts
         };
         if let (Some(facts), Some(index)) = (facts, segment.index()) {
-            // The index is checksummed and can be rebuilt, so it needs no sync and a failure is harmless.
             let disk = &*self.shared.disk;
-            if let Err(error) = write_index(disk, segment, &index.encode(&facts)) {
-                tracing::warn!(file = %segment.path.display(), %error, "writing the segment index failed, it will be rebuilt");
-            }
+            write_index(disk, &segment.index_path(), &index.encode(&facts));
             // A purge may have deleted the segment's files meanwhile.
             if self.state.lock().sealed_facts(segment).is_none() {
                 let _ = remove_if_there(disk, &segment.index_path());
@@ -110,13 +105,4 @@ impl LogMemoryState {
             .find(|known| Arc::ptr_eq(&known.file, segment))
             .map(|known| known.facts)
     }
-}
-
-fn write_index(disk: &dyn Disk, segment: &SegmentFile, bytes: &[u8]) -> std::io::Result<()> {
-    let path = segment.index_path();
-    if disk.exists(&path)? {
-        disk.remove_file(&path)?;
-    }
-    disk.create(&path)?
-        .write_at(FilePosition::new(0), &[IoSlice::new(bytes)])
 }

@@ -1,11 +1,12 @@
 //! A segment's file, opened on demand and closed when its handle is needed elsewhere.
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use model::FilePosition;
 use parking_lot::Mutex;
 
 use super::scan::{ScanCursor, ScanDepth, walk};
@@ -241,6 +242,16 @@ pub(crate) fn read_index(
             None
         }
     }))
+}
+
+/// Stores the index of a synced segment. It is checksummed and can be rebuilt, so it needs no sync and a failure is harmless.
+pub(crate) fn write_index(disk: &dyn Disk, path: &Path, bytes: &[u8]) {
+    let written = durable::remove_if_there(disk, path)
+        .and_then(|()| disk.create(path))
+        .and_then(|file| file.write_at(FilePosition::ZERO, &[IoSlice::new(bytes)]));
+    if let Err(error) = written {
+        tracing::warn!(file = %path.display(), %error, "writing the segment index failed, it will be rebuilt");
+    }
 }
 
 /// Rebuilds the index by scanning the batches. Stops at damage, which the reader then detects.

@@ -166,18 +166,33 @@ fn a_flipped_bit_in_a_sealed_segment_is_met_by_every_kind_of_read_and_by_the_scr
 #[test]
 fn an_index_that_is_missing_or_flipped_anywhere_is_rebuilt() {
     let index = first_file().with_extension("index");
-    let length = sealed().durable_bytes(&first_file()).unwrap().len() as u64;
-    assert!(length > 0);
+    let stored = sealed().bytes(&index).unwrap();
     let whole = entries(&open(&sealed(), &small_segments()).unwrap());
     for byte in 0..120 {
         let disk = sealed();
         disk.flip_bit(&index, byte, 5).unwrap();
         let log = open(&disk, &small_segments()).unwrap();
         assert_eq!(entries(&log), whole, "byte {byte}");
+        assert_eq!(disk.bytes(&index).as_ref(), Some(&stored), "byte {byte}");
     }
-    let disk = sealed();
-    disk.mount().remove_file(&index).unwrap();
-    assert_eq!(entries(&open(&disk, &small_segments()).unwrap()), whole);
+    for (free, expected) in [(1 << 30, Some(stored)), (1 << 20, None)] {
+        let disk = sealed();
+        disk.mount().remove_file(&index).unwrap();
+        disk.leave_free(free);
+        assert_eq!(entries(&open(&disk, &small_segments()).unwrap()), whole);
+        assert_eq!(disk.bytes(&index), expected, "{free} bytes are free");
+    }
+}
+
+#[test]
+fn the_index_of_a_segment_that_lacks_its_last_batches_is_kept() {
+    let (disk, index) = (sealed(), first_file().with_extension("index"));
+    let stored = disk.bytes(&index);
+    let file = disk.mount().open(&first_file()).unwrap();
+    file.set_length(0).unwrap();
+    let opened = open(&disk, &small_segments());
+    assert!(matches!(opened, Err(OpenLogError::Damaged { .. })));
+    assert_eq!(disk.bytes(&index), stored);
 }
 
 #[test]

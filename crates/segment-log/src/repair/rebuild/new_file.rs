@@ -12,6 +12,7 @@ use crate::repair::error::{FillError, RepairError};
 use crate::repair::runs::ValidRun;
 use crate::repair::survey::{SegmentCondition, SurveyedSegment, io_error};
 use crate::repair::tolerant_file::TolerantFile;
+use crate::segment::file::write_index;
 use crate::segment::scan::ScanBuffer;
 use crate::segment::{SegmentName, SegmentSummary, SparseIndex};
 
@@ -162,13 +163,7 @@ impl RebuildContext<'_> {
         let placed = placed.and_then(|()| disk.sync_directory(self.path));
         placed.map_err(io_error(&path))?;
         if is_sealed {
-            let bytes = build.index.encode(&build.facts);
-            let written = disk
-                .create(&index)
-                .and_then(|file| file.write_at(FilePosition::ZERO, &[IoSlice::new(&bytes)]));
-            if let Err(error) = written {
-                tracing::warn!(file = %index.display(), %error, "writing the segment index failed, it will be rebuilt");
-            }
+            write_index(disk, &index, &build.index.encode(&build.facts));
         }
         Ok(())
     }
