@@ -1,6 +1,8 @@
 """The README's commands, and the first example of each page."""
 
+import contextlib
 import json
+import os
 import re
 import shutil
 
@@ -139,3 +141,19 @@ class Pages(Reader):
 
     def test_upgrades(self) -> None:
         self.assertEqual(self.type("strand --version"), blocks("deploy/UPGRADES.md", "text")[0])
+
+    def test_a_progress_bar_on_a_terminal(self) -> None:
+        self.start_broker()
+        screen, terminal = os.openpty()
+        self.addCleanup(os.close, screen)
+        self.addCleanup(os.close, terminal)
+        os.set_blocking(screen, False)
+        self.start(f"TERM=xterm strand bench produce load --rate 100 --records 100000 2>{os.ttyname(terminal)}")
+        drawn = bytearray()
+
+        def has_bar() -> object:
+            with contextlib.suppress(BlockingIOError):
+                drawn.extend(os.read(screen, 1 << 16))
+            return re.search(r"░ [1-9][\d,]*/100,000 records", drawn.decode(errors="replace"))
+
+        wait_until(lambda: f"a bar in {drawn!r}", has_bar)
