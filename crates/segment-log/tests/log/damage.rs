@@ -166,21 +166,24 @@ fn a_flipped_bit_in_a_sealed_segment_is_met_by_every_kind_of_read_and_by_the_scr
 #[test]
 fn an_index_that_is_missing_or_flipped_anywhere_is_rebuilt() {
     let index = first_file().with_extension("index");
-    let stored = sealed().bytes(&index).unwrap();
+    // It is stored again, without the times of the appends.
+    let entries_of = |disk: &SimulatedDisk| Some(disk.bytes(&index)?.split_off(79));
+    let stored = entries_of(&sealed());
+    assert!(stored.as_ref().is_some_and(|it| !it.is_empty()));
     let whole = entries(&open(&sealed(), &small_segments()).unwrap());
     for byte in 0..120 {
         let disk = sealed();
         disk.flip_bit(&index, byte, 5).unwrap();
         let log = open(&disk, &small_segments()).unwrap();
         assert_eq!(entries(&log), whole, "byte {byte}");
-        assert_eq!(disk.bytes(&index).as_ref(), Some(&stored), "byte {byte}");
+        assert_eq!(entries_of(&disk), stored, "byte {byte}");
     }
-    for (free, expected) in [(1 << 30, Some(stored)), (1 << 20, None)] {
+    for (free, expected) in [(1 << 30, stored), (1 << 20, None)] {
         let disk = sealed();
         disk.mount().remove_file(&index).unwrap();
         disk.leave_free(free);
         assert_eq!(entries(&open(&disk, &small_segments()).unwrap()), whole);
-        assert_eq!(disk.bytes(&index), expected, "{free} bytes are free");
+        assert_eq!(entries_of(&disk), expected, "{free} bytes are free");
     }
 }
 
