@@ -1,6 +1,6 @@
 //! Allocates ports before brokers bind them, since each broker needs its peers' ports, and holds those of stopped ones.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use tokio::net::TcpSocket;
@@ -20,7 +20,9 @@ pub fn free_port() -> u16 {
     for _ in 0..COUNT {
         let offset = begin.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed));
         let port = u16::try_from(FIRST + offset % COUNT).expect("the range ends below 65536");
-        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
+        // Without `SO_REUSEADDR`, so that a held port counts as taken.
+        let probe = TcpSocket::new_v4().expect("a socket");
+        if probe.bind((Ipv4Addr::LOCALHOST, port).into()).is_ok() {
             return port;
         }
     }
