@@ -137,6 +137,20 @@ async fn a_broker_without_a_leader_is_left_only_for_one_that_accepts_a_connectio
     }
 }
 
+#[tokio::test]
+async fn the_search_for_another_broker_goes_on_while_the_producer_backs_off() {
+    let addresses = [serve(i64::MAX).await, serve(0).await];
+    let client = Client::connect_to_any(&addresses, Default::default()).unwrap();
+    let settings = BatchProducerSettings {
+        idempotent: false,
+        delivery_timeout: Duration::from_secs(3),
+        ..BatchProducerSettings::default()
+    };
+    let producer = BatchProducer::open(&client, settings);
+    let delivery = producer.send(OutgoingBatch::of_values(0, &[""])).await;
+    delivery.unwrap().await.unwrap();
+}
+
 /// Linux drops the packets of connections beyond the backlog.
 #[cfg(target_os = "linux")]
 async fn silent_address() -> (String, impl Sized) {
