@@ -1,11 +1,14 @@
 //! Verifies one partition, and rebuilds the state that a broker needs to open it.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use model::batch::control::{self, ControlKind};
 use model::{Offset, PartitionIndex, ReplicaId, Timestamp, TopicId};
 use queues::QueueNumber;
-use replication::offline::{PartitionReplay, StoredGroupName, StoredGroupState, repair_fence};
+use replication::offline::{
+    PartitionReplay, StoredGroupName, StoredGroupState, members_in, repair_fence,
+};
 use segment_log::SettledEnd;
 use segment_log::salvage::{SalvageDirectory, SalvagedEntry};
 use topology::{QueuePath, Topology};
@@ -22,6 +25,10 @@ pub(crate) struct SalvagedPartition {
     pub(crate) number: PartitionIndex,
     pub(crate) group: SurveyedGroup,
     pub(crate) members: Vec<ReplicaId>,
+    /// Every member that its newest state or a later entry names.
+    pub(crate) named: BTreeSet<ReplicaId>,
+    /// Whether lost entries may have made another replica the leader.
+    pub(crate) may_have_moved: bool,
     /// Whether its snapshot is lost, and no stored state replaces it.
     is_made_up: bool,
     /// The queues that have state here, with the revisions of their settings.
@@ -58,6 +65,8 @@ impl SalvagedPartition {
             topic,
             number,
             members: Vec::new(),
+            named: BTreeSet::new(),
+            may_have_moved: false,
             is_made_up: false,
             queues: Vec::new(),
             last_queue: 0,
@@ -160,10 +169,12 @@ impl SalvagedPartition {
             let offsets = log.replace_markers(&Vec::from_iter(markers));
             self.unmarked = lost.into_iter().map(|(it, _)| it).zip(offsets).collect();
         }
+        self.named.extend(replay.members());
         let mut lost_end = Offset::ZERO;
         let mut is_first_gap = self.lost_changes.is_some();
         log.visit(from, |entry| match entry {
             SalvagedEntry::Batch(index, batch) => {
+                self.named.extend(members_in(batch).unwrap_or_default());
                 (replay.apply(index, batch)).map_err(|error| undecodable(error.to_string()))
             }
             SalvagedEntry::Loss(lost) => {
@@ -292,6 +303,11 @@ impl SalvagedPartition {
                     ..loss(RepairLossKind::Messages, Some(count), text)
                 }),
         );
+        if self.may_have_moved {
+            let text =
+                "if another broker led it before its move was called off, the records that it took";
+            all.push(loss(RepairLossKind::Unknown, None, text.to_owned()));
+        }
         let has_queues = is_queue_log || !self.queues.is_empty();
         let consequence = match has_queues {
             true => "settled messages may be delivered again",

@@ -175,12 +175,17 @@ impl RepairPlan {
                 None if !has_forgotten || state.was_deleted(topic) => continue,
                 _ => {}
             }
-            let partition = SalvagedPartition::read(&self.directory, (topic, number), replica)?;
+            let mut partition = SalvagedPartition::read(&self.directory, (topic, number), replica)?;
             let is_sole = match placed.filter(|placed| placed.is_moving()) {
                 // The move waits for this repair once the others have left the group. A new replica may have replayed
                 // only an earlier time as the only member.
+                Some(placed) if partition.is_known_sole(replica) => {
+                    placed.moved_from.contains(&replica)
+                }
+                // Nor can a move end that was called off because its only source does not open.
                 Some(placed) => {
-                    placed.moved_from.contains(&replica) && partition.is_known_sole(replica)
+                    partition.may_have_moved = true;
+                    placed.moved_from == [replica] && partition.named.iter().eq([&replica])
                 }
                 None => partition.members.iter().all(|member| *member == replica),
             };

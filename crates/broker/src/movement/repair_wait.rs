@@ -40,7 +40,7 @@ pub(super) async fn problem(broker: &Broker, moving: &MovingPartition) -> Option
         let away = broker.unreachable();
         let remedy = match holders.iter().find(|it| away.contains(it)) {
             Some(holder) => format!("start broker {holder}, which may have a good copy"),
-            None => "if the leader logs that every replica is damaged there, reduce the topic to one replica, stop this partition's broker, and give the records up with `strand log repair`".to_owned(),
+            None => "if the leader logs that every replica is damaged there, reduce the topic to one replica, on a broker that had this partition before the move, stop that broker, and give the records up with `strand log repair`".to_owned(),
         };
         let damaged = damaged.display();
         format!(

@@ -1,6 +1,6 @@
 //! Damaged files, with and without other replicas.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use broker::ReassignmentRequest;
 use broker_fixture::{
@@ -8,7 +8,8 @@ use broker_fixture::{
     start,
 };
 use model::{BrokerId, GroupId, ReplicaId};
-use salvage::{DiskOwner, RepairPlan, RepairVerdict};
+use peers::RequestKind;
+use salvage::{DiskOwner, RepairLossKind, RepairPlan, RepairVerdict};
 use segment_log::disk::SimulatedDisk;
 
 use crate::cluster::{delete_for_good, settled};
@@ -197,16 +198,102 @@ async fn the_offline_repair_leaves_the_target_of_a_move_alone_while_others_vote(
     let group = replica_of(stage.broker(staying), "t").await;
     let log = group.log().path().to_owned();
     drop(group);
-    stage.network.alter(|_, _, request| {
-        if matches!(request.group, GroupId::Log { .. }) && !request.entries.is_empty() {
-            request.head = Default::default();
-        }
-    });
+    block_entries(&stage, || true);
     begin_move(&stage, staying, &[staying]).await;
     let owner = owner_of(&stage, staying);
     stage.stop(staying).await;
     harm(stage.disk(staying), &log, ".log", FileHarm::CutTo(70));
     let plan = RepairPlan::read(stage.disk(staying).mount(), Some(owner), false);
+    assert_eq!(plan.unwrap().report().verdict(), RepairVerdict::Whole);
+}
+
+/// A stage whose topic has one replica, on broker 0, and the path of that log.
+async fn sole_among_peers() -> (Stage, PathBuf) {
+    let stage = settled(3, "fsync").await;
+    begin_move(&stage, 0, &[0]).await;
+    stage.settled().await;
+    // So that its snapshot names it alone.
+    stage.produce("t", keyed(&["b=1"])).await;
+    compact(stage.broker(0), "t", 1).await;
+    let group = replica_of(stage.broker(0), "t").await;
+    let log = group.log().path().to_owned();
+    (stage, log)
+}
+
+/// Keeps the entries of partitions from all followers.
+fn block_entries(stage: &Stage, when: impl Fn() -> bool + Send + Sync + 'static) {
+    stage.network.alter(move |_, _, request| {
+        let has_entries = request.kind == RequestKind::Append && !request.entries.is_empty();
+        if has_entries && matches!(request.group, GroupId::Log { .. }) && when() {
+            request.head = Default::default();
+        }
+    });
+}
+
+#[tokio::test]
+async fn a_sole_replica_is_repaired_after_the_move_that_its_damage_held_up_is_called_off() {
+    let (mut stage, log) = sole_among_peers().await;
+    stage.produce("t", keyed(&["c=lost"])).await;
+    stage.stop(0).await;
+    harm(stage.disk(0), &log, ".log", FileHarm::CutTo(70));
+    stage.start(0).await;
+    begin_move(&stage, 0, &[1]).await;
+    begin_move(&stage, 0, &[0]).await;
+    let owner = owner_of(&stage, 0);
+    stage.stop(0).await;
+    let plan = RepairPlan::read(stage.disk(0).mount(), Some(owner), false);
+    let lost = plan.unwrap().commit().unwrap().lost;
+    let warns = lost.iter().any(|it| it.kind == RepairLossKind::Unknown);
+    assert!(warns, "{lost:?}");
+    stage.start(0).await;
+    stage.settled().await;
+    stage.produce("t", keyed(&["c=2"])).await;
+    assert_eq!(stage.values("t").await, ["secret", "1", "2"]);
+}
+
+#[tokio::test]
+async fn the_offline_repair_leaves_the_source_of_a_move_alone_once_another_has_joined() {
+    let (mut stage, log) = sole_among_peers().await;
+    block_entries(&stage, || true);
+    let group = replica_of(stage.broker(0), "t").await;
+    begin_move(&stage, 0, &[1]).await;
+    eventually("it has a learner", async || {
+        !group.members().learners.is_empty()
+    })
+    .await;
+    drop(group);
+    stage.produce("t", keyed(&["c=lost"])).await;
+    stage.stop(0).await;
+    let (file, bytes) = stage.disk(0).files(&log, ".log").unwrap().pop().unwrap();
+    let at = bytes.windows(4).position(|it| it == b"lost").unwrap();
+    stage.disk(0).flip_bit(&file, at as u64, 0).unwrap();
+    stage.start(0).await;
+    begin_move(&stage, 0, &[0]).await;
+    let owner = owner_of(&stage, 0);
+    stage.stop(0).await;
+    let plan = RepairPlan::read(stage.disk(0).mount(), Some(owner), false);
+    assert_eq!(plan.unwrap().report().verdict(), RepairVerdict::Whole);
+}
+
+#[tokio::test]
+async fn the_offline_repair_leaves_a_returning_replica_alone_that_knows_only_its_time_as_sole() {
+    let (mut stage, log) = sole_among_peers().await;
+    begin_move(&stage, 0, &[1]).await;
+    stage.settled().await;
+    let is_there = |stage: &Stage| stage.disk(0).mount().exists(&log).unwrap();
+    eventually("it is deleted", async || !is_there(&stage)).await;
+    let (disk, snapshot) = (stage.disk(0).clone(), log.join("snapshot"));
+    block_entries(&stage, move || disk.bytes(&snapshot).is_some());
+    begin_move(&stage, 0, &[0]).await;
+    eventually("it has the snapshot", async || {
+        let group = replica_of(stage.broker(0), "t").await;
+        group.members().voters == [ReplicaId::new(stage.replica(0))].into()
+    })
+    .await;
+    let owner = owner_of(&stage, 0);
+    stage.stop(0).await;
+    harm(stage.disk(0), &log, ".settled", FileHarm::Flip(70));
+    let plan = RepairPlan::read(stage.disk(0).mount(), Some(owner), false);
     assert_eq!(plan.unwrap().report().verdict(), RepairVerdict::Whole);
 }
 
