@@ -86,6 +86,8 @@ pub struct StoredGroupState {
     pub end_offset: Offset,
     /// The voters and learners.
     pub members: Vec<ReplicaId>,
+    /// The voters, of both halves during a change.
+    pub voters: Vec<ReplicaId>,
     /// The state machine's bytes.
     pub machine: Bytes,
     /// Whether it is a snapshot whose records are in settled files, and not deleted.
@@ -101,6 +103,7 @@ impl StoredGroupState {
             last: from_raft(position.last?).ok()?,
             end_offset: position.high_watermark,
             members: replicas(position.membership.membership()),
+            voters: voters_in(position.membership.membership()),
             machine: bytes,
             relies_on_settled,
         })
@@ -119,18 +122,19 @@ impl StoredGroupState {
             last,
             end_offset,
             members: vec![sole],
+            voters: vec![sole],
             machine: machine.freeze(),
             relies_on_settled: false,
         }
     }
 
-    /// The bytes of a checkpoint or snapshot, in which all members vote.
+    /// The bytes of a checkpoint or snapshot, without the learners.
     pub fn encode(&self) -> Bytes {
         let last = Some(to_raft(self.last));
         let position = AppliedPosition {
             last,
             high_watermark: self.end_offset,
-            membership: StoredMembership::new(last, voters(&self.members)),
+            membership: StoredMembership::new(last, voters(&self.voters)),
         };
         let mut bytes = BytesMut::new();
         position.encode(&mut bytes);
@@ -190,9 +194,9 @@ impl PartitionReplay {
         machine.downcast_mut()
     }
 
-    /// The voters and learners.
-    pub fn members(&self) -> Vec<ReplicaId> {
-        replicas(self.applied.position.membership.membership())
+    /// The voters, of both halves during a change.
+    pub fn voters(&self) -> Vec<ReplicaId> {
+        voters_in(self.applied.position.membership.membership())
     }
 
     /// The first offset that clients may read.
@@ -237,6 +241,10 @@ pub fn repair_fence() -> Batch {
 
 fn replicas(members: &Membership) -> Vec<ReplicaId> {
     members.nodes().map(|(id, _)| ReplicaId::new(*id)).collect()
+}
+
+fn voters_in(members: &Membership) -> Vec<ReplicaId> {
+    members.voter_ids().map(ReplicaId::new).collect()
 }
 
 fn voters(replicas: &[ReplicaId]) -> Membership {

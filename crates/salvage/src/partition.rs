@@ -1,6 +1,5 @@
 //! Verifies one partition, and rebuilds the state that a broker needs to open it.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use model::batch::control::{self, ControlKind};
@@ -24,9 +23,9 @@ pub(crate) struct SalvagedPartition {
     pub(crate) topic: TopicId,
     pub(crate) number: PartitionIndex,
     pub(crate) group: SurveyedGroup,
-    pub(crate) members: Vec<ReplicaId>,
-    /// Every member that its newest state or a later entry names.
-    pub(crate) named: BTreeSet<ReplicaId>,
+    pub(crate) voters: Vec<ReplicaId>,
+    /// The same without the entries that fill gaps, which name this replica alone.
+    pub(crate) stored_voters: Vec<ReplicaId>,
     /// Whether lost entries may have made another replica the leader.
     pub(crate) may_have_moved: bool,
     /// Whether its snapshot is lost, and no stored state replaces it.
@@ -64,8 +63,8 @@ impl SalvagedPartition {
             group: SurveyedGroup::read(directory, name, replica)?,
             topic,
             number,
-            members: Vec::new(),
-            named: BTreeSet::new(),
+            voters: Vec::new(),
+            stored_voters: Vec::new(),
             may_have_moved: false,
             is_made_up: false,
             queues: Vec::new(),
@@ -83,7 +82,7 @@ impl SalvagedPartition {
         let lost_settled = partition.salvage_settled()?;
         partition.is_made_up = partition.replace_lost_snapshot(replica)?;
         let mut replay = partition.replay()?;
-        partition.members = replay.members();
+        partition.voters = replay.voters();
         let losses = partition.group.log.losses();
         let lost: Vec<_> = losses.map(|lost| lost.offsets.clone()).collect();
         let start = replay.log_start();
@@ -103,9 +102,9 @@ impl SalvagedPartition {
         Ok(partition)
     }
 
-    /// Whether the stored entries say so. What replaces a lost entry or snapshot always names `replica` alone.
-    pub(crate) fn is_known_sole(&self, replica: ReplicaId) -> bool {
-        self.members == [replica] && !self.is_made_up && self.group.log.losses().next().is_none()
+    /// Whether entries or the snapshot are lost, which may have named other voters.
+    pub(crate) fn has_gaps(&self) -> bool {
+        self.is_made_up || self.group.log.losses().next().is_some()
     }
 
     /// Returns the offsets whose records are lost.
@@ -169,15 +168,19 @@ impl SalvagedPartition {
             let offsets = log.replace_markers(&Vec::from_iter(markers));
             self.unmarked = lost.into_iter().map(|(it, _)| it).zip(offsets).collect();
         }
-        self.named.extend(replay.members());
-        let mut lost_end = Offset::ZERO;
+        self.stored_voters = replay.voters();
+        let (mut lost_end, mut fillers_end) = (Offset::ZERO, from);
         let mut is_first_gap = self.lost_changes.is_some();
         log.visit(from, |entry| match entry {
             SalvagedEntry::Batch(index, batch) => {
-                self.named.extend(members_in(batch).unwrap_or_default());
-                (replay.apply(index, batch)).map_err(|error| undecodable(error.to_string()))
+                (replay.apply(index, batch)).map_err(|error| undecodable(error.to_string()))?;
+                if index >= fillers_end && members_in(batch).is_some() {
+                    self.stored_voters = replay.voters();
+                }
+                Ok::<_, OfflineRepairError>(())
             }
             SalvagedEntry::Loss(lost) => {
+                fillers_end = lost.first.plus(lost.count);
                 let others = lost.count - u64::from(!lost.offsets.is_empty()).min(lost.count);
                 self.lost_changes = self.lost_changes.map(|count| count + others);
                 if !lost.offsets.is_empty() {

@@ -165,6 +165,7 @@ impl RepairPlan {
         has_forgotten: bool,
     ) -> Result<Vec<SalvagedPartition>, OfflineRepairError> {
         let (replica, mut partitions) = (self.owner.replica, Vec::new());
+        let is_alone = |voters: &[ReplicaId]| voters.iter().all(|voter| *voter == replica);
         for (topic, number) in stored {
             let placed = state.topic(topic).and_then(|topic| topic.partition(number));
             match placed {
@@ -177,17 +178,16 @@ impl RepairPlan {
             }
             let mut partition = SalvagedPartition::read(&self.directory, (topic, number), replica)?;
             let is_sole = match placed.filter(|placed| placed.is_moving()) {
-                // The move waits for this repair once the others have left the group. A new replica may have replayed
-                // only an earlier time as the only member.
-                Some(placed) if partition.is_known_sole(replica) => {
-                    placed.moved_from.contains(&replica)
-                }
-                // Nor can a move end that was called off because its only source does not open.
-                Some(placed) => {
+                // A move that was called off because its only source is damaged cannot end without this repair.
+                Some(placed) if partition.has_gaps() => {
                     partition.may_have_moved = true;
-                    placed.moved_from == [replica] && partition.named.iter().eq([&replica])
+                    placed.moved_from == [replica] && is_alone(&partition.stored_voters)
                 }
-                None => partition.members.iter().all(|member| *member == replica),
+                // Nor can one whose other voters have left. A new replica may have replayed only an earlier time alone.
+                Some(placed) => {
+                    placed.moved_from.contains(&replica) && partition.voters == [replica]
+                }
+                None => is_alone(&partition.voters),
             };
             match is_sole {
                 true => partitions.push(partition),

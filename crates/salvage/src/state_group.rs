@@ -183,6 +183,7 @@ impl StateHistory {
             last,
             end_offset: log.end_offset(),
             members: vec![replica],
+            voters: vec![replica],
             machine,
             relies_on_settled: false,
         };

@@ -9,7 +9,7 @@ use broker_fixture::{
 };
 use model::{BrokerId, GroupId, ReplicaId};
 use peers::RequestKind;
-use salvage::{DiskOwner, RepairLossKind, RepairPlan, RepairVerdict};
+use salvage::{DiskOwner, RepairLossKind, RepairPlan, RepairReport, RepairVerdict};
 use segment_log::disk::SimulatedDisk;
 
 use crate::cluster::{delete_for_good, settled};
@@ -230,49 +230,79 @@ fn block_entries(stage: &Stage, when: impl Fn() -> bool + Send + Sync + 'static)
     });
 }
 
-#[tokio::test]
-async fn a_sole_replica_is_repaired_after_the_move_that_its_damage_held_up_is_called_off() {
-    let (mut stage, log) = sole_among_peers().await;
-    stage.produce("t", keyed(&["c=lost"])).await;
+/// Restarts broker 0 with the record `lost` damaged.
+async fn damage_the_record(stage: &mut Stage, log: &Path) {
     stage.stop(0).await;
-    harm(stage.disk(0), &log, ".log", FileHarm::CutTo(70));
+    let mut files = stage.disk(0).files(log, ".log").unwrap().into_iter();
+    let found =
+        files.find_map(|(file, bytes)| Some((file, memchr::memmem::find(&bytes, b"lost")?)));
+    let (file, at) = found.unwrap();
+    stage.disk(0).flip_bit(&file, at as u64, 0).unwrap();
     stage.start(0).await;
-    begin_move(&stage, 0, &[1]).await;
-    begin_move(&stage, 0, &[0]).await;
-    let owner = owner_of(&stage, 0);
+}
+
+/// Moves the partition back to broker 0, stops that, and repairs its directory.
+async fn call_off_and_repair(stage: &mut Stage) -> RepairReport {
+    begin_move(stage, 0, &[0]).await;
+    let owner = owner_of(stage, 0);
     stage.stop(0).await;
     let plan = RepairPlan::read(stage.disk(0).mount(), Some(owner), false);
-    let lost = plan.unwrap().commit().unwrap().lost;
-    let warns = lost.iter().any(|it| it.kind == RepairLossKind::Unknown);
-    assert!(warns, "{lost:?}");
-    stage.start(0).await;
-    stage.settled().await;
-    stage.produce("t", keyed(&["c=2"])).await;
-    assert_eq!(stage.values("t").await, ["secret", "1", "2"]);
+    plan.unwrap().commit().unwrap()
 }
 
 #[tokio::test]
-async fn the_offline_repair_leaves_the_source_of_a_move_alone_once_another_has_joined() {
+async fn a_sole_replica_is_repaired_after_the_move_that_its_damage_held_up_is_called_off() {
+    for learner in ["none", "in an entry", "in a checkpoint"] {
+        let (mut stage, log) = sole_among_peers().await;
+        block_entries(&stage, || true);
+        if learner != "none" {
+            let group = replica_of(stage.broker(0), "t").await;
+            begin_move(&stage, 0, &[1]).await;
+            eventually("it has a learner", async || {
+                !group.members().learners.is_empty()
+            })
+            .await;
+        }
+        if learner == "in a checkpoint" {
+            let group = replica_of(stage.broker(0), "t").await;
+            assert!(group.log().roll().unwrap());
+            stage.produce("t", keyed(&["b=1"])).await;
+            let base = group.log().segments().pop().unwrap().base_index;
+            eventually("it is stored", async || {
+                group.log().checkpoints().unwrap().contains(&base)
+            })
+            .await;
+        }
+        stage.produce("t", keyed(&["c=lost"])).await;
+        damage_the_record(&mut stage, &log).await;
+        begin_move(&stage, 0, &[1]).await;
+        let lost = call_off_and_repair(&mut stage).await.lost;
+        let warns = lost.iter().any(|it| it.kind == RepairLossKind::Unknown);
+        assert!(warns, "{learner}: {lost:?}");
+        stage.start(0).await;
+        stage.settled().await;
+        stage.produce("t", keyed(&["c=2"])).await;
+        let mut values = stage.values("t").await;
+        values.dedup();
+        assert_eq!(values, ["secret", "1", "2"], "{learner}");
+    }
+}
+
+#[tokio::test]
+async fn the_offline_repair_leaves_the_source_of_a_move_alone_once_another_votes() {
     let (mut stage, log) = sole_among_peers().await;
-    block_entries(&stage, || true);
-    let group = replica_of(stage.broker(0), "t").await;
-    begin_move(&stage, 0, &[1]).await;
-    eventually("it has a learner", async || {
-        !group.members().learners.is_empty()
-    })
-    .await;
-    drop(group);
     stage.produce("t", keyed(&["c=lost"])).await;
-    stage.stop(0).await;
-    let (file, bytes) = stage.disk(0).files(&log, ".log").unwrap().pop().unwrap();
-    let at = bytes.windows(4).position(|it| it == b"lost").unwrap();
-    stage.disk(0).flip_bit(&file, at as u64, 0).unwrap();
-    stage.start(0).await;
-    begin_move(&stage, 0, &[0]).await;
-    let owner = owner_of(&stage, 0);
-    stage.stop(0).await;
-    let plan = RepairPlan::read(stage.disk(0).mount(), Some(owner), false);
-    assert_eq!(plan.unwrap().report().verdict(), RepairVerdict::Whole);
+    let group = replica_of(stage.broker(0), "t").await;
+    let is_joint = move || group.members().voters.len() > 1;
+    block_entries(&stage, is_joint.clone());
+    begin_move(&stage, 0, &[1]).await;
+    eventually("both vote", async || is_joint()).await;
+    drop(is_joint);
+    stage.stop(1).await;
+    block_entries(&stage, || true);
+    damage_the_record(&mut stage, &log).await;
+    let report = call_off_and_repair(&mut stage).await;
+    assert_eq!(report.verdict(), RepairVerdict::Whole);
 }
 
 #[tokio::test]
