@@ -42,6 +42,9 @@ impl Injector {
 
     pub(super) async fn hit(&mut self, (fault, step): (Fault, Step)) {
         self.bring_about(step).await;
+        if fault == Fault::ReplacedDisk {
+            self.start_all().await;
+        }
         if self.wait_for(step, AMBUSH_WITHIN).await {
             self.do_harm(fault).await;
         }
@@ -65,6 +68,18 @@ impl Injector {
             }
             Step::Truncation => self.leave_entries_behind().await,
             Step::Readmission => drop(self.inject(Fault::PowerCut).await),
+        }
+    }
+
+    /// A disk is replaced only while all nodes are up, and a leader that was killed seldom is before the election ends.
+    async fn start_all(&self) {
+        let count = self.cluster.lock().nodes.len();
+        (0..count).for_each(|at| super::start_if_down(&self.cluster, at));
+        for _ in 0..100 {
+            if self.cluster.lock().may_lose_a_disk() {
+                return;
+            }
+            sleep(Duration::from_millis(2)).await;
         }
     }
 
