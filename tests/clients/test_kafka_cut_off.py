@@ -11,7 +11,7 @@ from peer_links import PeerLinks
 from scenario import AGAINST
 
 BROKERS = range(3)
-# On a quiet machine it takes 2 to 3 s. A client that stays with its broker never goes on.
+# On a quiet machine it takes 2 to 5 s. A client that stays with its broker never goes on.
 WAIT_S = 20
 QUIET = {"log_level": 0}
 
@@ -32,6 +32,9 @@ class CutOff(unittest.TestCase):
     def test_they_leave_a_broker_that_can_send_but_not_receive(self):
         self.go_on_after(lambda old, others: [(other, old) for other in others])
 
+    def test_a_consumer_that_reads_leaves_it_too(self):
+        self.go_on_after(both_ways, reads=True)
+
     def test_a_consumer_that_assigns_finds_its_offset_when_the_coordinator_is_cut_off(self):
         old = coordinator(self.settings)
         others = [id for id in BROKERS if id != old]
@@ -46,7 +49,7 @@ class CutOff(unittest.TestCase):
         consumer.assign([TopicPartition("t", 0)])
         self.assertEqual(next_offset(consumer), 1)
 
-    def go_on_after(self, cut):
+    def go_on_after(self, cut, reads=False):
         """One broker leads the partition and coordinates the group, and is the clients' only address. The partition hibernates."""
         old = coordinator(self.settings)
         others = [id for id in BROKERS if id != old]
@@ -57,10 +60,15 @@ class CutOff(unittest.TestCase):
         self.addCleanup(consumer.close)
         self.produce(producer)
         self.commit(consumer, 1)
+        if reads:
+            consumer.assign([TopicPartition("t", 0, 0)])
+            self.assertEqual(next_offset(consumer), 0)
         wait_until("it hibernates", lambda: metric(f"http://{self.cluster.http[old]}", "strandline_hibernating_partitions") == 1)
         self.links.cut(cut(old, others))
         began = time.monotonic()
         self.produce(producer)
+        if reads:
+            self.assertEqual(next_offset(consumer), 1)
         self.commit(consumer, 2)
         print(f"went on after {time.monotonic() - began:.1f} s", end=" ")
 

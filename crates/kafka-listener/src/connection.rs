@@ -278,6 +278,12 @@ impl ConnectionIo<'_> {
         let caller = state.handlers.login.begin_request(api)?;
         let call = self.context(&mut asked, caller);
         let reply = self.answer(asked, &call, state).await?;
+        if api == Api::ApiVersions && state.handlers.is_librdkafka {
+            let wait = self.listener.sent_away.wait_of(&self.client.host, since);
+            if !wait.is_zero() {
+                Box::pin(sleep(wait)).await;
+            }
+        }
         if let KafkaReply::Produced(produced) = &reply
             && !produced.may_be_pipelined()
         {

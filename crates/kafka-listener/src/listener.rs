@@ -14,6 +14,7 @@ use crate::connection::{KafkaConnection, MigratingConnection};
 use crate::load::CoreLoad;
 use crate::login::KafkaLogin;
 use crate::meters::KafkaMeters;
+use crate::patience::HostsSentAway;
 use crate::self_probe::ProbeClientId;
 use crate::settings::KafkaListenerSettings;
 use crate::share_sessions::ShareSessions;
@@ -26,6 +27,7 @@ pub struct KafkaProtocolListener {
     pub(crate) meters: KafkaMeters,
     pub(crate) own_call: ProbeClientId,
     pub(crate) load: CoreLoad,
+    pub(crate) sent_away: HostsSentAway,
     pub(crate) share_sessions: Arc<ShareSessions>,
 }
 
@@ -46,6 +48,7 @@ impl KafkaProtocolListener {
             meters: KafkaMeters::default(),
             own_call: ProbeClientId::default(),
             load: CoreLoad::default(),
+            sent_away: HostsSentAway::default(),
             share_sessions: Arc::default(),
         })
     }

@@ -123,6 +123,7 @@ impl ConnectionIo<'_> {
     async fn send_away(&self) -> KafkaCloseReason {
         self.listener.meters.sent_away.increment(1);
         sleep(LAST_RESPONSE_LINGER).await;
+        (self.listener.sent_away).record(&self.client.host, Instant::now());
         let reason = "the client must ask another broker for its leader or coordinator";
         io::Error::new(io::ErrorKind::ConnectionAborted, reason).into()
     }

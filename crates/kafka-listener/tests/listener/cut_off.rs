@@ -1,5 +1,8 @@
 //! A broker disconnects a client that misses a leader only if another broker may know one.
 
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
 use broker::{CommitOffsets, NewOffset};
 use broker_fixture::{Stage, eventually, eventually_some, name};
 use kafka_listener::{KafkaListenerSettings, KafkaProtocolListener};
@@ -30,7 +33,11 @@ pub(crate) async fn connect_with(
     broker: u32,
     settings: KafkaListenerSettings,
 ) -> Client {
-    let kafka = KafkaProtocolListener::new(stage.queues(broker).clone(), settings);
+    let queues = stage.queues(broker).clone();
+    connect_to(KafkaProtocolListener::new(queues, settings)).await
+}
+
+async fn connect_to(kafka: Arc<KafkaProtocolListener>) -> Client {
     let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let stream = TcpStream::connect(port.local_addr().unwrap())
         .await
@@ -44,13 +51,16 @@ pub(crate) async fn connect_with(
     Client::new(stream)
 }
 
-async fn connect_librdkafka(stage: &Stage, broker: u32) -> Client {
-    let hello = ApiVersionsRequest {
-        client_software_name: "librdkafka".to_owned(),
+fn hello_of(software: &str) -> ApiVersionsRequest {
+    ApiVersionsRequest {
+        client_software_name: software.to_owned(),
         client_software_version: "2.16.0".to_owned(),
-    };
+    }
+}
+
+async fn connect_librdkafka(stage: &Stage, broker: u32) -> Client {
     let mut client = connect(stage, broker).await;
-    client.ask(&hello, 3).await;
+    client.ask(&hello_of("librdkafka"), 3).await;
     client
 }
 
@@ -229,18 +239,51 @@ async fn a_forwarded_request_names_each_partition_once_and_not_too_many() {
     }
 }
 
-#[tokio::test]
-async fn only_librdkafka_is_sent_away_if_the_broker_cannot_get_its_offsets() {
-    let stage = Stage::calm(3).await;
-    let group = GroupName::new("g").unwrap();
-    let known = async || stage.broker(0).coordinator_of(&group);
+/// Cuts a broker off from the group's coordinator, and returns it.
+async fn lose_coordinator(stage: &Stage, group: &GroupName) -> u32 {
+    let known = async || stage.broker(0).coordinator_of(group);
     let lost = (eventually_some("it has a coordinator", known).await.get() + 1) % 3;
     stage.cut_off(lost);
     for broker in (0..3).filter(|other| *other != lost) {
         stage.gossip.set_gone(BrokerId::new(broker), true);
     }
-    let is_lost = async || stage.broker(lost).coordinator_of(&group).is_none();
+    let is_lost = async || stage.broker(lost).coordinator_of(group).is_none();
     eventually("it knows no coordinator", is_lost).await;
+    lost
+}
+
+#[tokio::test]
+async fn librdkafka_that_comes_back_at_once_waits_until_it_has_picked_another_broker() {
+    let stage = Stage::calm(3).await;
+    let lost = lose_coordinator(&stage, &GroupName::new("g").unwrap()).await;
+    let settings = KafkaListenerSettings::new(1 << 20, 8 << 20);
+    let kafka = KafkaProtocolListener::new(stage.queues(lost).clone(), settings);
+    let find = FindCoordinatorRequest {
+        key: "g".to_owned(),
+        ..FindCoordinatorRequest::default()
+    };
+    let mut client = connect_to(kafka.clone()).await;
+    // The broker closes the connection after it has received the last request that it answers.
+    let mut began = Instant::now();
+    let is_closed = async || {
+        let asked = Instant::now();
+        let is_closed = client.is_closed_by(&find, 2).await;
+        if !is_closed {
+            began = asked;
+        }
+        is_closed
+    };
+    eventually("the connection is closed", is_closed).await;
+    let mut again = connect_to(kafka).await;
+    again.ask(&hello_of("librdkafka"), 3).await;
+    assert!(began.elapsed() > Duration::from_secs(1));
+}
+
+#[tokio::test]
+async fn only_librdkafka_is_sent_away_if_the_broker_cannot_get_its_offsets() {
+    let stage = Stage::calm(3).await;
+    let group = GroupName::new("g").unwrap();
+    let lost = lose_coordinator(&stage, &group).await;
     let fetch = OffsetFetchRequest {
         group_id: group.to_string(),
         groups: vec![OffsetFetchRequestGroup {
