@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{self, Command};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -21,6 +23,8 @@ pub(crate) const BROKERS: usize = 3;
 const WHOLE_WITHIN: Duration = Duration::from_secs(300);
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const RETRIES: usize = 4;
+/// Below the ports that the kernel hands out: one of those could be taken before its server binds it.
+const PORTS: Range<u16> = 10_000..32_768;
 
 /// A broker's flags and data directory, reused across restarts.
 struct MemberConfig {
@@ -216,11 +220,17 @@ pub(crate) fn files_of(process: u32) -> Result<(usize, usize)> {
 
 /// Picks free ports in advance, because brokers must know each other's ports before they start.
 pub(crate) fn free_ports(count: usize) -> Result<Vec<u16>> {
-    let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    // Hold all listeners at once, so that no port is returned twice.
-    let listeners = (0..count).map(bind).collect::<Result<Vec<_>, _>>()?;
-    let port = |listener: &TcpListener| Ok(listener.local_addr()?.port());
-    listeners.iter().map(port).collect()
+    static TRIED: AtomicUsize = AtomicUsize::new(0);
+    let start = process::id() as usize * 100;
+    let next = |_| {
+        PORTS
+            .clone()
+            .nth((start + TRIED.fetch_add(1, Ordering::Relaxed)) % PORTS.len())
+    };
+    let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok();
+    let ports: Vec<_> = PORTS.filter_map(next).filter(is_free).take(count).collect();
+    ensure!(ports.len() == count, "no {count} free ports in {PORTS:?}");
+    Ok(ports)
 }
 
 #[cfg(test)]

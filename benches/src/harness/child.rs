@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::SocketAddr;
 use std::process::{self, ChildStdout, Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -13,7 +14,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::cpu_time::cpu_seconds;
 use super::{Pass, Resident, profile_if_asked};
 
-const READY_WITHIN: Duration = Duration::from_secs(30);
+const READY_WITHIN: Duration = Duration::from_secs(300);
 
 const STOPPED_WITHIN: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -43,24 +44,36 @@ impl Child {
         command: &mut Command,
         found: impl Fn(&str) -> Option<T>,
     ) -> Result<(Self, T)> {
+        Self::start_within(READY_WITHIN, command, found)
+    }
+
+    fn start_within<T>(
+        within: Duration,
+        command: &mut Command,
+        found: impl Fn(&str) -> Option<T>,
+    ) -> Result<(Self, T)> {
         // From here on, dropping `child` kills the process on any error.
         let mut child = Self::spawn(command.stdout(Stdio::piped()))?;
         let output = child.process.stdout.take().context("no pipe")?;
         let mut output = BufReader::new(output);
-        let deadline = Instant::now() + READY_WITHIN;
-        let mut line = String::new();
-        while Instant::now() < deadline {
-            line.clear();
-            if output.read_line(&mut line)? == 0 {
-                let status = child.process.wait()?;
-                bail!("the child ended before it was ready: {status}");
-            }
-            if let Some(value) = found(line.trim_end()) {
-                child.output = Some(output);
-                return Ok((child, value));
-            }
-        }
-        bail!("the child was not ready within {READY_WITHIN:?}")
+        let id = Pid::from_child(&child.process);
+        let (reading, has_read) = mpsc::channel::<()>();
+        // Only the end of a silent child ends the read.
+        let watchdog = thread::spawn(move || {
+            has_read.recv_timeout(within) == Err(RecvTimeoutError::Timeout)
+                && kill_process(id, Signal::KILL).is_ok()
+        });
+        let mut lines = (&mut output).lines().map_while(Result::ok);
+        let value = lines.find_map(|line| found(line.trim_end()));
+        drop(reading);
+        let is_late = watchdog.join().unwrap_or(true);
+        ensure!(!is_late, "the child was not ready within {within:?}");
+        let Some(value) = value else {
+            let status = child.process.wait()?;
+            bail!("the child ended before it was ready: {status}");
+        };
+        child.output = Some(output);
+        Ok((child, value))
     }
 
     /// Runs this executable as the server that `arguments` select, and returns its address.
@@ -172,4 +185,18 @@ pub(crate) fn exit_with_parent() {
         let _ = std::io::stdin().read_to_end(&mut rest);
         process::exit(0)
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silent_child_is_not_awaited_for_ever() {
+        // It waits for input that never comes.
+        let mut silent = Command::new("cat");
+        let started = Child::start_within(Duration::from_millis(10), &mut silent, |_| Some(()));
+        let error = started.err().unwrap().to_string();
+        assert!(error.contains("not ready within"), "{error}");
+    }
 }
