@@ -63,8 +63,8 @@ impl Child {
             has_read.recv_timeout(within) == Err(RecvTimeoutError::Timeout)
                 && kill_process(id, Signal::KILL).is_ok()
         });
-        let mut lines = (&mut output).lines().map_while(Result::ok);
-        let value = lines.find_map(|line| found(line.trim_end()));
+        let mut lines = (&mut output).lines();
+        let value = lines.find_map(|line| line.map(|line| found(line.trim_end())).transpose());
         drop(reading);
         let is_late = watchdog.join().unwrap_or(true);
         ensure!(!is_late, "the child was not ready within {within:?}");
@@ -73,7 +73,7 @@ impl Child {
             bail!("the child ended before it was ready: {status}");
         };
         child.output = Some(output);
-        Ok((child, value))
+        Ok((child, value?))
     }
 
     /// Runs this executable as the server that `arguments` select, and returns its address.
