@@ -51,16 +51,16 @@ async fn connect_to(kafka: Arc<KafkaProtocolListener>) -> Client {
     Client::new(stream)
 }
 
-fn hello_of(software: &str) -> ApiVersionsRequest {
+fn librdkafka_hello() -> ApiVersionsRequest {
     ApiVersionsRequest {
-        client_software_name: software.to_owned(),
+        client_software_name: "librdkafka".to_owned(),
         client_software_version: "2.16.0".to_owned(),
     }
 }
 
 async fn connect_librdkafka(stage: &Stage, broker: u32) -> Client {
     let mut client = connect(stage, broker).await;
-    client.ask(&hello_of("librdkafka"), 3).await;
+    client.ask(&librdkafka_hello(), 3).await;
     client
 }
 
@@ -275,7 +275,7 @@ async fn librdkafka_that_comes_back_at_once_waits_until_it_has_picked_another_br
     };
     eventually("the connection is closed", is_closed).await;
     let mut again = connect_to(kafka).await;
-    again.ask(&hello_of("librdkafka"), 3).await;
+    again.ask(&librdkafka_hello(), 3).await;
     assert!(began.elapsed() > Duration::from_secs(1));
 }
 
