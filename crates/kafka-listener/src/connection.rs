@@ -255,6 +255,7 @@ impl ConnectionIo<'_> {
                 correlation_id: 0,
                 reply: KafkaReply::SaslToken(answer),
                 since,
+                is_librdkafka: state.handlers.is_librdkafka,
                 _permit: permit,
             };
             return Ok((response, Duration::ZERO));
@@ -279,9 +280,9 @@ impl ConnectionIo<'_> {
         let call = self.context(&mut asked, caller);
         let reply = self.answer(asked, &call, state).await?;
         if api == Api::ApiVersions && state.handlers.is_librdkafka {
-            let wait = self.listener.sent_away.wait_of(&self.client.host, since);
+            let wait = (self.listener.sent_away).wait_of(&self.client.host, Instant::now());
             if !wait.is_zero() {
-                Box::pin(sleep(wait)).await;
+                let _ = Box::pin(timeout(wait, self.listener.broker.wait_for_shutdown())).await;
             }
         }
         if let KafkaReply::Produced(produced) = &reply
@@ -300,6 +301,7 @@ impl ConnectionIo<'_> {
             correlation_id,
             reply,
             since,
+            is_librdkafka: state.handlers.is_librdkafka,
             _permit: permit,
         };
         Ok((response, call.throttle_time()))

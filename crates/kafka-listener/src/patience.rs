@@ -15,7 +15,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(3);
 /// librdkafka picks a broker to ask once a second, among those that have answered its `ApiVersions`.
 const KEPT_AWAY_FOR: Duration = Duration::from_millis(1_500);
 
-/// The hosts of the clients that were just disconnected.
+/// The hosts on which librdkafka was just disconnected because it missed a leader or coordinator.
 #[derive(Debug, Default)]
 pub(crate) struct HostsSentAway {
     until: Mutex<HashMap<String, Instant>>,

@@ -31,6 +31,7 @@ pub(super) struct PendingKafkaResponse {
     pub(super) correlation_id: i32,
     pub(super) reply: KafkaReply,
     pub(super) since: Instant,
+    pub(super) is_librdkafka: bool,
     pub(super) _permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -114,16 +115,20 @@ impl ConnectionIo<'_> {
                 self.send(&mut ready, &files, kept).await?;
             }
             if is_last {
+                // A healthy broker may fail to get offsets too, and must not hold up the client's neighbours for that.
+                let keeps_away = next.is_librdkafka && next.api != Api::OffsetFetch;
                 // `next` still holds every permit, so no later request is handled meanwhile.
-                return Err(self.send_away().await);
+                return Err(self.send_away(keeps_away).await);
             }
         }
     }
 
-    async fn send_away(&self) -> KafkaCloseReason {
+    async fn send_away(&self, keeps_away: bool) -> KafkaCloseReason {
         self.listener.meters.sent_away.increment(1);
         sleep(LAST_RESPONSE_LINGER).await;
-        (self.listener.sent_away).record(&self.client.host, Instant::now());
+        if keeps_away {
+            (self.listener.sent_away).record(&self.client.host, Instant::now());
+        }
         let reason = "the client must ask another broker for its leader or coordinator";
         io::Error::new(io::ErrorKind::ConnectionAborted, reason).into()
     }

@@ -16,6 +16,7 @@ use kafka_wire::messages::offset_fetch::{
 };
 use kafka_wire::{ApiRequest, ErrorCode};
 use model::{BrokerId, GroupName, Offset, PartitionIndex};
+use queue_service::QueueService;
 use tls::BrokerTls;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -51,16 +52,16 @@ async fn connect_to(kafka: Arc<KafkaProtocolListener>) -> Client {
     Client::new(stream)
 }
 
-fn librdkafka_hello() -> ApiVersionsRequest {
+fn hello_of(software: &str) -> ApiVersionsRequest {
     ApiVersionsRequest {
-        client_software_name: "librdkafka".to_owned(),
+        client_software_name: software.to_owned(),
         client_software_version: "2.16.0".to_owned(),
     }
 }
 
 async fn connect_librdkafka(stage: &Stage, broker: u32) -> Client {
     let mut client = connect(stage, broker).await;
-    client.ask(&librdkafka_hello(), 3).await;
+    client.ask(&hello_of("librdkafka"), 3).await;
     client
 }
 
@@ -252,31 +253,51 @@ async fn lose_coordinator(stage: &Stage, group: &GroupName) -> u32 {
     lost
 }
 
-#[tokio::test]
-async fn librdkafka_that_comes_back_at_once_waits_until_it_has_picked_another_broker() {
-    let stage = Stage::calm(3).await;
-    let lost = lose_coordinator(&stage, &GroupName::new("g").unwrap()).await;
+/// Has one client sent away over `request`. Returns how long after that a second one had its `ApiVersions`.
+async fn time_to_come_back(
+    queues: &Arc<QueueService>,
+    [first, second]: [&str; 2],
+    request: &impl ApiRequest,
+) -> Duration {
     let settings = KafkaListenerSettings::new(1 << 20, 8 << 20);
-    let kafka = KafkaProtocolListener::new(stage.queues(lost).clone(), settings);
-    let find = FindCoordinatorRequest {
-        key: "g".to_owned(),
-        ..FindCoordinatorRequest::default()
-    };
+    let kafka = KafkaProtocolListener::new(queues.clone(), settings);
     let mut client = connect_to(kafka.clone()).await;
+    client.ask(&hello_of(first), 3).await;
     // The broker closes the connection after it has received the last request that it answers.
     let mut began = Instant::now();
     let is_closed = async || {
         let asked = Instant::now();
-        let is_closed = client.is_closed_by(&find, 2).await;
+        let is_closed = client.is_closed_by(request, 2).await;
         if !is_closed {
             began = asked;
         }
         is_closed
     };
     eventually("the connection is closed", is_closed).await;
-    let mut again = connect_to(kafka).await;
-    again.ask(&librdkafka_hello(), 3).await;
-    assert!(began.elapsed() > Duration::from_secs(1));
+    connect_to(kafka).await.ask(&hello_of(second), 3).await;
+    began.elapsed()
+}
+
+#[tokio::test]
+async fn only_librdkafka_that_missed_a_leader_waits_when_it_comes_back_at_once() {
+    let stage = Stage::calm(3).await;
+    let lost = stage.queues(lose_coordinator(&stage, &GroupName::new("g").unwrap()).await);
+    let find = FindCoordinatorRequest {
+        key: "g".to_owned(),
+        ..FindCoordinatorRequest::default()
+    };
+    let second = Duration::from_secs(1);
+    assert!(time_to_come_back(lost, ["librdkafka"; 2], &find).await > second);
+    for clients in [["kgo", "librdkafka"], ["librdkafka", "kgo"]] {
+        let is_spared = async || time_to_come_back(lost, clients, &find).await < second;
+        eventually("other software neither waits nor causes a wait", is_spared).await;
+    }
+    let fetch = OffsetFetchRequest {
+        group_id: "g".to_owned(),
+        ..OffsetFetchRequest::default()
+    };
+    let is_spared = async || time_to_come_back(lost, ["librdkafka"; 2], &fetch).await < second;
+    eventually("a request for offsets causes no wait", is_spared).await;
 }
 
 #[tokio::test]
