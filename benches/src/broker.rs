@@ -132,9 +132,9 @@ impl Broker {
         command.args(flags).stderr(words);
         // `--amqp` as a variable: an older build, which a benchmark may compare with, would refuse the flag.
         command.env("STRAND_AMQP", "127.0.0.1:0");
-        command
-            .env("STRAND_REGISTRY", "off")
-            .env_remove("STRAND_BIN");
+        command.env("STRAND_REGISTRY", "off");
+        // The benchmarks' own variable, which the broker would take for a misspelled setting.
+        command.env_remove("STRAND_BIN");
         let started = Child::start(&mut command, ready_addresses).with_context(|| {
             let words = fs::read_to_string(&words_path).unwrap_or_default();
             format!("starting {}; it said: {words}", program.display())

@@ -14,6 +14,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::cpu_time::cpu_seconds;
 use super::{Pass, Resident, profile_if_asked};
 
+/// Long enough for a broker under valgrind, or one that opens thousands of partitions.
 const READY_WITHIN: Duration = Duration::from_secs(300);
 
 const STOPPED_WITHIN: Duration = Duration::from_secs(30);
