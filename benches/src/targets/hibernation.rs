@@ -1,5 +1,5 @@
 //! Thousands of idle partitions of three replicas on three brokers: resource use, and the duration of wake-up,
-//! elections and restart.
+//! elections and restart. For comparison, the memory of replicas that stay awake.
 
 use std::net::SocketAddr;
 use std::thread;
@@ -28,6 +28,10 @@ const PARTITIONS_PER_REQUEST: usize = 200;
 /// A partition that was woken soon takes up to two minutes to hibernate again.
 const WAIT_MAX: Duration = Duration::from_secs(300);
 
+const AWAKE: usize = 200;
+/// Enough writes to a partition to go once round openraft's queues.
+const WRITES: usize = 5_000;
+
 /// Average resource use per broker.
 struct Usage {
     anonymous_mebibytes: f64,
@@ -35,8 +39,14 @@ struct Usage {
     cpu: f64,
 }
 
-/// Takes all measurements on one cluster, in sequence.
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
+    let mut figures = idle_replicas(setup)?;
+    figures.extend(awake_replicas(setup)?);
+    Ok(figures)
+}
+
+/// Takes all measurements on one cluster, in sequence.
+fn idle_replicas(setup: &Setup) -> Result<Vec<Figure>> {
     let partitions = setup.partitions.unwrap_or(PARTITIONS);
     let mut figures = Vec::new();
     let mut note = |target, what: &str, value: f64, unit, bound| {
@@ -102,6 +112,24 @@ pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
+fn awake_replicas(setup: &Setup) -> Result<Vec<Figure>> {
+    let (scratch, flags) = (Scratch::new()?, ["--hibernate-after=1h".to_owned()]);
+    let mut cluster = Cluster::start_with(&setup.broker, scratch.path(), &flags)?;
+    let empty = anonymous_mebibytes(&cluster)?;
+    cluster.create_topic(TOPIC, AWAKE, Durability::PageCache)?;
+    let after = |cluster: &Cluster, writes, what| {
+        (0..writes).try_for_each(|_| write_all(cluster.address(0)?, AWAKE))?;
+        let memory = (anonymous_mebibytes(cluster)? - empty) * 1024.0 / AWAKE as f64;
+        let what = format!("{AWAKE} awake partitions: memory of a replica after {what}");
+        anyhow::Ok(Figure::once("rest", what, memory, "KiB"))
+    };
+    let first = after(&cluster, 1, "one write")?;
+    let busy = after(&cluster, WRITES, "5,000 writes")?;
+    cluster.kill(1)?;
+    let lagging = after(&cluster, WRITES, "5,000 more that a follower lacks")?;
+    Ok(vec![first, busy, lagging])
+}
+
 fn timed(act: impl FnOnce() -> Result<()>) -> Result<Pass> {
     let began = Instant::now();
     act()?;
@@ -112,12 +140,17 @@ fn usage(cluster: &Cluster) -> Result<Usage> {
     let before = cluster.cpu_seconds()?;
     thread::sleep(WATCHED);
     let used = cluster.cpu_seconds()? - before;
-    let processes = cluster.process_ids().into_iter();
-    let anonymous = processes.map(|process| Ok(Resident::of(process)?.anonymous));
     Ok(Usage {
-        anonymous_mebibytes: anonymous.sum::<Result<f64>>()? / BROKERS as f64,
+        anonymous_mebibytes: anonymous_mebibytes(cluster)?,
         cpu: used / WATCHED.as_secs_f64() / BROKERS as f64,
     })
+}
+
+/// The average of the running brokers.
+fn anonymous_mebibytes(cluster: &Cluster) -> Result<f64> {
+    let processes = cluster.process_ids();
+    let each = (processes.iter()).map(|process| Ok(Resident::of(*process)?.anonymous));
+    Ok(each.sum::<Result<f64>>()? / processes.len() as f64)
 }
 
 /// Writes a batch to each partition in turn. Returns the latencies in milliseconds.
