@@ -14,7 +14,7 @@ use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::{CreateTopicRequest, DescribeClusterRequest};
 
 use crate::broker::{Broker, Durability, LISTENERS, PEER_LISTENER, connected, with_topics};
-use crate::harness::{Pass, concurrently, measure_processes};
+use crate::harness::{Pass, Resident, concurrently, measure_processes};
 
 /// The number of brokers, and the replication factor.
 pub(crate) const BROKERS: usize = 3;
@@ -163,6 +163,12 @@ impl Cluster {
     /// Total CPU seconds of the running brokers so far.
     pub(crate) fn cpu_seconds(&self) -> Result<f64> {
         self.running().map(Broker::cpu_seconds).sum()
+    }
+
+    /// Total anonymous memory of the running brokers.
+    pub(crate) fn anonymous_mebibytes(&self) -> Result<f64> {
+        let processes = self.process_ids().into_iter();
+        processes.map(|id| Ok(Resident::of(id)?.anonymous)).sum()
     }
 
     /// Sends SIGKILL to one broker.

@@ -20,7 +20,7 @@ use super::Setup;
 use super::deep_queue::disk_bytes;
 use crate::broker::{Durability, connected};
 use crate::cluster::{Cluster, POLL_INTERVAL, files_of};
-use crate::harness::{Bound, Figure, Resident, Scratch};
+use crate::harness::{Bound, Figure, Scratch};
 use crate::load::{QueueAt, WINDOW, block_on};
 use crate::wire::AmqpConnection;
 
@@ -184,13 +184,13 @@ fn after_drain(setup: &Setup) -> Result<Figure> {
     let server = cluster.any()?.amqp_address()?;
     AmqpConnection::open(server)?.declare("drained", &FieldTable::default())?;
     cluster.await_whole()?;
-    let before = memory(&cluster)?;
+    let before = cluster.anonymous_mebibytes()?;
     fill_and_drain(server, "drained", DRAINED_MESSAGES)?;
-    let at_once = memory(&cluster)?;
+    let at_once = cluster.anonymous_mebibytes()?;
     thread::sleep(AT_REST);
     let what = format!("anonymous memory of three brokers, {DRAINED_MESSAGES} messages drained");
     let note = format!("after {AT_REST:?}; {at_once:.1} MiB at the end of the drain");
-    let figure = Figure::once(TARGET, what, memory(&cluster)?, "MiB");
+    let figure = Figure::once(TARGET, what, cluster.anonymous_mebibytes()?, "MiB");
     Ok(figure.over_once("before the fill", before).with_note(note))
 }
 
@@ -203,12 +203,8 @@ fn sizes(cluster: &Cluster, home: &Path, disk_peak: u64) -> Result<[f64; SIZES.l
         mappings += its_mappings;
     }
     let (files, disk) = (entries(home) as f64, disk_peak as f64 / f64::from(1 << 20));
-    Ok([memory(cluster)?, open as f64, mappings as f64, files, disk])
-}
-
-fn memory(cluster: &Cluster) -> Result<f64> {
-    let processes = cluster.process_ids().into_iter();
-    processes.map(|id| Ok(Resident::of(id)?.anonymous)).sum()
+    let memory = cluster.anonymous_mebibytes()?;
+    Ok([memory, open as f64, mappings as f64, files, disk])
 }
 
 /// The number of files and directories below a path.

@@ -13,7 +13,7 @@ use rpc::v1::{ProduceBatch, ProduceRequest};
 use super::Setup;
 use crate::broker::{Durability, connected};
 use crate::cluster::{BROKERS, Cluster, POLL_INTERVAL, files_of};
-use crate::harness::{Bound, Figure, Pass, Resident, Scratch, Spread, wait_for};
+use crate::harness::{Bound, Figure, Pass, Scratch, Spread, wait_for};
 use crate::load::{block_on, encoded_batch};
 use crate::wire::timed_page;
 
@@ -115,11 +115,11 @@ fn idle_replicas(setup: &Setup) -> Result<Vec<Figure>> {
 fn awake_replicas(setup: &Setup) -> Result<Vec<Figure>> {
     let (scratch, flags) = (Scratch::new()?, ["--hibernate-after=1h".to_owned()]);
     let mut cluster = Cluster::start_with(&setup.broker, scratch.path(), &flags)?;
-    let empty = anonymous_mebibytes(&cluster)?;
+    let empty = memory_per_broker(&cluster)?;
     cluster.create_topic(TOPIC, AWAKE, Durability::PageCache)?;
     let after = |cluster: &Cluster, writes, what| {
         (0..writes).try_for_each(|_| write_all(cluster.address(0)?, AWAKE))?;
-        let memory = (anonymous_mebibytes(cluster)? - empty) * 1024.0 / AWAKE as f64;
+        let memory = (memory_per_broker(cluster)? - empty) * 1024.0 / AWAKE as f64;
         let what = format!("{AWAKE} awake partitions: memory of a replica after {what}");
         anyhow::Ok(Figure::once("rest", what, memory, "KiB"))
     };
@@ -141,16 +141,13 @@ fn usage(cluster: &Cluster) -> Result<Usage> {
     thread::sleep(WATCHED);
     let used = cluster.cpu_seconds()? - before;
     Ok(Usage {
-        anonymous_mebibytes: anonymous_mebibytes(cluster)?,
+        anonymous_mebibytes: memory_per_broker(cluster)?,
         cpu: used / WATCHED.as_secs_f64() / BROKERS as f64,
     })
 }
 
-/// The average of the running brokers.
-fn anonymous_mebibytes(cluster: &Cluster) -> Result<f64> {
-    let processes = cluster.process_ids();
-    let each = (processes.iter()).map(|process| Ok(Resident::of(*process)?.anonymous));
-    Ok(each.sum::<Result<f64>>()? / processes.len() as f64)
+fn memory_per_broker(cluster: &Cluster) -> Result<f64> {
+    Ok(cluster.anonymous_mebibytes()? / cluster.running().count() as f64)
 }
 
 /// Writes a batch to each partition in turn. Returns the latencies in milliseconds.
