@@ -427,10 +427,12 @@ impl Keeper {
             let raft = self.instances.awake().await.ok()?;
             raft.trigger().snapshot().await.ok()?;
             let mut snapshot = raft.watch_snapshot_progress();
-            snapshot.wait_until_ge(&Some(last)).await.ok()?;
+            // openraft ignores the trigger while it builds an older snapshot.
+            let built = async { snapshot.wait_until_ge(&Some(last)).await.ok() };
+            tokio::time::timeout(RETRY_INTERVAL, built).await.ok()??;
             raft.trigger().purge_log(last.index).await.ok()
         };
-        // If the instance stops, a retry notifies its successor.
+        // A retry triggers again, or notifies the successor of an instance that has stopped.
         if triggered.await.is_none() {
             return Some(false);
         }

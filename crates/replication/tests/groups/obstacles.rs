@@ -5,14 +5,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use model::{Offset, PartitionIndex, ReplicaId};
+use model::{Offset, PartitionIndex, ReplicaId, Timestamp};
 use parking_lot::Mutex;
 use replication::{GroupStart, LogGroup, LogSettings, Members, Reconfigured};
+use segment_log::SettledEnd;
 use segment_log::disk::{CacheId, DirectoryEntry, Disk, DiskFile, SimulatedDisk};
 
 use crate::harness::{
     Process, TOPIC, append, batch, read_all, set_log_start, small_segments, stamped, until,
+    until_some,
 };
+use crate::hibernation::hibernates_soon;
 use crate::network::Network;
 
 /// `EMFILE`: too many open files.
@@ -323,6 +326,44 @@ async fn a_follower_is_fed_from_sealed_segments_once_there_are_handles_again() {
     drop((group, joined));
     process.stop().await;
     follower.stop().await;
+}
+
+#[tokio::test]
+async fn a_snapshot_that_advances_while_a_purge_waits_is_purged_too() {
+    let network = Arc::new(Network::default());
+    let founders = [0, 1].map(ReplicaId::new);
+    let mut members = Vec::new();
+    for id in founders {
+        let disk = Scarce::new(SimulatedDisk::new(id.get() + 1).mount());
+        let process = Process::member_with(disk.clone(), id, network.of(id), hibernates_soon);
+        let start = GroupStart::Found(founders.to_vec());
+        let group = process.open_as(&small_segments(), start).await.unwrap();
+        members.push((process, disk, group));
+    }
+    let (_, disk, group) = until_some(|| members.iter().find(|(_, _, it)| it.serves())).await;
+    let log = group.log();
+    for _ in 0..3 {
+        append(group, batch(&"x".repeat(1_000), 1)).await;
+    }
+    until(|| group.hibernates() && log.checkpoints().unwrap().len() == 3).await;
+
+    // Raft wakes with the first snapshot, so it begins to purge before it has built that one.
+    disk.refuse(Some("start"));
+    for offset in [1, 2].map(Offset::new) {
+        let (before, term) = (log.read_snapshot().unwrap(), group.status().term);
+        let mut writer = log.settled_or_empty().writer().unwrap();
+        let settled = writer.commit(SettledEnd { offset, term }, Timestamp::from_millis(0));
+        settled.unwrap();
+        group.purge_settled();
+        until(|| log.read_snapshot().unwrap() != before && !group.hibernates()).await;
+    }
+    assert_eq!(log.ends().first_offset, Offset::ZERO);
+    disk.refuse(None);
+    until(|| log.ends().first_offset == Offset::new(2)).await;
+    for (process, _, group) in members {
+        drop(group);
+        process.stop().await;
+    }
 }
 
 /// Reopens a partition of several segments while disk call number `call` finds no file descriptor. Returns whether that
