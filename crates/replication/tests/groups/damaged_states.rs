@@ -129,6 +129,11 @@ impl States {
         }
     }
 
+    /// Waits until a replica needs its snapshot. Before the first purge it would replay its log instead.
+    async fn purged(&self, replica: usize) {
+        until(|| !self.files(replica, "start").is_empty()).await;
+    }
+
     /// A replica's files with this suffix.
     fn files(&self, replica: usize, suffix: &str) -> Vec<PathBuf> {
         let directory = Path::new("state").join(NAME);
@@ -174,7 +179,7 @@ async fn a_lost_snapshot_of_a_state_group_comes_from_the_leader() {
     states.add(35).await;
     states.agree().await;
     for damaged in 0..3 {
-        until(|| !states.files(damaged, "snapshot").is_empty()).await;
+        states.purged(damaged).await;
         states.stop(damaged).await;
         states.damage_states(damaged);
         states.add(3).await;
@@ -212,7 +217,7 @@ async fn three_state_replicas_damaged_in_different_places_repair_each_other() {
     states.add(35).await;
     states.agree().await;
     for replica in 0..3 {
-        until(|| !states.files(replica, "snapshot").is_empty()).await;
+        states.purged(replica).await;
         states.stop(replica).await;
     }
     states.damage_states(0);
