@@ -430,7 +430,9 @@ impl Keeper {
             // openraft ignores the trigger while it builds an older snapshot.
             let built = async { snapshot.wait_until_ge(&Some(last)).await.ok() };
             tokio::time::timeout(RETRY_INTERVAL, built).await.ok()??;
-            raft.trigger().purge_log(last.index).await.ok()
+            // openraft ignores an index that it has scheduled, even if it postponed that purge and no longer leads. It
+            // never purges beyond the snapshot.
+            raft.trigger().purge_log(last.index + 1).await.ok()
         };
         // A retry triggers again, or notifies the successor of an instance that has stopped.
         if triggered.await.is_none() {

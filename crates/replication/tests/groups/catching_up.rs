@@ -114,6 +114,31 @@ async fn a_follower_too_slow_for_log_trimming_is_sent_the_snapshot() {
 }
 
 #[tokio::test]
+async fn a_former_leader_trims_the_log_that_it_kept_for_a_slow_follower() {
+    let stays_awake = |settings: &mut ReplicationSettings| {
+        calm(settings);
+        settings.hibernate_after = Duration::from_secs(3_600);
+    };
+    let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), stays_awake).await;
+    cluster.produce(batch("before", 1)).await;
+    cluster.caught_up(1).await;
+    let leader = cluster.leader().await;
+    cluster.network.slow_down((leader + 1) % 3);
+    let value = "x".repeat(64 << 10);
+    for _ in 0..400 {
+        cluster.produce(batch(&value, 1)).await;
+    }
+    let log = cluster.group(leader).log();
+    let before = log.read_snapshot().unwrap();
+    set_log_start(cluster.group(leader), 390).await;
+    until(|| log.read_snapshot().unwrap() != before).await;
+    cluster.hand_over((leader + 2) % 3).await;
+    until(|| log.ends().first_offset == Offset::new(390)).await;
+    cluster.network.heal();
+    cluster.stop_all().await;
+}
+
+#[tokio::test]
 async fn a_new_replica_of_a_trimmed_partition_gets_the_snapshot() {
     let mut cluster = Cluster::found(&[0], small_segments()).await;
     for n in 0..60 {

@@ -345,7 +345,8 @@ async fn a_snapshot_that_advances_while_a_purge_waits_is_purged_too() {
     for _ in 0..3 {
         append(group, batch(&"x".repeat(1_000), 1)).await;
     }
-    until(|| group.hibernates() && log.checkpoints().unwrap().len() == 3).await;
+    until(|| log.ends().purged.is_some() && log.checkpoints().unwrap().len() == 3).await;
+    until(|| group.hibernates()).await;
 
     // Raft wakes with the first snapshot, so it begins to purge before it has built that one.
     disk.refuse(Some("start"));
