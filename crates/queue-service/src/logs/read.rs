@@ -6,7 +6,7 @@ use std::time::Duration;
 use broker::{LocalPartition, OffsetAt, OffsetQuery};
 use model::Isolation::{ReadCommitted, ReadUncommitted};
 use model::batch::{BatchHeader, Record};
-use model::{Isolation, Offset};
+use model::{Isolation, Offset, Timestamp};
 use queues::{
     ConsumerNumber, LeaseRun, LocatedRun, MessageId, MessageRun, QueueNumber, QueueOperation,
     QueueSessionId,
@@ -170,20 +170,21 @@ impl ServedLog {
             run.messages.count > 0
         });
         let wanted = READ_RECORDS_MAX - left;
+        // In one look: a lease may end while its record is read.
         let locate = || {
             let located = self.engine(|engine| {
-                let located = runs.iter().map(|run| engine.locate(queue, run));
-                located.collect::<Vec<_>>()
+                let look = |run| (engine.locate(queue, run), engine.lease_end(queue, run));
+                runs.iter().map(look).collect::<(Vec<_>, Vec<_>)>()
             });
             located.unwrap_or_default()
         };
         for _ in 0..RELOCATIONS_MAX {
-            let mut located = locate();
+            let (mut located, mut ends) = locate();
             let held = located.iter().flatten().map(|run| run.messages.count);
             if held.sum::<u32>() < wanted {
                 // Otherwise the consumer could skip a message that it does hold.
                 self.confirm().await?;
-                located = locate();
+                (located, ends) = locate();
             }
             let offsets = located.iter().flatten().map(offsets_of).collect();
             if let Some(records) = self.read_records(offsets, ReadCommitted, bytes_max).await? {
@@ -195,7 +196,7 @@ impl ServedLog {
                     let from = last.offset.plus(last.messages.count.into());
                     self.service.pass_gap(log, queue, isolation, from).await;
                 }
-                let lease_left = self.lease_left(queue, &located, records.len());
+                let lease_left = self.lease_left(&located, &ends, records.len());
                 return Ok(leased(&runs, &located, records, lease_left));
             }
         }
@@ -210,22 +211,19 @@ impl ServedLog {
         })
     }
 
-    /// What remains of the shortest timed lease among the first `count` messages.
+    /// What remains of the shortest timed lease among the runs that have the first `count` messages.
     fn lease_left(
         &self,
-        queue: QueueNumber,
         located: &[Vec<LocatedRun>],
+        ends: &[Option<Timestamp>],
         mut count: usize,
     ) -> Option<Duration> {
-        let read = located.iter().flatten().take_while(|run| {
+        let read = located.iter().zip(ends).take_while(|(held, _)| {
             let is_read = count > 0;
-            count = count.saturating_sub(run.messages.count as usize);
+            count = count.saturating_sub(held.iter().map(|it| it.messages.count as usize).sum());
             is_read
         });
-        let end = self.engine(|engine| {
-            let ends = read.filter_map(|run| engine.lease_end(queue, run.messages.first));
-            ends.min()
-        })??;
+        let end = read.filter_map(|(_, end)| *end).min()?;
         Some(time_between(self.lead().now(), end))
     }
 

@@ -140,11 +140,11 @@ impl QueueEngine {
         located
     }
 
-    /// When a message's timed lease ends. `None` if it is not held, or held until its session ends.
-    pub fn lease_end(&self, queue: QueueNumber, message: MessageId) -> Option<Timestamp> {
-        let ids = message.0..message.0.saturating_add(1);
-        let run = self.queues.get(&queue)?.held.within(ids).next()?;
-        run.state.until
+    /// When the first timed lease ends among the messages that are still held under the lease's claim.
+    pub fn lease_end(&self, queue: QueueNumber, lease: &LeaseRun) -> Option<Timestamp> {
+        let queue = self.queues.get(&queue)?;
+        let held = queue.claimed(lease.messages.ids(), lease.claim, self.now());
+        held.filter_map(|run| run.state.until).min()
     }
 
     /// How many messages a `Take` by this consumer, or by a request, would get. `None` if it would be refused.

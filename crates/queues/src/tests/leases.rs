@@ -71,14 +71,16 @@ fn a_timed_lease_fails_at_its_end_unless_it_was_extended() {
     log.take(1);
     log.now = 99;
     assert_eq!(log.settle(lease(1, 2, 1), Settlement::Extend(ms(100))), []);
-    let ends = [0, 1, 2].map(|id| {
-        log.engine
-            .lease_end(Q, MessageId(id))
-            .map(Timestamp::as_millis)
-    });
+    let ends = [
+        lease(0, 3, 1),
+        lease(1, 2, 1),
+        lease(2, 1, 1),
+        lease(0, 1, 2),
+    ]
+    .map(|lease| log.engine.lease_end(Q, &lease).map(Timestamp::as_millis));
     assert_eq!(
         (ends, log.next_timer()),
-        ([Some(100), Some(199), None], Some(100))
+        ([Some(100), Some(199), None, None], Some(100))
     );
     log.now = 100;
     assert_eq!(
