@@ -84,6 +84,22 @@ async fn a_replica_that_was_down_too_long_catches_up_from_the_snapshot() {
     cluster.stop_all().await;
 }
 
+/// Writes 401 records while the next replica after the leader is slow. Returns both, and the snapshot parts sent to it.
+async fn outrun_a_follower(cluster: &Cluster) -> (u64, u64, Arc<AtomicUsize>) {
+    let leader = cluster.leader().await;
+    let slow = (leader + 1) % 3;
+    cluster.produce(batch("before", 1)).await;
+    cluster.caught_up(1).await;
+    let snapshots = count_snapshots(cluster, slow);
+    cluster.network.slow_down(slow);
+    // Far more than can be in flight to one follower.
+    let value = "x".repeat(64 << 10);
+    for _ in 0..400 {
+        cluster.produce(batch(&value, 1)).await;
+    }
+    (leader, slow, snapshots)
+}
+
 #[tokio::test]
 async fn a_follower_too_slow_for_log_trimming_is_sent_the_snapshot() {
     let impatient = |settings: &mut ReplicationSettings| {
@@ -91,17 +107,7 @@ async fn a_follower_too_slow_for_log_trimming_is_sent_the_snapshot() {
         settings.slow_follower_timeout = Duration::from_millis(1);
     };
     let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), impatient).await;
-    let leader = cluster.leader().await;
-    let slow = (leader + 1) % 3;
-    cluster.produce(batch("before", 1)).await;
-    cluster.caught_up(1).await;
-    let snapshots = count_snapshots(&cluster, slow);
-    cluster.network.slow_down(slow);
-    // Far more than can be in flight to one follower.
-    let value = "x".repeat(64 << 10);
-    for _ in 0..400 {
-        cluster.produce(batch(&value, 1)).await;
-    }
+    let (leader, slow, snapshots) = outrun_a_follower(&cluster).await;
     trim(&cluster, 390).await;
     cluster.network.heal();
     cluster.caught_up(401).await;
@@ -120,14 +126,7 @@ async fn a_former_leader_trims_the_log_that_it_kept_for_a_slow_follower() {
         settings.hibernate_after = Duration::from_secs(3_600);
     };
     let cluster = Cluster::found_with(&[0, 1, 2], small_segments(), stays_awake).await;
-    cluster.produce(batch("before", 1)).await;
-    cluster.caught_up(1).await;
-    let leader = cluster.leader().await;
-    cluster.network.slow_down((leader + 1) % 3);
-    let value = "x".repeat(64 << 10);
-    for _ in 0..400 {
-        cluster.produce(batch(&value, 1)).await;
-    }
+    let (leader, _, _) = outrun_a_follower(&cluster).await;
     let log = cluster.group(leader).log();
     let before = log.read_snapshot().unwrap();
     set_log_start(cluster.group(leader), 390).await;
