@@ -1,6 +1,6 @@
 //! Publishing, consuming, timers and dead letters.
 
-use broker_fixture::{PATIENCE, START, eventually, numbered, settings, start, start_with};
+use broker_fixture::{Node, PATIENCE, START, eventually, numbered, settings, start, start_with};
 use model::batch::{BatchBuilder, Codec};
 use queue_service::{LeaseTerm, QueueError, Settlement};
 use segment_log::disk::SimulatedDisk;
@@ -131,16 +131,41 @@ async fn a_deleted_queue_cancels_its_consumer_and_a_stale_publish_does_not_reviv
     node.stop().await;
 }
 
-#[tokio::test]
-async fn a_consumer_that_stops_reading_keeps_no_turn_to_decompress() {
-    let node = start(SimulatedDisk::new(1).mount()).await;
+/// A queue with one message, whose read waits for a turn to decompress.
+async fn compressed_queue(node: &Node) -> TestQueue {
     node.create("t", 1, &[]).await;
     let mut compressed = BatchBuilder::new(Codec::Lz4);
     compressed.push(START, None, Some(&[b'm'; 1000][..]), &[]);
     node.produce("t", compressed.build().unwrap())
         .await
         .unwrap();
-    let queue = TestQueue::declare(&node.queues, "q", &[("x-strandline-topic", "t".into())]).await;
+    TestQueue::declare(&node.queues, "q", &[("x-strandline-topic", "t".into())]).await
+}
+
+#[tokio::test]
+async fn a_lease_that_ends_while_its_record_is_read_has_no_time_left() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queue = compressed_queue(&node).await;
+    let turns = node.broker.decompression_permits();
+    let taken = turns.acquire_many(turns.available_permits() as u32).await;
+    let (read, ()) = tokio::join!(queue.take(1, SHORT_LEASE), async {
+        eventually("the lease has ended", async || {
+            let counts = queue.counts().await;
+            counts.delivered_total > 0 && counts.held == 0
+        })
+        .await;
+        drop(taken);
+    });
+    let left = read[0].lease_left.expect("the lease is timed");
+    // On a busy machine the lease ends before the read begins, and the message is taken again.
+    assert!(left.is_zero() || read[0].failures > 0, "{left:?}");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_consumer_that_stops_reading_keeps_no_turn_to_decompress() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let queue = compressed_queue(&node).await;
     let turns = node.broker.decompression_permits();
     let all = turns.available_permits() as u32;
     let taken = turns.acquire_many(all).await.unwrap();
