@@ -19,7 +19,7 @@ use crate::{MessageLease, QueueError, QueueService};
 pub struct QueueDelivery {
     /// The lease.
     pub lease: MessageLease,
-    /// What remained of a timed lease when the record was read.
+    /// At least this much remained of a timed lease when the record was read.
     pub lease_left: Option<Duration>,
     /// Earlier deliveries that count towards the delivery limit.
     pub failures: u32,
@@ -103,7 +103,7 @@ impl UnreadRuns {
         *self = Self::new(&self.service, &self.queue, &self.log, Vec::new());
     }
 
-    /// Reads the first messages, and leaves out those whose leases have ended. Cancel-safe.
+    /// Reads the first messages, and leaves out those whose leases had ended before. Cancel-safe.
     pub(crate) async fn read(
         &mut self,
         count: u32,

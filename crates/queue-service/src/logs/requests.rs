@@ -36,7 +36,7 @@ const REPLY_WAIT_MAX: Duration = Duration::from_secs(2);
 pub(crate) struct LeasedRecords {
     /// How many leading messages were dealt with: at least one.
     pub(crate) covered: u32,
-    /// Those of them that are still held.
+    /// Those of them that were held when the read began.
     pub(crate) records: Vec<(MessageId, Record)>,
     /// What remains of the shortest timed lease among them.
     pub(crate) lease_left: Option<Duration>,

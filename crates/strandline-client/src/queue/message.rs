@@ -53,7 +53,7 @@ pub struct LeasedMessage {
     pub lease: String,
     /// The length that the lease began with.
     pub lease_duration: Duration,
-    /// What remained of it when the broker read the message.
+    /// At least this much remained of it when the broker read the message.
     pub lease_left: Duration,
     /// The failed deliveries so far, plus 1.
     pub attempt: u64,
