@@ -42,11 +42,12 @@ const COORDINATOR_WITHIN: Duration = Duration::from_secs(10);
 const DRAINED_MESSAGES: u64 = 1_000_000;
 
 /// The name and unit of each value of [`sizes`].
-const SIZES: [(&str, &str); 5] = [
+const SIZES: [(&str, &str); 6] = [
     ("anonymous memory", "MiB"),
     ("open files", "files"),
     ("mappings", "mappings"),
     ("files and directories", "files"),
+    ("mean of the disk", "MiB"),
     ("peak of the disk", "MiB"),
 ];
 
@@ -62,15 +63,15 @@ fn come_and_go(setup: &Setup) -> Result<Vec<Figure>> {
     let length = Duration::from_secs(60) * setup.minutes / PERIODS;
     let (mut cycles, mut periods) = (0, Vec::new());
     for period in 1..=PERIODS {
-        let (began, mut disk_peak) = (Instant::now(), 0);
+        let (began, mut disk) = (Instant::now(), Vec::new());
         while began.elapsed() < length {
             cycle(&cluster, cycles).with_context(|| format!("cycle {cycles}"))?;
             cycles += 1;
             // Logs and journals grow and shrink in steps, so one sample says little.
-            disk_peak = disk_bytes(scratch.path()).max(disk_peak);
+            disk.push(disk_bytes(scratch.path()) as f64 / f64::from(1 << 20));
         }
         thread::sleep(AT_REST);
-        let sizes = sizes(&cluster, scratch.path(), disk_peak)?;
+        let sizes = sizes(&cluster, scratch.path(), &disk)?;
         let shown = SIZES.iter().zip(sizes);
         let shown = shown.map(|((what, unit), size)| format!("{what} {size:.1} {unit}"));
         let shown = shown.collect::<Vec<_>>().join(", ");
@@ -81,7 +82,6 @@ fn come_and_go(setup: &Setup) -> Result<Vec<Figure>> {
         let all: Vec<_> = periods.iter().map(|sizes| sizes[at]).collect();
         let what = format!("{what} of three brokers after {cycles} cycles");
         let (first, second) = all.split_at(all.len() / 2);
-        let highest = |half: &[f64]| half.iter().copied().fold(0.0, f64::max);
         Figure::once(TARGET, what, highest(second), unit)
             .over_once("the first half", highest(first))
             .with_bound(Bound::AtMost(RATIO_MAX))
@@ -195,16 +195,21 @@ fn after_drain(setup: &Setup) -> Result<Figure> {
 }
 
 /// The sums over all brokers, in the order of [`SIZES`].
-fn sizes(cluster: &Cluster, home: &Path, disk_peak: u64) -> Result<[f64; SIZES.len()]> {
+fn sizes(cluster: &Cluster, home: &Path, disk: &[f64]) -> Result<[f64; SIZES.len()]> {
     let (mut open, mut mappings) = (0, 0);
     for process in cluster.process_ids() {
         let (its_open, its_mappings) = files_of(process)?;
         open += its_open;
         mappings += its_mappings;
     }
-    let (files, disk) = (entries(home) as f64, disk_peak as f64 / f64::from(1 << 20));
+    let (open, mappings, files) = (open as f64, mappings as f64, entries(home) as f64);
+    let disk_mean = disk.iter().sum::<f64>() / disk.len() as f64;
     let memory = cluster.anonymous_mebibytes()?;
-    Ok([memory, open as f64, mappings as f64, files, disk])
+    Ok([memory, open, mappings, files, disk_mean, highest(disk)])
+}
+
+fn highest(values: &[f64]) -> f64 {
+    values.iter().copied().fold(0.0, f64::max)
 }
 
 /// The number of files and directories below a path.
