@@ -14,7 +14,7 @@ use rpc::v1::cluster_client::ClusterClient;
 use rpc::v1::{CreateTopicRequest, DescribeClusterRequest};
 
 use crate::broker::{Broker, Durability, LISTENERS, PEER_LISTENER, connected, with_topics};
-use crate::harness::{Pass, Resident, concurrently, measure_processes};
+use crate::harness::{Pass, Resident, concurrently, disk_bytes, measure_processes};
 
 /// The number of brokers, and the replication factor.
 pub(crate) const BROKERS: usize = 3;
@@ -171,6 +171,11 @@ impl Cluster {
         processes.map(|id| Ok(Resident::of(id)?.anonymous)).sum()
     }
 
+    /// The allocated bytes of all data directories, without the brokers' output, which is kept beside them.
+    pub(crate) fn disk_bytes(&self) -> u64 {
+        self.configs.iter().map(|one| disk_bytes(&one.data)).sum()
+    }
+
     /// Sends SIGKILL to one broker.
     pub(crate) fn kill(&mut self, id: usize) -> Result<()> {
         let broker = self.brokers.get_mut(id).and_then(Option::take);
@@ -256,5 +261,22 @@ mod tests {
             assert_eq!(outcome.is_ok(), succeeds);
             assert_eq!(tries.get(), failures.min(RETRIES) + 1);
         }
+    }
+
+    #[test]
+    fn the_disk_counts_the_data_and_not_the_output_beside_it() {
+        let home = tempfile::tempdir().unwrap();
+        let (flags, data) = (Vec::new(), home.path().join("broker-0"));
+        fs::create_dir_all(data.join("logs")).unwrap();
+        fs::write(data.join("logs/segment"), "a record").unwrap();
+        let cluster = Cluster {
+            program: PathBuf::new(),
+            configs: vec![MemberConfig { flags, data }],
+            brokers: Vec::new(),
+        };
+        let before = cluster.disk_bytes();
+        fs::write(home.path().join("broker-0.log"), "a line").unwrap();
+        assert!(before > 0);
+        assert_eq!(cluster.disk_bytes(), before);
     }
 }

@@ -30,7 +30,7 @@ pub(crate) use markdown::print_markdown;
 pub(crate) use pass::Pass;
 pub(crate) use pin::{OneProcessor, unpinned_and_pinned};
 pub(crate) use resident::Resident;
-pub(crate) use scratch::{Scratch, target_directory};
+pub(crate) use scratch::{Scratch, disk_bytes, target_directory};
 pub(crate) use slow_disk::SlowDisk;
 pub(crate) use statistics::{SplitMix64, Spread};
 pub(crate) use threads::{concurrently, joined};

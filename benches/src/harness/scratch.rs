@@ -1,7 +1,8 @@
 //! Temporary data directories on a real disk: in the target directory, or in `STRAND_BENCH_DATA`.
 
 use std::env;
-use std::fs::File;
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -49,4 +50,15 @@ pub(crate) fn target_directory() -> Result<PathBuf> {
         .ancestors()
         .find(|directory| directory.join("CACHEDIR.TAG").exists());
     Ok(found.or(program.parent()).unwrap_or(Path::new(".")).into())
+}
+
+/// The allocated bytes below a directory. A file that is deleted meanwhile counts as none.
+pub(crate) fn disk_bytes(directory: &Path) -> u64 {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let bytes = entries.map(|entry| match entry.metadata() {
+        Ok(metadata) if metadata.is_dir() => disk_bytes(&entry.path()),
+        Ok(metadata) => metadata.blocks() * 512,
+        Err(_) => 0,
+    });
+    bytes.sum()
 }

@@ -17,7 +17,6 @@ use strandline_client::{Client, OutgoingRecord, Producer, ProducerSettings, Topi
 use tonic::{Code, Status};
 
 use super::Setup;
-use super::deep_queue::disk_bytes;
 use crate::broker::{Durability, connected};
 use crate::cluster::{Cluster, POLL_INTERVAL, files_of};
 use crate::harness::{Bound, Figure, Scratch};
@@ -68,7 +67,7 @@ fn come_and_go(setup: &Setup) -> Result<Vec<Figure>> {
             cycle(&cluster, cycles).with_context(|| format!("cycle {cycles}"))?;
             cycles += 1;
             // Logs and journals grow and shrink in steps, so one sample says little.
-            disk.push(disk_bytes(scratch.path()) as f64 / f64::from(1 << 20));
+            disk.push(cluster.disk_bytes() as f64 / f64::from(1 << 20));
         }
         thread::sleep(AT_REST);
         let sizes = sizes(&cluster, scratch.path(), &disk)?;

@@ -1,7 +1,5 @@
 //! One queue of ten million small messages: memory, restarts, a new leader, the latency of a neighbour, and the disk.
 
-use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -14,7 +12,7 @@ use super::Setup;
 use super::many_queues::{PROBE_FOR, declare_all, fill_in_turn, memory_at_rest, p99_over};
 use crate::broker::Broker;
 use crate::cluster::Cluster;
-use crate::harness::{Figure, Scratch, joined};
+use crate::harness::{Figure, Scratch, disk_bytes, joined};
 use crate::load::{QueueAt, WINDOW, first_delivery};
 use crate::wire::AmqpConnection;
 
@@ -189,15 +187,4 @@ fn only_used_log(broker: &Broker) -> Result<usize> {
         [log] => Ok(*log),
         used => bail!("the queue logs {used:?} have records; exactly one should"),
     }
-}
-
-/// The allocated bytes below a directory. A file that is deleted meanwhile counts as none.
-pub(super) fn disk_bytes(directory: &Path) -> u64 {
-    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let bytes = entries.map(|entry| match entry.metadata() {
-        Ok(metadata) if metadata.is_dir() => disk_bytes(&entry.path()),
-        Ok(metadata) => metadata.blocks() * 512,
-        Err(_) => 0,
-    });
-    bytes.sum()
 }
