@@ -11,7 +11,7 @@ from peer_links import PeerLinks
 from scenario import AGAINST
 
 BROKERS = range(3)
-# On a quiet machine it takes 2 to 5 s. A client that stays with its broker never goes on.
+# It takes a few seconds. A client that stays with its broker never goes on.
 WAIT_S = 20
 QUIET = {"log_level": 0}
 
