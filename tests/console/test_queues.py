@@ -1,5 +1,6 @@
 """Queues in the browser and on the command line: routing, rates, consumers, connections and waiting messages."""
 
+import re
 import subprocess
 from typing import Any
 
@@ -151,6 +152,10 @@ class QueuesTest(BrowserTest):
         def messages(queue: str, rate: str) -> float:
             return float(sum(10 * it["rates"][rate] for it in self.brokers.rows("queue history", queue)[0]["points"]))
 
+        def longest() -> list[tuple[str, int]]:
+            listed = self.brokers.rows("queue list --contains flow- --sort ready --limit 2")
+            return [(it["name"], it["counts"]["ready"]) for it in listed]
+
         run = self.brokers.run
         run("topic create flow --partitions 4")
         lengths = {"flow-a": 10, "flow-b": 300, "flow-c": 200}
@@ -165,8 +170,8 @@ class QueuesTest(BrowserTest):
         for queue, rate, total in [("a", "sent", 100), ("c", "sent", 200), ("b", "acknowledged", 50)]:
             # A round of a busy broker may be late.
             wait_until(f"{total} {rate}", lambda: 0.6 < messages(f"flow-{queue}", rate) / total < 1.6)  # noqa: B023
-        listed = self.brokers.rows("queue list --contains flow- --sort ready --limit 2")
-        self.assertEqual([(it["name"], it["counts"]["ready"]) for it in listed], [("flow-b", 250), ("flow-c", 200)])
+        # The order comes from a sample, which a busy broker reuses for up to 15 s.
+        wait_until("the longest queues come first", lambda: longest() == [("flow-b", 250), ("flow-c", 200)])
 
         run("topic alter flow --partitions 6")
         self.assertGreater(messages("flow-c", "sent"), 0)
@@ -175,9 +180,9 @@ class QueuesTest(BrowserTest):
         visitor = self.visit("mouse")
         visitor.fill(field("Name contains"), "low-")
         visitor.follow(element("button", "Show"))
-        for order in ("b.*c.*a", "a.*c.*b"):
+        for order in ("bca", "acb"):
             visitor.follow(element("th a", "Ready"))
-            self.assertRegex(visitor.tab.text("tbody"), "(?s)flow-" + order.replace("*", "*flow-"))
+            wait_until(f"the order is {order}", lambda: re.findall("flow-(.)", visitor.tab.text("tbody")) == list(order))  # noqa: B023
         visitor.follow(element("main a", "flow-b"))
         visitor.tab.wait_for(element("#length-chart output", "ready 250, held 0"))
         self.assertRegex(visitor.tab.evaluate("document.querySelector('#rate-chart').dataset.points"), r"sent [1-9]")
