@@ -54,7 +54,7 @@ use stored::Encodable;
 use writer::ItemWriter;
 
 /// The newest version read.
-pub const FORMAT_VERSION: u8 = 14;
+pub const FORMAT_VERSION: u8 = 15;
 
 /// The version of the first release: every broker reads it, and no older one is written.
 pub const FORMAT_VERSION_RELEASED: u8 = 6;
@@ -85,6 +85,9 @@ pub const RABBITMQ_SINCE: u8 = 13;
 
 /// The version that added schemas, their validation, transforms and the intakes of lists.
 pub const CATALOG_SINCE: u8 = 14;
+
+/// The first version that 0.3.0 does not read. It keeps from those brokers every step whose outcome they would not share.
+pub const SAFE_DEFAULTS_SINCE: u8 = 15;
 
 /// The oldest version read. It has no broker states or partition moves.
 pub const FORMAT_VERSION_OLDEST: u8 = 1;
