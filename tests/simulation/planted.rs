@@ -191,6 +191,7 @@ macro_rules! found_in_transactions {
 found_in_transactions! {
     a_transaction_torn_by_a_repeated_marker_is_found: AppendRepeatedMarkers in 1 by 1,
     a_transaction_torn_by_a_delayed_end_is_found: TrustOldConnections in 4 by 1,
+    a_transaction_whose_batch_passes_for_a_retry_is_found: RetryAcrossMarker in 1 by 1,
     a_read_into_an_open_transaction_is_found: StableOffByOne in 1 by 2,
     a_stable_offset_that_goes_back_to_an_older_transaction_is_found: StableAtNewest in 1 by 3,
     a_committed_transaction_reported_as_failed_is_found: RefuseWhenInDoubt in 3 by 4,

@@ -55,7 +55,9 @@ pub use metadata::{
     TopicConfigDescription, UserChange, UserExpectation, UserRecord, VhostPatterns,
 };
 
-pub use replication::{ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd, deferring_wakes};
+pub use replication::{
+    ByteBudget, ByteShare, FilePart, ProduceRefusal, TermEnd, TransactionTerms, deferring_wakes,
+};
 
 pub use arrival::{MessageReservation, RequestMemory, RequestMemoryPool};
 pub use broker::Broker;

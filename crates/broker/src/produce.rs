@@ -12,7 +12,8 @@ mod slots;
 mod tests;
 
 use groups::TransactionError;
-use model::{Durability, Offset, PartitionIndex, Timestamp, TopicId, TopicName, TransactionNumber};
+use model::{Durability, Offset, PartitionIndex, Timestamp, TopicId, TopicName};
+use replication::TransactionTerms;
 
 pub use session::{OwnSlot, ProduceResults, ProduceSession};
 
@@ -33,8 +34,8 @@ pub struct Destination<'a> {
     pub transaction: Option<&'a TransactionTicket>,
 }
 
-/// The coordinator's verdict on a transactional batch: the transaction that it may open, or `None` if that is open.
-pub type TransactionTicket = Result<Option<TransactionNumber>, TransactionError>;
+/// The coordinator's verdict on a transactional batch. Its terms have no number if the transaction is open already.
+pub type TransactionTicket = Result<TransactionTerms, TransactionError>;
 
 /// The result of one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]

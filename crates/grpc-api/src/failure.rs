@@ -94,6 +94,9 @@ pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
             } => said(Reason::DuplicateSequence)
                 .with("expected", expected)
                 .with("found", found),
+            ProduceRefusal::SequenceReused { found, .. } => {
+                said(Reason::OutOfOrderSequence).with("found", found)
+            }
             ProduceRefusal::Fenced {
                 current_epoch,
                 found,

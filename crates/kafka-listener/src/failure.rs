@@ -50,6 +50,10 @@ pub(crate) const fn produce(failed: &At<ProduceBatchError>) -> ErrorCode {
         ProduceBatchError::Refused(ProduceRefusal::DuplicateSequence { .. }) => {
             ErrorCode::DuplicateSequenceNumber
         }
+        // With this code librdkafka aborts and takes a new epoch. With that of a gap it would fail for good.
+        ProduceBatchError::Refused(ProduceRefusal::SequenceReused { .. }) => {
+            ErrorCode::UnknownProducerId
+        }
         ProduceBatchError::Refused(ProduceRefusal::Fenced { .. }) => {
             ErrorCode::InvalidProducerEpoch
         }

@@ -50,6 +50,11 @@ pub enum ProduceRefusal {
         expected: i32,
         found: i32,
     },
+    /// The batch begins like one of an earlier transaction.
+    #[error(
+        "producer {producer} has used sequence {found} in an earlier transaction; abort this one, and begin another in a new epoch"
+    )]
+    SequenceReused { producer: ProducerId, found: i32 },
     /// A newer incarnation of the producer has taken over.
     #[error("producer {producer} is at epoch {current_epoch}, the batch has the older {found}")]
     Fenced {
@@ -78,6 +83,9 @@ pub trait AnswerSink: Send + Sync + 'static {
     fn answer(&self, tag: u64, outcome: ProduceOutcome);
 }
 
+/// The expected sequence that tells [`ProduceRefusal::SequenceReused`] from a gap. Replicas of 0.3.0 reject an unknown kind.
+const REUSED: i32 = -1;
+
 /// The payload of an answer entry: `u8 kind`, then `u64 offset` (1), `u64 producer, i32 expected, i32 found` (2–4), or
 /// `u64 expected, u64 actual` (5). Kinds 6–8 are like 2–4, with zeros after the producer.
 pub(crate) fn encode(verdict: &Verdict) -> Bytes {
@@ -100,6 +108,7 @@ fn encode_refusal(refusal: &ProduceRefusal, bytes: &mut BytesMut) {
             expected,
             found,
         } => (2, producer, *expected, *found),
+        ProduceRefusal::SequenceReused { producer, found } => (2, producer, REUSED, *found),
         ProduceRefusal::DuplicateSequence {
             producer,
             expected,
@@ -144,6 +153,7 @@ pub(crate) fn decode(mut payload: &[u8]) -> Option<ProduceOutcome> {
     let producer = ProducerId::new(number);
     let (expected, found) = (payload.try_get_i32().ok()?, payload.try_get_i32().ok()?);
     Some(ProduceOutcome::Refused(match kind {
+        2 if expected == REUSED => ProduceRefusal::SequenceReused { producer, found },
         2 => ProduceRefusal::OutOfOrderSequence {
             producer,
             expected,
@@ -178,6 +188,7 @@ mod tests {
             ProduceRefusal::TransactionEnded { producer },
             ProduceRefusal::TransactionOpen { producer },
             ProduceRefusal::TooManyTransactions { producer },
+            ProduceRefusal::SequenceReused { producer, found },
             ProduceRefusal::OutOfOrderSequence {
                 producer,
                 expected,

@@ -121,7 +121,7 @@ impl LogGroup {
         let admitted = self.admit(batch.total_bytes() as u64).await?;
         let conditions = AppendConditions {
             offset: expected,
-            transaction: None,
+            ..AppendConditions::default()
         };
         admitted
             .propose(batch, conditions, SpacePriority::Producing, sink, tag)

@@ -14,7 +14,7 @@ use model::{Offset, TransactionNumber};
 
 use crate::answer::ProduceRefusal;
 pub(crate) use transactions::OPEN_TRANSACTIONS_MAX;
-pub use transactions::ProducerOverview;
+pub use transactions::{ProducerOverview, TransactionTerms};
 
 /// How many of a producer's last batches can be retried: as many as Kafka clients keep in flight.
 const BATCHES_REMEMBERED: usize = 5;
@@ -30,12 +30,25 @@ pub(crate) enum Verdict {
     Refuse(ProduceRefusal),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 struct RecentBatch {
     first_sequence: i32,
     last_sequence: i32,
     base_offset: Offset,
+    /// What a retry's records are compared with, if the producer has ended a transaction here. It is not stored.
+    header: Option<Box<BatchHeader>>,
 }
+
+/// Compares what is stored: a replica that has started from a checkpoint lacks some headers.
+impl PartialEq for RecentBatch {
+    fn eq(&self, other: &Self) -> bool {
+        self.first_sequence == other.first_sequence
+            && self.last_sequence == other.last_sequence
+            && self.base_offset == other.base_offset
+    }
+}
+
+impl Eq for RecentBatch {}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct TrackedProducer {
@@ -142,6 +155,7 @@ impl Producers {
             first_sequence: stamp.base_sequence,
             last_sequence: last_sequence(stamp, header),
             base_offset: header.base_offset(),
+            header: producer.last_marker.map(|_| Box::new(*header)),
         });
         if producer.batches.len() > BATCHES_REMEMBERED + 1 {
             producer.batches.remove(1);
@@ -215,6 +229,7 @@ impl Producers {
                     first_sequence: bytes.try_get_i32().ok()?,
                     last_sequence: bytes.try_get_i32().ok()?,
                     base_offset: Offset::new(bytes.try_get_u64().ok()?),
+                    header: None,
                 });
             }
             let producer = TrackedProducer {

@@ -49,6 +49,8 @@ pub enum Bug {
     CommitAbortedOffsets,
     /// A batch that comes after its marker opens a transaction.
     OpenAfterMarker,
+    /// A batch passes for a retry of one in its producer's earlier transaction.
+    RetryAcrossMarker,
     /// The cleaner lets an aborted record supersede a committed one.
     SupersedeByAborted,
     /// The horizon follows the barrier at once.
@@ -63,7 +65,7 @@ pub enum Bug {
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 29] = [
         Self::AcknowledgeBeforeSync,
         Self::SkipVoteSync,
         Self::SaveVoteWithoutAppends,
@@ -87,6 +89,7 @@ impl Bug {
         Self::RefuseWhenInDoubt,
         Self::CommitAbortedOffsets,
         Self::OpenAfterMarker,
+        Self::RetryAcrossMarker,
         Self::SupersedeByAborted,
         Self::DropTombstonesEarly,
         Self::CopyOnlyNewOffsets,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use boxed::boxed;
-use broker::{Broker, TransactionTicket};
+use broker::{Broker, TransactionTerms, TransactionTicket};
 use model::{PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicId, TopicName, TransactionalId};
 
 use crate::actions::enlist;
@@ -65,6 +65,10 @@ impl TicketSession {
                 self.owned = owner;
             }
         }
+        let terms = |number| TransactionTerms {
+            number,
+            has_own_epoch: enlistment == Enlistment::Implicit,
+        };
         let tickets = batches
             .iter()
             .zip(partitions)
@@ -73,8 +77,8 @@ impl TicketSession {
                 ticket: match partition {
                     _ if batch.producer != producer => Err(TransactionError::NotAdded(id.clone())),
                     None => Err(TransactionError::UnknownPartition(id.clone())),
-                    Some(_) if is_new => verdict.clone(),
-                    Some(_) => Ok(None),
+                    Some(_) if is_new => verdict.clone().map(terms),
+                    Some(_) => Ok(terms(None)),
                 },
             });
         tickets.collect()

@@ -40,6 +40,7 @@ const TRANSIENT: &[ErrorCode] = &[
 ];
 
 const REFUSALS: &[ErrorCode] = &[
+    ErrorCode::UnknownProducerId,
     ErrorCode::InvalidProducerEpoch,
     ErrorCode::ProducerFenced,
     ErrorCode::InvalidTxnState,

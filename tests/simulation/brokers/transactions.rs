@@ -33,6 +33,7 @@ pub(crate) const EXPECTED_ACTIONS: &[&str] = &[
     "delayed lookup",
     "end on a stale connection",
     "batch after its marker",
+    "reused sequence",
     "repeated lookup or marker",
     "superseded record removed",
     "tombstone removed",

@@ -133,6 +133,9 @@ impl<T: TransactionTransport> LoadProducer<T> {
                 Some(transaction) if self.client.chance.below(4) > 0 => {
                     self.commit(transaction).await
                 }
+                Some(transaction) if self.owner.protocol == Protocol::One => {
+                    self.abort_beside_batch(transaction).await
+                }
                 _ => self.abort().await,
             };
             if self.client.stage.is_stopping() {
@@ -164,19 +167,24 @@ impl<T: TransactionTransport> LoadProducer<T> {
                 self.commit(transaction).await
             }
             LastAct::Compete => self.compete(transaction).await,
-            LastAct::Overtake => {
-                let partition = draw_partition(&mut self.client, 1);
-                let (_, request) = self.prepare(transaction, partition).await?;
-                let leader = self.client.reach(&request.target()).await;
-                let pauses = self.client.chance.below(3) as u32 / 2;
-                self.client.send_late(leader, request, pauses);
-                self.client.stage.count("abort beside a batch");
-                self.client
-                    .rest_up_to(self.client.stage.settings.pause / 8)
-                    .await;
-                self.abort().await
-            }
+            LastAct::Overtake => self.abort_beside_batch(transaction).await,
         }
+    }
+
+    /// Aborts while a batch is unanswered. As in librdkafka, the next batch gets its sequence numbers.
+    async fn abort_beside_batch(&mut self, transaction: usize) -> Option<()> {
+        let acknowledged = self.sequences.clone();
+        let partition = draw_partition(&mut self.client, 1);
+        let (_, request) = self.prepare(transaction, partition).await?;
+        self.sequences = acknowledged;
+        let leader = self.client.reach(&request.target()).await;
+        let pauses = self.client.chance.below(3) as u32 / 2;
+        self.client.send_late(leader, request, pauses);
+        self.client.stage.count("abort beside a batch");
+        self.client
+            .rest_up_to(self.client.stage.settings.pause / 8)
+            .await;
+        self.abort().await
     }
 
     /// Tries to commit while a successor starts and works.
@@ -333,7 +341,7 @@ impl<T: TransactionTransport> LoadProducer<T> {
 }
 
 /// The next sequence number in each partition.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Sequences(BTreeMap<Partition, i32>);
 
 impl Sequences {

@@ -207,8 +207,9 @@ impl<L> SubmissionGuard<'_, L> {
             transaction: to
                 .transaction
                 .cloned()
-                .unwrap_or(Ok(None))
-                .map_err(ProduceBatchError::Transaction)?,
+                .transpose()
+                .map_err(ProduceBatchError::Transaction)?
+                .unwrap_or_default(),
         };
         let bytes = batch.total_bytes() as u64;
         let refused = |error| match broker.is_stopping() {

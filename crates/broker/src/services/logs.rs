@@ -16,7 +16,7 @@ use model::{
     TopicId, TopicName, TransactionNumber,
 };
 use replication::process::spawn_on;
-use replication::{PeerService, ServiceMessage, ServiceReply};
+use replication::{PeerService, ServiceMessage, ServiceReply, TransactionTerms};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::runtime::Handle;
@@ -381,7 +381,14 @@ async fn append(
             is_freeing: true,
         } => (Some(offset), SpacePriority::Committing, None),
         AppendTerms::At { offset, .. } => (Some(offset), SpacePriority::Producing, None),
-        AppendTerms::In(number) => (None, SpacePriority::Producing, Some(Ok(Some(number)))),
+        AppendTerms::In(number) => (
+            None,
+            SpacePriority::Producing,
+            Some(Ok(TransactionTerms {
+                number: Some(number),
+                has_own_epoch: true,
+            })),
+        ),
     };
     let to = Destination {
         topic: &log.topic,

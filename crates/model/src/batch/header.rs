@@ -139,6 +139,20 @@ impl BatchHeader {
         u32::from_be_bytes(self.field::<17, 4>())
     }
 
+    /// Whether both batches have the same records, as far as their CRCs tell. The headers' timestamps may differ: brokers
+    /// and some clients set them again for each attempt.
+    pub fn has_same_records(&self, other: &Self) -> bool {
+        self.records_bytes() == other.records_bytes() && self.records_crc() == other.records_crc()
+    }
+
+    /// The CRC-32C of the records block alone. A CRC is linear, so the header's share can be taken out.
+    fn records_crc(&self) -> u64 {
+        let of_header = super::crc32c([self.crc_covered()]).into();
+        let algorithm = crc_fast::CrcAlgorithm::Crc32Iscsi;
+        let records_bytes = self.records_bytes() as u64;
+        u64::from(self.crc()) ^ crc_fast::checksum_combine(algorithm, of_header, 0, records_bytes)
+    }
+
     /// The codec of the records block, or its number if it is unknown.
     pub fn codec(&self) -> Result<Codec, u8> {
         let number = (self.attributes() & CODEC_BITS).to_be_bytes()[1];

@@ -3,17 +3,33 @@
 //! A batch opens one only with the number that its coordinator has named. The coordinator names it once this partition's
 //! membership is committed, so a marker with that number will come. If the marker is first, the batch is refused;
 //! otherwise the marker ends it. So no transaction hangs, however long a batch or a marker is delayed.
+//!
+//! In Kafka's old protocol a producer keeps its epoch from one transaction to the next, and after an abort librdkafka uses
+//! the sequence numbers of its unanswered batches again. Such a batch may be in the log before the marker, or arrive
+//! after it. So a batch is a retry only of one after the marker with the same records; otherwise its transaction fails.
 
 use bytes::{Buf, BufMut, BytesMut};
-use model::batch::{BatchHeader, TransactionMarker};
+use model::batch::{BatchHeader, ProducerStamp, TransactionMarker};
 use model::{Offset, ProducerId, ProducerIdAndEpoch, TransactionNumber};
 use segment_log::planted::{self, Bug};
 
-use super::{PRODUCERS_MAX, Producers, TrackedProducer, Verdict};
+use super::{
+    BEHIND_MAX, PRODUCERS_MAX, Producers, RecentBatch, TrackedProducer, Verdict, expect_sequence,
+    sequence_after, sequences_between,
+};
 use crate::answer::ProduceRefusal;
 
 /// Their producers cannot be evicted.
 pub(crate) const OPEN_TRANSACTIONS_MAX: usize = PRODUCERS_MAX / 2;
+
+/// What is known of a batch's transaction before its partition judges it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TransactionTerms {
+    /// The transaction that the batch may open, as its coordinator has named it.
+    pub number: Option<TransactionNumber>,
+    /// Whether each transaction of the producer has its own epoch, and so begins at sequence 0 (KIP-890).
+    pub has_own_epoch: bool,
+}
 
 /// What a partition knows of a producer.
 #[allow(missing_docs)]
@@ -30,22 +46,60 @@ pub struct ProducerOverview {
     pub ended: Option<TransactionNumber>,
 }
 
-impl Producers {
-    /// Like [`Producers::judge`], and checks the batch against its producer's transaction.
-    pub(crate) fn judge_in(
+impl TrackedProducer {
+    /// Whether the batch begins at a sequence number that other records have taken, or may have.
+    fn reuses_sequence(
         &self,
         header: &BatchHeader,
-        number: Option<TransactionNumber>,
-    ) -> Verdict {
+        stamp: ProducerStamp,
+        terms: TransactionTerms,
+    ) -> bool {
+        let (Some(marker), Some(first), Some(last)) =
+            (self.last_marker, self.batches.front(), self.batches.back())
+        else {
+            return false;
+        };
+        let behind = sequences_between(stamp.base_sequence, sequence_after(last.last_sequence));
+        let is_taken = stamp.epoch == self.epoch && (1..BEHIND_MAX).contains(&behind);
+        let shares_epoch = !terms.has_own_epoch || first.base_offset < marker;
+        let is_original = |known: &RecentBatch| {
+            known.base_offset > marker
+                && known.first_sequence == stamp.base_sequence
+                && known
+                    .header
+                    .as_ref()
+                    .is_some_and(|known| known.has_same_records(header))
+        };
+        is_taken && shares_epoch && !self.batches.iter().any(is_original)
+    }
+}
+
+impl Producers {
+    /// Like [`Producers::judge`], and checks the batch against its producer's transaction.
+    pub(crate) fn judge_in(&self, header: &BatchHeader, terms: TransactionTerms) -> Verdict {
         let verdict = self.judge(header);
         let is_unaffected = self.open.is_empty() && !header.is_transactional();
-        if is_unaffected || verdict != Verdict::Append {
+        if is_unaffected && verdict == Verdict::Append {
             return verdict;
         }
         let Some(stamp) = header.producer() else {
             return verdict;
         };
         let (producer, known) = (stamp.id, self.tracked.get(&stamp.id.get()));
+        if known.is_some_and(|it| it.reuses_sequence(header, stamp, terms))
+            && !planted::has(Bug::RetryAcrossMarker)
+        {
+            let found = stamp.base_sequence;
+            return Verdict::Refuse(ProduceRefusal::SequenceReused { producer, found });
+        }
+        if verdict != Verdict::Append {
+            return verdict;
+        }
+        // In the old protocol, an unknown producer may be one that has expired here.
+        if known.is_none() && terms.has_own_epoch && stamp.base_sequence != 0 {
+            return expect_sequence(stamp, 0);
+        }
+        let number = terms.number;
         let open_in = known.and_then(|it| it.open_from.map(|_| it.epoch));
         let is_current =
             number > known.and_then(|it| it.ended) || planted::has(Bug::OpenAfterMarker);

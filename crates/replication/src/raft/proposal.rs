@@ -3,14 +3,14 @@
 use std::fmt;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use model::Offset;
 use model::batch::control::ControlKind;
 use model::batch::{Batch, BatchHeader, TransactionMarker};
-use model::{Offset, TransactionNumber};
 use peers::wakes::SMALL_BYTES_MAX;
 use segment_log::SpaceReservation;
 
-use crate::CleaningOrder;
 use crate::answer::ProduceOutcome;
+use crate::{CleaningOrder, TransactionTerms};
 
 /// An entry's data, on its way into the log or read back from it.
 #[derive(Debug)]
@@ -48,8 +48,8 @@ pub(crate) enum Proposal {
 pub struct AppendConditions {
     /// The batch is refused if its first record would get another offset.
     pub offset: Option<Offset>,
-    /// The transaction that the batch may open, as its coordinator has named it.
-    pub transaction: Option<TransactionNumber>,
+    /// The default for a batch outside transactions.
+    pub transaction: TransactionTerms,
 }
 
 /// A change of the log start, as its entry holds it: `u64 offset, u64 offset`.

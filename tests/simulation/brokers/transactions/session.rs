@@ -215,6 +215,10 @@ impl Session {
                 self.fleet.lock().count("batch after its marker");
                 Refused
             }
+            ProduceBatchError::Refused(ProduceRefusal::SequenceReused { .. }) => {
+                self.fleet.lock().count("reused sequence");
+                Refused
+            }
             other => unexpected(other),
         })?;
         Ok(Reply::Offset(produced.base_offset.get()))

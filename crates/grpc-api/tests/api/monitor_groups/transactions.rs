@@ -178,7 +178,10 @@ async fn only_a_transaction_that_no_coordinator_knows_hangs_and_can_be_aborted_i
         id: None,
         partition: partition(0),
         offset: None,
-        transaction: Some(&Ok(Some(TransactionNumber(1)))),
+        transaction: Some(&Ok(broker::TransactionTerms {
+            number: Some(TransactionNumber(1)),
+            has_own_epoch: false,
+        })),
     };
     let (mut session, mut results) = stage.stage.broker.produce_session();
     session.submit_to(to, lost, Acks::Quorum, 0_u64).await;

@@ -123,7 +123,10 @@ async fn a_partition_refuses_a_transaction_beyond_its_limit_until_another_has_en
                 id: None,
                 partition: partition(0),
                 offset: None,
-                transaction: Some(&Ok(Some(TransactionNumber(1)))),
+                transaction: Some(&Ok(broker::TransactionTerms {
+                    number: Some(TransactionNumber(1)),
+                    has_own_epoch: false,
+                })),
             };
             session.submit_to(to, open, Acks::Quorum, 0_u64).await;
         }

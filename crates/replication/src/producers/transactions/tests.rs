@@ -11,6 +11,9 @@ const OPEN: Verdict = Verdict::Refuse(ProduceRefusal::TransactionOpen { producer
 struct Partition {
     producers: Producers,
     end: Offset,
+    /// The value of the next batches' record.
+    value: &'static str,
+    has_own_epoch: bool,
 }
 
 /// A producer's id, epoch and sequence.
@@ -24,7 +27,9 @@ impl Partition {
         number: Option<u64>,
     ) -> Verdict {
         let mut builder = BatchBuilder::new(Codec::None);
-        builder.push(Timestamp::default(), None, None, &[]);
+        // Each attempt has another time, as with KafkaJS.
+        let time = Timestamp::from_millis(self.end.get().cast_signed());
+        builder.push(time, None, Some(self.value.as_bytes()), &[]);
         let mut batch = builder.build().unwrap();
         let stamp = ProducerStamp {
             id: ProducerId::new(id),
@@ -36,9 +41,11 @@ impl Partition {
             false => batch.set_transactional_producer(stamp),
         }
         batch.stamp(self.end, Term::ZERO);
-        let verdict = self
-            .producers
-            .judge_in(batch.header(), number.map(TransactionNumber));
+        let terms = TransactionTerms {
+            number: number.map(TransactionNumber),
+            has_own_epoch: self.has_own_epoch,
+        };
+        let verdict = self.producers.judge_in(batch.header(), terms);
         if verdict == Verdict::Append {
             self.producers.record(batch.header());
             self.end = self.end.next();
@@ -95,6 +102,60 @@ fn a_batch_that_its_marker_has_overtaken_opens_nothing_and_joins_no_later_transa
     assert_eq!(partition.write((1, 0, 0), Some(5)), ENDED);
     assert_eq!(partition.write((1, 0, 0), Some(6)), Verdict::Append);
     assert_eq!(partition.write((1, 0, 1), Some(5)), ENDED);
+}
+
+const fn reused(found: i32) -> Verdict {
+    let producer = PRODUCER;
+    Verdict::Refuse(ProduceRefusal::SequenceReused { producer, found })
+}
+
+#[test]
+fn no_batch_is_a_retry_of_one_before_the_marker() {
+    for has_own_epoch in [false, true] {
+        let mut partition = Partition {
+            has_own_epoch,
+            ..Partition::default()
+        };
+        for sequence in 0..8 {
+            partition.write((1, 0, sequence), Some(5));
+        }
+        partition.mark(1, 0, Some(5));
+        // The last five are remembered, and the others lie in the range that was written.
+        for sequence in 0..8 {
+            assert_eq!(partition.write((1, 0, sequence), Some(6)), reused(sequence));
+        }
+        assert_eq!(partition.write((1, 0, 8), Some(6)), Verdict::Append);
+        assert_eq!(partition.write((1, 0, 7), None), reused(7));
+    }
+}
+
+#[test]
+fn a_batch_is_no_retry_of_a_delayed_one_with_other_records() {
+    let mut partition = Partition::default();
+    partition.mark(1, 0, Some(5));
+    partition.value = "old";
+    assert_eq!(partition.write((1, 0, 0), Some(6)), Verdict::Append);
+    let base_offset = Offset::new(1);
+    assert_eq!(
+        partition.write((1, 0, 0), None),
+        Verdict::Duplicate { base_offset }
+    );
+    partition.value = "new";
+    assert_eq!(partition.write((1, 0, 0), None), reused(0));
+}
+
+#[test]
+fn a_transaction_with_its_own_epoch_begins_at_sequence_zero() {
+    let mut partition = Partition {
+        has_own_epoch: true,
+        ..Partition::default()
+    };
+    assert!(matches!(
+        partition.write((1, 0, 1), Some(5)),
+        Verdict::Refuse(ProduceRefusal::OutOfOrderSequence { expected: 0, .. })
+    ));
+    partition.has_own_epoch = false;
+    assert_eq!(partition.write((1, 0, 1), Some(5)), Verdict::Append);
 }
 
 #[test]
