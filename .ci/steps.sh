@@ -4,8 +4,6 @@
 
 source tests/scripts/suite.sh
 
-LAST_RELEASE=2aca2bb5
-SEMVER_CHECKS_VERSION=0.51.0
 DENY_VERSION=0.19.0
 
 # The argument that chooses a suite's part.
@@ -179,21 +177,6 @@ step_fuzz() {
 
 step_packages() {
   tests/packages/run
-}
-
-step_semver() {
-  if ! has_commit $LAST_RELEASE; then
-    list_skip "the client's compatibility with the last release" "this clone's history lacks commit $LAST_RELEASE"
-    return
-  fi
-  local tools=$root/target/semver-checks-$SEMVER_CHECKS_VERSION
-  PATH+=:$tools/bin
-  # Unoptimized, because compiling it takes far longer than running it. Its own manifest would optimise its dependencies.
-  type -P cargo-semver-checks >/dev/null ||
-    cargo install --locked --debug --config profile.dev.debug=false --config 'profile.dev.package."*".opt-level=0' \
-      --root "$tools" cargo-semver-checks@$SEMVER_CHECKS_VERSION
-  # From 0.1 to 0.3 counts as a major release, which may break anything.
-  cargo semver-checks --package strandline-client --baseline-rev $LAST_RELEASE --release-type minor
 }
 
 step_deny() {

@@ -136,43 +136,30 @@ pub(crate) struct Setup {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Target {
     /// Broker CPU of bulk produce.
-    #[value(alias = "p1")]
     BulkCpu,
     /// Throughput of bulk produce.
-    #[value(alias = "p2")]
     BulkThroughput,
     /// Instructions per batch, many records against one.
-    #[value(alias = "p3")]
     Instructions,
     /// Durable produce, one partition.
-    #[value(alias = "p4")]
     Durable,
     /// Durable produce, 64 partitions at a fixed rate.
-    #[value(alias = "p5")]
     DurablePartitions,
     /// Idle acknowledge latency.
-    #[value(alias = "p6")]
     IdleLatency,
     /// Three brokers, quorum fsync.
-    #[value(alias = "p7")]
     Quorum,
     /// Broker CPU of catch-up fetch.
-    #[value(alias = "p8")]
     CatchUp,
     /// Resident memory at rest.
-    #[value(alias = "p9")]
     Memory,
     /// Start to first acknowledged record, and after `kill -9`.
-    #[value(alias = "p10")]
     Start,
     /// Time from killing the leader of three brokers to the next acknowledgement.
-    #[value(alias = "p11")]
     Failover,
     /// The same total rate over 10 and 1,000 partitions of three replicas.
-    #[value(alias = "p12")]
     ManyPartitions,
     /// Large and small batches to one partition, beside Apache Kafka. Needs Java and Maven.
-    #[value(alias = "kafka")]
     OnePartition,
     /// A producer with keys over 100 and 1,000 partitions, beside Apache Kafka. Needs Java and Maven.
     Keyed,
@@ -195,16 +182,12 @@ pub(crate) enum Target {
     /// Request and reply, single workers, large and pipelined messages, beside RabbitMQ 4. Needs micromamba.
     Rabbitmq,
     /// Produce while segments are sealed, deleted and scrubbed.
-    #[value(alias = "p15")]
     Disturbed,
     /// Durable produce over 1,000 partitions, on a slow disk.
-    #[value(alias = "p16")]
     SlowDisk,
     /// Reading 1,000 partitions.
-    #[value(alias = "p17")]
     SpreadReads,
     /// 10,000 idle partitions of three replicas: memory, CPU, wake-up, elections, restart.
-    #[value(alias = "rest")]
     Hibernation,
     /// CPU time of a single and of a bulk batch, by stage. Needs perf.
     Profile,
@@ -219,7 +202,6 @@ pub(crate) enum Target {
     /// New connections: plaintext, TLS, and logins by certificate and by password.
     Handshakes,
     /// Time of an uncached access check, and memory of 100,000 rules.
-    #[value(alias = "check")]
     AccessCheck,
     /// Catch-up fetch of a topic with queue commands in its log, against one without.
     QueueCost,
@@ -240,10 +222,8 @@ pub(crate) enum Target {
     /// Bulk, pipelined, durable and single batches, against the build that --before names.
     Versus,
     /// A floor against itself, to show this machine's current noise.
-    #[value(alias = "aa")]
     Noise,
     /// The storage alone, in this process, against bare system calls.
-    #[value(alias = "micro")]
     Storage,
     /// The floors alone, without a broker.
     Floors,

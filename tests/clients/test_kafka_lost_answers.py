@@ -10,7 +10,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from broker import Broker, free_addresses, strand
 from peer_links import CHUNK_BYTES, endpoint
 from scenario import AGAINST
-from test_kafka_cut_off import QUIET, WAIT_S
+from test_kafka_cut_off import QUIET, WAIT_S, wait_until
 
 UNANSWERED = b"unanswered"
 
@@ -30,7 +30,8 @@ class LostAnswers(unittest.TestCase):
         producer.begin_transaction()
         producer.produce("paid", UNANSWERED)
         self.assertTrue(proxy.has_dropped.wait(WAIT_S))
-        producer.abort_transaction(WAIT_S)
+        # The abort fails until the batch's request has timed out.
+        wait_until("the transaction is aborted", lambda: producer.abort_transaction(1) is None)
 
         try:
             commit(producer, b"second")

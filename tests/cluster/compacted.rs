@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::json;
 use strandline_tests::harness::{Cluster, TIMEOUT, eventually, get, run};
 
-use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release, start_with_last_as};
+use crate::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, refusal, start_with_last_as};
 
 const CREATE: &str = "topic create t --config cleanup.policy=compact";
 const CONSUME: &str = "consume t --from-beginning --until-end";
@@ -148,14 +148,8 @@ fn an_operator_sees_how_far_a_topic_is_compacted_and_verifies_its_files() {
 
 #[test]
 fn compaction_waits_until_the_last_broker_is_upgraded_and_old_clients_read_its_gaps() {
-    [FIRST_RELEASE, LAST_RELEASE]
-        .into_iter()
-        .for_each(upgrade_from);
-}
-
-fn upgrade_from(release: Release) {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = release.binary(&home, "compaction beside an older broker") else {
+    let Some(released) = LAST_RELEASE.binary(&home, "compaction beside an older broker") else {
         return;
     };
     let mut cluster = start_with_last_as(&released, 3, &["--retention-check-interval=200ms"]);
@@ -169,11 +163,11 @@ fn upgrade_from(release: Release) {
             .ok();
     }
     eventually("a leader names the old broker", || {
-        (0..2).find(|id| cluster.log(*id).contains(&release.refusal(2)))
+        (0..2).find(|id| cluster.log(*id).contains(&refusal(2)))
     });
     cluster.strand_at(0, &["topic", "compact", "t"]).exits(4);
     assert_eq!(cluster.typed(CONSUME).ok().text().lines().count(), 15);
-    release.await_shown(&cluster, &[2], 6);
+    await_shown(&cluster, &[2], 6);
 
     cluster.terminate(2);
     cluster.run_as(2, None);
@@ -186,5 +180,5 @@ fn upgrade_from(release: Release) {
     old.args(CONSUME.split(' '))
         .args(["--server", &cluster.servers()]);
     assert_eq!(run(old, b"", TIMEOUT).ok().text(), compacted);
-    release.await_shown(&cluster, &[], 12);
+    await_shown(&cluster, &[], METADATA_FORMAT);
 }

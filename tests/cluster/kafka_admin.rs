@@ -11,7 +11,7 @@ use kafka_wire::messages::incremental_alter_configs::{
 use strandline_tests::harness::kafka::{ask, metadata};
 use strandline_tests::harness::{Cluster, eventually};
 
-use crate::released::{FIRST_RELEASE, LAST_RELEASE, start_with_last_as};
+use crate::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, start_with_last_as};
 
 const BROKER: i8 = 4;
 const THROTTLE: &str = "leader.replication.throttled.rate";
@@ -132,7 +132,7 @@ fn a_throttle_holds_a_move_back_and_no_write() {
 #[test]
 fn a_new_form_is_used_only_once_every_broker_reads_it_and_then_older_ones_are_refused() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = FIRST_RELEASE.binary(&home, "a new form beside an older broker") else {
+    let Some(released) = LAST_RELEASE.binary(&home, "a new form beside an older broker") else {
         return;
     };
     let mut cluster = start_with_last_as(&released, 3, &[]);
@@ -144,7 +144,7 @@ fn a_new_form_is_used_only_once_every_broker_reads_it_and_then_older_ones_are_re
                 .then_some(())
         });
     };
-    refused_with(&cluster, "broker 2 reads only 6; upgrade it first");
+    refused_with(&cluster, "broker 2 reads only 14; upgrade it first");
     assert_eq!(
         throttle(&cluster, 0, None),
         None,
@@ -157,7 +157,7 @@ fn a_new_form_is_used_only_once_every_broker_reads_it_and_then_older_ones_are_re
     eventually("it is set", || {
         throttle(&cluster, 0, Some("5")).is_none().then_some(())
     });
-    FIRST_RELEASE.await_shown(&cluster, &[], 7);
+    await_shown(&cluster, &[], METADATA_FORMAT);
 
     cluster.terminate(2);
     cluster.run_as(2, Some(&released));
@@ -165,27 +165,11 @@ fn a_new_form_is_used_only_once_every_broker_reads_it_and_then_older_ones_are_re
     eventually("the old broker is refused", || {
         cluster
             .log(0)
-            .contains("broker 2 reads version 6")
+            .contains("broker 2 reads version 14")
             .then_some(())
     });
     cluster.kill(2);
     cluster.run_as(2, None);
     cluster.restart(2);
     assert_eq!(config(&cluster, 2, THROTTLE).as_deref(), Some("5"));
-}
-
-#[test]
-fn a_form_that_the_last_release_reads_is_used_beside_it() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = LAST_RELEASE.binary(&home, "a throttle beside an older broker") else {
-        return;
-    };
-    let cluster = start_with_last_as(&released, 3, &[]);
-    eventually("it is set", || {
-        throttle(&cluster, 0, Some("5")).is_none().then_some(())
-    });
-    LAST_RELEASE.await_shown(&cluster, &[2], 7);
-    eventually("the older broker has it", || {
-        config(&cluster, 2, THROTTLE).filter(|rate| rate == "5")
-    });
 }

@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use strandline_tests::harness::{Cluster, eventually};
 
 use crate::lines::produce;
-use crate::released::{LAST_RELEASE, start_with_last_as};
 
 #[test]
 fn any_broker_reports_a_topic_until_its_only_replica_is_killed() {
@@ -57,23 +56,4 @@ fn any_broker_reports_a_topic_until_its_only_replica_is_killed() {
         text.starts_with("urgent: ") && text.contains("More: strand "),
         "{text}"
     );
-}
-
-#[test]
-fn a_broker_that_samples_no_queues_is_named_but_not_missing() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = LAST_RELEASE.binary(&home, "findings beside an older broker") else {
-        return;
-    };
-    let cluster = start_with_last_as(&released, 3, &[]);
-    eventually("the first queue", || {
-        (cluster.strand_at(0, &["queue", "create", "mail"]).code == 0).then_some(())
-    });
-    let ran = eventually("an outdated broker, and no missing one", || {
-        let ran = cluster.strand_at(0, &["cluster", "health", "--json"]);
-        let health: Value = serde_json::from_slice(&ran.stdout).ok()?;
-        (health["outdated_brokers"] == json!([2]) && health["missing_brokers"] == json!([]))
-            .then_some(ran)
-    });
-    assert!(ran.stderr.contains("leaves out only its queues"), "{ran}");
 }

@@ -10,7 +10,6 @@ use strandline_tests::harness::kafka::{ask, ask_over, metadata};
 use strandline_tests::harness::{Cluster, TIMEOUT, eventually};
 
 use crate::lines::{numbered, produce};
-use crate::released::LAST_RELEASE;
 
 const FETCHED: &str = "strandline_fetched_records_total";
 
@@ -185,19 +184,4 @@ fn a_deletion_outlasts_the_lease_of_a_follower_that_does_not_answer() {
         .ok();
     assert!(began.elapsed().as_secs() >= 3);
     cluster.kill(follower);
-}
-
-#[test]
-fn the_rack_of_an_older_broker_is_served_by_the_leader() {
-    let home = tempfile::tempdir().unwrap();
-    let Some(old) = LAST_RELEASE.binary(&home, "a rack with an older broker") else {
-        return;
-    };
-    let (mut cluster, [leader, follower, _]) = start();
-    cluster.terminate(follower);
-    cluster.run_as(follower, Some(&old));
-    cluster.restart(follower);
-    await_in_sync(&cluster, leader);
-    assert!(has_records(&fetch(&cluster, leader, follower, 0)));
-    assert_eq!(consume(&cluster, follower), numbered(0, 10));
 }

@@ -8,21 +8,21 @@ use strandline_tests::harness::{
     Broker, Cluster, Plan, QUEUE_LOGS, QueueCalls, TIMEOUT, eventually, numbered, partition_of,
 };
 
-use crate::released::{FIRST_RELEASE, LAST_RELEASE, start_with_last_as};
+use crate::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, start_with_last_as};
 
 const QUEUE: &str = "jobs";
 
 #[test]
 fn queues_are_refused_until_the_last_broker_is_upgraded_and_then_older_brokers_are() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = FIRST_RELEASE.binary(&home, "queues beside an older broker") else {
+    let Some(released) = LAST_RELEASE.binary(&home, "queues beside an older broker") else {
         return;
     };
     let mut cluster = start_with_last_as(&released, 3, &[]);
     let jobs = QueueCalls::connect(&cluster.grpc(0), QUEUE);
     eventually("a refusal that names the old broker", || {
         let error = jobs.create(QueueOptions::default()).unwrap_err();
-        let names_it = (error.to_string()).contains("broker 2 reads only 6; upgrade it first");
+        let names_it = (error.to_string()).contains("broker 2 reads only 14; upgrade it first");
         matches!(error, CallError::Refused(refusal) if names_it && refusal.is(Reason::UpgradeFirst))
             .then_some(())
     });
@@ -34,7 +34,7 @@ fn queues_are_refused_until_the_last_broker_is_upgraded_and_then_older_brokers_a
     eventually("the first queue", || {
         jobs.create(QueueOptions::default()).ok()
     });
-    FIRST_RELEASE.await_shown(&cluster, &[], 9);
+    await_shown(&cluster, &[], METADATA_FORMAT);
     jobs.send(&numbered(0..10), 0).unwrap();
     let upgraded = QueueCalls::connect(&cluster.grpc(2), QUEUE);
     assert_eq!(upgraded.consume(5), numbered(0..5));
@@ -44,109 +44,10 @@ fn queues_are_refused_until_the_last_broker_is_upgraded_and_then_older_brokers_a
     cluster.launch(2);
     eventually("the old broker is refused", || {
         // It may also stop by itself, at the data that it cannot read.
-        (cluster.log(0).contains("broker 2 reads version 6") || !cluster.runs(2)).then_some(())
+        (cluster.log(0).contains("broker 2 reads version 14") || !cluster.runs(2)).then_some(())
     });
     assert_ne!(cluster.readiness(2).map(|answer| answer.status), Some(200));
     assert_eq!(jobs.consume(5), numbered(5..10));
-}
-
-#[test]
-fn queues_are_enabled_beside_the_last_release_and_keep_their_messages_when_all_go_back_to_it() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = LAST_RELEASE.binary(&home, "queues beside an older broker") else {
-        return;
-    };
-    let mut cluster = start_with_last_as(&released, 3, &[]);
-    LAST_RELEASE.await_shown(&cluster, &[2], 6);
-    let jobs = QueueCalls::connect(&cluster.grpc(0), QUEUE);
-    eventually("the first queue", || {
-        jobs.create(QueueOptions::default()).ok()
-    });
-    LAST_RELEASE.await_shown(&cluster, &[2], 9);
-    jobs.send(&numbered(0..15), 0).unwrap();
-
-    let through = |cluster: &Cluster, id| QueueCalls::connect(&cluster.grpc(id), QUEUE);
-    assert_eq!(through(&cluster, 2).consume(5), numbered(0..5));
-    for (id, messages) in [(0, 5..10), (1, 10..15)] {
-        assert_eq!(cluster.terminate(id).code, Some(0));
-        cluster.run_as(id, Some(&released));
-        cluster.restart(id);
-        assert_eq!(through(&cluster, id).consume(5), numbered(messages));
-    }
-}
-
-#[test]
-fn users_and_hash_exchanges_wait_for_the_last_upgrade_and_outlast_a_restart() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = LAST_RELEASE.binary(&home, "an import beside an older broker") else {
-        return;
-    };
-    let mut cluster = start_with_last_as(&released, 3, &[]);
-    LAST_RELEASE.await_shown(&cluster, &[2], 6);
-    let file = json!({
-        "vhosts": [{"name": "/", "description": "ours"}],
-        "users": [{"name": "app", "password": "secret"}],
-        "permissions": [{"user": "app", "vhost": "/", "configure": "", "write": "", "read": "^j"}],
-        "queues": [{"name": QUEUE}],
-        "exchanges": [{"name": "shards", "type": "x-consistent-hash"}],
-        "bindings": [{"source": "shards", "destination": QUEUE, "destination_type": "queue", "routing_key": "1"}],
-    });
-    let path = home.path().join("definitions.json");
-    std::fs::write(&path, file.to_string()).unwrap();
-    let import = |cluster: &Cluster, id, count: &str| {
-        let ran = cluster
-            .strand_at(
-                id,
-                &["exchange", "import", path.to_str().unwrap(), "--json"],
-            )
-            .ok()
-            .json();
-        ["vhost_settings", "users", "exchanges", "bindings"]
-            .map(|kind| ran["counts"][kind][count].clone())
-    };
-    assert_eq!(
-        [0, 2].map(|id| import(&cluster, id, "not_imported")),
-        [[1; 4]; 2]
-    );
-    let refused = cluster.typed_at(0, "exchange create h --type x-modulus-hash --json");
-    assert_eq!(refused.json_error()["reason"], "UPGRADE_FIRST");
-    LAST_RELEASE.await_shown(&cluster, &[2], 9);
-
-    cluster.terminate(2);
-    cluster.run_as(2, None);
-    cluster.restart(2);
-    LAST_RELEASE.await_shown(&cluster, &[], 9);
-    assert_eq!(import(&cluster, 0, "created"), [1; 4]);
-    LAST_RELEASE.await_shown(&cluster, &[], 13);
-    cluster.kill(2);
-    cluster.restart(2);
-    assert_eq!(import(&cluster, 2, "existed"), [1; 4]);
-    cluster
-        .strand_at(2, &["security", "check", "app", "read", "--queue", QUEUE])
-        .ok();
-}
-
-#[test]
-fn a_dry_run_at_the_last_release_compares_names_and_warns_that_nothing_is_checked() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = LAST_RELEASE.binary(&home, "a dry run at an older broker") else {
-        return;
-    };
-    let broker = Broker::start_as(Plan {
-        binary: Some(released),
-        ..Plan::default()
-    });
-    broker.strand(&["queue", "create", "old"]).ok();
-    let queues = [("/", "old"), ("/", "new"), ("other", "old")];
-    let file = json!({
-        "vhosts": [{"name": "/"}, {"name": "other"}],
-        "queues": queues.map(|(vhost, name)| json!({"vhost": vhost, "name": name})),
-    });
-    let dry_run = ["exchange", "import", "-", "--dry-run", "--json"];
-    let ran = broker.strand_in(&dry_run, file.to_string().as_bytes()).ok();
-    assert_eq!(ran.stderr.matches("too old to check").count(), 1);
-    let counts = &ran.json()["counts"]["queues"];
-    assert_eq!([&counts["created"], &counts["existed"]], [2, 1]);
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 mod catalog;
 mod data;
-mod queues;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -15,40 +14,33 @@ use tempfile::TempDir;
 
 const SHARED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared");
 
-/// The version that both releases report.
-const RELEASED_VERSION: &str = "0.1.0";
+/// The newest metadata format of this build.
+pub(crate) const METADATA_FORMAT: u32 = 15;
 
 /// The newest peer format of this build.
 const PEER_FORMAT: u32 = 5;
 
-/// A released build, and the newest formats that it reads.
+/// A released build.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Release {
     commit: &'static str,
-    metadata_format: u32,
-    peer_format: u32,
 }
 
-/// It has no hibernation, security or queues.
-pub(crate) const FIRST_RELEASE: Release = Release {
-    commit: "87c8b2a",
-    metadata_format: 6,
-    peer_format: 0,
-};
+/// It has no hibernation, security or queues. Only its data is tested.
+const FIRST_RELEASE: Release = Release { commit: "87c8b2a" };
 
-pub(crate) const LAST_RELEASE: Release = Release {
-    commit: "2aca2bb5",
-    metadata_format: 10,
-    peer_format: 3,
-};
+/// It has no transactions, compaction or schemas. Only its data is tested.
+const SECOND_RELEASE: Release = Release { commit: "2aca2bb5" };
+
+/// A rolling upgrade starts from this one.
+pub(crate) const LAST_RELEASE: Release = Release { commit: "69a3f76c" };
+
+/// How a broker of the last release is named as the obstacle to a newer format.
+pub(crate) fn refusal(broker: u32) -> String {
+    format!("broker {broker} reads only 14; upgrade it first")
+}
 
 impl Release {
-    /// How a broker of this release is named as the obstacle to a newer format.
-    pub(crate) fn refusal(self, broker: u32) -> String {
-        let format = self.metadata_format;
-        format!("broker {broker} reads only {format}; upgrade it first")
-    }
-
     /// Unpacks its `strand` into `home`. Without the archive, reports `test` as skipped.
     #[track_caller]
     pub(crate) fn binary(self, home: &TempDir, test: &str) -> Option<PathBuf> {
@@ -78,35 +70,23 @@ impl Release {
         fs::set_permissions(&unpacked, Permissions::from_mode(0o755)).expect("it is our file");
         Some(unpacked)
     }
+}
 
-    /// Waits until `strand cluster describe` shows, through each broker, that those in `old` run this release and the
-    /// others the tested version, with `metadata_format` in force.
-    #[track_caller]
-    pub(crate) fn await_shown(self, cluster: &Cluster, old: &[u32], metadata_format: u32) {
-        let unknown = json!({"metadata": null, "peer": null});
-        let of_release = json!({"metadata": self.metadata_format, "peer": self.peer_format});
-        let of_tested = json!({"metadata": 14, "peer": PEER_FORMAT});
-        let least = if old.is_empty() {
-            &of_tested
-        } else {
-            &of_release
-        };
-        for asked in cluster.ids() {
-            let broker = |id| match (old.contains(&asked), old.contains(&id)) {
-                (true, _) => json!([(id == asked).then_some(RELEASED_VERSION), unknown]),
-                (false, true) => json!([RELEASED_VERSION, of_release]),
-                (false, false) => json!([env!("CARGO_PKG_VERSION"), of_tested]),
-            };
-            let formats = match old.contains(&asked) {
-                true => unknown.clone(),
-                false => json!({"metadata": metadata_format, "peer": least["peer"]}),
-            };
-            let expected: (Value, Vec<_>) =
-                (formats, cluster.ids().into_iter().map(broker).collect());
-            eventually(&format!("broker {asked} showing {expected:?}"), || {
-                (versions_at(cluster, asked) == expected).then_some(())
-            });
-        }
+/// Waits until `strand cluster describe` shows, through each broker, that those in `old` run the last release and the
+/// others the tested version, with `metadata_format` in force.
+#[track_caller]
+pub(crate) fn await_shown(cluster: &Cluster, old: &[u32], metadata_format: u32) {
+    let formats = |metadata| json!({"metadata": metadata, "peer": PEER_FORMAT});
+    let broker = |id| match old.contains(&id) {
+        true => json!(["0.3.0", formats(14)]),
+        false => json!([env!("CARGO_PKG_VERSION"), formats(METADATA_FORMAT)]),
+    };
+    let brokers: Vec<_> = cluster.ids().into_iter().map(broker).collect();
+    let expected = (formats(metadata_format), brokers);
+    for asked in cluster.ids() {
+        eventually(&format!("broker {asked} showing {expected:?}"), || {
+            (versions_at(cluster, asked) == expected).then_some(())
+        });
     }
 }
 
@@ -134,12 +114,12 @@ pub(crate) fn versions_at(cluster: &Cluster, asked: u32) -> (Value, Vec<Value>) 
 #[test]
 fn a_broker_that_is_down_has_no_version_and_leaves_the_peer_format_unknown() {
     let mut cluster = Cluster::start(3);
-    LAST_RELEASE.await_shown(&cluster, &[], 6);
+    await_shown(&cluster, &[], METADATA_FORMAT);
     cluster.kill(2);
-    let up = json!([env!("CARGO_PKG_VERSION"), {"metadata": 14, "peer": PEER_FORMAT}]);
+    let up = json!([env!("CARGO_PKG_VERSION"), {"metadata": METADATA_FORMAT, "peer": PEER_FORMAT}]);
     let down = json!([null, {"metadata": null, "peer": null}]);
     let expected = (
-        json!({"metadata": 6, "peer": null}),
+        json!({"metadata": METADATA_FORMAT, "peer": null}),
         vec![up.clone(), up, down],
     );
     eventually("broker 2 without a version", || {
@@ -152,11 +132,11 @@ fn a_broker_that_is_down_has_no_version_and_leaves_the_peer_format_unknown() {
         .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
         .collect();
     let up = format!(
-        "{} metadata 14, peer {PEER_FORMAT}",
+        "{} metadata {METADATA_FORMAT}, peer {PEER_FORMAT}",
         env!("CARGO_PKG_VERSION")
     );
     for (start, end) in [
-        ("formats ", " metadata 6, peer ?"),
+        ("formats ", " metadata 15, peer ?"),
         ("1 ", up.as_str()),
         ("2 ", " ? metadata ?, peer ?"),
     ] {

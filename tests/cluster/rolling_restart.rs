@@ -11,7 +11,7 @@ use strandline_tests::harness::kafka::{self, ask};
 use strandline_tests::harness::{Cluster, Running, TIMEOUT, eventually, words};
 
 use crate::lines::all_there;
-use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release};
+use crate::released::{LAST_RELEASE, await_shown};
 
 const TOPIC: &str = "rolling";
 const KAFKA_TOPIC: &str = "over-kafka";
@@ -25,22 +25,12 @@ fn a_rolling_restart_loses_and_doubles_nothing_and_the_producer_does_not_notice(
     restart_each(&mut cluster, 1, |cluster, id, _| cluster.restart(id));
 }
 
-#[test]
-fn a_cluster_of_the_first_release_is_upgraded_one_broker_after_the_other_and_back_and_forward_again()
- {
-    upgrade_and_go_back(FIRST_RELEASE);
-}
-
+/// In each mixture of old and new brokers both kinds lead, and replicate to the other kind.
 #[test]
 fn a_cluster_of_the_last_release_is_upgraded_one_broker_after_the_other_and_back_and_forward_again()
 {
-    upgrade_and_go_back(LAST_RELEASE);
-}
-
-/// In each mixture of old and new brokers both kinds lead, and replicate to the other kind.
-fn upgrade_and_go_back(release: Release) {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = release.binary(&home, "a rolling upgrade") else {
+    let Some(released) = LAST_RELEASE.binary(&home, "a rolling upgrade") else {
         return;
     };
     let mut cluster = Cluster::plan(3, &[]);
@@ -50,27 +40,18 @@ fn upgrade_and_go_back(release: Release) {
         cluster.launch(id);
     }
     cluster.await_all_ready();
-    release.await_shown(&cluster, &cluster.ids(), 6);
+    await_shown(&cluster, &cluster.ids(), 6);
     restart_each(&mut cluster, 3, |cluster, id, round| {
         cluster.run_as(id, (round == 1).then_some(&released));
         cluster.restart(id);
         let mut old = cluster.ids();
         old.retain(|other| (*other <= id) == (round == 1));
-        release.await_shown(cluster, &old, 6);
+        await_shown(cluster, &old, 6);
         let other = (id + 1) % 3;
         for next in [id, other] {
             lead(cluster, next);
         }
     });
-    // A follower that goes back to the first release cannot hibernate: the leaders of both topics wake for it.
-    let follower = (cluster.await_leader(TOPIC, 0) + 1) % 3;
-    cluster.terminate(follower);
-    cluster.await_hibernating(&[(follower + 1) % 3, (follower + 2) % 3], 2);
-    cluster.run_as(follower, Some(&released));
-    cluster.restart(follower);
-    let hibernating = if release == FIRST_RELEASE { 0 } else { 2 };
-    cluster.await_hibernating(&cluster.ids(), hibernating);
-    lead(&cluster, follower);
 }
 
 /// Stops each broker in turn and restarts it with `start`, for several rounds under load. Then checks that no line is

@@ -13,18 +13,12 @@ use strandline_tests::harness::{Api, Cluster, eventually, kafka};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-use crate::released::{FIRST_RELEASE, LAST_RELEASE, Release, start_with_last_as};
+use crate::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, refusal, start_with_last_as};
 
 #[test]
 fn transactions_wait_until_the_last_broker_is_upgraded() {
-    [FIRST_RELEASE, LAST_RELEASE]
-        .into_iter()
-        .for_each(upgrade_from);
-}
-
-fn upgrade_from(release: Release) {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = release.binary(&home, "transactions beside an older broker") else {
+    let Some(released) = LAST_RELEASE.binary(&home, "transactions beside an older broker") else {
         return;
     };
     // The last broker is no voter, so it coordinates nothing.
@@ -39,12 +33,12 @@ fn upgrade_from(release: Release) {
     };
     eventually("the coordinator names the old broker", || {
         let log = cluster.log(answering(&cluster, ErrorCode::CoordinatorNotAvailable)?);
-        log.contains(&release.refusal(3)).then_some(())
+        log.contains(&refusal(3)).then_some(())
     });
     Runtime::new()
         .expect("a runtime")
         .block_on(grpc_is_refused(&cluster));
-    release.await_shown(&cluster, &[3], 6);
+    await_shown(&cluster, &[3], 6);
 
     cluster.terminate(3);
     cluster.run_as(3, None);
@@ -52,7 +46,7 @@ fn upgrade_from(release: Release) {
     eventually("the first transactional id", || {
         answering(&cluster, ErrorCode::None)
     });
-    release.await_shown(&cluster, &[], 12);
+    await_shown(&cluster, &[], METADATA_FORMAT);
 }
 
 /// Broker 3 is old. It takes no transactional record for a plain one.
@@ -64,25 +58,6 @@ async fn grpc_is_refused(cluster: &Cluster) {
         matches!(&refused, Err(TransactionFailure::Call(CallError::Refused(it))) if it.is(Reason::UpgradeFirst)),
         "{refused:?}"
     );
-    let records = v1::PlainRecords {
-        records: vec![v1::Record::default()],
-        sequence: Some(v1::ProducerSequence::default()),
-        compression: 0,
-    };
-    let batch = v1::ProduceBatch {
-        topic: "t".to_owned(),
-        partition: Some(0),
-        payload: Some(v1::produce_batch::Payload::Transactional(
-            v1::TransactionalBatch {
-                transactional_id: "payer".to_owned(),
-                payload: Some(v1::transactional_batch::Payload::Records(records)),
-            },
-        )),
-        expected_base_offset: None,
-    };
-    let mut old = Api::connect(&cluster.grpc(3)).await.expect("it listens");
-    let result = old.produce(batch).await.expect("a result");
-    assert_eq!(result.error.expect("a refusal").reason, "INVALID_FIELD");
 }
 
 fn copier(client: &Client) -> Producer {

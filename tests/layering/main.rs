@@ -5,7 +5,6 @@
 mod boxing;
 mod features;
 mod pages;
-mod released;
 mod words;
 
 use std::collections::BTreeMap;

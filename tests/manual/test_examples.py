@@ -136,7 +136,7 @@ class Pages(Reader):
         if not (ROOT / "target/debug/examples/produce").exists():
             return list_skip("the Rust client's example", "`cargo test --workspace` has not built it")
         self.start_broker()
-        self.type(re.sub(r"cargo run -p client --example (\w+) --", rf"{ROOT}/target/debug/examples/\1", produce))
+        self.type(re.sub(r"cargo run -p strandline-client --example (\w+) --", rf"{ROOT}/target/debug/examples/\1", produce))
         self.type("strand consume readings --from-beginning --max 1000")
 
     def test_upgrades(self) -> None:

@@ -129,8 +129,3 @@ ensure_strand() {
   cargo build --quiet --manifest-path "$root/Cargo.toml" --package strandline
   export STRAND=$root/target/debug/strand
 }
-
-# has_commit COMMIT: false in a shallow clone that ends before it, and in an unpacked archive.
-has_commit() {
-  git -C "$root" cat-file -e "$1^{commit}" 2>/dev/null
-}

@@ -24,11 +24,6 @@ pub trait ClusterGossip: Send + Sync + 'static {
         self.is_reachable(broker).then_some(PEER_FORMAT)
     }
 
-    /// Whether a broker ran the first release at the last contact, connected or not.
-    fn was_of_first_release(&self, _broker: BrokerId) -> bool {
-        false
-    }
-
     /// Whether all streams with another broker are authenticated by the cluster key.
     fn is_authenticated(&self, _broker: BrokerId) -> bool {
         true

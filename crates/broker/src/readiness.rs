@@ -194,8 +194,7 @@ impl Broker {
         let can_spare_one = voters.len() > 2;
         let is_there = |leader: &ReplicaId| !can_spare_one || self.is_replica_reachable(*leader);
         let leader = status.leader.filter(is_there);
-        // A leader of 0.1.0 may never finish the change, and an upgrade that waited here would not reach it.
-        if group.half_voters().contains(&self.replica()) && !self.may_have_old_brokers() {
+        if group.half_voters().contains(&self.replica()) {
             voters.remove(&self.replica());
         }
         match status.stopped {

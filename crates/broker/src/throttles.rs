@@ -51,7 +51,7 @@ impl Broker {
     /// Sets throttles of one broker, or with `None` the defaults of all; a rate of `None` removes one.
     ///
     /// # Errors
-    /// [`ChangeError`]. What changes nothing always succeeds, also beside brokers of the first release.
+    /// [`ChangeError`]. What changes nothing always succeeds.
     #[boxed]
     pub async fn set_throttles(
         &self,

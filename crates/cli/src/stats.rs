@@ -49,8 +49,7 @@ pub(crate) fn beginning(since: Timestamp, is_bound: bool, now: Timestamp) -> Str
 
 /// Warns on stderr of missing brokers and groups.
 pub(crate) fn warn_of_gaps(coverage: &SummaryCoverage) {
-    let (slow, outdated) = (&coverage.slow_brokers, &coverage.outdated_brokers);
-    for (brokers, cause) in missing_by_cause(&coverage.missing_brokers, slow, outdated) {
+    for (brokers, cause) in missing_by_cause(&coverage.missing_brokers, &coverage.slow_brokers) {
         notice(&format!("warning: no figures from {brokers}: {cause}"));
     }
     if coverage.lacks_coordinator {

@@ -17,7 +17,7 @@ fn strand_prints_its_version_and_then_its_formats() {
     let version = String::from_utf8_lossy(&ran.stdout);
     let expected = [
         concat!("strand ", env!("CARGO_PKG_VERSION")),
-        "reads metadata formats up to 14",
+        "reads metadata formats up to 15",
         "reads peer formats up to 5",
         "reads data directory formats up to 3",
     ];

@@ -4,7 +4,6 @@
 
 mod file;
 pub mod names;
-mod older_brokers;
 mod omissions;
 mod plan;
 pub mod table;

@@ -146,22 +146,3 @@ fn a_repeated_import_revokes_what_rabbitmq_has_and_one_vhost_makes_no_administra
     );
     assert_eq!(change(Some("v"), [].into()).tags.unwrap(), ["policymaker"]);
 }
-
-#[test]
-fn older_brokers_get_all_but_hash_exchanges_and_their_bindings() {
-    let text = r#"{"exchanges": [{"name": "h", "type": "x-consistent-hash"}, {"name": "f", "type": "fanout"}], "queues": [{"name": "q"}],
-        "bindings": [{"source": "h", "destination": "q", "destination_type": "queue", "routing_key": "1"},
-            {"source": "f", "destination": "h", "destination_type": "exchange"},
-            {"source": "f", "destination": "q", "destination_type": "queue"}]}"#;
-    for (format, expected) in [(12, (4, 3)), (13, (7, 0))] {
-        let mut plan = plan(text, None);
-        plan.limit_to_format(format);
-        assert_eq!(
-            (
-                plan.items.len(),
-                plan.omissions.0.values().flatten().count()
-            ),
-            expected
-        );
-    }
-}

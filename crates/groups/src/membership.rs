@@ -131,7 +131,6 @@ impl JoinGroup {
         let (round, name) = (&mut *context.round, &self.group);
         round.check_capacity(name, self.settings.bytes(&self.member))?;
         check_not_share(round, name)?;
-        super::mixed::check_may_mix(round, name, GroupProtocol::Consumer)?;
         upgrade_to_consumer(round, name)?;
         let entered = self.enter(round);
         let group = round.group_mut(name);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::{BrokerAdminState, ClusterState};
+use metadata::ClusterState;
 use model::{GroupName, MemberId};
 
 use super::classic::embedded::{
@@ -44,27 +44,6 @@ pub(crate) fn upgrade_to_consumer(
     (group.classic.phase, group.classic.leader) = (ClassicPhase::Stable, None);
     round.invalidate_target(name);
     Ok(())
-}
-
-/// Refuses a new member whose protocol differs from the group's while any broker runs the first release, which could
-/// not coordinate a mixed group.
-pub(crate) fn check_may_mix(
-    round: &CoordinatorRound<'_>,
-    name: &GroupName,
-    wanted: GroupProtocol,
-) -> Result<(), GroupError> {
-    let is_old = |broker: &metadata::BrokerRecord| {
-        broker.state != BrokerAdminState::Decommissioned && (round.is_first_release)(broker.id)
-    };
-    match round.group(name).and_then(GroupRecord::protocol) {
-        Some(spoken) if spoken != wanted && round.cluster.brokers().any(is_old) => {
-            Err(GroupError::OtherProtocol {
-                group: name.clone(),
-                spoken,
-            })
-        }
-        _ => Ok(()),
-    }
 }
 
 fn as_consumers(

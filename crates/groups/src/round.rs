@@ -30,8 +30,6 @@ pub(crate) struct CoordinatorRound<'a> {
     pub(crate) now: Instant,
     /// `now` as wall-clock time.
     pub(crate) time: Timestamp,
-    /// Whether a broker runs the first release, which cannot coordinate a group with members of both protocols.
-    pub(crate) is_first_release: &'a dyn Fn(BrokerId) -> bool,
     pub(crate) offset_budget: OffsetBudget,
     pub(crate) transactions: RoundTransactions,
     /// The pending offsets that have changed; `None` deletes them.
@@ -71,7 +69,6 @@ impl<'a> CoordinatorRound<'a> {
         state: &'a CoordinatorState,
         cluster: &'a ClusterState,
         (now, time): (Instant, Timestamp),
-        is_first_release: &'a dyn Fn(BrokerId) -> bool,
         offset_bytes_max: u64,
     ) -> Self {
         Self {
@@ -79,7 +76,6 @@ impl<'a> CoordinatorRound<'a> {
             cluster,
             now,
             time,
-            is_first_release,
             offset_budget: OffsetBudget::of(state, offset_bytes_max),
             transactions: RoundTransactions::default(),
             pending: BTreeMap::new(),

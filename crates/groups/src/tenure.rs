@@ -44,8 +44,6 @@ pub struct RoundInputs<'a> {
     pub offsets_retention: Duration,
     /// The most memory of this coordinator's committed offsets.
     pub offset_bytes_max: u64,
-    /// Whether a broker may run the first release.
-    pub is_first_release: &'a dyn Fn(BrokerId) -> bool,
 }
 
 /// The changes of one round, to be replicated.
@@ -151,7 +149,6 @@ impl CoordinatorTenure {
             state,
             inputs.cluster,
             (now, inputs.time),
-            inputs.is_first_release,
             inputs.offset_bytes_max,
         );
         if self.known_version != Some(state.version) {

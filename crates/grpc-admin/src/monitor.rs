@@ -199,10 +199,8 @@ fn note_failure(coverage: &mut v1::SampleCoverage, peer: i32, status: &Status) {
         return;
     }
     coverage.missing_brokers.push(peer);
-    match status.code() {
-        Code::DeadlineExceeded => coverage.slow_brokers.push(peer),
-        Code::Unimplemented => coverage.outdated_brokers.push(peer),
-        _ => {}
+    if status.code() == Code::DeadlineExceeded {
+        coverage.slow_brokers.push(peer);
     }
 }
 

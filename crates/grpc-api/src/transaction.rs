@@ -14,7 +14,7 @@ use rpc::v1::transaction_client::TransactionClient;
 use rpc::v1::transaction_server::Transaction;
 use rpc::{InvalidField, Reason, v1};
 use tonic::transport::Channel;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
@@ -79,10 +79,6 @@ impl TransactionHop {
     fn failure(&self, status: &Status) -> v1::Error {
         let (error, ForwardTarget { broker, address }) =
             (v1::Error::from_status(status), &self.target);
-        if status.code() == Code::Unimplemented {
-            let message = format!("broker {broker} is too old for transactions; upgrade it first");
-            return v1::Error::new(Reason::UpgradeFirst, message).with("broker", broker);
-        }
         if !error.reason.is_empty() {
             return self.target.unless_unauthenticated(error);
         }

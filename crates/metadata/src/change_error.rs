@@ -6,9 +6,6 @@ use model::BrokerId;
 use thiserror::Error;
 
 use crate::MetadataRefusal;
-use crate::format::{
-    ACCESS_SINCE, CATALOG_SINCE, QUEUES_SINCE, RABBITMQ_SINCE, SESSIONS_SINCE, TRANSACTIONS_SINCE,
-};
 
 /// Why a change of topics (or of anything else in the cluster's state) was not made.
 #[allow(missing_docs)]
@@ -49,10 +46,10 @@ pub enum ChangeError {
         free: u64,
     },
     /// A broker may not be able to read the change; nothing has changed.
-    #[error("{} version {needed} of the metadata's format on every broker, and broker {broker} {}", what_needs(.needed), match .reads { Some(reads) => format!("reads only {reads}; upgrade it first"), None => "is down; start or decommission it".to_owned() })]
+    #[error("this feature is new to the cluster and needs version {needed} of the metadata's format on every broker, but broker {broker} {}", match .reads { Some(reads) => format!("reads only {reads}; upgrade it first"), None => "is down; start or decommission it".to_owned() })]
     UpgradeFirst {
         broker: BrokerId,
-        /// The version of the change.
+        /// The version that the cluster would be raised to.
         needed: u8,
         /// The newest that it reads; `None` where it is not connected.
         reads: Option<u8>,
@@ -82,18 +79,4 @@ pub enum ChangeError {
     /// The broker is shutting down; nothing has changed.
     #[error("the broker is shutting down; try again in a moment")]
     ShuttingDown,
-}
-
-fn what_needs(format: &u8) -> &'static str {
-    match *format {
-        ACCESS_SINCE => "users, tokens, rules, quotas and closing need",
-        QUEUES_SINCE => "queues need",
-        SESSIONS_SINCE => "the first sign-in with a password needs",
-        TRANSACTIONS_SINCE => "compaction and transactions need",
-        CATALOG_SINCE => "schemas, transforms and patterns with the flag `u` need",
-        RABBITMQ_SINCE => {
-            "imported users, permissions, hash exchanges and the settings of vhosts need"
-        }
-        _ => "the change needs",
-    }
 }

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! message   "SM"  kind  version  item          kind: 'C' command, 'A' answer, 'S' snapshot
-//!            2     1       1                   version: 6 to 14
+//!            2     1       1                   version: 6 to 15
 //!
 //! item      'n'  number (8)                    every number, id of a broker, replica, partition …;
 //!                                              signed ones in two's complement
@@ -25,7 +25,8 @@
 //! every broker reads it. Version 7 adds the configs of brokers, version 8 access control, version 9 queues,
 //! version 10 sessions, version 11 paced commands in the logs of queues, version 12 transactions, version 13 the
 //! passwords, tags and permissions of RabbitMQ, and the second format of the topology, version 14 the topics of
-//! services and the configs `schema.validation.*`.
+//! services and the configs `schema.validation.*`. Version 15 is that of new clusters; an older one is raised to it
+//! at the first use of a feature that its version lacks.
 //!
 //! Counts are not trusted: a list is read item by item, each of at least one byte, so what is allocated is
 //! bounded by the input size. The format has no checksum; the storage layer adds one.
@@ -56,8 +57,11 @@ use writer::ItemWriter;
 /// The newest version read.
 pub const FORMAT_VERSION: u8 = 15;
 
-/// The version of the first release: every broker reads it, and no older one is written.
-pub const FORMAT_VERSION_RELEASED: u8 = 6;
+/// The oldest version read: that of the first release.
+pub const FORMAT_VERSION_OLDEST: u8 = 6;
+
+/// The newest version that the last release reads. A broker that reads less is refused.
+pub const FORMAT_VERSION_RELEASED: u8 = 14;
 
 /// The version that added broker configs.
 const BROKER_CONFIGS_SINCE: u8 = 7;
@@ -88,9 +92,6 @@ pub const CATALOG_SINCE: u8 = 14;
 
 /// The first version that 0.3.0 does not read. It keeps from those brokers every step whose outcome they would not share.
 pub const SAFE_DEFAULTS_SINCE: u8 = 15;
-
-/// The oldest version read. It has no broker states or partition moves.
-pub const FORMAT_VERSION_OLDEST: u8 = 1;
 
 const COMMAND: u8 = b'C';
 const ANSWER: u8 = b'A';
@@ -128,7 +129,7 @@ impl Command {
             Self::PaceQueues => PACED_QUEUES_SINCE,
             Self::RaiseFormat(version) if version.0 > TRANSACTIONS_SINCE => version.0,
             Self::RaiseFormat(_) => TRANSACTIONS_SINCE,
-            _ => FORMAT_VERSION_RELEASED,
+            _ => FORMAT_VERSION_OLDEST,
         }
     }
 
@@ -150,9 +151,7 @@ impl Command {
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let command: Self = decode(COMMAND, bytes)?;
         // An older broker would accept the version byte but not the command.
-        let version = bytes
-            .get(3)
-            .map_or(0, |version| FORMAT_VERSION_RELEASED.max(*version));
+        let version = bytes.get(3).copied().unwrap_or_default();
         match command.least_version() > version {
             true => Err(DecodeError::Inconsistent {
                 invariant: "a command exists in its format version",
@@ -177,7 +176,7 @@ impl ClusterState {
             _ if self.queues.is_some() => QUEUES_SINCE,
             (true, _) => ACCESS_SINCE,
             (false, true) => BROKER_CONFIGS_SINCE,
-            (false, false) => FORMAT_VERSION_RELEASED,
+            (false, false) => FORMAT_VERSION_OLDEST,
         }
     }
 
@@ -208,7 +207,7 @@ pub fn encode_answer(answer: &Result<CommandReply, MetadataRefusal>) -> Bytes {
             | MetadataRefusal::InternalTopic { .. }
             | MetadataRefusal::QueuesMisplanned,
         ) => QUEUES_SINCE,
-        _ => FORMAT_VERSION_RELEASED,
+        _ => FORMAT_VERSION_OLDEST,
     };
     encode(ANSWER, version, answer)
 }

@@ -15,12 +15,9 @@ pub const PEER_FORMAT: u32 = 5;
 pub struct Hello {
     /// Version of the peer protocol.
     pub protocol: u32,
-    /// The newest request kinds that the broker supports: 0 those of the first release, 1 adds hibernation, 2 adds
-    /// [`RequestKind::AppliedIndex`](crate::RequestKind::AppliedIndex), 3 adds
-    /// [`RequestKind::Service`](crate::RequestKind::Service), 4 adds reads from followers, 5 adds
-    /// [`RequestKind::Rest`](crate::RequestKind::Rest). Peers send it no newer ones.
+    /// The version of the requests that the broker supports.
     pub peer_format: u32,
-    /// The newest metadata format that the broker reads; 0 in the first release.
+    /// The newest metadata format that the broker reads.
     pub metadata_format: u32,
     /// The configured cluster name.
     pub cluster_name: String,

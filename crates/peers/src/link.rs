@@ -246,7 +246,7 @@ impl PeerLink {
         shared.leaders.begin(self.broker);
         shared.leaders.set_connected(self.broker, true);
         shared.roster.connected(self.broker, true);
-        self.outbox.up(stream, hello.peer_format);
+        self.outbox.up(stream);
         tracing::info!(broker = %self.broker, at = hello.advertised_peer, tls = is_encrypted, "connected");
         // The membership status may have changed since the `Hello` was written.
         self.outbox.send_control(PeerFrame::Standing {

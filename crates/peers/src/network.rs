@@ -164,11 +164,6 @@ impl PeerNetwork {
         self.shared.roster.all()
     }
 
-    /// A peer's last `Hello`, connected or not.
-    pub fn hello_of(&self, broker: BrokerId) -> Option<Hello> {
-        self.shared.roster.hello_of(broker)
-    }
-
     /// Whether a peer is connected and every stream with it, in either direction, uses the cluster key.
     pub fn is_authenticated(&self, broker: BrokerId) -> bool {
         let link = self.shared.links.read().by_broker.get(&broker).cloned();

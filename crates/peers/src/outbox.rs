@@ -31,8 +31,6 @@ struct OutboxState {
     /// Control messages, which belong to no group and are sent first.
     control: VecDeque<PeerFrame>,
     link: LinkState,
-    /// From the connected peer's `Hello`.
-    peer_format: u32,
     /// Wakes the stream when there is something to send.
     waker: Option<Waker>,
     has_gossip: bool,
@@ -51,7 +49,6 @@ impl Outbox {
             queue: PeerQueue::new(limits.queue_bytes_max, limits.group_bytes_max),
             control: VecDeque::new(),
             link: LinkState::Down("no connection has been made yet".into(), None),
-            peer_format: 0,
             waker: None,
             has_gossip: false,
         };
@@ -69,10 +66,9 @@ impl Outbox {
         }
     }
 
-    pub(crate) fn up(&self, stream: u64, peer_format: u32) {
+    pub(crate) fn up(&self, stream: u64) {
         let mut state = self.state.lock();
         state.link = LinkState::Up(stream);
-        state.peer_format = peer_format;
         state.has_gossip = true;
         state.wake();
     }
@@ -130,10 +126,6 @@ impl Outbox {
             if let LinkState::Down(reason, _) = &state.link {
                 let reason = reason.clone();
                 return std::future::ready(Err(PeerCallError::Unreachable { to, reason })).boxed();
-            }
-            if request.kind.peer_format() > state.peer_format {
-                let reason = "its version does not know this request; upgrade its broker".into();
-                return std::future::ready(Err(PeerCallError::Refused { to, reason })).boxed();
             }
             let pushed = state.queue.push(to, request, reply);
             state.wake();
@@ -298,32 +290,13 @@ impl Drop for PendingPeerCall {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::MembershipStatus;
     use crate::forming::PromiseRound;
-    use crate::{MembershipStatus, RequestKind};
-    use model::GroupId;
-
-    #[tokio::test]
-    async fn a_peer_is_sent_no_request_that_its_version_does_not_read() {
-        let outbox = Arc::new(Outbox::new(&PeerLimits::default()));
-        for (peer_format, known) in [(0, 8), (1, 10), (2, 11), (3, 13), (4, 14), (5, 15)] {
-            outbox.up(1, peer_format);
-            for kind in RequestKind::ALL {
-                let request = PeerRequest {
-                    group: GroupId::METADATA,
-                    kind,
-                    head: bytes::Bytes::new(),
-                    entries: Vec::new(),
-                };
-                let called = outbox.call(ReplicaId::new(1), request, Duration::from_secs(1));
-                assert_eq!(called.await.is_ok(), kind.number() < known, "{kind:?}");
-            }
-        }
-    }
 
     #[test]
     fn only_the_newest_unsent_control_messages_are_kept() {
         let outbox = Outbox::new(&PeerLimits::default());
-        outbox.up(1, 0);
+        outbox.up(1);
         for number in 0..100 {
             for round in [None, Some(PromiseRound { sitting: 1, number })] {
                 let standing = MembershipStatus::Empty;

@@ -91,18 +91,6 @@ impl RequestKind {
         Self::ALL.get(usize::from(number)).copied()
     }
 
-    /// The oldest [`Hello::peer_format`](crate::Hello::peer_format) that supports this kind.
-    pub const fn peer_format(self) -> u32 {
-        match self {
-            Self::Hibernate | Self::Pulse => 1,
-            Self::AppliedIndex => 2,
-            Self::Service | Self::UrgentService => 3,
-            Self::WatchCommits => 4,
-            Self::Rest => 5,
-            _ => 0,
-        }
-    }
-
     /// Whether this kind waits a moment for those of other groups, to share their frame.
     pub(crate) const fn is_gathered(self) -> bool {
         matches!(self, Self::Heartbeat | Self::Rest)

@@ -56,11 +56,6 @@ impl QueueService {
             Box::pin(self.spread_topology()).await;
             return Ok(outcome);
         }
-        if matches!(&change, TopologyChange::SetPolicy(policy) if needs_unicode_tables(&policy.pattern))
-        {
-            let raised = self.broker.require_format(metadata::CATALOG_SINCE).await;
-            raised.map_err(QueueError::FormatNotRaised)?;
-        }
         if change.needs_second_format() {
             let raised = self.broker.require_format(RABBITMQ_SINCE).await;
             raised.map_err(QueueError::FormatNotRaised)?;
@@ -119,36 +114,5 @@ fn not_changed(error: &ProposeError, may_be_written: bool) -> QueueError {
         ProposeError::NoSpace(_) => QueueError::NoSpace { reason },
         ProposeError::NotLeader { .. } | ProposeError::NoQuorum => no_leader(),
         _ => QueueError::Unavailable { reason },
-    }
-}
-
-/// Whether a pattern may use Unicode's classes or cases. Older brokers are built without them, and would refuse it.
-fn needs_unicode_tables(pattern: &str) -> bool {
-    let sets = |flag| {
-        pattern.split("(?").skip(1).any(|rest| {
-            rest.chars()
-                .take_while(char::is_ascii_alphabetic)
-                .any(|it| it == flag)
-        })
-    };
-    sets('u') && (sets('i') || pattern.contains("\\p") || pattern.contains("\\P"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::needs_unicode_tables;
-
-    #[test]
-    fn only_patterns_with_classes_or_cases_of_unicode_are_kept_from_older_brokers() {
-        assert!(
-            ["(?iu)ä", r"^(?u:\p{Greek})", "(?i)a(?u)b"]
-                .into_iter()
-                .all(needs_unicode_tables)
-        );
-        assert!(
-            !["(?i)queue", r"(?u)\d", "(?i-u)a", "(?:ui)"]
-                .into_iter()
-                .any(needs_unicode_tables)
-        );
     }
 }

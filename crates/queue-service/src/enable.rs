@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use boxed::boxed;
 use broker::{BROKERS_WAIT_MAX, ChangeError, StateGroupFounding, StateGroupId, StateGroupSlot};
-use metadata::Command;
 use metadata::format::PACED_QUEUES_SINCE;
 use model::name::QUEUE_LOGS_TOPIC;
 use model::{TopicId, TopicName};
@@ -75,7 +74,7 @@ impl QueueService {
     /// Enables queues unless they are enabled, and waits until the queue logs and the topology are usable here.
     ///
     /// # Errors
-    /// [`ChangeError::UpgradeFirst`] while a broker is older or down; [`ChangeError::Refused`] if a user's topic has
+    /// [`ChangeError::UpgradeFirst`] if the format must be raised while a broker is older or down; [`ChangeError::Refused`] if a user's topic has
     /// the name of the queue logs. Safe to retry after any error.
     #[boxed]
     pub async fn enable_queues(&self) -> Result<(), ChangeError> {
@@ -135,20 +134,10 @@ impl QueueService {
         Ok(())
     }
 
-    /// Whether every broker reads paced commands, now and later. It raises the metadata's format if it can.
+    /// Whether the metadata's format has paced commands. Raises it if that is possible at once.
     pub(crate) async fn allow_pacing(&self) -> bool {
-        if self.broker.metadata_version() >= PACED_QUEUES_SINCE {
-            return true;
-        }
-        let raised = timeout(PACING_WAIT_MAX, self.broker.change(Command::PaceQueues)).await;
-        let is_raised = matches!(raised, Ok(Ok(_)));
-        if is_raised {
-            tracing::info!(
-                metadata_format = PACED_QUEUES_SINCE,
-                "queues now do large changes in steps"
-            );
-        }
-        is_raised
+        let raised = self.broker.require_format(PACED_QUEUES_SINCE);
+        matches!(timeout(PACING_WAIT_MAX, raised).await, Ok(Ok(())))
     }
 
     /// `None` while queues are not enabled.

@@ -11,7 +11,7 @@ use std::time::Duration;
 use broker::{LogAddress, LogBound, LogCallError, LogExcerpt};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use metadata::{CATALOG_SINCE, Command};
+use metadata::Command;
 use model::batch::{Batch, Record, Records};
 use model::limits::DECOMPRESSED_BYTES_MAX;
 use model::{Offset, ServiceTopic};
@@ -42,7 +42,7 @@ pub(crate) async fn run_intakes(service: Arc<QueueService>) {
     loop {
         applied.mark_unchanged();
         service.broker.state(|state| {
-            if state.least_version() < CATALOG_SINCE {
+            if state.queue_logs().is_none() {
                 return;
             }
             for topic in state.topics() {

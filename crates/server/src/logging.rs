@@ -11,48 +11,6 @@ use tracing_subscriber::filter::LevelFilter;
 use self::visible::{VisibleFields, VisibleJsonLines};
 use crate::settings::LogFormat;
 
-/// Log targets of earlier releases and their current paths. The first match applies.
-const MOVED_TARGETS: &[(&str, &str)] = &[
-    (
-        "broker::groups::coordinator",
-        "broker::coordinators::coordinator",
-    ),
-    ("broker::groups", "groups"),
-    ("broker::queues", "queue_service"),
-    ("broker::share_groups", "queue_service::share_groups"),
-    ("grpc_api::monitor", "grpc_admin::monitor"),
-    (
-        "broker::leadership::even",
-        "broker::leadership::apply_balance_plan",
-    ),
-    (
-        "broker::movement::departures",
-        "broker::movement::decommission",
-    ),
-    ("segment_log::log::round", "segment_log::log::flush"),
-    (
-        "replication::raft::forgotten",
-        "replication::raft::evictions",
-    ),
-    ("replication::peer::strangers", "peers::admission"),
-    ("replication::peer", "peers"),
-    ("replication::repair", "replication::recovery::repair"),
-    ("replication::doubt", "replication::recovery::doubt"),
-    (
-        "replication::stand_in",
-        "replication::recovery::recovery_task",
-    ),
-];
-
-/// Log targets of earlier releases, and targets that hold a part of them now. For one new target, the narrower comes last.
-const SPLIT_TARGETS: &[(&str, &str)] = &[
-    ("replication", "peers"),
-    ("broker", "groups"),
-    ("broker", "queue_service"),
-    ("broker::groups", "broker::coordinators"),
-    ("grpc_api", "grpc_admin"),
-];
-
 /// The modules of openraft that log an error, some with the whole request, when a call or a response meets an instance that
 /// has shut down. That happens in every stop and whenever a partition hibernates. Its core logs why an instance failed.
 const QUIET_TARGETS: [&str; 4] = [
@@ -85,7 +43,7 @@ pub(crate) fn start(directives: &str, format: LogFormat) {
 /// Builds the filter. [`QUIET_TARGETS`] are off unless a directive names them. The audit log does not follow the level,
 /// except for `off`.
 fn filter(directives: &str) -> EnvFilter {
-    // Of two directives for one target the later wins, so `peers` overrides what it inherits.
+    // Of two directives for one target the later wins.
     let mut all = Vec::from(QUIET_TARGETS.map(|target| format!("{target}=off")));
     let mut levels = directives
         .split(',')
@@ -93,38 +51,9 @@ fn filter(directives: &str) -> EnvFilter {
     if levels.next_back() != Some(LevelFilter::OFF) {
         all.push("audit=info".to_owned());
     }
-    for (old, new) in SPLIT_TARGETS {
-        all.extend(
-            directives
-                .split(',')
-                .filter_map(|directive| inherited(directive, old, new)),
-        );
-    }
-    all.extend(directives.split(',').map(with_current_target));
+    all.push(directives.to_owned());
     // `settings` has validated the directives.
     EnvFilter::builder().parse_lossy(all.join(","))
-}
-
-/// Copies a directive for all of `old` to `new`.
-fn inherited(directive: &str, old: &str, new: &str) -> Option<String> {
-    let rest = strip_target(directive, old)?;
-    (!rest.starts_with(':')).then(|| format!("{new}{rest}"))
-}
-
-/// Rewrites a directive whose target is in [`MOVED_TARGETS`].
-fn with_current_target(directive: &str) -> String {
-    for (old, new) in MOVED_TARGETS {
-        if let Some(rest) = strip_target(directive, old) {
-            return format!("{new}{rest}");
-        }
-    }
-    directive.to_owned()
-}
-
-/// The text after `module`, if the directive targets that module or one inside it.
-fn strip_target<'a>(directive: &'a str, module: &str) -> Option<&'a str> {
-    let rest = directive.strip_prefix(module)?;
-    (rest.is_empty() || rest.starts_with([':', '=', '['])).then_some(rest)
 }
 
 /// Logs panics as events; they would otherwise be bare lines among structured ones.
@@ -205,88 +134,5 @@ mod tests {
             let enabled = tracing::subscriber::with_default(subscriber, is_enabled);
             assert_eq!(enabled, expected, "{directives}");
         }
-    }
-
-    #[test]
-    fn directives_of_earlier_releases_apply_to_moved_modules() {
-        // Whether `peers::link`, `peers::dial`, repair and doubt log at debug level.
-        let cases = [
-            ("info", [false; 4]),
-            ("info,replication", [true; 4]),
-            ("info,replication=debug", [true; 4]),
-            ("peers=info,replication=debug", [false, false, true, true]),
-            ("replication=debug,peers=info", [false, false, true, true]),
-            (
-                "replication::peer=debug,replication=info",
-                [true, true, false, false],
-            ),
-            ("replication::peer::link=debug", [true, false, false, false]),
-            ("replication::repair=debug", [false, false, true, false]),
-            (
-                "replication::doubt::task=debug",
-                [false, false, false, true],
-            ),
-            (
-                "replication::link=debug,replication::peers=debug",
-                [false; 4],
-            ),
-        ];
-        for (directives, expected) in cases {
-            let subscriber = tracing_subscriber::registry().with(filter(directives));
-            let enabled = tracing::subscriber::with_default(subscriber, || {
-                [
-                    tracing::enabled!(target: "peers::link", Level::DEBUG),
-                    tracing::enabled!(target: "peers::dial", Level::DEBUG),
-                    tracing::enabled!(target: "replication::recovery::repair", Level::DEBUG),
-                    tracing::enabled!(target: "replication::recovery::doubt::task", Level::DEBUG),
-                ]
-            });
-            assert_eq!(enabled, expected, "{directives}");
-        }
-    }
-
-    #[test]
-    fn directives_of_earlier_releases_apply_to_the_services_crates() {
-        // Whether the coordinators' loop, their sessions, the queues and the monitor log at debug level.
-        for (directives, expected) in [
-            ("info", [false; 4]),
-            ("broker=debug", [true, true, true, false]),
-            ("broker::groups=debug", [true, true, false, false]),
-            (
-                "broker::groups=info,broker=debug",
-                [false, false, true, false],
-            ),
-            (
-                "broker::groups::coordinator=debug",
-                [true, false, false, false],
-            ),
-            ("broker::queues::logs=debug", [false, false, true, false]),
-            ("broker::fetch=debug", [false; 4]),
-            ("grpc_api=debug", [false, false, false, true]),
-            ("grpc_api::monitor=debug", [false, false, false, true]),
-        ] {
-            let subscriber = tracing_subscriber::registry().with(filter(directives));
-            let enabled = tracing::subscriber::with_default(subscriber, || {
-                [
-                    tracing::enabled!(target: "broker::coordinators::coordinator", Level::DEBUG),
-                    tracing::enabled!(target: "groups::sessions", Level::DEBUG),
-                    tracing::enabled!(target: "queue_service::logs::driver", Level::DEBUG),
-                    tracing::enabled!(target: "grpc_admin::monitor", Level::DEBUG),
-                ]
-            });
-            assert_eq!(enabled, expected, "{directives}");
-        }
-    }
-
-    #[test]
-    fn directives_of_the_first_release_apply_to_the_brokers_renamed_modules() {
-        let old = "broker::leadership::even=debug,broker::movement::departures=debug";
-        let subscriber = tracing_subscriber::registry().with(filter(old));
-        tracing::subscriber::with_default(subscriber, || {
-            assert!(
-                tracing::enabled!(target: "broker::leadership::apply_balance_plan", Level::DEBUG)
-            );
-            assert!(tracing::enabled!(target: "broker::movement::decommission", Level::DEBUG));
-        });
     }
 }

@@ -19,15 +19,9 @@ pub enum MembershipError {
          them with --cluster-peers, or choose an empty directory with --data"
     )]
     NeedsPeers { cluster: ClusterId },
-    /// The directory may hold an unrecorded single-broker cluster.
-    #[error(
-        "the data directory was written by a standalone broker of a version that did not record its cluster; start it once \
-         without cluster_peers, then with them"
-    )]
-    Unnoted,
 }
 
-/// Rejects peers for a directory that may hold an unrecorded cluster, and their absence for a cluster of several brokers.
+/// Rejects the absence of peers for a cluster of several brokers.
 pub(crate) fn check_settings(
     settings: &Settings,
     directory: &DataDirectory,
@@ -36,7 +30,6 @@ pub(crate) fn check_settings(
     let began_alone = bond.initial_brokers() == Some(STANDALONE_BROKERS);
     match (settings.is_standalone(), bond.cluster()) {
         (true, Some(cluster)) if !began_alone => Err(MembershipError::NeedsPeers { cluster }),
-        (false, _) if bond == ClusterBinding::Unnoted => Err(MembershipError::Unnoted),
         _ => Ok(()),
     }
 }

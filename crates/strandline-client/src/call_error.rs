@@ -134,11 +134,6 @@ impl CallError {
             Self::Malformed { .. } => false,
         }
     }
-
-    /// The former name of [`Self::is_transient`].
-    pub fn is_passing(&self) -> bool {
-        self.is_transient()
-    }
 }
 
 /// The error comes from the gRPC library, not the broker; usually the client was given the peer port.

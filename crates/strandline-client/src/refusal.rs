@@ -42,11 +42,6 @@ impl Refusal {
         self.retry == Retry::Safe && !needs_help.into_iter().any(|reason| self.is(reason))
     }
 
-    /// The former name of [`Self::is_transient`].
-    pub fn is_passing(&self) -> bool {
-        self.is_transient()
-    }
-
     /// Whether TLS, the credentials or a right is at fault. Waiting does not help.
     pub(crate) fn is_denial(&self) -> bool {
         let is_of_access = matches!(self.code, Code::Unauthenticated | Code::PermissionDenied);

@@ -21,7 +21,7 @@ from pathlib import Path
 
 from skips import list_skip
 
-from .deployment import CHECKOUT, FIRST_RELEASE, IMAGE, SECOND_RELEASE
+from .deployment import CHECKOUT, IMAGE, LAST_RELEASE
 from .steps import Failure, say, step
 
 BESIDE_CHECKOUT = CHECKOUT.parent / "shared"
@@ -66,7 +66,7 @@ def test(directory: Path) -> None:
         raise Skipped(f"there is no cluster tool {TOOL} (STRAND_TEST_KUBERNETES)")
     if not shutil.which("helm"):
         raise Unavailable("helm cannot be installed")
-    released = {commit: unpack_release(commit, directory) for commit in (FIRST_RELEASE, SECOND_RELEASE)}
+    released = unpack_release(LAST_RELEASE, directory)
     if not os.access(STRAND, os.X_OK):
         raise Failure(f"there is no program {STRAND}: build it with deploy/image/build-static, or name another with STRAND")
     build = [str(CHECKOUT / "deploy/packages/build"), str(directory), f"--binary={STRAND}", f"--image={IMAGE}", "--only=image"]
@@ -78,8 +78,7 @@ def test(directory: Path) -> None:
         try:
             with step("start Kubernetes"):
                 call_tool(cluster, "up", "3")
-                for commit, program in released.items():
-                    call_tool(cluster, "load-strand", str(program), commit)
+                call_tool(cluster, "load-strand", str(released), LAST_RELEASE)
         except Failure as failure:
             raise Unavailable(f"Kubernetes does not come up here: {failure}") from failure
         call_tool(cluster, "load-image", str(image))

@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import tomllib
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -16,13 +15,10 @@ MANIFESTS = CHECKOUT / "deploy/kubernetes"
 # The name in the README. Nothing is pulled.
 IMAGE = "registry.example.com/strandline"
 # Tags of the images.
-FIRST_RELEASE = "87c8b2a"
-SECOND_RELEASE = "2aca2bb5"
+LAST_RELEASE = "69a3f76c"
 CURRENT: str = tomllib.loads((CHECKOUT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 # Debug builds on a busy machine miss the default heartbeats, which would cause constant elections.
 PATIENT_SETTINGS: dict[str, object] = {"election_timeout": "2400ms", "heartbeat_interval": "400ms"}
-# Makes the StatefulSet fit the first release.
-RELEASED_PATCH = Path(__file__).with_name("released.yaml")
 # The exit code of `strand` for, among others, a topic that exists.
 INPUT_REFUSED = 4
 
@@ -166,10 +162,6 @@ class Deployment:
         """Writes the overlay's kustomization into `directory`."""
         settings = (MANIFESTS / "base/strand.toml").read_text()
         settings += "".join(f"{key} = {json.dumps(value)}\n" for key, value in (PATIENT_SETTINGS | overlay.settings).items())
-        patches: list[dict[str, Any]] = []
-        if overlay.tag == FIRST_RELEASE:
-            settings = re.sub(r"^cluster_key = .*\n", "", settings, flags=re.MULTILINE)
-            patches.append({"patch": RELEASED_PATCH.read_text()})
         (self.directory / "strand.toml").write_text(settings)
         namespace = {"name": self.namespace, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}
         (self.directory / "namespace.yaml").write_text(
@@ -195,7 +187,7 @@ class Deployment:
             "components": [f"{manifests}/components/{name}" for name in overlay.components],
             "images": [{"name": "strandline", "newName": image, "newTag": overlay.tag}],
             "configMapGenerator": [{"name": "strandline", "behavior": "replace", "files": ["strand.toml"]}],
-            "patches": [*patches, {"target": {"kind": "StatefulSet"}, "patch": json.dumps(patch)}],
+            "patches": [{"target": {"kind": "StatefulSet"}, "patch": json.dumps(patch)}],
         }
         (self.directory / "kustomization.yaml").write_text(json.dumps(kustomization))
 

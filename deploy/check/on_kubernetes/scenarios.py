@@ -16,7 +16,7 @@ from typing import Any
 from skips import list_skip
 
 from . import records, security, workers
-from .deployment import CHECKOUT, CURRENT, FIRST_RELEASE, MANIFESTS, SECOND_RELEASE, Deployment, Overlay, Pod
+from .deployment import CHECKOUT, CURRENT, LAST_RELEASE, MANIFESTS, Deployment, Overlay, Pod
 from .helm import Release
 from .kafka_metadata import Address, advertised_brokers
 from .steps import Failure, NotYet, eventually, expect, run, say, step
@@ -81,12 +81,13 @@ def fresh_cluster(deployment: Deployment) -> None:
 
 def upgraded_cluster(deployment: Deployment) -> None:
     """An anonymous producer writes through the upgrade and all later operations. No record is lost or duplicated."""
-    with step("apply the first release, and write"):
-        deployment.apply(Overlay(FIRST_RELEASE))
+    with step("apply the last release, and write"):
+        deployment.submit(Overlay(LAST_RELEASE, settings={"insecure": True}))
+        deployment.create_cluster_key()
+        deployment.settled()
         deployment.create_topic("numbers", "--partitions=4")
         producer = records.Producer(deployment, "numbers")
         producer.catch_up()
-    deployment.create_cluster_key()
     overlay = Overlay(CURRENT)
     updated = replace(overlay, settings={"default_partitions": 2}, components=("outside",))
     for name, action in (
@@ -159,10 +160,10 @@ def grown_release(release: Release) -> None:
 
 
 def upgraded_release(release: Release) -> None:
-    """Helm takes over what kustomize has installed of the second release. A producer writes through all but the uninstall."""
-    with step("apply the second release, and write"):
+    """Helm takes over what kustomize has installed of the last release. A producer writes through all but the uninstall."""
+    with step("apply the last release, and write"):
         before = Deployment(release.namespace, release.program, release.directory.parent)
-        before.submit(Overlay(SECOND_RELEASE))
+        before.submit(Overlay(LAST_RELEASE))
         before.create_cluster_key()
         before.settled()
         security.log_in_as_new_admin(release)

@@ -2,7 +2,7 @@
 
 use strandline_tests::harness::{eventually, strand, words};
 
-use super::{FIRST_RELEASE, LAST_RELEASE, start_with_last_as};
+use super::{LAST_RELEASE, METADATA_FORMAT, await_shown, refusal, start_with_last_as};
 
 const CHANGES: [&str; 4] = [
     "schema add s - --type json",
@@ -13,39 +13,33 @@ const CHANGES: [&str; 4] = [
 
 #[test]
 fn the_catalog_waits_for_the_last_upgrade_and_then_reads_old_records() {
-    for release in [FIRST_RELEASE, LAST_RELEASE] {
-        let home = tempfile::tempdir().unwrap();
-        let Some(released) = release.binary(&home, "transforms beside an older broker") else {
-            continue;
-        };
-        let mut cluster = start_with_last_as(&released, 3, &[]);
-        let server = cluster.grpc(0);
-        let run =
-            |line: &str, stdin: &[u8]| strand(&words(&format!("{line} --server {server}")), stdin);
-        cluster.create_topic("in", 3, 3, &[]).ok();
-        run("produce in", b"1").ok();
-        release.await_shown(&cluster, &[2], 6);
-        for line in CHANGES {
-            let ran = run(line, b"{}").exits(4);
-            assert!(ran.stderr.contains(&release.refusal(2)), "{ran}");
-        }
-        release.await_shown(&cluster, &[2], 6);
-        // It looks framed, and the old broker cannot be asked to decode it.
-        run("produce binary", b"\0\0\0\0\x01x").ok();
-        let read = cluster.strand_at(2, &["consume", "binary", "--from-beginning", "--until-end"]);
-        assert_eq!(read.ok().stdout, b"\0\0\0\0\x01x\n");
-
-        cluster.terminate(2);
-        cluster.run_as(2, None);
-        cluster.restart(2);
-        release.await_shown(&cluster, &[], 6);
-        for line in CHANGES {
-            run(line, b"{}").ok();
-        }
-        let consume = "consume out --from-beginning --until-end --read-committed";
-        eventually("the output", || {
-            (run(consume, b"").stdout == b"2\n").then_some(())
-        });
-        release.await_shown(&cluster, &[], 14);
+    let home = tempfile::tempdir().unwrap();
+    let Some(released) = LAST_RELEASE.binary(&home, "transforms beside an older broker") else {
+        return;
+    };
+    let mut cluster = start_with_last_as(&released, 3, &[]);
+    let server = cluster.grpc(0);
+    let run =
+        |line: &str, stdin: &[u8]| strand(&words(&format!("{line} --server {server}")), stdin);
+    cluster.create_topic("in", 3, 3, &[]).ok();
+    run("produce in", b"1").ok();
+    await_shown(&cluster, &[2], 6);
+    for line in CHANGES {
+        let ran = run(line, b"{}").exits(4);
+        assert!(ran.stderr.contains(&refusal(2)), "{ran}");
     }
+    await_shown(&cluster, &[2], 6);
+
+    cluster.terminate(2);
+    cluster.run_as(2, None);
+    cluster.restart(2);
+    await_shown(&cluster, &[], 6);
+    for line in CHANGES {
+        run(line, b"{}").ok();
+    }
+    let consume = "consume out --from-beginning --until-end";
+    eventually("the output", || {
+        (run(consume, b"").stdout == b"2\n").then_some(())
+    });
+    await_shown(&cluster, &[], METADATA_FORMAT);
 }

@@ -6,12 +6,10 @@ use std::process::Command;
 
 use rpc::v1::CreateSessionRequest;
 use serde_json::{Value, json};
-use strandline_tests::harness::{
-    Broker, Login, Plan, QUEUE_LOGS, SecretFiles, eventually, new_cluster_key,
-};
+use strandline_tests::harness::{Broker, Login, Plan, SecretFiles, new_cluster_key};
 use tempfile::TempDir;
 
-use super::{FIRST_RELEASE, LAST_RELEASE, PEER_FORMAT, RELEASED_VERSION, Release, SHARED};
+use super::{FIRST_RELEASE, LAST_RELEASE, METADATA_FORMAT, Release, SECOND_RELEASE, SHARED};
 
 /// Unpacks the release's data, and plans a broker that expires none of it, however old the archive is.
 #[track_caller]
@@ -57,12 +55,9 @@ fn what_the_first_release_stored_before_it_was_killed_is_all_there() {
 }
 
 #[test]
-fn what_the_last_release_stored_before_it_was_killed_is_all_there_also_after_going_back() {
+fn what_the_second_release_stored_before_it_was_killed_is_all_there() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let (Some(mut plan), Some(released)) = (
-        plan(LAST_RELEASE, &home),
-        LAST_RELEASE.binary(&home, "going back"),
-    ) else {
+    let Some(mut plan) = plan(SECOND_RELEASE, &home) else {
         return;
     };
     // A password needs TLS. The cluster stays open.
@@ -74,53 +69,91 @@ fn what_the_last_release_stored_before_it_was_killed_is_all_there_also_after_goi
     let app = Login::default()
         .trusting(&key)
         .basic("app", "correct horse battery");
-    let assert_stored = |broker: &Broker| {
-        assert_topics(broker);
-        assert_queues(broker);
-        assert_rights(broker);
-        assert_eq!(app.principal_at(broker.grpc()).unwrap(), "User:app");
-    };
-    let in_force = |broker: &Broker| broker.json("cluster describe")["formats"].take();
+    let in_force = |broker: &Broker| broker.json("cluster describe")["formats"]["metadata"].take();
 
     let mut broker = Broker::start_as(plan.clone());
-    assert_stored(&broker);
-    assert_eq!(
-        in_force(&broker),
-        json!({"metadata": 9, "peer": PEER_FORMAT})
+    assert_topics(&broker);
+    let expected = (1..=3).flat_map(|value| (1..=500).map(move |key| format!("k{key}=v{value}")));
+    assert!(
+        keys_and_values(&broker, "compacted")
+            .into_iter()
+            .eq(expected)
     );
+    assert_queues(&broker);
+    assert_rights(&broker);
+    assert_eq!(app.principal_at(broker.grpc()).unwrap(), "User:app");
+    assert_eq!(in_force(&broker), 9);
     let session = app.call(broker.grpc(), async |mut api| {
         api.security.create_session(CreateSessionRequest {}).await
     });
-    let signed_in = Login::default()
-        .trusting(&key)
-        .bearer(&session.unwrap().unwrap().into_inner().secret);
-    assert_eq!(
-        in_force(&broker),
-        json!({"metadata": 10, "peer": PEER_FORMAT})
-    );
+    session.unwrap().unwrap();
+    assert_eq!(in_force(&broker), METADATA_FORMAT);
     assert_eq!(broker.terminate().code, Some(0));
-
-    let mut broker = Broker::start_as(Plan {
-        binary: Some(released),
-        ..plan.clone()
-    });
-    assert_stored(&broker);
-    assert_eq!(signed_in.principal_at(broker.grpc()).unwrap(), "User:app");
-    let table = text_of(&broker, "cluster describe");
-    assert!(table.contains("unknown: this broker is too old"), "{table}");
-    let row = table.lines().last().unwrap();
-    assert!(
-        row.contains(RELEASED_VERSION) && row.ends_with("metadata ?, peer ?"),
-        "{table}"
-    );
-    assert_eq!(broker.terminate().code, Some(0));
-
     assert_deliveries(&Broker::start_as(plan));
 }
 
 #[test]
-fn the_compacted_topics_of_both_releases_keep_each_last_value_and_shrink() {
-    for release in [FIRST_RELEASE, LAST_RELEASE] {
+fn what_the_last_release_stored_before_it_was_killed_is_all_there_also_after_going_back() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let (Some(plan), Some(released)) = (
+        plan(LAST_RELEASE, &home),
+        LAST_RELEASE.binary(&home, "going back"),
+    ) else {
+        return;
+    };
+    for binary in [None, Some(released)] {
+        let mut broker = Broker::start_as(Plan {
+            binary,
+            ..plan.clone()
+        });
+        assert_topics(&broker);
+        assert_queues(&broker);
+        assert_rights(&broker);
+        assert_transactions_and_catalog(&broker);
+        assert_eq!(broker.json("cluster describe")["formats"]["metadata"], 14);
+        assert_eq!(broker.terminate().code, Some(0));
+    }
+    assert_deliveries(&Broker::start_as(plan));
+}
+
+#[track_caller]
+fn assert_transactions_and_catalog(broker: &Broker) {
+    let cleaned = (1..=500).map(|key| format!("k{key}=v3"));
+    let later = (1..=10).map(|key| format!("k{key}=v4"));
+    assert!(
+        keys_and_values(broker, "compacted")
+            .into_iter()
+            .eq(cleaned.chain(later))
+    );
+
+    let mut paid: Vec<_> = broker.read("paid").lines().map(str::to_owned).collect();
+    let mut committed: Vec<_> = (1..20)
+        .step_by(2)
+        .flat_map(|n| vec![format!("committed {n}"); 2])
+        .collect();
+    paid.sort();
+    committed.sort();
+    assert_eq!(paid, committed);
+
+    let ids = |topic| -> Vec<_> {
+        let id = |line| {
+            serde_json::from_str::<Value>(line).unwrap()["id"]
+                .as_u64()
+                .unwrap()
+        };
+        broker.read(topic).lines().map(id).collect()
+    };
+    assert!(ids("orders").into_iter().eq(1..=100));
+    assert!(ids("even-orders").into_iter().eq((2..=100).step_by(2)));
+    assert_eq!(
+        broker.json("exchange describe spread")["type"],
+        "x-consistent-hash"
+    );
+}
+
+#[test]
+fn the_compacted_topics_of_the_first_two_releases_keep_each_last_value_and_shrink() {
+    for release in [FIRST_RELEASE, SECOND_RELEASE] {
         let home = TempDir::new().unwrap();
         let Some(plan) = plan(release, &home) else {
             continue;
@@ -146,55 +179,6 @@ fn the_compacted_topics_of_both_releases_keep_each_last_value_and_shrink() {
     }
 }
 
-#[test]
-fn the_last_release_opens_queues_that_have_counted_drops_and_were_renewed() {
-    let home = TempDir::new().unwrap();
-    let Some(released) = LAST_RELEASE.binary(&home, "going back with dropped messages") else {
-        return;
-    };
-    let plan = Plan {
-        flags: vec!["--retention-check-interval=100ms".to_owned()],
-        data: Some(home.path().join("data")),
-        ..Plan::default()
-    };
-    let mut broker = Broker::start_as(plan.clone());
-    text_of(
-        &broker,
-        "queue create q --max-length 1 --dead-letters discard --argument x-expires=600000",
-    );
-    text_of(
-        &broker,
-        &format!("topic alter {QUEUE_LOGS} --config segment.bytes=65536"),
-    );
-    for _ in 0..12 {
-        text_of(&broker, &format!("queue send q {}", "x".repeat(20_000)));
-    }
-    eventually("the counts are in a checkpoint", || {
-        let logs = broker.json(&format!("topic describe {QUEUE_LOGS}"));
-        let mut starts = logs["partitions"].as_array().unwrap().iter();
-        starts
-            .any(|log| log["log_start"].as_u64() > Some(2))
-            .then_some(())
-    });
-    // The restart renews the queue.
-    for (binary, dropped) in [
-        (None, json!({"overflow": 12})),
-        (Some(released), Value::Null),
-    ] {
-        assert_eq!(broker.terminate().code, Some(0));
-        broker = Broker::start_as(Plan {
-            binary,
-            ..plan.clone()
-        });
-        text_of(&broker, "queue send q last");
-        let queue = broker.json("queue describe q");
-        assert_eq!(
-            (&queue["counts"]["ready"], &queue["dropped"]),
-            (&json!(1), &dropped)
-        );
-    }
-}
-
 #[track_caller]
 fn assert_topics(broker: &Broker) {
     assert!(broker.read("apache").lines().eq(apache_log().lines()));
@@ -208,12 +192,6 @@ fn assert_topics(broker: &Broker) {
     let described = broker.json("topic describe keyed");
     assert_eq!(described["partitions"].as_array().unwrap().len(), 40);
 
-    let expected = (1..=3).flat_map(|value| (1..=500).map(move |key| format!("k{key}=v{value}")));
-    assert!(
-        keys_and_values(broker, "compacted")
-            .into_iter()
-            .eq(expected)
-    );
     let described = broker.json("topic describe compacted");
     assert_eq!(described["configs"]["cleanup.policy"], "compact");
 }

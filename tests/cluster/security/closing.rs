@@ -8,12 +8,12 @@ use strandline_tests::harness::{Cluster, Login, SecretFiles, eventually, kafka, 
 
 use super::load::{Load, TOPIC};
 use super::{add_app, admin, assert_app_was_never_refused, report};
-use crate::released::{FIRST_RELEASE, LAST_RELEASE};
+use crate::released::LAST_RELEASE;
 
 #[test]
-fn a_cluster_of_the_first_release_is_upgraded_closed_and_opened_under_load() {
+fn a_cluster_of_the_last_release_is_upgraded_closed_and_opened_under_load() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = FIRST_RELEASE.binary(&home, "closing an upgraded cluster") else {
+    let Some(released) = LAST_RELEASE.binary(&home, "closing an upgraded cluster") else {
         return;
     };
     let mut cluster = start(Some(&released));
@@ -24,20 +24,6 @@ fn a_cluster_of_the_first_release_is_upgraded_closed_and_opened_under_load() {
             let refused = cluster.admin_at(0, &add).exits(4);
             assert_eq!(refused.json_error()["reason"], "UPGRADE_FIRST");
         }
-        roll(&mut cluster, &load, id, |cluster| cluster.run_as(id, None));
-    }
-    close_and_open(cluster, load);
-}
-
-#[test]
-fn a_cluster_of_the_last_release_is_closed_and_opened_under_load_in_the_middle_of_its_upgrade() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let Some(released) = LAST_RELEASE.binary(&home, "closing a mixed cluster") else {
-        return;
-    };
-    let mut cluster = start(Some(&released));
-    let load = Load::start(&cluster, Login::default());
-    for id in [0, 1] {
         roll(&mut cluster, &load, id, |cluster| cluster.run_as(id, None));
     }
     close_and_open(cluster, load);

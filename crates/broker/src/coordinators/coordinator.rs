@@ -9,7 +9,6 @@ use groups::{
     CoordinatorTenure, CoordinatorWork, DecidedRound, ROUND_REQUESTS_MAX, RoundInputs, TICK,
 };
 use metadata::ClusterState;
-use metadata::format::FORMAT_VERSION_RELEASED;
 use model::BrokerId;
 use replication::{GroupStatus, ReadIndexError, StateGroup};
 use tokio::sync::mpsc;
@@ -218,7 +217,6 @@ impl<'a> ActiveCoordinator<'a> {
                     time,
                     offsets_retention: broker.settings.offsets_retention,
                     offset_bytes_max: offset_memory::share(broker),
-                    is_first_release: &|id| may_be_first_release(broker, cluster, id),
                 })
             })
         })
@@ -238,14 +236,6 @@ impl<'a> ActiveCoordinator<'a> {
         let result = proposed.map_err(|error| self.broker.change_error(error))?;
         self.tenure.applied(decided, &result)
     }
-}
-
-/// Whether a broker ran the first release when last seen, or was not seen since this start and could still run it.
-fn may_be_first_release(broker: &Broker, cluster: &ClusterState, id: BrokerId) -> bool {
-    let gossip = &broker.gossip;
-    let is_unseen = !gossip.is_reachable(id) && gossip.load(id).is_none();
-    gossip.was_of_first_release(id)
-        || (is_unseen && cluster.least_version() == FORMAT_VERSION_RELEASED)
 }
 
 /// Waits until the local metadata is as new as that of the last decision: stale topics would briefly revoke partitions.

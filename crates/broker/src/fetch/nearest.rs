@@ -15,9 +15,6 @@ use super::{FetchedPartition, PartitionFetch};
 use crate::Broker;
 use crate::partitions::LocalPartition;
 
-/// The first peer format of brokers whose followers serve reads.
-const FOLLOWER_READS_SINCE: u32 = 4;
-
 /// The least time between two referrals of one client and partition. It doubles while they do not last.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_secs(80);
@@ -135,7 +132,7 @@ impl Broker {
     /// An in-sync follower that Kafka's clients can read from.
     fn follower_in(&self, rack: &str, partition: &LocalPartition) -> Option<BrokerId> {
         let followers = partition.group.followers();
-        let mut near: Vec<_> = self.state(|state| {
+        let near: Vec<_> = self.state(|state| {
             let in_sync = followers.iter().filter(|it| it.is_voter && it.is_in_sync);
             in_sync
                 .filter_map(|it| state.broker_of_replica(it.replica))
@@ -147,7 +144,6 @@ impl Broker {
                 .map(|it| it.id)
                 .collect()
         });
-        near.retain(|it| self.gossip.peer_format(*it) >= Some(FOLLOWER_READS_SINCE));
         let turn = (partition.partition.get() as usize).checked_rem(near.len())?;
         near.get(turn).copied()
     }

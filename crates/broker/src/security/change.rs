@@ -6,7 +6,6 @@ use std::time::Duration;
 use boxed::boxed;
 use credentials::{scram, token};
 use futures_util::future::join_all;
-use metadata::format::RABBITMQ_SINCE;
 use metadata::{
     AccessChange, AccessRefusal, AmqpUserChange, ClusterState, Command, CommandReply,
     MetadataRefusal, TokenRecord, UserChange, UserExpectation,
@@ -122,44 +121,28 @@ impl Broker {
     }
 
     async fn propose_access(&self, command: Command) -> Result<AccessChanged, ChangeError> {
-        // The log keeps a refused command too, so the format is raised first, but only for one that changes something.
-        if let Command::ChangeAccess(AccessChange::PutAmqpUser(change)) = &command
-            && self.metadata_version() < RABBITMQ_SINCE
-        {
-            if !self
-                .access_state()
-                .would_change(change)
-                .map_err(MetadataRefusal::Access)?
-            {
+        // A change without an effect must not raise the format.
+        if command.least_version() > self.metadata_version() {
+            let mut trial = self.current_state().await?;
+            if counts(&trial.apply(&command)?.answer)? == AccessChanged::default() {
                 return Ok(AccessChanged::default());
             }
-            self.require_format(RABBITMQ_SINCE).await?;
-        }
-        // Older brokers cannot read any access command in the log, so the first one is sent only if it counts a change.
-        if let Some(mut trial) = self.state_without_access().await?
-            && counts(&trial.apply(&command)?.answer)? == AccessChanged::default()
-        {
-            return Ok(AccessChanged::default());
         }
         counts(&self.change(command).await?)
     }
 
-    /// A copy of the state if it has no access part. Waits for a leader, without which that may be stale.
-    async fn state_without_access(&self) -> Result<Option<ClusterState>, ChangeError> {
+    /// A copy of the state. Waits for a leader, without which it may be stale.
+    async fn current_state(&self) -> Result<ClusterState, ChangeError> {
         let deadline = Instant::now() + LEADER_WAIT_MAX;
-        let is_unused = |state: &ClusterState| state.access().is_none();
-        while self.state(is_unused) {
-            let has_leader = self.metadata.status().serves || self.metadata.hears_leader();
-            if self.is_registered() && has_leader {
-                self.refresh_metadata().await;
-                return Ok(self.state(|state| is_unused(state).then(|| state.clone())));
-            }
+        let has_leader = || self.metadata.status().serves || self.metadata.hears_leader();
+        while !(self.is_registered() && has_leader()) {
             if Instant::now() >= deadline {
                 return Err(ChangeError::NoQuorum);
             }
             sleep(LEADER_RETRY).await;
         }
-        Ok(None)
+        self.refresh_metadata().await;
+        Ok(self.state(Clone::clone))
     }
 
     /// Creates a token for an existing user. The cluster keeps only the digest of the secret.

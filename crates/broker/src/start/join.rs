@@ -185,6 +185,7 @@ impl Broker {
             false => Command::FormCluster(form),
         };
         self.change_once(&command).await?;
+        self.begin_at_newest_format().await?;
         tracing::info!(%cluster, initial_brokers, "the cluster has formed");
         Ok(())
     }

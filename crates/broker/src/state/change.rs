@@ -7,7 +7,7 @@ use std::time::Duration;
 use boxed::boxed;
 use bytes::Bytes;
 use metadata::command::RaisedFormat;
-use metadata::format::decode_answer;
+use metadata::format::{FORMAT_VERSION, decode_answer};
 use metadata::{BrokerAdminState, ClusterState, Command, CommandReply, Topic};
 use model::{BrokerId, ReplicaId};
 use replication::ProposeError;
@@ -25,6 +25,9 @@ const APPLIED_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// After this long, clients are served from the local metadata.
 const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// The one step by which a cluster's format rises.
+const RAISE_FORMAT: Command = Command::RaiseFormat(RaisedFormat(FORMAT_VERSION));
 
 impl Broker {
     /// Proposes a command, wherever the metadata is led, and waits until it is applied here.
@@ -70,13 +73,33 @@ impl Broker {
         if self.is_stopping() {
             return Err(ChangeError::ShuttingDown);
         }
-        self.check_all_read(command.least_version())?;
-        // A refused command would stay in the log, where it stops a broker that is downgraded.
-        let trial = || self.state(Clone::clone).apply(command).map(drop);
-        if command.least_version() > self.metadata_version() && trial().is_err() {
-            self.refresh_metadata().await;
-            trial()?;
+        let is_formed = self.state(|state| state.cluster().is_some());
+        if is_formed && command.least_version() > self.metadata_version() {
+            self.check_all_read(command.least_version())?;
+            // Only a command that has an effect ends the way back to the last release.
+            let trial = || self.state(Clone::clone).apply(command).map(drop);
+            if trial().is_err() {
+                self.refresh_metadata().await;
+                trial()?;
+            }
+            if *command != RAISE_FORMAT {
+                self.propose_command(&RAISE_FORMAT).await?;
+            }
         }
+        self.propose_command(command).await
+    }
+
+    /// Gives a cluster that has just formed the newest format, unless one of its first brokers is known to be older.
+    pub(crate) async fn begin_at_newest_format(&self) -> Result<(), ChangeError> {
+        let formats = self.other_brokers().into_iter();
+        let mut formats = formats.filter_map(|broker| self.gossip.metadata_format(broker));
+        if formats.all(|reads| reads >= FORMAT_VERSION) {
+            self.propose_command(&RAISE_FORMAT).await?;
+        }
+        Ok(())
+    }
+
+    async fn propose_command(&self, command: &Command) -> Result<CommandReply, ChangeError> {
         let bytes = command.encode().map_err(|error| ChangeError::TooLarge {
             reason: error.to_string(),
         })?;
@@ -88,7 +111,8 @@ impl Broker {
         Ok(answer?)
     }
 
-    /// Checks that every broker reads this format version: a replica stops at a command that it cannot read.
+    /// Checks that the cluster has this format version, or can be raised to the newest: a replica stops at a command
+    /// that it cannot read.
     pub(crate) fn check_all_read(&self, needed: u8) -> Result<(), ChangeError> {
         // Once the metadata has this version, older brokers are refused.
         if needed <= self.metadata_version() {
@@ -96,20 +120,15 @@ impl Broker {
         }
         for broker in self.other_brokers() {
             let reads = self.gossip.metadata_format(broker);
-            if reads.is_none_or(|reads| reads < needed) {
+            if reads.is_none_or(|reads| reads < FORMAT_VERSION) {
                 return Err(ChangeError::UpgradeFirst {
                     broker,
-                    needed,
+                    needed: FORMAT_VERSION,
                     reads,
                 });
             }
         }
         Ok(())
-    }
-
-    /// Whether a broker may be older than 0.3.0.
-    pub fn may_have_old_brokers(&self) -> bool {
-        self.check_all_read(metadata::CATALOG_SINCE).is_err()
     }
 
     /// Every other broker that is not decommissioned, including initial brokers that have not registered yet.
@@ -129,13 +148,12 @@ impl Broker {
         })
     }
 
-    /// Keeps brokers that cannot read this version out of the cluster, for good. Fails while there is one. On a
+    /// Raises a format below this version to the newest, for good. Fails while a broker is older or down. On a
     /// follower, [`Broker::metadata_version`] may show it only a moment later.
     #[boxed]
     pub async fn require_format(&self, version: u8) -> Result<(), ChangeError> {
         if self.metadata_version() < version {
-            self.change(Command::RaiseFormat(RaisedFormat(version)))
-                .await?;
+            self.change(RAISE_FORMAT).await?;
         }
         Ok(())
     }

@@ -10,7 +10,6 @@ mod cluster;
 mod faults;
 mod fetch;
 mod groups;
-mod mixed_groups;
 mod offsets;
 mod produce;
 mod restart;

@@ -246,8 +246,10 @@ async fn the_cluster_describes_itself() {
 
 #[tokio::test]
 async fn a_refused_command_keeps_the_metadata_format() {
-    let node = node().await;
-    let version = node.broker.metadata_version();
+    let stage = broker_fixture::Stage::of_last_release(3).await;
+    stage.gossip.released.lock().clear();
+    let broker = stage.broker(0);
+    let version = broker.metadata_version();
     let validate = metadata::command::UpdateTopicConfigs {
         topic: model::TopicId::from_bytes([7; 16]),
         set: [("schema.validation.value".to_owned(), "id".to_owned())].into(),
@@ -255,7 +257,6 @@ async fn a_refused_command_keeps_the_metadata_format() {
     };
     let validate = metadata::Command::UpdateTopicConfigs(validate);
     assert!(validate.least_version() > version);
-    node.broker.change(validate).await.unwrap_err();
-    assert_eq!(node.broker.metadata_version(), version);
-    node.stop().await;
+    broker.change(validate).await.unwrap_err();
+    assert_eq!(broker.metadata_version(), version);
 }

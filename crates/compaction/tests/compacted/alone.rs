@@ -26,10 +26,8 @@ async fn sealed_segments_are_compacted_unasked_and_tombstones_go_after_their_tim
     node.produce("t", keyed(&["a=former", "b=former", "a=2", "b"]))
         .await
         .unwrap();
-    assert!(node.broker.metadata_version() < 12);
     node.clock.advance(Duration::from_secs(1));
     comes_to_hold(&node, &["2 a=2", "3 b"]).await;
-    assert_eq!(node.broker.metadata_version(), 12);
     eventually("the old values are in no file", async || {
         files_with(&disk, "former").is_empty()
     })

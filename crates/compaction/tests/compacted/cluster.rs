@@ -216,10 +216,6 @@ async fn a_follower_whose_segments_fill_its_disk_deletes_them_while_it_copies() 
         group.log().checkpoints().unwrap().len() >= 19
     })
     .await;
-    let enabled = stage
-        .broker(leader)
-        .require_format(metadata::format::COMPACTION_SINCE);
-    enabled.await.unwrap();
     // Its open files would keep their space.
     drop(group);
     stage.stop(full).await;

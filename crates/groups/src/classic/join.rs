@@ -143,11 +143,6 @@ impl JoinClassicGroup {
         let id = self.member.as_ref().unwrap_or(&self.new_member).clone();
         let own_bytes = self.as_member(None).joined_bytes(&id) + self.protocol_type.len();
         round.check_capacity(&self.group, own_bytes)?;
-        let rejoins = (group.zip(self.member.as_ref()))
-            .is_some_and(|(group, member)| group.classic.members.contains_key(member));
-        if !rejoins {
-            mixed::check_may_mix(round, &self.group, GroupProtocol::Classic)?;
-        }
         let subscription = self.mixed_subscription(group, own_bytes)?;
         let no_group = ClassicGroup::default();
         let classic = group.map_or(&no_group, |group| &group.classic);

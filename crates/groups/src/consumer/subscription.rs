@@ -6,7 +6,6 @@ use std::sync::Arc;
 use metadata::ClusterState;
 use model::{MemberId, TopicId, TopicName};
 use regex::{Regex, RegexBuilder};
-use regex_syntax::ast::{self, Ast, Flag};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -40,48 +39,9 @@ impl TopicSubscription {
         names.sum::<usize>() + self.pattern.as_ref().map_or(0, String::len)
     }
 
-    /// Checks that the pattern compiles, also at an older coordinator, where it would otherwise match no topic.
+    /// Checks that the pattern compiles.
     pub fn check(&self) -> Result<(), PatternError> {
-        let Some(pattern) = &self.pattern else {
-            return Ok(());
-        };
-        compile(pattern)?;
-        let parsed = ast::parse::Parser::new().parse(&format!("(?:{pattern})"));
-        if pattern.contains("\\p")
-            || pattern.contains("\\P")
-            || parsed.is_ok_and(|it| folds_unicode_case(&it, &mut [false, true]))
-        {
-            return Err(PatternError {
-                pattern: pattern.clone(),
-                reason: "Unicode's classes and cases are not available; ignore case as in `(?i-u:orders)`".to_owned(),
-            });
-        }
-        Ok(())
-    }
-}
-
-/// `flags` are `i` and `u` as they stand before this part of a pattern.
-fn folds_unicode_case(part: &Ast, flags: &mut [bool; 2]) -> bool {
-    let changed = |by: &ast::Flags| {
-        let state = |flag, old| by.flag_state(flag).unwrap_or(old);
-        [
-            state(Flag::CaseInsensitive, flags[0]),
-            state(Flag::Unicode, flags[1]),
-        ]
-    };
-    match part {
-        Ast::Flags(set) => {
-            *flags = changed(&set.flags);
-            false
-        }
-        Ast::Group(group) => {
-            folds_unicode_case(&group.ast, &mut group.flags().map_or(*flags, changed))
-        }
-        Ast::Repetition(repeated) => folds_unicode_case(&repeated.ast, flags),
-        Ast::Concat(all) => all.asts.iter().any(|it| folds_unicode_case(it, flags)),
-        Ast::Alternation(any) => any.asts.iter().any(|it| folds_unicode_case(it, flags)),
-        Ast::Literal(_) | Ast::ClassBracketed(_) => *flags == [true, true],
-        _ => false,
+        self.pattern.as_deref().map(compile).transpose().map(drop)
     }
 }
 
@@ -157,27 +117,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_patterns_that_older_brokers_compile_are_taken() {
-        let is_taken = |pattern: &str| {
-            let pattern = Some(pattern.to_owned());
-            TopicSubscription {
-                pattern,
+    fn a_pattern_may_ignore_case_and_use_the_classes_of_unicode() {
+        for pattern in ["(?i)orders.*", r"\p{L}+"] {
+            let subscription = TopicSubscription {
+                pattern: Some(pattern.to_owned()),
                 topics: BTreeSet::new(),
-            }
-            .check()
-            .is_ok()
-        };
-        for pattern in [r"orders\.\d+", "(?i-u:orders).*", "(?-u)(?i)a|b", "(?i:.)a"] {
-            assert!(is_taken(pattern), "{pattern}");
-        }
-        for pattern in [
-            "(?i)orders.*",
-            r"[\p{L}]",
-            "(?-u:a)(?i)[b]+",
-            "a|(?i:b)",
-            ")(?i)(a",
-        ] {
-            assert!(!is_taken(pattern), "{pattern}");
+            };
+            assert_eq!(subscription.check(), Ok(()));
+            assert!(compile(pattern).unwrap().is_match("Orders"));
         }
     }
 }

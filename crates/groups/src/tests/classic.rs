@@ -390,7 +390,6 @@ async fn a_waiting_join_fails_with_the_entry_that_would_have_stored_it() {
         time: stage.time,
         offsets_retention: Duration::MAX,
         offset_bytes_max: u64::MAX,
-        is_first_release: &|_| false,
     };
     let (caller, mut response) = tokio::sync::oneshot::channel();
     let mut tenure = CoordinatorTenure::begin(stage.now);

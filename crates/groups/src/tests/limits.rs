@@ -41,13 +41,7 @@ fn admit(
     state: &mut CoordinatorState,
     mut request: impl CoordinatorRequest,
 ) -> Result<(), GroupError> {
-    let mut round = CoordinatorRound::new(
-        state,
-        &stage.cluster,
-        (stage.now, stage.time),
-        &|_| false,
-        u64::MAX,
-    );
+    let mut round = CoordinatorRound::new(state, &stage.cluster, (stage.now, stage.time), u64::MAX);
     let answer = request.decide(&mut DecisionContext {
         round: &mut round,
         sessions: &mut MemberSessions::default(),
@@ -233,7 +227,7 @@ fn a_follower_that_asks_for_its_assignment_takes_nothing_of_a_round() {
         progress: Default::default(),
     };
     let clocks = (stage.now, stage.time);
-    let mut round = CoordinatorRound::new(&state, &stage.cluster, clocks, &|_| false, u64::MAX);
+    let mut round = CoordinatorRound::new(&state, &stage.cluster, clocks, u64::MAX);
     let assignment = request.decide(&mut DecisionContext {
         round: &mut round,
         sessions: &mut MemberSessions::default(),
@@ -273,7 +267,7 @@ fn timers_that_are_due_together_take_several_rounds() {
         state.groups.extend(names.map(|name| (name, kept.clone())));
         sessions.adopt(&state, stage.now);
         let clocks = (stage.now, stage.time);
-        let mut round = CoordinatorRound::new(&state, &stage.cluster, clocks, &|_| false, u64::MAX);
+        let mut round = CoordinatorRound::new(&state, &stage.cluster, clocks, u64::MAX);
         for name in state.groups.keys() {
             sessions.advance_rebalance(name, &mut round);
         }

@@ -161,7 +161,6 @@ impl Stage {
             state,
             &self.cluster,
             (self.now, self.time),
-            &|_| false,
             self.offset_bytes_max,
         );
         for (name, kept) in &state.groups {

@@ -17,7 +17,7 @@ use rpc::{InvalidField, v1};
 
 use super::ExchangeService;
 use super::definitions::audited;
-use position::{BindingPageStart, BindingPosition};
+use position::BindingPosition;
 
 impl ExchangeService {
     pub(super) async fn add_binding(
@@ -67,39 +67,17 @@ impl ExchangeService {
         let vhost = amqp_fields::vhost(&request.vhost)?;
         let size = page::size(request.page_size)?;
         let target = request.destination.map(read_target).transpose()?;
-        let start = page::position(&request.page_token, BindingPageStart::parse)?;
-        let BindingPageStart { after, listed } = start.unwrap_or_else(|| BindingPageStart {
-            listed: self.broker.may_have_old_brokers().then_some(0),
-            ..Default::default()
-        });
+        let after =
+            page::position(&request.page_token, BindingPosition::parse)?.unwrap_or_default();
         let first = &after.source;
         refresh_vhost(&self.queues, &vhost).await?;
         let source = request.source.as_deref();
-        let visible = self.bindings_by_source(
-            caller,
-            &vhost,
-            source,
-            target.as_ref(),
-            first,
-            listed.is_some(),
-        );
-        let unlisted = visible.enumerate().skip_while(|(at, one)| match listed {
-            Some(listed) => *at < listed && one.source.name == *first,
-            None => BindingPosition::of(one) <= after,
-        });
-        let unlisted = unlisted.map(|(_, one)| one);
+        let visible = self.bindings_by_source(caller, &vhost, source, target.as_ref(), first);
+        let unlisted = visible.skip_while(|one| BindingPosition::of(one) <= after);
         let (bindings, has_more) = first_page(unlisted, size, |one| &one.arguments);
         caller.check_still_admitted()?;
         let last = bindings.last().filter(|_| has_more);
-        let token = last.map(|last| {
-            let Some(listed) = listed else {
-                return page::token(&BindingPosition::of(last));
-            };
-            let last = &last.source.name;
-            let here = bindings.iter().filter(|one| one.source.name == *last);
-            let before = if last == first { listed } else { 0 };
-            page::token(&format!("{}:{last}", before.saturating_add(here.count())))
-        });
+        let token = last.map(|last| page::token(&BindingPosition::of(last)));
         Ok(v1::ListBindingsResponse {
             bindings: bindings.iter().map(info).collect(),
             next_page_token: token.unwrap_or_default(),
@@ -114,14 +92,9 @@ impl ExchangeService {
         source: Option<&'a str>,
         target: Option<&BindingTarget>,
         first: &'a Arc<str>,
-        is_counted: bool,
     ) -> impl Iterator<Item = ExchangeBinding> + use<'a> {
         let sorted = move |mut found: Vec<ExchangeBinding>| {
-            match is_counted {
-                // The order of version 0.1.0.
-                true => found.sort_by(|one, other| one.source.name.cmp(&other.source.name)),
-                false => found.sort_by_cached_key(BindingPosition::of),
-            }
+            found.sort_by_cached_key(BindingPosition::of);
             found.into_iter()
         };
         let from = move |name: Arc<str>| {

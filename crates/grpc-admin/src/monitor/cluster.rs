@@ -113,7 +113,6 @@ pub(super) fn joint_coverage(a: &v1::SampleCoverage, b: &v1::SampleCoverage) -> 
         as_of_ms: a.as_of_ms.min(b.as_of_ms),
         missing_brokers: union(|one| &one.missing_brokers),
         slow_brokers: union(|one| &one.slow_brokers),
-        outdated_brokers: union(|one| &one.outdated_brokers),
         lacks_coordinator: a.lacks_coordinator || b.lacks_coordinator,
     }
 }

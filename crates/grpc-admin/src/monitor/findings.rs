@@ -94,21 +94,8 @@ impl MonitorService {
         };
         let mut queues = BTreeMap::new();
         for (&broker, sample) in brokers.samples.iter() {
-            match &sample.queues {
-                Some(found) => found
-                    .waiting
-                    .iter()
-                    .for_each(|part| add_queue_sample(&mut queues, part)),
-                // It does not count as missing: a rolling upgrade may wait until no broker is.
-                None if self.queues.queues_enabled() => {
-                    let outdated = v1::SampleCoverage {
-                        as_of_ms: sample.as_of_ms,
-                        outdated_brokers: vec![broker],
-                        ..v1::SampleCoverage::default()
-                    };
-                    coverage = joint_coverage(&coverage, &outdated);
-                }
-                None => {}
+            for part in sample.queues.iter().flat_map(|found| &found.waiting) {
+                add_queue_sample(&mut queues, part);
             }
             evidence
                 .stopped

@@ -219,11 +219,7 @@ impl MonitorService {
         let (own, (peers, mut gaps)) = join(self.own_groups(), peers).await;
         let coordinators = self.broker.coordinators();
         // Only coordinators have groups.
-        for brokers in [
-            &mut gaps.missing_brokers,
-            &mut gaps.slow_brokers,
-            &mut gaps.outdated_brokers,
-        ] {
+        for brokers in [&mut gaps.missing_brokers, &mut gaps.slow_brokers] {
             brokers.retain(|id| {
                 coordinators
                     .iter()

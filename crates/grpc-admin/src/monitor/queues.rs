@@ -26,9 +26,6 @@ use super::cache::SampleCache;
 use super::series::history_span;
 use super::{MonitorService, PEER_TIMEOUT};
 
-/// Further queues of older brokers stay unknown.
-const UNSAMPLED_MAX: usize = 2_000;
-
 #[derive(Default)]
 pub(super) struct QueueFlowSamples {
     history: Mutex<flows::FlowHistory>,
@@ -147,50 +144,17 @@ impl MonitorService {
             .values()
             .map(|it| it.as_of_ms)
             .fold(own.coverage.as_of_ms, i64::min);
-        let mut merged = self
-            .off_thread(move |_| {
-                let mut by_number = own.by_number.clone();
-                for part in samples.into_values().flat_map(|it| it.queues) {
-                    sums::add_part(&mut by_number, part);
-                }
-                SampledQueues {
-                    by_number,
-                    coverage,
-                }
-            })
-            .await;
-        if !merged.coverage.outdated_brokers.is_empty() {
-            self.count_unsampled(&mut merged.by_number).await;
-        }
-        merged
-    }
-
-    /// Version 0.1.0 takes no such sample, but its leaders count when they are asked.
-    async fn count_unsampled(&self, samples: &mut BTreeMap<u64, v1::LedQueueSample>) {
-        let mut queues = self.off_thread(|this| this.queue_definitions(None)).await;
-        queues.retain(|queue| {
-            sums::has_leases(queue)
-                && samples.get(&queue.number.0).map(|it| it.partitions) != self.partitions_of(queue)
-        });
-        queues.truncate(UNSAMPLED_MAX);
-        for (counts, queue) in self
-            .queues
-            .queue_totals_within(&queues, PEER_TIMEOUT / 2)
-            .await
-            .iter()
-            .zip(queues)
-        {
-            let counts = counts.as_ref().map(describe::counts);
-            let sample = v1::LedQueueSample {
-                queue: queue.number.0,
-                partitions: self.partitions_of(&queue).unwrap_or(0),
-                counts,
-                oldest_ms: counts
-                    .and_then(|it| Some(self.now_ms().saturating_sub(it.oldest_age_ms?))),
-                ..Default::default()
-            };
-            samples.insert(sample.queue, sample);
-        }
+        self.off_thread(move |_| {
+            let mut by_number = own.by_number.clone();
+            for part in samples.into_values().flat_map(|it| it.queues) {
+                sums::add_part(&mut by_number, part);
+            }
+            SampledQueues {
+                by_number,
+                coverage,
+            }
+        })
+        .await
     }
 
     async fn peer_queues(

@@ -7,7 +7,6 @@ use futures_util::future::join_all;
 use model::BrokerId;
 use rpc::v1;
 use tokio::time::{sleep, timeout};
-use tonic::Code;
 
 use super::SecurityService;
 
@@ -49,10 +48,6 @@ impl SecurityService {
         let forward = self.forward.for_broker();
         let mut client = forward.security(&forward.broker(broker)?).ok()?;
         let request = forward.request(v1::WhoAmIRequest {}, None);
-        match client.who_am_i(request).await {
-            Ok(answer) => Some(answer.into_inner().closed),
-            // A version without this service is always open.
-            Err(status) => (status.code() == Code::Unimplemented).then_some(false),
-        }
+        Some(client.who_am_i(request).await.ok()?.into_inner().closed)
     }
 }

@@ -91,7 +91,6 @@ impl TopicService {
             .await;
         let mut topics = response.ok()?.into_inner().topics;
         for topic in &mut topics {
-            // An older broker never sets `lacks_statistics`.
             topic.partitions.retain(|one| {
                 one.leader == Some(leader) && one.error.is_none() && !one.lacks_statistics
             });

@@ -266,25 +266,8 @@ async fn removing_listed_bindings_skips_no_other() {
     }
     let mut request = v1::ListBindingsRequest {
         page_size: 1,
-        // As version 0.1.0 writes it.
-        page_token: "after:3:amq.direct".to_owned(),
         ..Default::default()
     };
-    let page = api(&stage).list_bindings(request.clone()).await.unwrap();
-    let page = page.into_inner();
-    assert_eq!(
-        (&*page.bindings[0].key, &*page.next_page_token),
-        ("a", "after:4:amq.direct")
-    );
-    for number in 1..=3 {
-        request.page_token = format!("after:{number}:amq.direct");
-        let page = api(&stage).list_bindings(request.clone()).await.unwrap();
-        assert_eq!(
-            page.get_ref().bindings[0].arguments["n"],
-            amqp(Kind::Integer(number))
-        );
-    }
-    request.page_token.clear();
     for key in ["1:2:é", "a", "a", "a", "order.*"] {
         let mut page = api(&stage)
             .list_bindings(request.clone())

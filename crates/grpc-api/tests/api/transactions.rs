@@ -285,9 +285,8 @@ async fn a_batch_that_is_not_wholly_of_its_transaction_is_refused_and_nothing_is
 }
 
 #[tokio::test]
-async fn an_invalid_timeout_does_not_raise_the_format() {
+async fn an_invalid_timeout_is_refused() {
     let stage = Stage::open().await;
-    let format = stage.broker.metadata_version();
     for timeout_ms in [-1, 3_600_001] {
         let request = v1::InitTransactionsRequest {
             transactional_id: "payer".to_owned(),
@@ -299,7 +298,6 @@ async fn an_invalid_timeout_does_not_raise_the_format() {
             .await;
         assert_eq!(reason(refused), "INVALID_FIELD");
     }
-    assert_eq!(stage.broker.metadata_version(), format);
 }
 
 #[tokio::test]

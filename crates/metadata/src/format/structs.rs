@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use model::DiskEpoch;
 use model::access::{AccessRule, ImportedPassword, QuotaChange, QuotaEntity, ScramCredential};
-use model::{BrokerId, DiskEpoch, ReplicaId};
 
 use super::decode_error::DecodeError;
 use super::reader::ItemReader;
@@ -25,34 +25,19 @@ use crate::limits::ClusterLimits;
 use crate::state::{ClusterState, EnabledQueues, FormedCluster};
 use crate::topic::{Partition, ReplicaPlacement, Topic};
 
-/// The version that added broker states and partition moves.
-const MOVES_SINCE: u8 = 2;
-/// The version that added `Partition::replicas_per_broker`.
-const REPLICAS_PER_BROKER_SINCE: u8 = 3;
-/// The version that added doubts.
-const DOUBTS_SINCE: u8 = 4;
-/// The version that added disk epochs.
-const EPOCHS_SINCE: u8 = 5;
-/// The version that added brokers' Kafka addresses.
-const KAFKA_SINCE: u8 = 6;
-
-/// The fields after a `;` were added by later versions. An older message lacks them, and they get their defaults.
 macro_rules! records {
-    ($($type:ident { $($field:ident),* $(; $added:ident since $since:ident)* })*) => {$(
+    ($($type:ident { $($field:ident),* })*) => {$(
         impl Encodable for $type {
             fn write(&self, writer: &mut ItemWriter) {
-                let Self { $($field,)* $($added),* } = self;
-                writer.list([$(stringify!($field),)* $(stringify!($added)),*].len());
+                let Self { $($field),* } = self;
+                writer.list([$(stringify!($field)),*].len());
                 $($field.write(writer);)*
-                $($added.write(writer);)*
             }
 
             fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
-                let first = [$(stringify!($field)),*].len();
-                reader.record(first $(+ usize::from(reader.version() >= $since))*)?;
+                reader.record([$(stringify!($field)),*].len())?;
                 Ok(Self {
-                    $($field: Encodable::read(reader)?,)*
-                    $($added: read_since(reader, $since)?),*
+                    $($field: Encodable::read(reader)?),*
                 })
             }
         }
@@ -96,70 +81,9 @@ records! {
     EntityQuotas { entity, rates }
     EnableQueues { logs, topology_founders }
     EnabledQueues { logs, topology_founders }
-    BrokerRecord {
-        id, disk, replica, start_counter, grpc_address, peer_address, rack;
-        state since MOVES_SINCE; epoch since EPOCHS_SINCE; kafka_address since KAFKA_SINCE
-    }
-    Partition {
-        replicas;
-        removing since MOVES_SINCE; epoch since MOVES_SINCE; settled_epoch since MOVES_SINCE; moved_from since MOVES_SINCE;
-        replicas_per_broker since REPLICAS_PER_BROKER_SINCE; doubts since DOUBTS_SINCE
-    }
-}
-
-const REGISTER_BROKER_FIELDS: usize = 9;
-
-/// (broker, disk, start counter, gRPC address, peer address, rack or absent, replica id or absent, epoch, Kafka address
-/// or absent); version 1 has no replica id: each broker ran standalone and used its broker id. Version 4 has no epoch,
-/// version 5 no Kafka address.
-impl Encodable for RegisterBroker {
-    fn write(&self, writer: &mut ItemWriter) {
-        writer.list(REGISTER_BROKER_FIELDS);
-        self.broker.write(writer);
-        self.disk.write(writer);
-        self.start_counter.write(writer);
-        self.grpc_address.write(writer);
-        self.peer_address.write(writer);
-        self.rack.write(writer);
-        self.existing_replica.write(writer);
-        self.epoch.write(writer);
-        self.kafka_address.write(writer);
-    }
-
-    fn read(reader: &mut ItemReader<'_>) -> Result<Self, DecodeError> {
-        let added = [MOVES_SINCE, EPOCHS_SINCE, KAFKA_SINCE];
-        let lacking = added
-            .iter()
-            .filter(|since| reader.version() < **since)
-            .count();
-        reader.record(REGISTER_BROKER_FIELDS - lacking)?;
-        let broker: BrokerId = Encodable::read(reader)?;
-        Ok(Self {
-            broker,
-            disk: Encodable::read(reader)?,
-            start_counter: Encodable::read(reader)?,
-            grpc_address: Encodable::read(reader)?,
-            peer_address: Encodable::read(reader)?,
-            rack: Encodable::read(reader)?,
-            existing_replica: match reader.version() >= MOVES_SINCE {
-                true => Encodable::read(reader)?,
-                false => Some(ReplicaId::new(u64::from(broker.get()))),
-            },
-            epoch: read_since(reader, EPOCHS_SINCE)?,
-            kafka_address: read_since(reader, KAFKA_SINCE)?,
-        })
-    }
-}
-
-/// Reads a field that the version `since` has added, or returns its default.
-fn read_since<T: Encodable + Default>(
-    reader: &mut ItemReader<'_>,
-    since: u8,
-) -> Result<T, DecodeError> {
-    match reader.version() >= since {
-        true => Encodable::read(reader),
-        false => Ok(T::default()),
-    }
+    BrokerRecord { id, disk, replica, start_counter, grpc_address, peer_address, rack, state, epoch, kafka_address }
+    Partition { replicas, removing, epoch, settled_epoch, moved_from, replicas_per_broker, doubts }
+    RegisterBroker { broker, disk, start_counter, grpc_address, peer_address, rack, existing_replica, epoch, kafka_address }
 }
 
 const TOPIC_FIELDS: usize = 5;

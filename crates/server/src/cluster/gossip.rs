@@ -87,13 +87,6 @@ impl ClusterGossip for PeerGossip {
         Some(peer.hello.peer_format)
     }
 
-    fn was_of_first_release(&self, broker: BrokerId) -> bool {
-        let hello = self.network.hello_of(broker);
-        hello.is_some_and(|hello| {
-            metadata_format(&hello) == metadata::format::FORMAT_VERSION_RELEASED
-        })
-    }
-
     fn is_authenticated(&self, broker: BrokerId) -> bool {
         broker == self.network.settings().broker || self.network.is_authenticated(broker)
     }

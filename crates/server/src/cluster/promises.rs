@@ -20,10 +20,10 @@ impl PromiseStore for IdentityFile {
     }
 }
 
-/// Converts the stored binding to a membership status. Startup rejects `Unnoted` before this is called.
+/// Converts the stored binding to a membership status.
 pub(super) fn standing(bond: ClusterBinding) -> MembershipStatus {
     match bond {
-        ClusterBinding::None | ClusterBinding::Unnoted => MembershipStatus::Empty,
+        ClusterBinding::None => MembershipStatus::Empty,
         ClusterBinding::Promised {
             cluster,
             initial_brokers,

@@ -7,7 +7,7 @@
 //! starts 17                                number of starts on this directory
 //! stopped cleanly                          or `stopped unclean`: a broker is running or has crashed
 //! created 1790000000000                    milliseconds since 1970
-//! bond member                              to its cluster: `none`, `promised`, `member`, or `unnoted`
+//! bond member                              to its cluster: `none`, `promised`, or `member`
 //! cluster 000102030405060708090a0b0c0d0e0f the cluster, or `none`
 //! replica 0                                the id that the cluster has issued to this disk, or `none`
 //! formed 3                                 number of initial brokers if this disk is one of them, or `none`
@@ -16,22 +16,15 @@
 //! registered yes                           or `no`: the next start presents the same epoch again
 //! crc 89abcdef                             CRC-32 of all lines above, in hexadecimal
 //! ```
-//! Every line ends with LF. The file is replaced atomically. Format 2 lacks the three epoch lines.
-//! Format 1 also lacks the four cluster lines: its standalone brokers did not record their cluster (`unnoted`).
+//! Every line ends with LF. The file is replaced atomically.
 
 use std::fmt::Display;
 use std::str::{FromStr, Lines};
 
 use model::{ClusterId, DiskEpoch, DiskId, ReplicaId, Timestamp};
 
-/// The newest supported format.
+/// The only format that a release has written.
 pub(crate) const FORMAT: u64 = 3;
-
-/// The format of releases that only ran standalone.
-const FORMAT_STANDALONE: u64 = 1;
-
-/// The last format without epochs.
-const FORMAT_WITHOUT_EPOCHS: u64 = 2;
 
 /// Maximum size of the file.
 pub(super) const BYTES_MAX: usize = 4096;
@@ -109,8 +102,6 @@ pub(crate) enum ClusterBinding {
         /// Number of initial brokers, if this disk was one of them.
         initial_brokers: Option<u32>,
     },
-    /// May hold a single-broker cluster from a version that did not record it.
-    Unnoted,
 }
 
 impl ClusterBinding {
@@ -118,14 +109,14 @@ impl ClusterBinding {
     pub(crate) fn cluster(self) -> Option<ClusterId> {
         match self {
             Self::Promised { cluster, .. } | Self::Member { cluster, .. } => Some(cluster),
-            Self::None | Self::Unnoted => None,
+            Self::None => None,
         }
     }
 
     pub(crate) fn replica(self) -> Option<ReplicaId> {
         match self {
             Self::Member { replica, .. } => Some(replica),
-            Self::None | Self::Promised { .. } | Self::Unnoted => None,
+            Self::None | Self::Promised { .. } => None,
         }
     }
 
@@ -137,7 +128,7 @@ impl ClusterBinding {
             Self::Member {
                 initial_brokers, ..
             } => initial_brokers,
-            Self::None | Self::Unnoted => None,
+            Self::None => None,
         }
     }
 
@@ -146,7 +137,6 @@ impl ClusterBinding {
             Self::None => "none",
             Self::Promised { .. } => "promised",
             Self::Member { .. } => "member",
-            Self::Unnoted => "unnoted",
         };
         format!(
             "bond {word}\ncluster {}\nreplica {}\nformed {}\n",
@@ -163,7 +153,6 @@ impl ClusterBinding {
         let initial_brokers: Option<u32> = optional(lines, "formed")?;
         match (word.as_str(), cluster, replica, initial_brokers) {
             ("none", None, None, None) => Some(Self::None),
-            ("unnoted", None, None, None) => Some(Self::Unnoted),
             ("promised", Some(cluster), None, Some(initial_brokers)) => Some(Self::Promised {
                 cluster,
                 initial_brokers,
@@ -215,8 +204,8 @@ impl Identity {
             let (magic, format) = line.split_once(' ')?;
             (magic == MAGIC).then(|| format.parse::<u64>().ok())?
         });
-        let format = match format {
-            Some(format @ FORMAT_STANDALONE..=FORMAT) => format,
+        match format {
+            Some(FORMAT) => {}
             Some(format) if format > FORMAT && has_damaged_format(text) => {
                 return Err(damaged(&format!(
                     "its format, {format}, does not match its checksum"
@@ -228,7 +217,7 @@ impl Identity {
                     "its first line is not `strandline-data` and a format",
                 ));
             }
-        };
+        }
         let Some((body, crc)) = text.rsplit_once("crc ") else {
             return Err(damaged("its checksum is missing"));
         };
@@ -236,15 +225,15 @@ impl Identity {
         if crc != computed {
             return Err(damaged("its checksum does not match"));
         }
-        Self::fields(format, body).ok_or_else(|| IdentityDecodeError::Damaged {
-            reason: format!("its lines are not those of format {format}"),
+        Self::fields(body).ok_or_else(|| IdentityDecodeError::Damaged {
+            reason: format!("its lines are not those of format {FORMAT}"),
         })
     }
 
-    fn fields(format: u64, body: &str) -> Option<Self> {
+    fn fields(body: &str) -> Option<Self> {
         let mut lines = body.lines();
         lines.next()?;
-        let mut identity = Self {
+        let identity = Self {
             disk: field(&mut lines, "disk")?,
             broker: field(&mut lines, "broker")?,
             starts: field(&mut lines, "starts")?,
@@ -254,15 +243,9 @@ impl Identity {
                 _ => return None,
             },
             created: Timestamp::from_millis(field(&mut lines, "created")?),
-            bond: ClusterBinding::Unnoted,
-            epoch: Epoch::NONE,
+            bond: ClusterBinding::decode(&mut lines)?,
+            epoch: Epoch::decode(&mut lines)?,
         };
-        if format > FORMAT_STANDALONE {
-            identity.bond = ClusterBinding::decode(&mut lines)?;
-        }
-        if format > FORMAT_WITHOUT_EPOCHS {
-            identity.epoch = Epoch::decode(&mut lines)?;
-        }
         lines.next().is_none().then_some(identity)
     }
 }
@@ -270,9 +253,7 @@ impl Identity {
 /// Whether the file would be valid with a known format in its first line.
 fn has_damaged_format(text: &str) -> bool {
     let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
-    let is_valid =
-        |format| Identity::decode(format!("{MAGIC} {format}\n{rest}").as_bytes()).is_ok();
-    (FORMAT_STANDALONE..=FORMAT).any(is_valid)
+    Identity::decode(format!("{MAGIC} {FORMAT}\n{rest}").as_bytes()).is_ok()
 }
 
 /// Parses the next line's value if the line has this name.
@@ -354,35 +335,10 @@ mod tests {
                 replica: ReplicaId::new(7),
                 initial_brokers: None,
             },
-            ClusterBinding::Unnoted,
         ] {
             let stored = Identity { bond, ..identity() };
             assert_eq!(Identity::decode(&stored.encode()), Ok(stored));
         }
-    }
-
-    #[test]
-    fn the_standalone_format_is_still_read() {
-        let text = "strandline-data 1\ndisk abababababababababababababababab\nbroker 3\nstarts 17\n\
-                    stopped unclean\ncreated 1790000000000\n";
-        let alone = Identity {
-            bond: ClusterBinding::Unnoted,
-            epoch: Epoch::NONE,
-            ..identity()
-        };
-        assert_eq!(Identity::decode(&summed(text)), Ok(alone));
-    }
-
-    #[test]
-    fn the_format_that_counted_no_epochs_is_still_read() {
-        let text = "strandline-data 2\ndisk abababababababababababababababab\nbroker 3\nstarts 17\n\
-                    stopped unclean\ncreated 1790000000000\nbond member\n\
-                    cluster cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd\nreplica 4\nformed 3\n";
-        let uncounted = Identity {
-            epoch: Epoch::NONE,
-            ..identity()
-        };
-        assert_eq!(Identity::decode(&summed(text)), Ok(uncounted));
     }
 
     #[test]

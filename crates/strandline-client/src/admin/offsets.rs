@@ -47,11 +47,6 @@ impl OffsetsError {
             Self::Partition { refusal, .. } => refusal.is_transient(),
         }
     }
-
-    /// The former name of [`Self::is_transient`].
-    pub fn is_passing(&self) -> bool {
-        self.is_transient()
-    }
 }
 
 impl Admin {

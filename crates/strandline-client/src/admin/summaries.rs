@@ -15,13 +15,10 @@ const PAGE_SIZE_MAX: usize = 1000;
 pub struct SummaryCoverage {
     /// When the oldest sample was taken.
     pub as_of: Timestamp,
-    /// The brokers whose samples are missing: they did not respond, or their version takes none.
+    /// The brokers whose samples are missing: they did not respond.
     pub missing_brokers: Vec<BrokerId>,
     /// Those of them that are reachable, but took more than 1 s.
     pub slow_brokers: Vec<BrokerId>,
-    /// Those of them whose version does not take the sample; with findings also those that are not missing, but whose
-    /// version does not sample queues.
-    pub outdated_brokers: Vec<BrokerId>,
     /// Whether some groups are missing because they have no coordinator.
     pub lacks_coordinator: bool,
 }
@@ -67,7 +64,6 @@ impl SummaryCoverage {
             as_of: Timestamp::from_millis(info.as_of_ms),
             missing_brokers: wire::brokers(info.missing_brokers)?,
             slow_brokers: wire::brokers(info.slow_brokers)?,
-            outdated_brokers: wire::brokers(info.outdated_brokers)?,
             lacks_coordinator: info.lacks_coordinator,
         })
     }
@@ -77,7 +73,6 @@ impl SummaryCoverage {
         for (brokers, more) in [
             (&mut self.missing_brokers, earlier.missing_brokers),
             (&mut self.slow_brokers, earlier.slow_brokers),
-            (&mut self.outdated_brokers, earlier.outdated_brokers),
         ] {
             brokers.extend(more);
             brokers.sort_unstable();

@@ -141,7 +141,7 @@ impl Admin {
     /// Says what creating this vhost and up to 10,000 definitions in it would do, without changing anything.
     ///
     /// Returns a verdict for the vhost and then for each definition, in order: whether it would be created, or why it
-    /// would be refused. A broker before 0.2.0 refuses with [`Code::Unimplemented`](crate::Code::Unimplemented).
+    /// would be refused.
     pub async fn check_definitions(
         &self,
         policies: Vec<PolicyDescription>,
@@ -226,11 +226,6 @@ impl Admin {
                 .client
                 .call(RetryPolicy::Never, request, Exchanges::list_connections)
                 .await?;
-            if broker.is_some() && page.broker != broker {
-                return Err(self
-                    .client
-                    .malformed("its version lists only its own connections; upgrade it"));
-            }
             Ok((page.connections, page.next_page_token))
         };
         let all = self.client.all_pages(page).await?;
@@ -259,10 +254,6 @@ impl Admin {
         id: u64,
         reason: &str,
     ) -> Result<(), CallError> {
-        if broker.is_some() {
-            // It fails at a broker of 0.1.0, which would close a connection of its own.
-            self.list_connections_at(broker, None).await?;
-        }
         let request = v1::CloseConnectionRequest {
             broker: broker.map(wire::broker_field),
             id: wire::number_field(id),

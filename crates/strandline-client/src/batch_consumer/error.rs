@@ -45,11 +45,6 @@ impl ConsumeError {
             Self::OutOfGroup { .. } => true,
         }
     }
-
-    /// The former name of [`Self::is_transient`].
-    pub fn is_passing(&self) -> bool {
-        self.is_transient()
-    }
 }
 
 /// A corrupt batch: damaged in transit, or written that way by its producer.

@@ -105,11 +105,8 @@ pub(crate) fn health_finding(found: &v1::HealthFinding, now: i64) -> Markup {
 
 /// Whether every broker and coordinator has reported.
 pub(super) fn is_complete(coverage: Option<&v1::SampleCoverage>) -> bool {
-    coverage.is_some_and(|coverage| {
-        coverage.missing_brokers.is_empty()
-            && coverage.outdated_brokers.is_empty()
-            && !coverage.lacks_coordinator
-    })
+    coverage
+        .is_some_and(|coverage| coverage.missing_brokers.is_empty() && !coverage.lacks_coordinator)
 }
 
 fn link(found: &v1::HealthFinding) -> (String, &'static str) {

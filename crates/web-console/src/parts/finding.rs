@@ -76,8 +76,8 @@ pub(crate) fn state(tone: Tone, word: &str) -> Markup {
 pub(crate) fn gaps(coverage: Option<&v1::SampleCoverage>) -> Markup {
     let mut sentences = Vec::new();
     if let Some(coverage) = coverage {
-        let (slow, outdated) = (&coverage.slow_brokers, &coverage.outdated_brokers);
-        let causes = missing_by_cause(&coverage.missing_brokers, slow, outdated).into_iter();
+        let causes =
+            missing_by_cause(&coverage.missing_brokers, &coverage.slow_brokers).into_iter();
         sentences
             .extend(causes.map(|(brokers, cause)| format!("No figures from {brokers}: {cause}.")));
         if coverage.lacks_coordinator {

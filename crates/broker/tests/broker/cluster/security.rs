@@ -1,5 +1,6 @@
 use broker::{AccessChange, AccessChangeError, AccessChanged, ChangeError, LoginError};
 use broker_fixture::{Stage, eventually};
+use metadata::format::FORMAT_VERSION;
 use model::BrokerId;
 
 use crate::security::{certified, change, origin, plain, put_user, user, with_key};
@@ -88,7 +89,8 @@ async fn a_broker_that_assumes_closed_serves_only_the_admin_until_it_is_register
 
 #[tokio::test]
 async fn a_first_change_that_changes_nothing_keeps_the_metadata_format() {
-    let mut stage = Stage::of(1).await;
+    let mut stage = Stage::of_last_release(3).await;
+    stage.gossip.released.lock().clear();
     let broker = stage.broker(0).clone();
     let version = broker.metadata_version();
     for nothing in [
@@ -99,8 +101,11 @@ async fn a_first_change_that_changes_nothing_keeps_the_metadata_format() {
         assert_eq!(broker.metadata_version(), version);
     }
     put_user(&broker, "app", None).await;
-    assert!(broker.metadata_version() > version);
-    stage.stop(0).await;
+    assert!(version < FORMAT_VERSION);
+    assert_eq!(broker.metadata_version(), FORMAT_VERSION);
+    for broker in stage.running() {
+        stage.stop(broker).await;
+    }
 }
 
 #[tokio::test]
@@ -112,30 +117,19 @@ async fn the_only_broker_of_a_cluster_with_peers_needs_the_key_to_close() {
 }
 
 #[tokio::test]
-async fn only_the_first_session_needs_every_broker_and_none_outlives_its_password() {
+async fn the_first_user_and_session_need_only_a_quorum_and_no_session_outlives_its_password() {
     let mut stage = Stage::of(3).await;
+    stage.stop(2).await;
     let broker = stage.broker(0).clone();
     put_user(&broker, "app", Some("right")).await;
     let caller = plain(&broker, "app", "right").await.unwrap();
     let create = || broker.create_session(&caller, caller.password_login().unwrap());
-    stage.stop(2).await;
-    let refused = create().await.unwrap_err();
-    assert!(
-        matches!(
-            refused,
-            AccessChangeError::Change(ChangeError::UpgradeFirst { needed: 10, .. })
-        ),
-        "{refused}"
-    );
-    stage.start(2).await;
-    stage.all_ready().await;
     let (_, secret) = create().await.unwrap();
     let by_session = plain(stage.broker(1), "app", secret.expose())
         .await
         .unwrap();
     assert!(by_session.password_login().is_none());
     assert!(broker.delete_session(&caller, &secret).await.unwrap());
-    stage.stop(2).await;
     create().await.unwrap();
 
     put_user(&broker, "app", Some("newer")).await;

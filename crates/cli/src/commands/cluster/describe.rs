@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use strandline_client::{BrokerDescription, CallError, ClusterDescription, ClusterVersions, Code};
+use strandline_client::{BrokerDescription, CallError, ClusterDescription, ClusterVersions};
 
 use super::brokers::{BROKER_HEADINGS, BrokerJson, broker_cells};
 use crate::failure::CliError;
@@ -88,9 +88,6 @@ fn joined<T>([a, b, c, d, e, f, g]: [T; 7], [h, i]: [T; 2]) -> [T; 9] {
 fn formats_text(versions: &Result<ClusterVersions, CallError>) -> String {
     match versions {
         Ok(versions) => FormatNumbers::in_force(versions).text(),
-        Err(CallError::Refused(refusal)) if refusal.code == Code::Unimplemented => {
-            "unknown: this broker is too old to report formats and other brokers' versions; ask one of 0.2.0 or later".to_owned()
-        }
         Err(error) => format!("unknown: {error}"),
     }
 }
@@ -121,7 +118,6 @@ impl<'a> DescribedBroker<'a> {
         versions: Option<&'a ClusterVersions>,
     ) -> Self {
         let reported = versions.and_then(|all| all.brokers.iter().find(|one| one.id == broker.id));
-        // A broker of any release names its own version.
         let own = (broker.id == cluster.broker).then_some(cluster.version.as_str());
         Self {
             broker: BrokerJson::of(broker),

@@ -43,7 +43,7 @@ pub(crate) async fn run(_args: ClusterHealthArgs, session: &CliSession) -> Resul
 }
 
 fn health_text(found: &ClusterFindings) -> String {
-    if found.is_well() && found.coverage.outdated_brokers.is_empty() {
+    if found.is_well() {
         return "All is well.".to_owned();
     }
     if found.findings.is_empty() {
@@ -98,14 +98,12 @@ fn health_json(found: &ClusterFindings) -> Value {
         })
     });
     let missing = found.coverage.missing_brokers.iter();
-    let outdated = found.coverage.outdated_brokers.iter();
     json!({
         "is_well": found.is_well(),
         "findings": findings.collect::<Value>(),
         "omitted": found.omitted,
         "as_of_ms": found.coverage.as_of.as_millis(),
         "missing_brokers": missing.map(|broker| broker.get()).collect::<Value>(),
-        "outdated_brokers": outdated.map(|broker| broker.get()).collect::<Value>(),
         "lacks_coordinator": found.coverage.lacks_coordinator,
         "is_whole_cluster": found.is_whole_cluster,
     })

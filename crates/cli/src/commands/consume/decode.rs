@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use model::batch::Record;
 use rpc::v1;
-use strandline_client::{Admin, CallError, Code, Reason};
+use strandline_client::{Admin, CallError, Reason};
 
 use super::ConsumeArgs;
 use crate::failure::CliError;
@@ -54,10 +54,7 @@ impl FrameDecoder {
                 ..Default::default()
             };
             let ask = async || match admin.decode_records(request.clone()).await {
-                Err(CallError::Refused(refusal))
-                    if refusal.code == Code::Unimplemented
-                        || refusal.is(Reason::MessageTooLarge) =>
-                {
+                Err(CallError::Refused(refusal)) if refusal.is(Reason::MessageTooLarge) => {
                     Ok(Err(refusal))
                 }
                 other => other.map(Ok),
@@ -67,10 +64,6 @@ impl FrameDecoder {
                 .map_err(|error| error.followed_by("--raw prints records without their schemas"))?
             {
                 Ok(response) => response.records,
-                Err(refusal) if refusal.code == Code::Unimplemented => {
-                    self.admin = None;
-                    break;
-                }
                 Err(_) if count > 1 => {
                     count /= 2;
                     continue;

@@ -17,7 +17,6 @@ use definitions::{ImportKind, ImportPlan};
 
 use crate::failure::{CliError, ExitKind};
 use crate::session::CliSession;
-use crate::waiting::answered;
 use report::ImportReport;
 
 const AFTER_HELP: &str = "\
@@ -58,7 +57,6 @@ pub(super) async fn run(
             .followed_by("omit --vhost to import all")
     })?;
     let admin = &session.admin();
-    plan.limit_to_format(answered(users::common_format(admin)).await?);
     let mut report = ImportReport::default();
     report.omissions = plan.omissions;
     if args.without_users {

@@ -10,7 +10,7 @@ use crate::session::CliSession;
 use crate::stats::known_number;
 use crate::waiting::answered;
 
-/// Only warns of a failure: older brokers lack the call, but describe the topic.
+/// Only warns of a failure: the rest of the description is worth showing.
 pub(super) async fn read(topic: &str, session: &CliSession) -> Option<Vec<CompactedReplica>> {
     let replicas = answered(session.admin().describe_compaction(topic)).await;
     replicas

@@ -29,7 +29,7 @@ impl BindingPosition {
         }
     }
 
-    fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let text = text.strip_prefix('/')?;
         let [is_exchange, arguments, source, key, names] = Vec::from_iter(text.splitn(5, '/'))[..]
         else {
@@ -43,33 +43,6 @@ impl BindingPosition {
             is_exchange: is_exchange.parse().ok()?,
             target: target.into(),
             arguments: arguments.parse().ok()?,
-        })
-    }
-}
-
-/// Where a page begins.
-#[derive(Default)]
-pub(super) struct BindingPageStart {
-    pub(super) after: BindingPosition,
-    /// How many bindings of that source were listed, from the token `COUNT:SOURCE`. Version 0.1.0 reads no other.
-    pub(super) listed: Option<usize>,
-}
-
-impl BindingPageStart {
-    pub(super) fn parse(text: &str) -> Option<Self> {
-        if let Some(after) = BindingPosition::parse(text) {
-            return Some(Self {
-                after,
-                listed: None,
-            });
-        }
-        let (listed, source) = text.split_once(':')?;
-        Some(Self {
-            after: BindingPosition {
-                source: source.into(),
-                ..Default::default()
-            },
-            listed: Some(listed.parse().ok()?),
         })
     }
 }

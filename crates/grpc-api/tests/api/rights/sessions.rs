@@ -66,9 +66,7 @@ async fn logs_in(client: &Client, secret: &str) -> bool {
 #[tokio::test]
 async fn a_session_is_a_listed_token_for_twelve_hours() {
     let (stage, client, _) = stage().await;
-    assert_eq!(stage.broker.metadata_version(), 8);
     let session = create(&client, PASSWORD).await.unwrap();
-    assert_eq!(stage.broker.metadata_version(), 10);
     assert!(logs_in(&client, &session.secret).await);
     let token = session.token.unwrap();
     assert_eq!(token.expires_ms, Some(token.created_ms + 12 * 3_600_000));

@@ -3,7 +3,6 @@
 use model::TopicId;
 
 use super::*;
-use crate::apply::tests::register_as;
 use crate::command::FormCluster;
 use crate::placement::PlacementHints;
 use crate::refusal::MetadataRefusal;
@@ -87,7 +86,7 @@ pub(super) fn list(items: &[Vec<u8>]) -> Vec<u8> {
     [&b"l"[..], &count, &items.concat()].concat()
 }
 
-/// The partition fields added by successive versions, for a partition that never moved: none removing, epoch 0, settled
+/// The last fields of a partition that never moved: none removing, epoch 0, settled
 /// epoch 0, no previous replicas, one replica per broker, no doubts.
 fn unmoved() -> [Vec<u8>; 6] {
     [
@@ -108,19 +107,8 @@ fn first_epoch() -> Vec<u8> {
 /// A broker has no address for Kafka clients.
 const NO_KAFKA: &[u8] = b"-";
 
-/// A registration from a version without epochs.
-fn registration_without_epoch(version: u8) -> (Vec<u8>, Command) {
-    let epoch = list(&[number(2), number(2)]);
-    let mut command = register(0, 0, 2).encode().unwrap().to_vec();
-    command[3] = version;
-    command[19] = 7;
-    command.truncate(command.len() - epoch.len() - NO_KAFKA.len());
-    let read = register_as(0, 0, 2, model::DiskEpoch::default());
-    (command, read)
-}
-
-/// The snapshot of a cluster of one broker with one topic of one partition; `broker_rest` is what versions have added
-/// to a broker.
+/// The snapshot of a cluster of one broker with one topic of one partition; `broker_rest` are the last
+/// fields of the broker.
 fn snapshot(version: u8, broker_rest: &[Vec<u8>], moves: &[Vec<u8>]) -> Vec<u8> {
     let limits = [10_000, 200_000, 100_000, 100].map(number);
     let broker = [
@@ -164,76 +152,6 @@ fn a_snapshot_has_these_bytes() {
 }
 
 #[test]
-fn what_version_5_has_written_is_read() {
-    let mut state = cluster_of(1);
-    create(&mut state, 5, "t", 1).unwrap();
-    let active = list(&[number(1)]);
-    let stored = snapshot(5, &[active, first_epoch()], &unmoved());
-    assert_eq!(ClusterState::decode_snapshot(&stored), Ok(state));
-    let registration = register(0, 0, 2);
-    let mut command = registration.encode().unwrap().to_vec();
-    command[3] = 5;
-    command[19] = 8;
-    command.truncate(command.len() - NO_KAFKA.len());
-    assert_eq!(Command::decode(&command), Ok(registration));
-}
-
-/// The state as stored by versions without epochs.
-fn without_epochs(mut state: ClusterState) -> ClusterState {
-    let brokers = state.brokers.values_mut();
-    brokers.for_each(|broker| broker.epoch = model::DiskEpoch::default());
-    state
-}
-
-/// The snapshot's state in versions without `replicas_per_broker`.
-fn without_neighbours() -> ClusterState {
-    let mut state = cluster_of(1);
-    create(&mut state, 5, "t", 1).unwrap();
-    let mut topic = state.remove_topic(topic_id(5)).unwrap().as_ref().clone();
-    topic
-        .partitions_mut()
-        .for_each(|one| one.replicas_per_broker = 0);
-    state.insert_topic(topic);
-    without_epochs(state)
-}
-
-#[test]
-fn what_version_2_has_written_is_read() {
-    let active = list(&[number(1)]);
-    assert_eq!(
-        ClusterState::decode_snapshot(&snapshot(2, &[active], &unmoved()[..4])),
-        Ok(without_neighbours())
-    );
-}
-
-#[test]
-fn what_version_3_has_written_is_read() {
-    let mut state = cluster_of(1);
-    create(&mut state, 5, "t", 1).unwrap();
-    let active = list(&[number(1)]);
-    let stored = snapshot(3, &[active], &unmoved()[..5]);
-    let state = without_epochs(state);
-    assert_eq!(ClusterState::decode_snapshot(&stored), Ok(state));
-    let (command, read) = registration_without_epoch(3);
-    assert_eq!(Command::decode(&command), Ok(read));
-}
-
-#[test]
-fn what_version_4_has_written_is_read() {
-    let mut state = cluster_of(1);
-    create(&mut state, 5, "t", 1).unwrap();
-    let active = list(&[number(1)]);
-    let moves = unmoved();
-    let stored = snapshot(4, &[active], &moves);
-    let mut state = without_epochs(state);
-    assert_eq!(ClusterState::decode_snapshot(&stored), Ok(state.clone()));
-    let (command, read) = registration_without_epoch(4);
-    assert_eq!(Command::decode(&command), Ok(read));
-    // A disk without an epoch continues with the first one.
-    state.apply(&register(0, 0, 2)).unwrap();
-}
-
-#[test]
 fn a_doubt_has_these_bytes() {
     let mut state = cluster_of(1);
     create(&mut state, 5, "t", 1).unwrap();
@@ -264,26 +182,6 @@ fn a_doubt_has_these_bytes() {
     ];
     let rest = [active, first_epoch(), NO_KAFKA.to_vec()];
     assert_eq!(state.encode_snapshot(), snapshot(6, &rest, &moves));
-}
-
-#[test]
-fn what_version_1_has_written_is_read() {
-    let state = without_neighbours();
-    assert_eq!(
-        ClusterState::decode_snapshot(&snapshot(1, &[], &[])),
-        Ok(state.clone())
-    );
-    let (mut command, read) = registration_without_epoch(1);
-    // One field less: the disk's replica id.
-    command[19] = 6;
-    command.truncate(command.len() - number(0).len());
-    assert_eq!(Command::decode(&command), Ok(read));
-    let planned = state
-        .plan_partitions(&PlacementHints::default(), &name("t"), 3, None)
-        .unwrap();
-    let mut command = planned.encode().unwrap().to_vec();
-    command[3] = 1;
-    assert_eq!(Command::decode(&command), Ok(planned));
 }
 
 #[test]

@@ -4,12 +4,25 @@ use broker::ChangeError;
 use broker_fixture::{Stage, eventually};
 
 #[tokio::test]
-async fn a_broker_that_founds_nothing_enables_queues_once_all_are_up() {
-    let mut stage = Stage::of(4).await;
+async fn a_broker_that_founds_nothing_enables_queues_of_an_old_cluster_once_all_are_upgraded_and_up()
+ {
+    let mut stage = Stage::of_last_release(4).await;
+    let refused = stage.queues(3).enable_queues().await.unwrap_err();
+    assert!(
+        matches!(
+            refused,
+            ChangeError::UpgradeFirst {
+                reads: Some(14),
+                ..
+            }
+        ),
+        "{refused}"
+    );
+    stage.gossip.released.lock().clear();
     stage.stop(1).await;
     let refused = stage.queues(3).enable_queues().await.unwrap_err();
     assert!(
-        matches!(refused, ChangeError::UpgradeFirst { needed: 9, .. }),
+        matches!(refused, ChangeError::UpgradeFirst { reads: None, .. }),
         "{refused}"
     );
     stage.start(1).await;

@@ -26,20 +26,15 @@ async fn limit(queue: &TestQueue, length: i64) {
 }
 
 #[tokio::test]
-async fn only_a_large_change_raises_the_format_and_all_of_it_is_done() {
+async fn all_of_a_large_change_is_done() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     let keeping = [("x-strandline-dead-letters", "keep".into())];
     let queue = TestQueue::declare(&node.queues, "q", &keeping).await;
     scatter(&queue, 112_000).await;
     limit(&queue, 100_100).await;
     queue.reaches((100_100, 0, 11_900)).await;
-    assert_eq!(node.broker.metadata_version(), 9);
     limit(&queue, 10).await;
     queue.reaches((10, 0, 111_990)).await;
-    eventually("the format is raised", async || {
-        node.broker.metadata_version() == 11
-    })
-    .await;
     node.stop().await;
 }
 
@@ -84,6 +79,5 @@ async fn many_messages_are_settled_and_redriven_by_several_commands() {
     let faults = accepted.wait().await.unwrap();
     let ended: u32 = faults.iter().map(|(_, run, _)| run.count).sum();
     assert_eq!(ended, 22_500, "every piece reports its faults");
-    assert_eq!(node.broker.metadata_version(), 9);
     node.stop().await;
 }

@@ -108,7 +108,6 @@ async fn preview(visit: &Visit) -> Result<Markup, PageError> {
             ul.bullets {
                 li { (routing(&exchange)) }
                 @if !exchange.arguments.is_empty() { li { "Arguments: " code { (name(&table_text(&exchange.arguments, 2_000))) } } }
-                @if exchange.r#type.ends_with("-hash") { li { "Afterwards, the cluster cannot go back to 0.1.0." } }
             }
             (button.render(visit))
         }

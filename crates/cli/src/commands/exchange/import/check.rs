@@ -1,23 +1,18 @@
-//! A dry run: asks the broker what it would do with the planned definitions. A broker before 0.2.0 can only list its own.
+//! A dry run: asks the broker what it would do with the planned definitions.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem;
 
 use definitions::{ImportDefinition, ImportItem};
-use strandline_client::{Admin, CallError, Code, NewQueue, Refusal};
+use strandline_client::{Admin, CallError, NewQueue, Refusal};
 
 use super::apply::{existing, identity};
 use super::report::ImportReport;
 use crate::commands::exchange::type_and_name;
 use crate::failure::CliError;
-use crate::output::notice;
 use crate::waiting::answered;
 
 /// The definitions of one request, beside those that they name.
 const CHUNK_ITEMS: usize = 500;
-
-const UNCHECKED: &str = "warning: this broker is too old to check definitions: queues and exchanges are compared \
-                         by name only, and the import may still refuse some";
 
 pub(super) async fn run(
     items: &[ImportItem],
@@ -29,23 +24,9 @@ pub(super) async fn run(
     for item in items {
         by_vhost.entry(&item.vhost).or_default().push(item);
     }
-    let mut has_warned = false;
     for (vhost, items) in by_vhost {
         let admin = admin.clone().in_vhost(vhost);
-        let verdicts = match verdicts_in_chunks(&items, &admin).await {
-            Err(CallError::Refused(refusal)) if refusal.code == Code::Unimplemented => {
-                if !mem::replace(&mut has_warned, true) {
-                    notice(UNCHECKED);
-                }
-                let listed = match existing.contains(&identity(vhost, &ImportDefinition::Vhost)) {
-                    true => answered(listed_names(&admin)).await?,
-                    false => BTreeSet::new(),
-                };
-                let is_new = |item: &ImportItem| !listed.contains(&name_of(&item.definition));
-                items.iter().map(|item| Ok(is_new(item))).collect()
-            }
-            verdicts => verdicts?,
-        };
+        let verdicts = verdicts_in_chunks(&items, &admin).await?;
         for (item, verdict) in items.iter().zip(verdicts) {
             let exists = existing.contains(&identity(vhost, &item.definition));
             match verdict {
@@ -117,29 +98,4 @@ async fn verdicts(
     admin
         .check_definitions(policies, exchanges, queues, bindings)
         .await
-}
-
-/// The [`name_of`] each exchange, queue and binding in the vhost.
-async fn listed_names(admin: &Admin) -> Result<BTreeSet<String>, CallError> {
-    let exchanges = admin.list_exchanges().await?.into_iter();
-    let bindings = admin.list_bindings(None, None).await?.into_iter();
-    let queues = admin.list_queues("").await?.into_iter().map(|queue| {
-        ImportDefinition::Queue(Box::new(NewQueue {
-            name: queue.name,
-            ..NewQueue::default()
-        }))
-    });
-    let listed = (exchanges.map(ImportDefinition::Exchange))
-        .chain(bindings.map(ImportDefinition::Binding))
-        .chain(queues);
-    Ok(listed.map(|definition| name_of(&definition)).collect())
-}
-
-/// What identifies a definition within its vhost. A binding has no name, so all its fields do.
-fn name_of(definition: &ImportDefinition) -> String {
-    match definition {
-        ImportDefinition::Exchange(exchange) => format!("exchange {}", exchange.name),
-        ImportDefinition::Queue(queue) => format!("queue {}", queue.name),
-        other => format!("{other:?}"),
-    }
 }

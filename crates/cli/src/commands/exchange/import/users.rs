@@ -1,13 +1,13 @@
 //! Imports users, their permissions and the settings of vhosts, or says what that would do.
 //!
-//! These need newer brokers, more rights and a safer connection than the rest. Without those they are listed as left out,
+//! These need more rights and a safer connection than the rest. Without those they are listed as left out,
 //! and the command succeeds.
 
 use std::collections::BTreeMap;
 
 use definitions::{ImportKind, UserPlan};
 use futures_util::{StreamExt, stream};
-use strandline_client::{Admin, CallError, Code, ExitClass, Reason, Refusal, VhostOptions};
+use strandline_client::{Admin, CallError, ExitClass, Reason, Refusal, VhostOptions};
 
 use super::apply::RETRY_FOR;
 use super::report::ImportReport;
@@ -17,19 +17,6 @@ use crate::retry::retry_quietly;
 
 /// Each costs a broker a password hash.
 const REQUESTS_IN_FLIGHT: usize = 8;
-
-/// The newest metadata format that all reachable brokers read; 0 if the answering one is too old to say.
-pub(super) async fn common_format(admin: &Admin) -> Result<u32, CallError> {
-    match admin.describe_versions().await {
-        Err(CallError::Refused(refusal)) if refusal.code == Code::Unimplemented => Ok(0),
-        versions => Ok(versions?
-            .brokers
-            .iter()
-            .filter_map(|it| it.metadata_format)
-            .min()
-            .unwrap_or(0)),
-    }
-}
 
 pub(super) async fn import(
     plan: UserPlan,
@@ -149,9 +136,7 @@ fn verdict(error: CallError) -> Result<(Refusal, Option<&'static str>), CallErro
         return Err(error);
     };
     let remedy = match &refusal {
-        it if it.code == Code::Unimplemented || it.is(Reason::UpgradeFirst) => {
-            Some("import again once all brokers run this version")
-        }
+        it if it.is(Reason::UpgradeFirst) => Some("import again once all brokers run this version"),
         it if it.is(Reason::TlsRequired) => Some("import again over TLS, or on a broker's machine"),
         it if it.is(Reason::NotAllowed) => Some("import again as an administrator"),
         it if it.exit_class == ExitClass::Unavailable => return Err(refusal.into()),

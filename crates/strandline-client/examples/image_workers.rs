@@ -1,8 +1,8 @@
 //! A window over a topic, with jobs that outlast their lease: the consumer renews it for as long as a handler runs.
 //!
 //! ```sh
-//! cargo run -p client --example image_workers -- 127.0.0.1:7700 enqueue 20              # the number of images
-//! cargo run -p client --example image_workers -- 127.0.0.1:7700 work 2000 thumbnails    # the lease in ms; Ctrl-C stops
+//! cargo run -p strandline-client --example image_workers -- 127.0.0.1:7700 enqueue 20              # the number of images
+//! cargo run -p strandline-client --example image_workers -- 127.0.0.1:7700 work 2000 thumbnails    # the lease in ms; Ctrl-C stops
 //! ```
 //! An ordinary producer writes PGM images to the topic `images`, where other consumers can read them too. Workers halve
 //! each image and write it to the directory. They pause between rows, so that a job takes one and a half leases.
@@ -14,7 +14,7 @@ use std::error::Error;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use client::{
+use strandline_client::{
     CallError, Client, HandlerError, LeasedMessage, NewQueue, NewTopic, OutgoingRecord, Producer,
     ProducerSettings, QueueConsumer, QueueConsumerSettings, QueueOptions, Reason, TopicName,
 };

@@ -7,7 +7,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use client::LeasedMessage;
+use strandline_client::LeasedMessage;
 
 /// Prints the last line when it is dropped, so that a cancelled handler has one too.
 pub(crate) struct JobLog {

@@ -1,8 +1,8 @@
 //! A list with retries, delays and dead letters. Start several workers, kill some, and every mail is still handled.
 //!
 //! ```sh
-//! cargo run -p client --example mail_workers -- 127.0.0.1:7700 enqueue 100      # the number of mails
-//! cargo run -p client --example mail_workers -- 127.0.0.1:7700 work 5000        # the lease in ms; Ctrl-C stops
+//! cargo run -p strandline-client --example mail_workers -- 127.0.0.1:7700 enqueue 100      # the number of mails
+//! cargo run -p strandline-client --example mail_workers -- 127.0.0.1:7700 work 5000        # the lease in ms; Ctrl-C stops
 //! strand queue dead-letters mail
 //! ```
 //! The mail server is simulated. Of every ten mails, number 3 fails at its first attempt, number 5 is delayed by two
@@ -14,7 +14,7 @@ mod log;
 use std::error::Error;
 use std::time::Duration;
 
-use client::{
+use strandline_client::{
     Client, HandlerError, LeasedMessage, NewQueue, OutgoingMessage, QueueConsumer,
     QueueConsumerSettings, QueueOptions, WorkQueue,
 };

@@ -1,9 +1,9 @@
-//! Reads as a member of a group, until Ctrl-C: `cargo run -p client --example consume -- 127.0.0.1:7700`. Run it twice: the two
+//! Reads as a member of a group, until Ctrl-C: `cargo run -p strandline-client --example consume -- 127.0.0.1:7700`. Run it twice: the two
 //! share the partitions.
 
 use std::error::Error;
 
-use client::{Client, Consumer, ConsumerSettings, Subscription, TopicName};
+use strandline_client::{Client, Consumer, ConsumerSettings, Subscription, TopicName};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {

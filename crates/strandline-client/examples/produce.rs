@@ -1,8 +1,8 @@
-//! Sends 1,000 records and prints the last one's offset: `cargo run -p client --example produce -- 127.0.0.1:7700`.
+//! Sends 1,000 records and prints the last one's offset: `cargo run -p strandline-client --example produce -- 127.0.0.1:7700`.
 
 use std::error::Error;
 
-use client::{Client, OutgoingRecord, Producer, ProducerSettings, TopicName};
+use strandline_client::{Client, OutgoingRecord, Producer, ProducerSettings, TopicName};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {

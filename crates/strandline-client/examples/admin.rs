@@ -1,8 +1,8 @@
-//! Creates a topic and prints each group's lag: `cargo run -p client --example admin -- 127.0.0.1:7700`.
+//! Creates a topic and prints each group's lag: `cargo run -p strandline-client --example admin -- 127.0.0.1:7700`.
 
 use std::error::Error;
 
-use client::{Client, NewTopic};
+use strandline_client::{Client, NewTopic};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
