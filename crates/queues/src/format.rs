@@ -7,8 +7,8 @@
 //! ```
 //!
 //! Postcard writes fields and variants by position, so the order of declarations in this crate is part of the format.
-//! `engine/snapshot.rs` lists the fields of a snapshot. The version is 1, except in a paced command, and in a snapshot
-//! that was taken before such a command's work was done: there it is 2. A snapshot in which a list has a mark has 3.
+//! `engine/snapshot.rs` lists the fields of a snapshot. The version is 1, but 2 in a paced command and 3 in a snapshot.
+//! Snapshots of versions 1 and 2 are read.
 
 use bytes::Bytes;
 use serde::Serialize;

@@ -4,7 +4,7 @@
 //! change, answer  u8 version, the value in postcard's encoding
 //! ```
 //! Version 2 adds hash exchanges, the settings of vhosts, and policies that are kept from topics.
-//! Everything else is written as version 1.
+//! Other changes are written as version 1.
 
 use bytes::Bytes;
 use serde::Serialize;

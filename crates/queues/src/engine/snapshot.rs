@@ -19,7 +19,7 @@
 //! `[x]` is a list in ascending order and `x?` an option. Indexes and pages are not stored, so equal states have equal bytes.
 //!
 //! Each count of dropped messages follows the queues of dropped messages as one more of them, which is unused and empty:
-//! its revision is the queue's number, `delivered` the reason and `died` the count. Earlier versions release it and forget it.
+//! its revision is the queue's number, `delivered` the reason and `died` the count.
 
 use std::sync::Arc;
 
@@ -62,14 +62,7 @@ impl QueueEngine {
             .iter()
             .map(|(number, queue)| (*number, queue.intake_mark));
         let marks: Vec<_> = marks.filter(|(_, mark)| mark.get() > 0).collect();
-        if !marks.is_empty() {
-            return format::encode(format::VERSION_MARKED, &((snapshot, unfinished), marks));
-        }
-        if self.unfinished.is_empty() && self.dropped.iter().all(|it| it.held.count() == 0) {
-            return format::encode(format::VERSION, &snapshot);
-        }
-
-        format::encode(format::VERSION_PACED, &(snapshot, unfinished))
+        format::encode(format::VERSION_MARKED, &((snapshot, unfinished), marks))
     }
 
     /// Reads what [`Self::encode`] wrote, and checks its invariants.

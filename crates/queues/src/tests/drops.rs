@@ -23,7 +23,6 @@ fn each_death_is_counted_by_its_reason_only_where_it_is_discarded() {
         log.settle(lease(3, 3, 1), Settlement::Fail(None));
         log.tick(10);
         assert_eq!(log.counts().dropped.to_string(), expected);
-        assert_eq!(log.engine.encode()[0], 1, "earlier versions read it");
         log.op(delete(false, false));
         assert_eq!(log.engine.drops().count(), 0);
     }

@@ -138,7 +138,9 @@ fn the_stored_bytes_do_not_change() {
         commands().map(|command| hex(&command.encode())),
         hex(&engine().encode()),
     );
-    assert_eq!(found, (COMMANDS.map(String::from), SNAPSHOT.to_owned()));
+    // No unfinished work and no marks follow what version 1 has.
+    let snapshot = format!("03{}0000", &SNAPSHOT[2..]);
+    assert_eq!(found, (COMMANDS.map(String::from), snapshot));
     let outcomes = [
         ActionOutcome::Applied,
         ActionOutcome::Resend,
@@ -149,6 +151,15 @@ fn the_stored_bytes_do_not_change() {
         assert_eq!(ActionOutcome::decode(&[1, variant]), Some(outcome));
     }
     assert_eq!(ActionOutcome::decode(&[1, 3]), None);
+}
+
+#[test]
+fn snapshots_of_earlier_versions_are_read() {
+    let newest = engine().encode();
+    for (version, lists_lacking) in [(1, 2), (2, 1)] {
+        let earlier = [&[version], &newest[1..newest.len() - lists_lacking]].concat();
+        assert_eq!(QueueEngine::decode(&earlier).unwrap().encode(), newest);
+    }
 }
 
 #[test]
@@ -202,7 +213,8 @@ fn a_huge_length_allocates_nothing() {
 #[test]
 fn a_snapshot_that_miscounts_a_record_is_refused() {
     let mut bytes = engine().encode().to_vec();
-    *bytes.last_mut().unwrap() += 1;
+    // Two empty lists follow the records.
+    *bytes.iter_mut().nth_back(2).unwrap() += 1;
     let error = QueueEngine::decode(&bytes).unwrap_err();
     assert!(matches!(error, QueueFormatError::Inconsistent { .. }));
 }

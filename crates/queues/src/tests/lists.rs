@@ -274,7 +274,6 @@ fn a_move_frees_the_log_start_for_every_queue_of_a_record() {
 fn a_list_takes_records_only_at_its_mark_and_moves_it_past_those_it_takes() {
     let mut log =
         TestLog::list(|it| (it.length_max, it.overflow) = (Some(5), QueueOverflow::Reject));
-    assert_eq!(log.engine.encode()[0], 1);
     // New, repeated, half of it over the limit, all of it.
     for (mark, first, count, reached, ready) in [
         (0, 2, 3, 5, 3),
@@ -294,5 +293,4 @@ fn a_list_takes_records_only_at_its_mark_and_moves_it_past_those_it_takes() {
         );
         assert_eq!(log.counts().ready, ready);
     }
-    assert_eq!(log.engine.encode()[0], 3);
 }

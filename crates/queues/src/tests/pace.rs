@@ -21,7 +21,6 @@ fn compare(prepare: impl Fn(&mut TestLog), act: impl Fn(&mut TestLog)) -> TestLo
     (paced.is_paced, paced.is_unchecked) = (true, false);
     act(&mut paced);
     paced.is_paced = false;
-    assert_eq!(paced.engine.encode()[0], 2);
     while paced.next_timer().is_some() {
         before = progress(&paced);
         paced.tick(0);
@@ -29,7 +28,6 @@ fn compare(prepare: impl Fn(&mut TestLog), act: impl Fn(&mut TestLog)) -> TestLo
         assert!(changes.map(|(a, b)| a.abs_diff(b)).max() <= Some(TIMER_STEPS_MAX.into()));
     }
     assert_ne!(before, progress(&paced));
-    assert_eq!(paced.engine.encode()[0], 1);
     assert_eq!(progress(&paced), progress(&at_once));
     assert_eq!(paced.dead(Q), at_once.dead(Q));
     paced

@@ -1,7 +1,7 @@
 //! The stored form of the whole topology. Equal topologies have equal bytes.
 //!
 //! ```text
-//! snapshot  u8 version (1 or 2), then in postcard's encoding: version, last queue number, count of queue logs, item*, End
+//! snapshot  u8 version (2; 1 is read), then in postcard's encoding: version, last queue number, count of queue logs, item*, End
 //! item      for each vhost: Vhost, VhostSettings?, Policy*, Exchange*; then Queue* by number, Binding*, ShareConfigs*
 //! ```
 //! An item refers only to earlier ones. Indexes are rebuilt, not stored.
@@ -39,18 +39,11 @@ enum TopologyItem {
 impl Topology {
     /// A snapshot.
     pub fn encode(&self) -> Bytes {
-        let has_settings = |host: &VirtualHost| host.settings != VhostSettings::default();
-        let is_second = self
-            .stored_policies()
-            .any(TopologyPolicy::is_kept_from_topics)
-            || self.vhosts.values().any(|host| {
-                has_settings(host) || host.exchanges.values().any(|it| it.definition.is_hashing())
-            });
         let counters = (self.version, self.last_queue, self.queue_logs);
-        let mut out = put(start(is_second), &counters);
+        let mut out = put(start(true), &counters);
         for host in self.vhosts.values() {
             out = put(out, &TopologyItem::Vhost(host.name.clone()));
-            if has_settings(host) {
+            if host.settings != VhostSettings::default() {
                 let item = TopologyItem::VhostSettings(host.name.clone(), host.settings.clone());
                 out = put(out, &item);
             }

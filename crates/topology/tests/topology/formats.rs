@@ -64,7 +64,10 @@ fn changes_and_snapshots_have_their_golden_bytes() {
         .iter()
         .map(|change| hex(&change.encode()))
         .collect();
-    lines.push(hex(&example_topology().encode()));
+    let snapshot = example_topology().encode();
+    let first_version = [&[1], &snapshot[1..]].concat();
+    assert_eq!(Topology::decode(&first_version).unwrap().encode(), snapshot);
+    lines.push(hex(&first_version));
     assert_eq!(
         lines,
         include_str!("golden.txt").lines().collect::<Vec<_>>()
