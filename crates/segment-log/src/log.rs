@@ -150,7 +150,8 @@ pub struct SegmentInfo {
     /// Time of the first append. For the last segment after a restart: the first entry's timestamp, capped at the time
     /// the log was opened.
     pub first_append: Option<Timestamp>,
-    /// When its last entry was appended; after a restart, for the last segment, when the log was opened.
+    /// When its last record or marker was appended here, or its last entry if it has neither. Where that is unknown, as
+    /// for the last segment after a restart or one whose index was rebuilt, when the log was opened.
     pub last_append: Option<Timestamp>,
     pub sealed: bool,
     /// Whether a read or scrub found damage in it.

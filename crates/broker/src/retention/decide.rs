@@ -1,8 +1,9 @@
 //! Decides retention for one partition. Pure.
 //!
-//! A segment's age is that of its newest record. A future timestamp counts as the append time, so it cannot pin the
-//! segment. Only whole, committed segments are deleted, oldest first. The active segment is sealed when it is due to
-//! roll, or when only that keeps its records from being deleted.
+//! A segment's age counts from the arrival of its last record at this replica, whatever the records' timestamps: old
+//! ones must not delete what was just acknowledged, and future ones must not pin a segment. Only whole, committed
+//! segments are deleted, oldest first. The active segment is sealed when it is due to roll, or when only that keeps its
+//! records from being deleted.
 
 use metadata::TopicConfig;
 use model::{Offset, Timestamp};
@@ -72,34 +73,24 @@ fn has_records(segment: &SegmentInfo, log_start: Offset) -> bool {
     segment.end_offset > segment.base_offset.max(log_start)
 }
 
-/// Whether a segment is old enough to be sealed: `segment.ms`.
+/// Whether a segment is old enough to be sealed: by `segment.ms`, or because its first append and all its timestamps
+/// are older than `retention.ms`. Only a sealed segment keeps its age across a restart.
 fn is_due(segment: &SegmentInfo, config: &TopicConfig, now: Timestamp) -> bool {
-    let first = segment.first_append;
-    first.is_some_and(|first| now >= first.plus(config.segment_age))
+    segment.first_append.is_some_and(|first| {
+        let newest = segment.max_timestamp.map_or(first, |it| it.max(first));
+        now >= first.plus(config.segment_age) || is_past_retention(newest, config, now)
+    })
 }
 
-/// Whether all of a segment's records are older than `retention.ms`.
+/// Whether all of a segment's records arrived more than `retention.ms` ago.
 fn is_expired(segment: &SegmentInfo, config: &TopicConfig, now: Timestamp) -> bool {
-    let Some(retention) = config.retention else {
-        return false;
-    };
-    match youngest(segment) {
-        Some(youngest) => youngest.plus(retention) < now,
-        // Without a timestamp, delete it only if it has just internal entries and markers.
-        None => segment.max_timestamp.is_none(),
-    }
+    let arrived = segment.last_append;
+    arrived.is_some_and(|arrived| is_past_retention(arrived, config, now))
 }
 
-/// The newest record's timestamp, capped at the last append time.
-fn youngest(segment: &SegmentInfo) -> Option<Timestamp> {
-    // -1 means none in Kafka, and some clients leave it in every header.
-    let claimed = segment
-        .max_timestamp
-        .filter(|claimed| claimed.as_millis() >= 0);
-    match (claimed, segment.last_append) {
-        (Some(claimed), Some(appended)) => Some(claimed.min(appended)),
-        (claimed, appended) => claimed.or(appended),
-    }
+fn is_past_retention(time: Timestamp, config: &TopicConfig, now: Timestamp) -> bool {
+    let retention = config.retention.filter(|_| config.cleanup.delete);
+    retention.is_some_and(|retention| time.plus(retention) < now)
 }
 
 #[cfg(test)]

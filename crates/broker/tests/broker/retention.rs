@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use broker_fixture::{Node, batch_at, eventually, name, start};
+use broker_fixture::{Node, batch_at, eventually, name, partition, start};
 use model::batch::{BatchBuilder, Codec};
 use model::{Clock, Offset, Timestamp};
 use segment_log::disk::SimulatedDisk;
@@ -50,6 +50,42 @@ async fn old_segments_go_with_their_files_and_stay_gone_after_a_restart() {
     let partition = node.broker.topic(&name("t")).unwrap().partitions[0].clone();
     assert_eq!(partition.log_start, log_start);
     assert_eq!(partition.high_watermark, Offset::new(201));
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn records_with_old_timestamps_stay_for_the_retention_time_also_after_a_restart() {
+    let disk = SimulatedDisk::new(1);
+    let node = start(disk.mount()).await;
+    let configs = [("segment.bytes", "65536"), ("retention.ms", "3600000")];
+    node.create("t", 1, &configs).await;
+    let month_ago = node.clock.now().minus(Duration::from_secs(30 * 24 * 3600));
+    let batches = vec![batch_at(&[&"x".repeat(1000)], month_ago); 200];
+    for outcome in node.produce_all("t", batches).await {
+        outcome.unwrap();
+    }
+    assert_eq!(retain(&node).await, Offset::ZERO);
+    node.stop().await;
+    let node = start(disk.mount()).await;
+    node.clock.advance(Duration::from_secs(3599));
+    assert_eq!(retain(&node).await, Offset::ZERO);
+    assert_eq!(node.values("t").await.len(), 200);
+    node.clock.advance(Duration::from_secs(2));
+    assert_eq!(retain(&node).await, Offset::new(200));
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_new_log_start_does_not_make_the_remaining_records_young_again() {
+    let node = node().await;
+    node.create("t", 1, &[("retention.ms", "3600000")]).await;
+    fill(&node, 3).await;
+    node.clock.advance(Duration::from_secs(3599));
+    let (topic, before) = (name("t"), Some(Offset::new(1)));
+    let deleted = node.broker.delete_records(&topic, partition(0), before);
+    deleted.await.unwrap();
+    node.clock.advance(Duration::from_secs(2));
+    assert_eq!(retain(&node).await, Offset::new(3));
     node.stop().await;
 }
 

@@ -296,8 +296,8 @@ impl<'a> Recovery<'a> {
         let disk = &*self.shared.disk;
         let length = disk.open(&path).map_err(|error| self.io(error))?.length();
         let stored = read_index(disk, &index_path).map_err(|error| self.io(error))?;
-        let facts = match stored {
-            Some((facts, _)) if facts.name == name && facts.bytes == length => facts,
+        let (mut facts, index) = match stored {
+            Some((facts, index)) if facts.name == name && facts.bytes == length => (facts, index),
             _ => {
                 let scanned = self.scan(name)?;
                 let facts = scanned.facts;
@@ -321,15 +321,19 @@ impl<'a> Recovery<'a> {
                     self.truncate_and_sync(&*scanned.file, facts.bytes, scanned.noted_position)
                         .map_err(|error| self.io(error))?;
                 }
-                // Or every start would scan it again. If entries are missing, a repair needs the old index.
-                let bytes = scanned.index.encode(&facts);
-                let has_room = || self.shared.budget.take_ahead(disk, bytes.len() as u64);
-                if facts.end() == next.base() && has_room() {
-                    write_index(disk, &index_path, &bytes);
-                }
-                facts
+                (facts, scanned.index)
             }
         };
+        // A scan or a repair cannot tell when the records arrived. Retention then keeps them as if that was now.
+        if facts.last_append.is_none() {
+            facts.last_append = Some(self.shared.clock.now());
+            // Or every start would scan it again. If entries are missing, a repair needs the old index.
+            let bytes = index.encode(&facts);
+            let has_room = || self.shared.budget.take_ahead(disk, bytes.len() as u64);
+            if facts.end() == next.base() && has_room() {
+                write_index(disk, &index_path, &bytes);
+            }
+        }
         let file = SegmentFile::new(self.path, name, facts.bytes);
         Ok(RecoveredSegment::Whole(SealedSegment {
             facts,

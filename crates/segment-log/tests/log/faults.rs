@@ -252,6 +252,21 @@ fn a_restart_does_not_make_a_segment_young_again() {
 }
 
 #[test]
+fn a_segment_whose_index_is_lost_counts_as_appended_when_its_log_is_opened() {
+    let disk = SimulatedDisk::new(1);
+    let log = open(&disk, &small_segments()).unwrap();
+    fill(&log, 30);
+    log.sync().unwrap();
+    drop(log);
+    let index = first_file().with_extension("index");
+    disk.mount().remove_file(&index).unwrap();
+    let log = open(&disk, &small_segments()).unwrap();
+    let segment = &log.segments()[0];
+    assert!(segment.sealed);
+    assert_eq!(segment.last_append, Some(Timestamp::from_millis(1_000)));
+}
+
+#[test]
 fn a_checkpoint_goes_with_its_segment_and_the_snapshot_stays() {
     let disk = SimulatedDisk::new(1);
     let directory = directory(disk.mount());

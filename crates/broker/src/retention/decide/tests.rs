@@ -89,15 +89,30 @@ fn a_timestamp_from_the_future_counts_as_the_time_of_its_append() {
 }
 
 #[test]
-fn a_timestamp_from_the_past_counts_as_it_is() {
-    let imported = SegmentInfo {
+fn a_timestamp_from_the_past_counts_as_the_time_of_its_append() {
+    let log = [SegmentInfo {
         max_timestamp: Some(Timestamp::from_millis(0)),
         ..segment(0, 1, 9 * HOUR)
-    };
+    }];
+    assert_eq!(decide(&log, &one_hour(), at(10 * HOUR, 10)), starts_at(0));
     assert_eq!(
-        decide(&[imported], &one_hour(), at(9 * HOUR, 10)),
+        decide(&log, &one_hour(), at(10 * HOUR + 1, 10)),
         starts_at(10)
     );
+}
+
+#[test]
+fn old_timestamps_seal_a_segment_that_a_restart_has_made_young_but_no_new_one() {
+    let reopened = SegmentInfo {
+        last_append: Some(Timestamp::from_millis(9 * HOUR)),
+        ..active(segment(0, 1, 0))
+    };
+    let new = SegmentInfo {
+        first_append: reopened.last_append,
+        ..reopened.clone()
+    };
+    assert!(decide(&[reopened], &one_hour(), at(9 * HOUR, 10)).roll);
+    assert_eq!(decide(&[new], &one_hour(), at(9 * HOUR, 10)), starts_at(0));
 }
 
 #[test]
@@ -266,15 +281,4 @@ fn what_is_decided_is_safe_and_final() {
         };
         assert_eq!(decide(&log, &config, facts).log_start, decision.log_start);
     }
-}
-
-#[test]
-fn a_segment_of_markers_whose_index_was_rebuilt_does_not_stop_retention() {
-    let markers = SegmentInfo {
-        max_timestamp: None,
-        last_append: None,
-        ..segment(0, 1, 0)
-    };
-    let log = [markers, segment(1, 1, 0)];
-    assert_eq!(decide(&log, &one_hour(), at(9 * HOUR, 20)), starts_at(20));
 }
