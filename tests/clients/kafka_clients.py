@@ -21,6 +21,8 @@ COMMANDS = {
     "franz-go": [GO, "franz-go"],
     "sarama": [GO, "sarama"],
 }
+# These run only tests of their own.
+READERS = {"kafka-go": [GO, "kafka-go"]}
 # Supports every command, so it runs those that other clients lack.
 REFERENCE = "confluent-kafka"
 # `run` names those that it could install.
@@ -28,5 +30,5 @@ CHOSEN = os.environ.get("STRAND_TEST_CLIENTS", " ".join(COMMANDS)).split()
 
 
 def start_client(name, bootstrap):
-    return Driver(name, COMMANDS[name], bootstrap)
+    return Driver(name, (COMMANDS | READERS)[name], bootstrap)
 

@@ -4,10 +4,11 @@ use std::mem;
 use std::ops::Range;
 
 use bytes::Bytes;
-use model::batch::BatchHeader;
+use model::batch::{Batch, BatchHeader};
 use model::{AbortedRange, Offset};
 
 use crate::file_part::FilePart;
+use crate::settled::file::FILLER;
 
 /// Record batches and markers as stored, internal entries left out.
 #[allow(missing_docs)]
@@ -58,6 +59,24 @@ impl FetchedBatches {
             }
             self.push_part(&run, file.as_ref(), kept);
         }
+    }
+
+    /// Cuts out the marker that stands for the last settled offset, and returns whether there was one. `next_offset`
+    /// stays.
+    pub fn remove_filler(&mut self) -> bool {
+        let is_filler = |header: &BatchHeader| {
+            header.is_marker() && header.producer().map(|it| it.id) == Some(FILLER.producer.id)
+        };
+        // A run with a file location comes from a segment, and may not be paged in.
+        let may_have = self.has_transactions && matches!(self.files.last(), Some(None));
+        let run = self.batches.last().filter(|_| may_have);
+        let last = run.and_then(|run| Batch::split_all(run.clone()).last());
+        let has_filler = last.is_some_and(|batch| is_filler(batch.header()));
+        // A read of settled files has no other marker, and nothing aborted.
+        if has_filler {
+            self.retain_records();
+        }
+        has_filler
     }
 
     fn push_part(&mut self, run: &Bytes, file: Option<&FilePart>, part: Range<usize>) {

@@ -53,6 +53,8 @@ pub(super) struct ReaderView {
     pub(super) isolation: Isolation,
     /// Whether it skips markers and aborted batches itself.
     pub(super) gets_markers: bool,
+    /// Whether it must not get the marker that stands for the last settled offset.
+    pub(super) hides_filler: bool,
 }
 
 /// Reads in the order given, at most `bytes_max` but for the first batch. What may have to come from the disk is read
@@ -80,9 +82,11 @@ pub(super) async fn read_all(
             Ok(partition) => read_one(partition, wanted, limits, delivery, view, follows).await,
             Err(error) => Err(error.clone()),
         };
-        all.has_skipped |= read
-            .as_ref()
-            .is_ok_and(|it| it.bytes == 0 && it.next_offset > wanted.offset);
+        // A client that gets markers moves on only by the batches that it gets, so it must wait for one.
+        all.has_skipped |= !view.gets_markers
+            && read
+                .as_ref()
+                .is_ok_and(|it| it.bytes == 0 && it.next_offset > wanted.offset);
         all.bytes += read.as_ref().map_or(0, |read| read.bytes);
         let read = read.map_err(|error| At::new(&wanted.topic, wanted.partition, error));
         all.partitions.push(read);
@@ -117,28 +121,36 @@ async fn read_one(
     let bytes_max = wanted.bytes_max.unwrap_or(u64::MAX).min(*limits.left);
     let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
     let (group, from) = (&partition.group, wanted.offset);
-    // At the end there is nothing to read.
-    let is_at_end = from >= ends.end_for(isolation);
-    let sent = match delivery {
-        FetchDelivery::FromFiles if view.gets_markers => {
-            group.read_to_send(isolation, from, bytes_max)
+    let mut next = from;
+    let mut read = loop {
+        // At the end there is nothing to read.
+        let is_at_end = next >= ends.end_for(isolation);
+        let sent = match delivery {
+            FetchDelivery::FromFiles if view.gets_markers => {
+                group.read_to_send(isolation, next, bytes_max)
+            }
+            _ => None,
+        };
+        let read = match sent {
+            Some(sent) => Ok(sent),
+            None if is_at_end || group.is_hot(next) => group.read_as(isolation, next, bytes_max),
+            None => {
+                let cold = partition.clone();
+                let read = blocking(move || cold.group.read_as(isolation, next, bytes_max)).await;
+                read.map_err(|_| PartitionError::ShuttingDown)?
+            }
+        };
+        let mut read = read.map_err(|error| match read_error(error) {
+            error @ FetchError::Damaged { .. } => error,
+            _ if follows => partition.not_leader(partition.group.leader().0).into(),
+            error => error,
+        })?;
+        // If the filler was all, the client can cross the gap only by the records after it.
+        match view.hides_filler && read.remove_filler() && read.bytes == 0 {
+            true => next = read.next_offset,
+            false => break read,
         }
-        _ => None,
     };
-    let read = match sent {
-        Some(sent) => Ok(sent),
-        None if is_at_end || group.is_hot(from) => group.read_as(isolation, from, bytes_max),
-        None => {
-            let cold = partition.clone();
-            let read = blocking(move || cold.group.read_as(isolation, from, bytes_max)).await;
-            read.map_err(|_| PartitionError::ShuttingDown)?
-        }
-    };
-    let mut read = read.map_err(|error| match read_error(error) {
-        error @ FetchError::Damaged { .. } => error,
-        _ if follows => partition.not_leader(partition.group.leader().0).into(),
-        error => error,
-    })?;
     if !limits.is_first && read.bytes as u64 > *limits.left {
         return Ok(served(ends, from, None));
     }

@@ -66,6 +66,12 @@ impl PartitionReader {
         self
     }
 
+    /// Sets whether the following reads leave out the marker that stands for the last compacted offset. The client's
+    /// position then stays before that offset until a record follows.
+    pub fn set_hides_filler(&mut self, hides_filler: bool) {
+        self.view.hides_filler = hides_filler;
+    }
+
     /// Lets it read internal topics.
     pub(crate) fn for_service(mut self) -> Self {
         self.handles.is_of_service = true;

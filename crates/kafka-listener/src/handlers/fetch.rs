@@ -29,6 +29,9 @@ pub(crate) use session::FetchSession;
 /// First version with topic ids.
 const IDS_SINCE: i16 = 13;
 
+/// First version that no client sends which hands markers to its program.
+const SKIPS_MARKERS_SINCE: i16 = 11;
+
 /// Maximum delay of an empty response to a request that had no memory to wait. Prevents busy polling.
 const DELAY_MAX: Duration = Duration::from_millis(500);
 
@@ -42,6 +45,7 @@ pub(super) async fn answer(
     let would_wait = request.min_bytes > 0 && !call.may_wait;
     reader.refer_to_rack(&request.rack_id);
     reader.set_isolation(numbers::isolation(request.isolation_level));
+    reader.set_hides_filler(may_show_markers(&request, call));
     let entered = FetchSession::enter(session, &request, call, &mut reader.followed);
     let mut response = FetchResponse::default();
     let mut parts = FetchResponseParts::new(call, &request.rack_id);
@@ -96,6 +100,13 @@ pub(super) async fn answer(
         body,
         files,
     }))
+}
+
+/// Whether the client may take a marker for a record, as segmentio/kafka-go and kafka-python 2.0 do. A batch without
+/// records is no substitute: it sends the first back to offset 1, and makes the second throw. Java's clients of such
+/// versions need the marker to reach a partition's end, and ask for a session.
+fn may_show_markers(request: &FetchRequest, call: &KafkaRequestContext) -> bool {
+    call.version < SKIPS_MARKERS_SINCE && request.session_epoch < 0
 }
 
 /// A response is sent whole even if it exceeds the quota, so a batch of any size gets through. Later requests get no

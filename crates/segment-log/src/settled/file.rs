@@ -9,7 +9,8 @@
 //! A block's checksum also covers offsets and terms, which those of the batches do not.
 //!
 //! If the last offset has no record, a commit marker of no producer stands there. Kafka's clients need it to move their
-//! position to the end: librdkafka gives up after some responses that hold only a batch without records.
+//! position to the end: librdkafka gives up after some responses that hold only a batch without records, and
+//! kafkajs asks for one again and again. A client that would take the marker for a record does not get it.
 
 use std::mem;
 use std::ops::Range;
@@ -27,7 +28,7 @@ pub(crate) const TRAILER_BYTES: u64 = 4;
 /// Enough for 8 GiB of blocks.
 const FOOTER_BYTES_MAX: u64 = 1 << 20;
 
-const FILLER: TransactionMarker = TransactionMarker {
+pub(crate) const FILLER: TransactionMarker = TransactionMarker {
     producer: ProducerIdAndEpoch {
         id: ProducerId::new(i64::MAX as u64),
         epoch: 0,

@@ -1,6 +1,6 @@
-// Drives franz-go or Sarama: `go-driver CLIENT BOOTSTRAP`. `../../driver.py` has the commands.
+// Drives franz-go, Sarama or kafka-go: `go-driver CLIENT BOOTSTRAP`. `../../driver.py` has the commands.
 //
-// For more data than JSON carries quickly, these two drivers also know:
+// For more data than JSON carries quickly, the first two also know:
 //
 //	open_producer                                 without arguments: all settings are the client's defaults
 //	send_random     topic partitions value_bytes  one record to each partition; checksums, largest_request_bytes
@@ -99,10 +99,10 @@ type driver struct {
 
 func main() {
 	if len(os.Args) != 3 {
-		log.Fatal("usage: go-driver franz-go|sarama BOOTSTRAP")
+		log.Fatal("usage: go-driver franz-go|sarama|kafka-go BOOTSTRAP")
 	}
 	bootstrap := strings.Split(os.Args[2], ",")
-	d := driver{client: map[string]client{"franz-go": franz{bootstrap: bootstrap}, "sarama": newSarama(bootstrap)}[os.Args[1]]}
+	d := driver{client: map[string]client{"franz-go": franz{bootstrap: bootstrap}, "sarama": newSarama(bootstrap), "kafka-go": kafkaGo{bootstrap}}[os.Args[1]]}
 	if d.client == nil {
 		log.Fatalf("unknown client %q", os.Args[1])
 	}
