@@ -53,6 +53,9 @@ async fn delete(
         ALL => None,
         offset => Some(numbers::offset(offset).ok_or(ErrorCode::OffsetOutOfRange)?),
     };
+    if is_only_compacted(&topic, call) {
+        return Err(ErrorCode::PolicyViolation);
+    }
     let deleted = call.broker.delete_records(&topic, partition, before).await;
     let deleted = deleted.map_err(|error| failure::delete_records(&error));
     let end = before.map_or("the end".to_owned(), |offset| format!("offset {offset}"));
@@ -64,4 +67,10 @@ async fn delete(
         ),
     );
     deleted
+}
+
+/// Kafka keeps the last values of such a topic from this request, and tools that empty many topics rely on that.
+fn is_only_compacted(topic: &TopicName, call: &KafkaRequestContext) -> bool {
+    let cleanup = (call.broker).state(|state| Some(state.topic_named(topic)?.config().cleanup));
+    cleanup.is_some_and(|cleanup| cleanup.compact && !cleanup.delete)
 }

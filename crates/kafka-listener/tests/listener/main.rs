@@ -5,6 +5,7 @@
 mod acls;
 mod bad_input;
 mod client_quotas;
+mod compacted;
 mod cut_off;
 mod encrypted;
 mod fetch_sessions;
