@@ -208,6 +208,7 @@ pub enum MetadataRefusal {
     #[error(
         "topic `{name}` {}", match model::ServiceTopic::is_name(.name.as_str()) {
             true => "is internal and cannot be changed; use `strand schema` and `strand transform` instead",
+            false if model::name::KAFKA_INTERNAL_TOPICS.contains(&name.as_str()) => "is internal to Kafka and cannot be created here; choose another name",
             false => "holds the messages of queues and cannot be deleted; delete or purge the queues instead",
         }
     )]

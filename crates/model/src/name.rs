@@ -12,6 +12,14 @@ pub const TOPIC_NAME_BYTES_MAX: usize = 249;
 /// The internal topic whose partitions hold the messages of queues.
 pub const QUEUE_LOGS_TOPIC: &str = "__strandline_queues";
 
+/// Kafka's internal topics. None is created here: tools would read it, and take its emptiness for a fact.
+pub const KAFKA_INTERNAL_TOPICS: [&str; 4] = [
+    "__cluster_metadata",
+    "__consumer_offsets",
+    "__share_group_state",
+    "__transaction_state",
+];
+
 /// The virtual host that always exists.
 pub const DEFAULT_VHOST: &str = "/";
 

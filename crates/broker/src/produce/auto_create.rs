@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use boxed::boxed;
 use metadata::{MetadataRefusal, TopicSpec};
 use model::access::QuotaKey;
-use model::name::QUEUE_LOGS_TOPIC;
+use model::name::{KAFKA_INTERNAL_TOPICS, QUEUE_LOGS_TOPIC};
 use model::{PartitionIndex, TopicName};
 use tokio::time::{Instant, timeout_at};
 
@@ -69,6 +69,7 @@ impl Broker {
     fn may_auto_create(&self, topic: &TopicName, creator: Option<TopicCreator<'_>>) -> bool {
         self.settings.auto_create_topics
             && topic.as_str() != QUEUE_LOGS_TOPIC
+            && !KAFKA_INTERNAL_TOPICS.contains(&topic.as_str())
             && !model::ServiceTopic::is_name(topic.as_str())
             && creator.is_none_or(|by| by.caller.check_create_topic(topic.as_str()).is_ok())
     }

@@ -8,6 +8,7 @@ use metadata::config::in_stored_form;
 use metadata::placement::PlacementHints;
 use metadata::plan::TopicWarning;
 use metadata::{ClusterState, Command, MetadataRefusal, Partition, TopicPlan, TopicSpec};
+use model::name::KAFKA_INTERNAL_TOPICS;
 use model::{PartitionIndex, TopicId, TopicName};
 use tokio::time::{Instant, timeout_at};
 
@@ -36,7 +37,8 @@ impl Broker {
     /// [`ChangeError::Refused`] where it breaks a rule.
     #[boxed]
     pub async fn create_topic(&self, wanted: CreateTopic) -> Result<TopicCreation, ChangeError> {
-        if model::ServiceTopic::is_name(wanted.name.as_str()) {
+        let name = wanted.name.as_str();
+        if model::ServiceTopic::is_name(name) || KAFKA_INTERNAL_TOPICS.contains(&name) {
             return Err(MetadataRefusal::InternalTopic { name: wanted.name }.into());
         }
         let new = TopicSpec {
