@@ -13,7 +13,7 @@ mod topic_config;
 
 pub use describe::{ConfigSource, TopicConfigDescription, describe};
 pub use error::ConfigError;
-pub use normalize::in_stored_form;
+pub use normalize::{in_stored_form, within_replicas};
 pub use table::{ConfigEffect, ConfigKind, ConfigRow, TOPIC_CONFIGS, row};
 pub use topic_config::{CleanupPolicy, SchemaValidation, TopicConfig};
 

@@ -12,7 +12,7 @@ use std::fmt;
 use model::{BrokerId, PartitionIndex, TopicId, TopicName};
 
 use crate::command::{AddPartitions, Command, CreateTopicCommand};
-use crate::config::TopicConfig;
+use crate::config::{TopicConfig, within_replicas};
 use crate::placement::{PlacementHints, add_load, place};
 use crate::refusal::MetadataRefusal;
 use crate::replication_factor::ReplicationFactor;
@@ -99,7 +99,8 @@ impl ClusterState {
         let replicas = placement.and_then(|by_hand| u16::try_from(by_hand.first()?.len()).ok());
         let replicas = replicas.or(wanted.replication_factor);
         let replication_factor = self.resolve_replication_factor(replicas)?;
-        TopicConfig::from_overrides(&wanted.configs)?.check_quorum(replication_factor)?;
+        let configs = within_replicas(wanted.configs.clone(), replication_factor);
+        TopicConfig::from_overrides(&configs)?.check_quorum(replication_factor)?;
         Ok(CreateTopicCommand {
             id,
             name: wanted.name.clone(),
@@ -108,7 +109,7 @@ impl ClusterState {
                 Some(by_hand) => self.place_explicitly(0, by_hand, replication_factor)?,
                 None => self.place_all(known, id, wanted.partitions, replication_factor)?,
             },
-            configs: wanted.configs.clone(),
+            configs,
         })
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use boxed::boxed;
 use metadata::command::UpdateTopicConfigs;
-use metadata::config::{ConfigError, in_stored_form};
+use metadata::config::{ConfigError, in_stored_form, within_replicas};
 use metadata::{ClusterState, Command, MetadataRefusal, TopicConfigDescription};
 use model::TopicName;
 
@@ -32,9 +32,10 @@ impl Broker {
         if self.is_internal(&topic) {
             check_no_retention(&set).map_err(MetadataRefusal::from)?;
         }
+        let set = in_stored_form(set).map_err(MetadataRefusal::from)?;
         let command = Command::UpdateTopicConfigs(UpdateTopicConfigs {
             topic: id,
-            set: in_stored_form(set).map_err(MetadataRefusal::from)?,
+            set: within_replicas(set, topic.replication_factor()),
             remove,
         });
         if validate_only {

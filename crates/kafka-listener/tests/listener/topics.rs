@@ -1,7 +1,9 @@
 //! Topics: created, shown, configured, deleted, and never taken for one another.
 
 use kafka_wire::ErrorCode;
-use kafka_wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use kafka_wire::messages::create_topics::{
+    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+};
 use kafka_wire::messages::delete_topics::DeleteTopicsRequest;
 use kafka_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use kafka_wire::messages::elect_leaders::{ElectLeadersRequest, ElectLeadersTopicPartitions};
@@ -67,6 +69,60 @@ async fn a_reader_of_a_deleted_topic_gets_no_records_of_its_successor() {
         "{answer:?}"
     );
     assert_ne!(id_of(&mut client, "t").await, old);
+}
+
+/// Creates a topic of one partition, and returns the error code.
+async fn create(client: &mut Client, name: &str, configs: &[(&str, &str)]) -> i16 {
+    let configs = configs.iter().map(|(name, value)| CreatableTopicConfig {
+        name: (*name).to_owned(),
+        value: Some((*value).to_owned()),
+    });
+    let request = CreateTopicsRequest {
+        topics: vec![CreatableTopic {
+            name: name.to_owned(),
+            num_partitions: 1,
+            replication_factor: -1,
+            configs: configs.collect(),
+            ..CreatableTopic::default()
+        }],
+        ..CreateTopicsRequest::default()
+    };
+    client.ask(&request, 7).await.topics[0].error_code
+}
+
+#[tokio::test]
+async fn kafkas_internal_topics_are_not_created() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let unknown = i16::from(ErrorCode::UnknownTopicOrPartition);
+    for name in ["__consumer_offsets", "__transaction_state"] {
+        let refused = create(&mut client, name, &[]).await;
+        assert_eq!(refused, i16::from(ErrorCode::InvalidTopicException));
+        let written = client.produce(name, batch(&["a"]).to_bytes()).await;
+        assert_eq!(written.error_code, unknown);
+        let request = MetadataRequest {
+            topics: Some(vec![MetadataRequestTopic {
+                name: Some(name.to_owned()),
+                ..MetadataRequestTopic::default()
+            }]),
+            ..MetadataRequest::default()
+        };
+        assert_eq!(client.ask(&request, 12).await.topics[0].error_code, unknown);
+    }
+}
+
+#[tokio::test]
+async fn one_broker_takes_the_configs_that_applications_declare_for_any_cluster() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    let configs = [("min.insync.replicas", "2"), ("retention.bytes", "-2")];
+    assert_eq!(create(&mut client, "t", &configs).await, 0);
+    let set = configs.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let topic = broker_fixture::name("t");
+    let updated = (stage.broker).update_topic(&topic, set.into(), [].into(), false);
+    updated.await.unwrap();
+    let written = client.produce("t", batch(&["a"]).to_bytes()).await;
+    assert_eq!(written.error_code, 0);
 }
 
 #[tokio::test]

@@ -8,8 +8,9 @@ use std::time::Duration;
 use model::vocabulary::{self, WordError};
 
 use super::error::ConfigError;
-use super::parse::{CONFIG_VALUE_BYTES_MAX, clipped, parse};
+use super::parse::{CONFIG_VALUE_BYTES_MAX, ConfigValue, clipped, parse};
 use super::table::{ConfigKind, ConfigRow, row};
+use crate::ReplicationFactor;
 
 /// Aliases for -1 in `retention.ms` and `retention.bytes`.
 const NO_LIMIT: [&str; 4] = ["forever", "infinite", "unlimited", "none"];
@@ -42,6 +43,24 @@ pub fn in_stored_form(
     Ok(configs)
 }
 
+/// Lowers a `min.insync.replicas` above `replicas` to that number, if every replica must acknowledge a write. Kafka
+/// does the same, so applications declare 2 whatever the cluster. With more replicas the quorum applies, and a value
+/// above it stays to be refused.
+pub fn within_replicas(
+    mut configs: BTreeMap<String, String>,
+    replicas: ReplicationFactor,
+) -> BTreeMap<String, String> {
+    const NAME: &str = "min.insync.replicas";
+    if let Some(value) = configs.get_mut(NAME)
+        && let Ok((_, ConfigValue::Integer(wanted))) = parse(NAME, value)
+        && wanted > i64::from(replicas.get())
+        && replicas.quorum() == replicas.get()
+    {
+        *value = replicas.get().to_string();
+    }
+    configs
+}
+
 fn stored_form(row: &ConfigRow, text: &str) -> Result<Option<String>, WordError> {
     let choice = |choices: &[&'static str], word: &str| {
         let mut choices = choices.iter().copied();
@@ -63,7 +82,10 @@ fn stored_form(row: &ConfigRow, text: &str) -> Result<Option<String>, WordError>
 /// Kafka's names end in their unit.
 fn integer(name: &str, text: &str) -> Result<String, WordError> {
     let is_no_limit = |word: &&str| vocabulary::names_choice(text, word);
-    if name.starts_with("retention.") && NO_LIMIT.iter().any(is_no_limit) {
+    // Kafka takes any negative size as no limit.
+    let is_negative_size =
+        name == "retention.bytes" && text.trim().parse::<i64>().is_ok_and(i64::is_negative);
+    if is_negative_size || (name.starts_with("retention.") && NO_LIMIT.iter().any(is_no_limit)) {
         return Ok("-1".to_owned());
     }
     Ok(match name.rsplit('.').next() {
@@ -92,6 +114,7 @@ mod tests {
             ("retention.ms", "7 days", "604800000"),
             ("retention.ms", "Forever", "-1"),
             ("retention.bytes", "1.5 GB", "1610612736"),
+            ("retention.bytes", "-2", "-1"),
             ("max.message.bytes", "16M", "16777216"),
             ("segment.ms", "90min", "5400000"),
             ("flush.messages", "10_000", "10000"),
@@ -117,6 +140,23 @@ mod tests {
             ("no.such.config", "1d"),
         ] {
             assert_eq!(stored(name, value).as_deref(), Ok(value));
+        }
+    }
+
+    #[test]
+    fn min_insync_replicas_is_lowered_only_where_every_replica_acknowledges() {
+        let name = "min.insync.replicas";
+        for (replicas, value, expected) in [
+            (1, "2", "1"),
+            (2, "3", "2"),
+            (2, "1", "1"),
+            (3, "3", "3"),
+            (3, "4", "4"),
+            (1, "many", "many"),
+        ] {
+            let configs = BTreeMap::from([(name.to_owned(), value.to_owned())]);
+            let replicas = ReplicationFactor::new(replicas).unwrap();
+            assert_eq!(within_replicas(configs, replicas)[name], expected);
         }
     }
 

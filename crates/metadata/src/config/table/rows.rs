@@ -200,7 +200,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         },
         default: None,
         effect: ConfigEffect::Honoured,
-        documentation: "How many replicas hold a record before it is acknowledged. Always the quorum of the topic's replicas, and reported so: a smaller value is stored, a larger one refused (Kafka's default is 1).",
+        documentation: "How many replicas hold a record before it is acknowledged. Always the quorum of the topic's replicas, and reported so: a smaller value is stored. A larger one is lowered to the number of replicas if that is 1 or 2, and otherwise refused (Kafka's default is 1).",
     },
     ConfigRow {
         name: "preallocate",
@@ -259,7 +259,7 @@ pub const TOPIC_CONFIGS: &[ConfigRow] = &[
         kind: at_least(-1),
         default: Some("604800000"),
         effect: ConfigEffect::Honoured,
-        documentation: "How long records are kept, in milliseconds; segments whose records are all older are deleted. -1 keeps them forever.",
+        documentation: "How long records are kept after their arrival, whatever their timestamps, in milliseconds; segments whose records are all older are deleted. -1 keeps them forever.",
     },
     ConfigRow {
         name: "schema.validation.key",
