@@ -33,7 +33,8 @@ pub struct Committer {
     pub instance: Option<String>,
     /// The member epoch, or the generation in a classic group.
     pub epoch: u32,
-    /// Whether the member must have owned the partitions since `epoch` or earlier. False for Kafka clients.
+    /// Whether the member must have owned the partitions since `epoch` or earlier. Kafka's clients must only if `epoch` is
+    /// not the current one (KIP-1251).
     pub must_own: bool,
 }
 
@@ -76,7 +77,7 @@ impl CommitOffsets {
         is_pending: bool,
     ) -> Result<Vec<Result<(), CommitError>>, GroupError> {
         check_not_share(round, &self.group)?;
-        self.check_committer(round.group(&self.group), is_pending)?;
+        self.check_committer(round, is_pending)?;
         round.check_capacity(&self.group, 0)?;
         let (stored, mut is_first) = (round.stored(&self.group), true);
         let results = self.offsets.iter().map(|(named, new)| {
@@ -113,9 +114,10 @@ impl CommitOffsets {
 
     fn check_committer(
         &self,
-        group: Option<&GroupRecord>,
+        round: &CoordinatorRound<'_>,
         is_pending: bool,
     ) -> Result<(), GroupError> {
+        let group = round.group(&self.group);
         let name = || self.group.clone();
         let Some(by) = &self.by else {
             return match group {
@@ -143,10 +145,20 @@ impl CommitOffsets {
         if is_completing && by.epoch == current && !is_pending {
             return Err(GroupError::RebalanceInProgress { group: name() });
         }
-        // With `must_own` an older member epoch is valid: ownership is checked per partition.
+        let has_owned_all = || {
+            let member = group.consumer.members.get(&by.member);
+            let offsets = self.offsets.iter();
+            offsets
+                .filter_map(|(named, _)| round.partition(named))
+                .all(|id| {
+                    let since = member.and_then(|member| member.owned_since(&id));
+                    since.is_some_and(|since| since <= by.epoch)
+                })
+        };
+        // An older member epoch is valid for partitions that have not moved. With `must_own` each fails by itself.
         let is_stale = match is_classic {
             true => !group.is_generation_of(&by.member, by.epoch),
-            false => by.epoch > current || (by.epoch < current && !by.must_own),
+            false => by.epoch > current || (by.epoch < current && !by.must_own && !has_owned_all()),
         };
         if is_stale {
             return Err(GroupError::StaleGeneration {

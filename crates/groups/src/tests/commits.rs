@@ -136,7 +136,7 @@ fn without_a_member_only_an_empty_group_commits() {
 }
 
 #[test]
-fn kafkas_clients_are_fenced_by_their_generation_alone() {
+fn kafkas_clients_are_fenced_by_their_generation() {
     let mut stage = Stage::of(&[("t", 2)]);
     let first = stage.join("a", settings(&["t"])).unwrap();
     let kafkas = |assignment: &MemberAssignment| {
@@ -156,6 +156,25 @@ fn kafkas_clients_are_fenced_by_their_generation_alone() {
     assert!(
         matches!(stale, Err(GroupError::StaleGeneration { .. })),
         "{stale:?}"
+    );
+}
+
+#[test]
+fn kafkas_clients_commit_with_an_older_epoch_only_what_they_have_had_since() {
+    let mut stage = Stage::of(&[("t", 1), ("u", 1)]);
+    let old = stage.join("a", settings(&["t"])).unwrap();
+    let new = stage.join("a", settings(&["t", "u"])).unwrap();
+    assert!(new.epoch > old.epoch);
+    let late = by("a", &old).map(|by| Committer {
+        must_own: false,
+        ..by
+    });
+    let kept = commit(&mut stage, late.clone(), named_partition("t", 0), 5);
+    assert!(matches!(kept, Ok(Ok(()))), "{kept:?}");
+    let gained = commit(&mut stage, late, named_partition("u", 0), 5);
+    assert!(
+        matches!(gained, Err(GroupError::StaleGeneration { .. })),
+        "{gained:?}"
     );
 }
 
