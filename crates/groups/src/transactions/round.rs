@@ -10,9 +10,12 @@ use super::{Participant, TransactionError, TransactionRecord, TransactionTable};
 use crate::round::CoordinatorRound;
 use crate::state::CoordinatorChange;
 
-/// The limits of one coordinator. Flink takes a new id for each checkpoint, so the oldest unused one makes way.
+/// The limits of one coordinator. Flink takes a new id for each checkpoint, so an unused one makes way.
 const IDS_MAX: usize = if cfg!(test) { 10 } else { 100_000 };
 const PARTICIPANT_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { 32 << 20 };
+
+/// Ids that were used once make way first, but this many of them stay: each new producer begins as one.
+const USED_ONCE_KEPT: usize = IDS_MAX / 5;
 
 /// How long an unused id is kept, as in Kafka.
 const ID_RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
@@ -76,10 +79,12 @@ impl CoordinatorRound<'_> {
             self.transactions.new_ids += 1;
             return Ok(());
         }
-        let oldest = table
-            .unused
-            .iter()
-            .find(|(_, id)| !self.transactions.touched.contains_key(id));
+        let used_once = &table.used_once.0;
+        let surplus = used_once.len().saturating_sub(USED_ONCE_KEPT);
+        let mut candidates = used_once.iter().take(surplus).chain(&table.unused);
+        let oldest = candidates.find(|entry| {
+            table.unused.contains(entry) && !self.transactions.touched.contains_key(&entry.1)
+        });
         let (_, oldest) = oldest.ok_or_else(|| TransactionError::TooManyIds {
             id: id.clone(),
             limit: IDS_MAX,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use model::{Timestamp, TransactionNumber, TransactionalId};
@@ -11,7 +12,7 @@ use crate::GroupsMachine;
 
 type IdsByTime = BTreeSet<(Timestamp, TransactionalId)>;
 
-/// Each id is in one of the three indexes.
+/// Each id is in one of `ongoing`, `ending` and `unused`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TransactionTable {
     pub(crate) records: BTreeMap<TransactionalId, TransactionRecord>,
@@ -19,7 +20,21 @@ pub(crate) struct TransactionTable {
     pub(crate) ongoing: IdsByTime,
     ending: IdsByTime,
     pub(super) unused: IdsByTime,
+    pub(super) used_once: IdsUsedOnce,
     pub(super) participant_bytes: usize,
+}
+
+/// The ids that have had at most one transaction, by their record's time.
+///
+/// Records do not count transactions, so a replica that restores a snapshot goes by their epochs until it sees the next.
+/// Replicas may thus differ in this. It only guides the leader's choice, and the entry names the id that goes.
+#[derive(Clone, Debug, Default, Eq)]
+pub(super) struct IdsUsedOnce(pub(super) IdsByTime);
+
+impl PartialEq for IdsUsedOnce {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl TransactionTable {
@@ -33,7 +48,12 @@ impl TransactionTable {
                 .sum::<usize>()
         };
         self.participant_bytes += new.as_ref().map_or(0, bytes);
+        // The new protocol raises the epoch at the end of each transaction.
+        let mut is_used_once = new.as_ref().is_some_and(|new| new.producer.epoch <= 1);
         if let Some(old) = self.records.remove(&id) {
+            let is_first = old.number == TransactionNumber(0)
+                || new.as_ref().is_some_and(|new| new.number == old.number);
+            is_used_once &= self.used_once.0.remove(&(old.since, id.clone())) && is_first;
             let (index, time) = self.index_of(&old);
             index.remove(&(time, id.clone()));
             match new.as_mut().filter(|new| new.continues(&old)) {
@@ -47,6 +67,9 @@ impl TransactionTable {
         if let Some(new) = new {
             let (index, time) = self.index_of(&new);
             index.insert((time, id.clone()));
+            if is_used_once {
+                self.used_once.0.insert((new.since, id.clone()));
+            }
             self.records.insert(id, new);
         }
     }
@@ -80,6 +103,16 @@ impl GroupsMachine {
         let ongoing = self.groups().transactions.ongoing.iter();
         let ongoing = ongoing.filter_map(|(_, id)| self.transactions().get_key_value(id));
         ongoing.chain(self.ending_transactions())
+    }
+
+    /// The ids without an open transaction, by the time of their last use and their name, from `start` on.
+    pub fn unused_transactions(
+        &self,
+        start: Bound<(Timestamp, TransactionalId)>,
+    ) -> impl Iterator<Item = (&TransactionalId, &TransactionRecord)> {
+        let unused = &self.groups().transactions.unused;
+        let unused = unused.range((start, Bound::Unbounded));
+        unused.filter_map(|(_, id)| self.transactions().get_key_value(id))
     }
 
     /// The transactions whose markers are due, oldest first.

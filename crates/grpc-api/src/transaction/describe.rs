@@ -1,6 +1,7 @@
 //! Lists and describes transactions. Every broker has replicas of all coordinators, so a list needs no merging.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::time::Duration;
 
 use broker::Broker;
@@ -87,7 +88,7 @@ impl TransactionRpcService {
     }
 }
 
-/// The first `most` visible transactions that follow `after`. Visits every id if `all` is set.
+/// The first `most` visible transactions that follow `after`. Of the unused ids it visits only those near the page.
 fn first_after(
     broker: &Broker,
     caller: &GrpcCaller,
@@ -96,6 +97,7 @@ fn first_after(
     most: usize,
 ) -> BTreeMap<TransactionOrder, TransactionRecord> {
     let mut found = BTreeMap::new();
+    // Returns whether it fits the page, visible or not.
     let mut consider = |(id, record): (&TransactionalId, &TransactionRecord)| {
         let order = (!record.is_open(), record.since.as_millis(), id.clone());
         let fits = found.len() < most || Some(&order) < found.keys().next_back();
@@ -105,10 +107,23 @@ fn first_after(
                 found.pop_last();
             }
         }
+        fits
     };
-    broker.visit_coordinators(&mut |coordinator| match all {
-        true => coordinator.transactions().iter().for_each(&mut consider),
-        false => coordinator.open_transactions().for_each(&mut consider),
+    let start = match &after {
+        Some((true, since, id)) => Bound::Excluded((Timestamp::from_millis(*since), id.clone())),
+        _ => Bound::Unbounded,
+    };
+    broker.visit_coordinators(&mut |coordinator| {
+        if start == Bound::Unbounded {
+            for open in coordinator.open_transactions() {
+                consider(open);
+            }
+        }
+        for unused in coordinator.unused_transactions(start.clone()) {
+            if !all || !consider(unused) {
+                break;
+            }
+        }
     });
     found
 }

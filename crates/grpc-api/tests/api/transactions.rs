@@ -304,7 +304,9 @@ async fn an_invalid_timeout_is_refused() {
 async fn the_list_has_open_transactions_first_and_an_abort_ends_only_the_one_it_names() {
     let stage = Stage::open().await;
     stage.create("t", 3, &[]).await;
-    Payer::start(&stage.channel, "idle").await;
+    for id in ["idle", "idle:later", "idle:latest"] {
+        Payer::start(&stage.channel, id).await;
+    }
     let mut older = Payer::start(&stage.channel, "z:older").await;
     older.send("t", "committed").await;
     let first = older.describe().await.info.unwrap();
@@ -328,7 +330,10 @@ async fn the_list_has_open_transactions_first_and_an_abort_ends_only_the_one_it_
     assert_eq!(newer.describe().await.partitions, partitions);
     for (all, expected) in [
         (false, &["z:older", "newer"][..]),
-        (true, &["z:older", "newer", "idle"]),
+        (
+            true,
+            &["z:older", "newer", "idle", "idle:later", "idle:latest"],
+        ),
     ] {
         let mut page_token = String::new();
         for id in expected {
