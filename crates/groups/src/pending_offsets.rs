@@ -148,6 +148,8 @@ impl CoordinatorRound<'_> {
 pub struct CommitPendingOffsets {
     /// Without a member it is accepted even if the group has members, as in Kafka.
     pub commit: CommitOffsets,
+    /// Whether it is refused in that case: the consumer has named itself, but has no generation.
+    pub needs_empty_group: bool,
     pub producer: ProducerId,
     pub number: TransactionNumber,
 }
@@ -166,6 +168,10 @@ impl CoordinatorRequest for CommitPendingOffsets {
         let Some(mut offsets) = round.pending_of(&key, number)? else {
             return Ok(Some(None));
         };
+        if self.needs_empty_group && round.group(self.group()).is_some_and(|it| !it.is_empty()) {
+            let group = self.group().clone();
+            return Err(GroupError::HasMembers { group });
+        }
         let (mut updates, version) = (OffsetUpdates::new(), round.state.version);
         let results = self.commit.collect(round, &mut updates, true)?;
         if !updates.is_empty() {

@@ -77,6 +77,29 @@ pub async fn commit_offsets(
     enlistment: Enlistment,
     commit: CommitOffsets,
 ) -> Result<Vec<Result<(), CommitError>>, PendingCommitError> {
+    commit_pending(broker, id, producer, enlistment, commit, false).await
+}
+
+/// Like [`commit_offsets`], but fails with [`GroupError::HasMembers`] unless the group is empty.
+#[boxed]
+pub async fn commit_offsets_of_empty_group(
+    broker: &Broker,
+    id: &TransactionalId,
+    producer: ProducerIdAndEpoch,
+    enlistment: Enlistment,
+    commit: CommitOffsets,
+) -> Result<Vec<Result<(), CommitError>>, PendingCommitError> {
+    commit_pending(broker, id, producer, enlistment, commit, true).await
+}
+
+async fn commit_pending(
+    broker: &Broker,
+    id: &TransactionalId,
+    producer: ProducerIdAndEpoch,
+    enlistment: Enlistment,
+    commit: CommitOffsets,
+    needs_empty_group: bool,
+) -> Result<Vec<Result<(), CommitError>>, PendingCommitError> {
     use PendingCommitError::{Group, Transaction};
     let committing = async {
         let group = BTreeSet::from([Participant::Group(commit.group.clone())]);
@@ -85,6 +108,7 @@ pub async fn commit_offsets(
             .map_err(Transaction)?;
         let request = CommitPendingOffsets {
             commit,
+            needs_empty_group,
             producer: producer.id,
             number,
         };

@@ -20,8 +20,8 @@ use std::sync::Arc;
 use broker::StartingBroker;
 
 pub use actions::{
-    Enlistment, PendingCommitError, act_at_coordinator, commit_offsets, coordinate, enable,
-    is_enabled,
+    Enlistment, PendingCommitError, act_at_coordinator, commit_offsets,
+    commit_offsets_of_empty_group, coordinate, enable, is_enabled,
 };
 pub use calls::CallFailure;
 pub use groups::{

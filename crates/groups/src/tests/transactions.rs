@@ -1,6 +1,7 @@
 //! Transactions and their offsets.
 
 use std::collections::BTreeSet;
+use std::ops::Bound;
 use std::time::Duration;
 
 use model::TransactionOutcome::{Abort, Commit};
@@ -92,6 +93,7 @@ impl Stage {
         };
         let request = CommitPendingOffsets {
             commit,
+            needs_empty_group: false,
             producer: ProducerId::new(number / 10),
             number: TransactionNumber(number),
         };
@@ -273,6 +275,66 @@ fn only_unused_ids_make_way_or_expire_and_participants_are_bounded() {
         stage.act_as("more", init(None)),
         Err(TransactionError::TooManyIds { .. })
     ));
+}
+
+impl Stage {
+    /// Commits transactions of a new id, with the old protocol: the epoch stays 0.
+    fn use_id(&mut self, name: &str, transactions: usize) {
+        let producer = self.act_as(name, init(None)).unwrap().producer;
+        for _ in 0..transactions {
+            let add = Add(producer, self.partitions(0..1));
+            let number = self.act_as(name, add).unwrap().number;
+            let origin = EndOrigin::Connection {
+                since: number,
+                added: Some(number),
+            };
+            self.act_as(name, End(producer, Commit, origin)).unwrap();
+            self.act_as(name, Complete(number)).unwrap();
+        }
+        self.pass(Duration::from_secs(1));
+    }
+
+    fn knows(&self, name: &str) -> bool {
+        let id = TransactionalId::new(name).unwrap();
+        self.machine.transactions().contains_key(&id)
+    }
+}
+
+#[test]
+fn ids_that_were_used_once_make_way_before_an_idle_producer() {
+    let mut stage = Stage::of(&[("t", 1)]);
+    stage.use_id("idle", 2);
+    for checkpoint in 0..20 {
+        stage.use_id(&checkpoint.to_string(), 1);
+    }
+    assert!(stage.knows("idle") && stage.knows("11") && !stage.knows("10"));
+}
+
+#[test]
+fn unused_ids_are_listed_by_their_last_use_from_any_on() {
+    let (mut stage, ..) = begun();
+    for name in ["c", "a", "b"] {
+        stage.use_id(name, 1);
+    }
+    let listed = |start| {
+        let unused = stage.machine.unused_transactions(start);
+        Vec::from_iter(unused.map(|(id, _)| id.as_str()))
+    };
+    assert_eq!(listed(Bound::Unbounded), ["c", "a", "b"]);
+    let first = TransactionalId::new("c").unwrap();
+    let since = stage.machine.transactions()[&first].since;
+    assert_eq!(listed(Bound::Excluded((since, first))), ["a", "b"]);
+}
+
+#[test]
+fn a_new_id_does_not_make_way_at_once_among_idle_producers() {
+    let mut stage = Stage::of(&[("t", 1)]);
+    for idle in 0..10 {
+        stage.use_id(&idle.to_string(), 2);
+    }
+    stage.use_id("new", 0);
+    stage.use_id("newer", 0);
+    assert!(stage.knows("new") && !stage.knows("1") && stage.knows("2"));
 }
 
 #[test]

@@ -6,7 +6,9 @@ use kafka_wire::messages::add_partitions_to_txn::{TxnPartitionResult, TxnTopicRe
 use kafka_wire::messages::offset_commit::OffsetCommitRequestPartition;
 use kafka_wire::messages::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use model::access::Operation;
-use transaction_service::{Enlistment, PendingCommitError, commit_offsets};
+use transaction_service::{
+    Enlistment, PendingCommitError, commit_offsets, commit_offsets_of_empty_group,
+};
 
 use super::KafkaHandler;
 use super::offset_commit::{codes, committer, wanted};
@@ -47,17 +49,23 @@ impl KafkaHandler for TxnOffsetCommitRequest {
             true => Enlistment::Implicit,
             false => Enlistment::Explicit,
         };
-        let is_outsider =
-            self.member_id.is_empty() && self.generation_id < 0 && self.group_instance_id.is_none();
+        let has_generation = self.generation_id >= 0;
+        let is_named = !self.member_id.is_empty() || self.group_instance_id.is_some();
         let by = committer(&self.member_id, self.group_instance_id, self.generation_id);
         let committed = match named {
-            // An evicted consumer has lost either its id or its generation.
-            Ok(_) if by.is_none() && !is_outsider => Err(ErrorCode::UnknownMemberId),
+            // The consumer was evicted, and has lost its id.
+            Ok(_) if by.is_none() && has_generation => Err(ErrorCode::UnknownMemberId),
             Ok(((id, producer), group)) if !offsets.is_empty() => {
-                let commit = CommitOffsets { group, by, offsets };
-                commit_offsets(&call.broker, &id, producer, enlistment, commit)
-                    .await
-                    .map_err(code)
+                let (broker, commit) = (&call.broker, CommitOffsets { group, by, offsets });
+                // The consumer assigns its partitions itself, or was evicted. A member may then have taken them over.
+                let committed = match is_named && !has_generation {
+                    true => {
+                        commit_offsets_of_empty_group(broker, &id, producer, enlistment, commit)
+                            .await
+                    }
+                    false => commit_offsets(broker, &id, producer, enlistment, commit).await,
+                };
+                committed.map_err(code)
             }
             _ => Ok(Vec::new()),
         };
@@ -88,6 +96,7 @@ fn code(error: PendingCommitError) -> ErrorCode {
         PendingCommitError::Group(GroupError::StaleGeneration { .. }) => {
             ErrorCode::IllegalGeneration
         }
+        PendingCommitError::Group(GroupError::HasMembers { .. }) => ErrorCode::UnknownMemberId,
         PendingCommitError::Group(error) => failure::group(&error),
     }
 }
