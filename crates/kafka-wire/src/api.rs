@@ -153,7 +153,7 @@ apis! {
     DescribeCluster = 60, describe_cluster::{DescribeClusterRequest, DescribeClusterResponse}, 0..=2, flexible from 0;
     DescribeProducers = 61, describe_producers::{DescribeProducersRequest, DescribeProducersResponse}, 0..=0, flexible from 0;
     DescribeTransactions = 65, describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse}, 0..=0, flexible from 0;
-    ListTransactions = 66, list_transactions::{ListTransactionsRequest, ListTransactionsResponse}, 0..=1, flexible from 0;
+    ListTransactions = 66, list_transactions::{ListTransactionsRequest, ListTransactionsResponse}, 0..=2, flexible from 0;
     ConsumerGroupHeartbeat = 68, consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse}, 0..=1, flexible from 0;
     ConsumerGroupDescribe = 69, consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse}, 0..=1, flexible from 0;
     ListConfigResources = 74, list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse}, 0..=1, flexible from 0;

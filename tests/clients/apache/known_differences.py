@@ -16,7 +16,6 @@ def absent_apis(*names: str) -> dict[str, str]:
 # Each key is a phrase from "Where it differs from Kafka" in proto/KAFKA.md. Its value maps the calls that show the difference to
 # Strandline's response. Calls and responses are shell patterns.
 KNOWN: dict[str, dict[str, str]] = {
-    "compaction": {"delete records of a compacted topic": "starts at 1"},
     "no GSSAPI (Kerberos) or delegation tokens": {"describe delegation tokens": UNSUPPORTED, **absent_apis("*DelegationToken")},
     "no `ip` quotas": {"quotas: set one of an address": INVALID_REQUEST},
     "principals are `User:NAME` or `Role:NAME`": {"acls: create for another type of principal": INVALID_REQUEST},
@@ -32,7 +31,6 @@ KNOWN: dict[str, dict[str, str]] = {
     "no `__consumer_offsets`": {"internal topics": "[[]__strandline_queues]"},
     "newest version of some requests": {
         "api versions/AddPartitionsToTxn": "0 to 3",
-        "api versions/ListTransactions": "0 to 1",
         "api versions/TxnOffsetCommit": "0 to 5",
         "api versions/WriteTxnMarkers": "1 to 1",
         "api versions/AlterPartitionReassignments": "0 to 0",
@@ -45,7 +43,6 @@ KNOWN: dict[str, dict[str, str]] = {
     },
     "ACL requests of version 0": {"api versions/*Acls": "0 to 3"},
     "`min.insync.replicas` is the quorum": {
-        "set min.insync.replicas=2": INVALID_CONFIG,
         # Kafka's controller sets a default for the cluster by itself (KIP-966).
         "topic configs/min.insync.replicas/is set": "false",
     },

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use broker::NamePattern;
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::list_transactions::{
     ListTransactionsRequest, ListTransactionsResponse, ListedTransaction,
@@ -45,6 +46,11 @@ impl KafkaHandler for ListTransactionsRequest {
         {
             return response;
         }
+        let pattern = self.transactional_id_pattern.filter(|it| !it.is_empty());
+        let Ok(pattern) = pattern.as_deref().map(for_whole_ids).transpose() else {
+            response.error_code = ErrorCode::InvalidRegularExpression.into();
+            return response;
+        };
         let Ok(all) = call.broker.list_transactions().await else {
             response.error_code = ErrorCode::CoordinatorLoadInProgress.into();
             return response;
@@ -61,6 +67,7 @@ impl KafkaHandler for ListTransactionsRequest {
             if (states.is_empty() || states.contains(state))
                 && (producers.is_empty() || producers.contains(&producer_id))
                 && begun_before.is_none_or(|time| record.is_open() && record.since < time)
+                && pattern.as_ref().is_none_or(|it| it.matches(id.as_str()))
                 && call
                     .caller
                     .may(Operation::Describe, Resource::transactional_id(id.as_str()))
@@ -74,6 +81,13 @@ impl KafkaHandler for ListTransactionsRequest {
         }
         response
     }
+}
+
+/// Kafka matches a pattern against the whole id (KIP-1152).
+fn for_whole_ids(pattern: &str) -> Result<NamePattern, String> {
+    // The parentheses below would complete a pattern such as `a)(b`.
+    NamePattern::new(pattern)?;
+    NamePattern::new(&format!("^(?:{pattern})$"))
 }
 
 pub(super) const fn state_name(phase: TransactionPhase) -> &'static str {

@@ -3,6 +3,7 @@
 mod producer;
 
 use kafka_wire::ErrorCode;
+use kafka_wire::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use kafka_wire::messages::describe_producers::DescribeProducersRequest;
 use kafka_wire::messages::describe_transactions::DescribeTransactionsRequest;
 use kafka_wire::messages::fetch::{FetchRequest, FetchResponse};
@@ -115,6 +116,65 @@ async fn offsets_are_unstable_until_their_transaction_ends() {
             assert_eq!(producer.end(commits).await, 0);
             assert_eq!(fetch(true).await, (0, 7));
         }
+    }
+}
+
+#[tokio::test]
+async fn a_consumer_without_a_generation_sends_offsets_while_its_group_has_no_members() {
+    let stage = Stage::open().await;
+    let mut client = stage.client_of("t", 1).await;
+    let mut producer = Producer::start(&stage, "payer", false).await;
+    let mut send = async |member: &str, instance: Option<&str>| {
+        let mut request = producer.owner.commit_offset("g", "t", 1);
+        request.member_id = member.to_owned();
+        request.group_instance_id = instance.map(str::to_owned);
+        producer.client.ask(&request, 5).await.topics[0].partitions[0].error_code
+    };
+    assert_eq!(send("own-id", None).await, 0);
+    assert_eq!(send("", Some("instance")).await, 0);
+    let join = ConsumerGroupHeartbeatRequest {
+        group_id: "g".to_owned(),
+        member_id: "member".to_owned(),
+        rebalance_timeout_ms: 10_000,
+        subscribed_topic_names: Some(vec!["t".to_owned()]),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    };
+    assert_eq!(client.ask(&join, 1).await.error_code, 0);
+    let unknown = ErrorCode::UnknownMemberId as i16;
+    assert_eq!(send("own-id", None).await, unknown);
+    assert_eq!(send("", Some("instance")).await, unknown);
+    assert_eq!(send("", None).await, 0);
+}
+
+#[tokio::test]
+async fn transactions_are_listed_by_a_pattern_for_the_whole_id() {
+    let stage = Stage::open().await;
+    let mut client = stage.client().await;
+    for id in ["pay", "payer", "repay"] {
+        Producer::start(&stage, id, false).await;
+    }
+    let invalid = ErrorCode::InvalidRegularExpression as i16;
+    for (pattern, code, expected) in [
+        ("", 0, &["pay", "payer", "repay"][..]),
+        ("pay.*", 0, &["pay", "payer"]),
+        ("pay|re", 0, &["pay"]),
+        ("a)(b", invalid, &[]),
+    ] {
+        let list = ListTransactionsRequest {
+            transactional_id_pattern: Some(pattern.to_owned()),
+            ..Default::default()
+        };
+        let listed = broker_fixture::eventually_some("all coordinators are elected", async || {
+            let response = client.ask(&list, 2).await;
+            (response.error_code != ErrorCode::CoordinatorLoadInProgress as i16).then_some(response)
+        })
+        .await;
+        let states = listed.transaction_states.into_iter();
+        let mut ids = Vec::from_iter(states.map(|it| it.transactional_id));
+        ids.sort();
+        assert_eq!(listed.error_code, code);
+        assert_eq!(ids, expected);
     }
 }
 

@@ -7,6 +7,7 @@ messages! {
         state_filters: Vec<String>,
         producer_id_filters: Vec<i64>,
         duration_filter: i64 [1..] = -1,
+        transactional_id_pattern: Option<String> [2..],
     }
 
     struct ListTransactionsResponse {
