@@ -4,18 +4,26 @@ use metadata::TopicConfig;
 use model::batch::{
     Batch, Codec, InvalidBatch, ProduceLimits, RecordSurvey, may_understate_time, validate_produced,
 };
-use model::{Timestamp, TimestampType};
+use model::{SpacePriority, Timestamp, TimestampType};
 use replication::process::blocking;
 
 use crate::{Broker, PartitionError, ProduceBatchError};
 
-/// Validates a batch. With log-append time, stamps it and returns the timestamp.
+/// What the check has found of a valid batch.
+pub(super) struct CheckedBatch {
+    /// The timestamp that it was given, with log-append time.
+    pub(super) append_time: Option<Timestamp>,
+    /// The least priority that it has on a filling disk.
+    pub(super) priority: SpacePriority,
+}
+
+/// Validates a batch. With log-append time, stamps it.
 pub(super) async fn check(
     batch: &mut Batch,
     config: &TopicConfig,
     allows_transactional: bool,
     broker: &Broker,
-) -> Result<Option<Timestamp>, ProduceBatchError> {
+) -> Result<CheckedBatch, ProduceBatchError> {
     let now = broker.clock.now();
     let invalid = |reason| ProduceBatchError::Invalid { reason };
     let limits = ProduceLimits {
@@ -27,10 +35,15 @@ pub(super) async fn check(
     };
     validate_produced(batch, &limits, now).map_err(invalid)?;
     let keeps_time = config.timestamp_type == TimestampType::CreateTime;
+    let mut priority = SpacePriority::Producing;
     if config.cleanup.compact || (keeps_time && may_understate_time(batch.header(), now)) {
         let survey = survey(batch, config.cleanup.compact, broker).await?;
         if let Some(position) = survey.first_keyless.filter(|_| config.cleanup.compact) {
             return Err(invalid(InvalidBatch::MissingKey { position }));
+        }
+        // Only tombstones free a disk that live keys have filled. This priority leaves the cleaner its space.
+        if config.cleanup.compact && survey.has_only_tombstones {
+            priority = SpacePriority::Forwarding;
         }
         let claimed = batch.header().max_timestamp();
         if let Some(max) = survey
@@ -41,11 +54,13 @@ pub(super) async fn check(
             validate_produced(batch, &limits, now).map_err(invalid)?;
         }
     }
-    if keeps_time {
-        return Ok(None);
+    if !keeps_time {
+        batch.set_append_time(now);
     }
-    batch.set_append_time(now);
-    Ok(Some(now))
+    Ok(CheckedBatch {
+        append_time: (!keeps_time).then_some(now),
+        priority,
+    })
 }
 
 /// Scans the records. Decompression is slow and takes memory, so it runs on blocking threads, a few at a time.

@@ -198,7 +198,8 @@ impl<L> SubmissionGuard<'_, L> {
         sink: &Arc<dyn AnswerSink>,
     ) -> Result<(), ProduceBatchError> {
         let config = topic.topic.config();
-        let append_time = check(&mut batch, config, to.transaction.is_some(), broker).await?;
+        let checked = check(&mut batch, config, to.transaction.is_some(), broker).await?;
+        let priority = priority.max(checked.priority);
         if config.validates_schemas() {
             broker.validate_schemas(&topic.topic, &batch).await?;
         }
@@ -233,7 +234,7 @@ impl<L> SubmissionGuard<'_, L> {
             bytes,
             // A config that has changed a moment ago is not in force before the partition says so.
             durability: weaker(config.durability, partition.durability()),
-            append_time,
+            append_time: checked.append_time,
             partition: partition.clone(),
             at: Instant::now(),
             _memory: memory,

@@ -267,6 +267,31 @@ async fn a_disk_that_a_compacted_topic_has_filled_is_freed_by_the_cleaner() {
 }
 
 #[tokio::test]
+async fn a_disk_that_live_keys_have_filled_takes_their_tombstones() {
+    let disk = SimulatedDisk::new(1);
+    let node = start(disk.mount()).await;
+    let group = create(&node, &[]).await;
+    disk.leave_free(20 << 20);
+    let mut keys = 0;
+    for bytes in [100_000, 1] {
+        let record = |key: u32| keyed(&[format!("{key}={}", "v".repeat(bytes))]);
+        while node.produce("t", record(keys)).await.is_ok() {
+            keys += 1;
+        }
+    }
+    let mut records = Vec::from_iter((0..keys).map(|key| key.to_string()));
+    let tombstones = keyed(&records);
+    records.push("new=value".to_owned());
+    assert!(node.produce("t", keyed(&records)).await.is_err());
+    node.produce("t", tombstones).await.unwrap();
+    compact(&node.broker, "t", 1).await;
+    assert_eq!(keyed_records(&group).unwrap().len(), keys as usize);
+    let takes_values = async || node.produce("t", keyed(&records)).await.is_ok();
+    eventually("the values' space is free", takes_values).await;
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn an_order_completes_although_a_later_one_waits() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     let (group, brokers) = (create(&node, &[]).await, [&node.broker]);

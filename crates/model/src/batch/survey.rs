@@ -16,6 +16,8 @@ pub struct RecordSurvey {
     pub first_keyless: Option<usize>,
     /// The largest timestamp; `None` where any record cannot be read.
     pub max_timestamp: Option<Timestamp>,
+    /// Whether every record can be read and has a null value.
+    pub has_only_tombstones: bool,
 }
 
 impl RecordSurvey {
@@ -24,9 +26,10 @@ impl RecordSurvey {
         let mut survey = Self {
             first_keyless: None,
             max_timestamp: None,
+            has_only_tombstones: true,
         };
         let Ok(records) = Records::of(batch, DECOMPRESSED_BYTES_MAX) else {
-            survey.first_keyless = Some(0);
+            (survey.first_keyless, survey.has_only_tombstones) = (Some(0), false);
             return survey;
         };
         // An error is the last item.
@@ -35,6 +38,7 @@ impl RecordSurvey {
             if record.as_ref().is_none_or(|record| record.key.is_none()) {
                 survey.first_keyless.get_or_insert(position);
             }
+            survey.has_only_tombstones &= record.as_ref().is_some_and(|it| it.value.is_none());
             let timestamp = record.map(|record| record.timestamp);
             survey.max_timestamp = timestamp.and(timestamp.max(survey.max_timestamp));
         }
@@ -42,7 +46,7 @@ impl RecordSurvey {
     }
 }
 
-/// Whether the header's largest timestamp may be too small, so that retention would delete fresh records. Kafka's
+/// Whether the header's largest timestamp may be too small, so that a search by time would miss records. Kafka's
 /// broker computes it itself, and clients rely on that: kafkajs counts only the timestamps that it was given, Sarama
 /// before 1.45.1 writes -1.
 pub fn may_understate_time(header: &BatchHeader, now: Timestamp) -> bool {
