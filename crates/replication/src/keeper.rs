@@ -30,7 +30,7 @@ pub(crate) use succession::CAMPAIGNS_MAX;
 
 /// Delay before a failed disk operation is retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Limit on checkpoints queued while the disk fails; the oldest are dropped first.
+/// Limit on a partition's checkpoints queued while the disk fails; the oldest are dropped first.
 const CHECKPOINTS_WAITING_MAX: usize = 16;
 /// Initial delay, doubled per attempt, before a new group's first voter stands for election. The other voters are still
 /// opening.
@@ -399,9 +399,13 @@ impl Keeper {
             }
         }
         let all = refused.is_empty();
+        let waiting_max = match self.shared.is_state_group() {
+            true => 1,
+            false => CHECKPOINTS_WAITING_MAX,
+        };
         let mut waiting = self.shared.checkpoints.lock();
         waiting.splice(..0, refused);
-        let too_many = waiting.len().saturating_sub(CHECKPOINTS_WAITING_MAX);
+        let too_many = waiting.len().saturating_sub(waiting_max);
         waiting.drain(..too_many);
         Some(all)
     }

@@ -7,6 +7,7 @@ pub(crate) mod apply;
 pub(crate) mod check;
 pub(crate) mod checkpoint;
 pub(crate) mod config;
+mod current_snapshot;
 pub(crate) mod decide;
 pub(crate) mod entry;
 mod evictions;

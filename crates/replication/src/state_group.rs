@@ -18,7 +18,8 @@ use crate::error::{ProposeError, ReadIndexError};
 use crate::group::RaftGroup;
 use crate::group_handle::GroupHandle;
 
-/// The state is stored, and the log before it deleted, each time this many bytes of commands were written.
+/// The state is stored, and the log before it deleted, each time this many bytes of commands were written. A larger
+/// state waits for as many bytes as it has itself, unless the disk is nearly full.
 const SEGMENT_BYTES: u64 = 1 << 20;
 
 /// Poll interval during catch-up; entries other than commands send no notification.

@@ -41,14 +41,20 @@ pub(crate) fn fill_head(magic: [u8; 4], frame: &mut [u8]) {
     let Some((head, payload)) = frame.split_first_chunk_mut::<FRAME_BYTES>() else {
         return;
     };
-    let length = u32::try_from(payload.len())
-        .unwrap_or(u32::MAX)
-        .to_be_bytes();
+    *head = head_of(magic, &[payload]);
+}
+
+/// The header of a frame whose payload is these parts.
+pub(crate) fn head_of(magic: [u8; 4], payload: &[&[u8]]) -> [u8; FRAME_BYTES] {
+    let length: usize = payload.iter().map(|part| part.len()).sum();
+    let length = u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes();
     let sum = checksum(magic, length, payload).to_be_bytes();
     let filled = magic.into_iter().chain(length).chain(sum);
+    let mut head = [0; FRAME_BYTES];
     head.iter_mut()
         .zip(filled)
         .for_each(|(to, from)| *to = from);
+    head
 }
 
 /// Validates a frame and returns its payload.
@@ -75,7 +81,7 @@ pub(crate) fn decode(magic: [u8; 4], bytes: &[u8]) -> Result<&[u8], SmallFileErr
         });
     }
     let stored = u32::from_be_bytes([c0, c1, c2, c3]);
-    let computed = checksum(magic, length, payload);
+    let computed = checksum(magic, length, &[payload]);
     if stored != computed {
         return Err(SmallFileError::WrongChecksum { stored, computed });
     }
@@ -110,11 +116,11 @@ pub(crate) fn lacks_last_byte(frame: &[u8]) -> bool {
     })
 }
 
-fn checksum(magic: [u8; 4], length: [u8; 4], payload: &[u8]) -> u32 {
+fn checksum(magic: [u8; 4], length: [u8; 4], payload: &[&[u8]]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(&magic);
     hasher.update(&length);
-    hasher.update(payload);
+    payload.iter().for_each(|part| hasher.update(part));
     hasher.finalize()
 }
 

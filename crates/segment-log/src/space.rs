@@ -120,6 +120,8 @@ struct LogAccount {
     sealed: Option<(LogIndex, usize)>,
     /// The size of its largest file of each [`CleanedFile`] kind.
     cleaned_bytes: [u64; 2],
+    /// Whether its segments may be as large as its checkpoint.
+    grows_with_state: bool,
 }
 
 /// What the cleaner copies records out of.
@@ -244,6 +246,19 @@ impl SpaceBudget {
         if bytes > 0 || state.accounts.contains_key(log) {
             state.change(log, |account| account.demand.state = bytes);
         }
+    }
+
+    pub(crate) fn grow_segments_with_state(&self, log: &Path) {
+        (self.state.lock()).change(log, |account| account.grows_with_state = true);
+    }
+
+    /// Whether a segment may have this many bytes, although its log's settings allow fewer. It leaves as much again to
+    /// producers, so on a full disk it is small and fits the space that [`floors`] keeps for commits.
+    pub(crate) fn lets_segment_grow(&self, log: &Path, bytes: u64) -> bool {
+        let state = self.state.lock();
+        let account = state.accounts.get(log);
+        account.is_some_and(|account| account.grows_with_state && bytes <= account.demand.state)
+            && state.has(bytes, self.floor(&state, SpacePriority::Producing))
     }
 
     /// Keeps the space to clean a log's largest file of this kind.

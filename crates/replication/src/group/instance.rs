@@ -336,7 +336,7 @@ impl Instances {
 }
 
 impl InstanceFactory {
-    fn network(&self, shared: &GroupShared) -> Network {
+    fn network(&self, shared: &Arc<GroupShared>) -> Network {
         Network::new(self.group, self.peers.clone(), shared)
     }
 

@@ -131,7 +131,7 @@ async fn trim_after_deletions(group: Weak<RaftGroup>) {
             .snapshot
             .lock()
             .as_ref()
-            .map_or(0, |it| it.bytes.len());
+            .map_or(0, |it| it.length);
         if pace.is_due(is_new || has_deleted, bytes as u64) && group.shared.log.has_large_state() {
             group.trim_soon();
         }

@@ -92,6 +92,10 @@ impl Applier {
             let applied = self.shared.applied.read();
             let reaches = applied.position.last.map(|last| last.index + 1);
             if base.get() == index && reaches == Some(index) {
+                if applied.machine.keeps_log_from().is_none() {
+                    // A state group needs only its newest checkpoint, and each is a copy of the whole state.
+                    self.shared.checkpoints.lock().clear();
+                }
                 let state = applied.freeze();
                 self.shared.checkpoints.lock().push((base, state));
                 self.shared.keeper.notify_one();

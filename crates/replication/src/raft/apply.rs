@@ -3,14 +3,14 @@
 use std::io;
 use std::sync::{Arc, LazyLock};
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use model::batch::control::{self, ControlKind};
 use model::batch::{BatchHeader, TransactionMarker};
 use segment_log::REPAIR_ADVICE;
 
 use super::checkpoint::AppliedPosition;
 use super::entry::marker_in;
-use super::machine::Machine;
+use super::machine::{Machine, append_in_place};
 use super::payload::Whole;
 use super::proposal::{ApplyResult, LogStartChange, Proposal, Stored};
 use super::types::{Payload, RaftLogEntry, StoredMembership};
@@ -157,7 +157,7 @@ impl Applied {
         let attached = self.machine.attached().map(|attached| attached.freeze());
         Arc::new(LazyLock::new(Box::new(move || {
             if let Some(encode) = attached {
-                bytes.put(encode());
+                append_in_place(&mut bytes, encode());
             }
             bytes.freeze()
         })))

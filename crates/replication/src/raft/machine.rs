@@ -203,7 +203,7 @@ impl Machine {
                     bytes.put_u8(ATTACHED);
                 }
             }
-            Self::Commands(machine) => bytes.put(machine.snapshot()),
+            Self::Commands(machine) => append_in_place(bytes, machine.snapshot()),
         }
     }
 
@@ -238,6 +238,15 @@ impl Machine {
             Self::Commands(machine) => machine.blank(),
         }
     }
+}
+
+/// Appends a machine's bytes to a short `head`. The result takes over their buffer, so a large state is not held twice.
+pub(super) fn append_in_place(head: &mut BytesMut, state: Bytes) {
+    let mut whole = Vec::from(state);
+    whole.reserve_exact(head.len());
+    whole.splice(..0, head.iter().copied());
+    whole.shrink_to_fit();
+    *head = Bytes::from(whole).into();
 }
 
 /// A partition: `u64 log start`, then the producers, then `u32 count` sections, each a `u8 kind` and its bytes. The oldest

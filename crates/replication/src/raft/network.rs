@@ -1,7 +1,7 @@
 //! openraft's network interface on top of the peer transport.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,7 +20,7 @@ use peers::{PeerCallError, PeerReply, PeerRequest, Peers, RequestKind};
 use super::acknowledgements::Acknowledgements;
 use super::pipeline::Pipeline;
 use super::replay::Replay;
-use super::shared::GroupShared;
+use super::shared::{GroupShared, blocking};
 use super::types::{RaftLogId, RaftSnapshot, Types, Vote};
 use super::unsent::{SendPosition, UnsentEntries};
 use super::wire::{self, SnapshotPart};
@@ -73,14 +73,16 @@ pub(crate) struct Network {
     group: GroupId,
     peers: Arc<dyn Peers>,
     links: Arc<GroupLinks>,
+    shared: Weak<GroupShared>,
 }
 
 impl Network {
-    pub(crate) fn new(group: GroupId, peers: Arc<dyn Peers>, shared: &GroupShared) -> Self {
+    pub(crate) fn new(group: GroupId, peers: Arc<dyn Peers>, shared: &Arc<GroupShared>) -> Self {
         Self {
             group,
             peers,
             links: shared.links.clone(),
+            shared: Arc::downgrade(shared),
         }
     }
 
@@ -93,6 +95,7 @@ impl Network {
                 shared: self.links.clone(),
                 missed: AtomicU64::default(),
             },
+            shared: self.shared.clone(),
             appends,
             acknowledged: None,
             position: None,
@@ -179,6 +182,7 @@ pub(super) fn unreachable(error: PeerCallError) -> Unreachable<Types> {
 /// openraft's client of one replica, for one purpose.
 pub(crate) struct ReplicaClient {
     link: ReplicaLink,
+    shared: Weak<GroupShared>,
     appends: RequestKind,
     /// The newest entry that the replica has acknowledged to this client.
     acknowledged: Option<RaftLogId>,
@@ -296,6 +300,9 @@ impl ReplicaClient {
         vote: Vote,
         mut rest: Bytes,
     ) -> Result<SnapshotResponse<Types>, Unreachable<Types>> {
+        if rest.is_empty() {
+            rest = self.read_snapshot().await?;
+        }
         let mut part = SnapshotPart {
             vote,
             checksum: crc32fast::hash(&rest),
@@ -317,6 +324,15 @@ impl ReplicaClient {
             }
             part.at += bytes;
         }
+    }
+
+    /// Reads a snapshot that is only on disk. It may be newer than the one that openraft names; the receiver goes by the
+    /// position in its bytes.
+    async fn read_snapshot(&self) -> Result<Bytes, Unreachable<Types>> {
+        let shared = self.shared.clone();
+        let read = blocking(move || shared.upgrade().map_or(Ok(None), |it| it.snapshot_bytes()));
+        let bytes = read.await.map_err(|error| Unreachable::new(&error))?;
+        bytes.ok_or_else(|| Unreachable::new(&AnyError::error("there is no snapshot")))
     }
 
     async fn ask_vote(

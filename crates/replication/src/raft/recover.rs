@@ -19,16 +19,18 @@ pub(crate) fn recover(
     machine: Machine,
 ) -> Result<(Applied, Option<StoredSnapshot>), OpenGroupError> {
     let mut applied = Applied::new(machine);
-    let newest = newest_checkpoint(log)?;
-    if let Some(newest) = &newest {
+    if applied.machine.keeps_log_from().is_none() {
+        log.grow_segments_with_state();
+    }
+    // The checkpoint's bytes are freed before the snapshot's are read.
+    if let Some(newest) = newest_checkpoint(log)? {
         applied.restore(&newest.bytes).map_err(contents)?;
         log.set_state_bytes(newest.bytes.len());
     }
     let (snapshot, lost) = stored_snapshot(log, applied.machine.keeps_log_from())?;
-    let last = |stored: &StoredSnapshot| stored.position.last;
     if let Some(newer) = snapshot
         .as_ref()
-        .filter(|snapshot| last(snapshot) > newest.as_ref().and_then(last))
+        .filter(|snapshot| snapshot.position.last > applied.position.last)
     {
         cut_what_contradicts(log, newer)?;
         applied.restore(&newer.bytes).map_err(contents)?;

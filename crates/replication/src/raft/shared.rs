@@ -13,6 +13,7 @@ use tokio::sync::{Notify, watch};
 
 use super::apply::{Applied, FrozenState};
 use super::checkpoint::{AppliedPosition, settled_end_of};
+use super::current_snapshot::CurrentSnapshot;
 use super::decide;
 use super::entry;
 use super::network::GroupLinks;
@@ -86,7 +87,7 @@ pub(crate) struct GroupShared {
     /// The producers as of the log's very end.
     pub(crate) tail: Mutex<Producers>,
     pub(crate) committed: Arc<Mutex<Option<RaftLogId>>>,
-    pub(crate) snapshot: Mutex<Option<StoredSnapshot>>,
+    pub(crate) snapshot: Mutex<Option<CurrentSnapshot>>,
     /// Held during the blocking snapshot write, so that `snapshot` stays readable on the group's core.
     pub(crate) storing_snapshot: Mutex<()>,
     /// States as of segment bases, to be stored.
@@ -149,6 +150,7 @@ impl GroupShared {
         pace: Arc<CatchUpLimiter>,
         newcomer: Newcomer,
     ) -> Result<Self, PersistFailure> {
+        let snapshot = snapshot.map(|stored| CurrentSnapshot::of(stored, &applied.machine));
         let ends = applied.readable();
         let term = applied.position.last.map_or(0, |last| *last.leader_id);
         let mut committed = votes.votes.committed(&votes.key)?;

@@ -13,6 +13,7 @@ use segment_log::{CHECKPOINT_BYTES_MAX, CheckpointError};
 use super::append::cleans_all;
 use super::apply::Applied;
 use super::checkpoint::{AppliedPosition, relying_on_settled};
+use super::current_snapshot::CurrentSnapshot;
 use super::machine::Machine;
 use super::persist::PersistFailure;
 use super::shared::{GroupShared, StoredSnapshot};
@@ -126,7 +127,8 @@ impl GroupShared {
         if !planted::has(Bug::PurgeBeforeSnapshot) {
             self.log.write_snapshot(&snapshot.bytes)?;
         }
-        *self.snapshot.lock() = Some(snapshot);
+        let current = CurrentSnapshot::of(snapshot, &self.applied.read().machine);
+        *self.snapshot.lock() = Some(current);
         Ok(())
     }
 

@@ -95,7 +95,8 @@ fn current(shared: &GroupShared) -> Option<RaftSnapshot> {
     let stored = shared.snapshot.lock().clone()?;
     Some(RaftSnapshot {
         meta: stored.position.meta(),
-        snapshot: stored.bytes,
+        // The network reads bytes that are only on disk when it sends them.
+        snapshot: stored.cached.unwrap_or_default(),
     })
 }
 

@@ -16,6 +16,7 @@ mod hard_repairs;
 mod harness;
 mod hibernation;
 mod hibernation_alone;
+mod large_states;
 mod late_responses;
 mod lost_snapshots;
 mod lost_votes;

@@ -36,7 +36,7 @@ impl StateMachine for Sum {
 }
 
 /// Opens a group of this replica alone, and waits until it serves.
-async fn serve<M: StateMachine>(process: &Process, name: &'static str) -> StateGroup<M> {
+pub(crate) async fn serve<M: StateMachine>(process: &Process, name: &'static str) -> StateGroup<M> {
     let opened = (process.replication).open_state_group(7, name, M::default(), alone());
     let group = opened.await.unwrap();
     assert!(group.serving().await.serves);
@@ -235,6 +235,15 @@ impl StateMachine for Heap {
 
 #[tokio::test]
 async fn a_state_larger_than_any_message_reaches_a_returning_replica() {
+    send_large_state(false).await;
+}
+
+#[tokio::test]
+async fn a_large_snapshot_is_sent_from_the_disk_and_replaced_if_it_is_damaged_there() {
+    send_large_state(true).await;
+}
+
+async fn send_large_state(is_damaged: bool) {
     let network = std::sync::Arc::new(Network::default());
     let voters: Vec<_> = (0..3).map(ReplicaId::new).collect();
     let disks: Vec<_> = (0..3).map(SimulatedDisk::new).collect();
@@ -280,8 +289,14 @@ async fn a_state_larger_than_any_message_reaches_a_returning_replica() {
         let bytes: usize = request.entries.iter().map(Bytes::len).sum();
         assert!(bytes <= 2 << 20, "{:?} of {bytes} bytes", request.kind);
     });
+    let file = std::path::Path::new("state/heap/snapshot");
+    if is_damaged {
+        disks[at].flip_bit(file, 1_000, 3).unwrap();
+    }
+    let before = disks[at].bytes(file);
     let (back, process) = join(away).await;
     until(|| back.read(|heap| heap.0.len()) == 60 * (100 << 10)).await;
+    assert!(!is_damaged || disks[at].bytes(file) != before);
     let sound = group.read(|heap| heap.0.clone());
     assert!(back.read(|heap| heap.0 == sound));
     members[away] = Some((back, process));

@@ -16,7 +16,16 @@ pub const TEMPORARY_SUFFIX: &str = ".tmp";
 /// Atomically replaces or creates the file at `path`: writes and syncs a temporary file, renames it, and syncs the
 /// directory.
 pub fn replace_file_durably(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
-    replace_file(disk, path, bytes)?;
+    replace_file_durably_from(disk, path, &[IoSlice::new(bytes)])
+}
+
+/// [`replace_file_durably`] for content in parts, which need not be copied into one buffer.
+pub(crate) fn replace_file_durably_from(
+    disk: &dyn Disk,
+    path: &Path,
+    parts: &[IoSlice<'_>],
+) -> io::Result<()> {
+    replace_file_from(disk, path, parts)?;
     disk.sync_directory(parent(path))
 }
 
@@ -27,9 +36,17 @@ pub(crate) fn replace_file(
     path: &Path,
     bytes: &[u8],
 ) -> io::Result<Arc<dyn DiskFile>> {
+    replace_file_from(disk, path, &[IoSlice::new(bytes)])
+}
+
+fn replace_file_from(
+    disk: &dyn Disk,
+    path: &Path,
+    parts: &[IoSlice<'_>],
+) -> io::Result<Arc<dyn DiskFile>> {
     let beside = temporary_path(path);
     remove_if_there(disk, &beside)?;
-    let replaced = write_new_file(disk, &beside, bytes)
+    let replaced = write_new_file(disk, &beside, parts)
         .and_then(|file| disk.rename(&beside, path).map(|()| file));
     replaced.inspect_err(|_| {
         // Report the first error.
@@ -42,7 +59,7 @@ pub(crate) fn replace_file(
 /// A power cut before it returns may leave a file whose content is partial: use
 /// [`replace_file_durably`] where the content must be whole or absent.
 pub fn create_file_durably(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
-    write_new_file(disk, path, bytes)?;
+    write_new_file(disk, path, &[IoSlice::new(bytes)])?;
     disk.sync_directory(parent(path))
 }
 
@@ -100,9 +117,13 @@ pub(crate) fn read_or_lost(
     }
 }
 
-fn write_new_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<Arc<dyn DiskFile>> {
+fn write_new_file(
+    disk: &dyn Disk,
+    path: &Path,
+    parts: &[IoSlice<'_>],
+) -> io::Result<Arc<dyn DiskFile>> {
     let file = disk.create(path)?;
-    file.write_at(FilePosition::ZERO, &[IoSlice::new(bytes)])?;
+    file.write_at(FilePosition::ZERO, parts)?;
     file.sync()?;
     Ok(file)
 }

@@ -248,7 +248,9 @@ impl LogInner {
         let is_large = is_checked
             && after > budget.step_bytes_max()
             && (is_compacted || budget.holds_messages(&self.path));
-        if after > state.settings.segment_bytes || is_large {
+        let is_full =
+            after > state.settings.segment_bytes && !budget.lets_segment_grow(&self.path, after);
+        if is_full || is_large {
             seal_active(state);
         }
     }

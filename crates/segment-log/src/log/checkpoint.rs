@@ -4,6 +4,7 @@
 //! <base log index, 20 digits>.checkpoint, snapshot:   u64 index, then the bytes; frame of `small_file`, magic SLc1
 //! ```
 
+use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -107,17 +108,18 @@ pub(crate) fn write_state_file(
     bytes: &[u8],
 ) -> Result<(), CheckpointError> {
     let file = directory.join(name);
-    let framed = encode_state(at, bytes);
+    let head = head_of_state(at, bytes);
+    let parts = [IoSlice::new(&head), IoSlice::new(bytes)];
     let disk = &*shared.disk;
     // A hopeless attempt would use up the ballast, and fill the disk for the writes that free space.
-    let bytes = framed.len() as u64;
+    let bytes = (head.len() + bytes.len()) as u64;
     let lacks = |free: u64| free.saturating_add(shared.ballast.available()) < bytes;
     if bytes > ALWAYS_TRIED_BYTES && disk.free_bytes().is_ok_and(lacks) {
         let source = std::io::ErrorKind::StorageFull.into();
         return Err(CheckpointError::Io { file, source });
     }
     shared
-        .with_ballast(|| durable::replace_file_durably(disk, &file, &framed))
+        .with_ballast(|| durable::replace_file_durably_from(disk, &file, &parts))
         .map_err(|source| CheckpointError::Io { file, source })
 }
 
@@ -140,10 +142,13 @@ pub(crate) fn read_state_file(
 
 /// The file of a checkpoint or the snapshot.
 pub(crate) fn encode_state(at: LogIndex, state: &[u8]) -> Vec<u8> {
+    [&head_of_state(at, state)[..], state].concat()
+}
+
+/// What precedes the state in such a file.
+fn head_of_state(at: LogIndex, state: &[u8]) -> Vec<u8> {
     let index = at.get().to_be_bytes();
-    let mut framed = [&[0; small_file::FRAME_BYTES][..], &index, state].concat();
-    small_file::fill_head(MAGIC, &mut framed);
-    framed
+    [&small_file::head_of(MAGIC, &[&index, state])[..], &index].concat()
 }
 
 /// The state in such a file, or what is wrong with it.

@@ -57,6 +57,12 @@ impl Log {
         (self.inner.shared.budget).set_state_bytes(&self.inner.path, bytes as u64);
     }
 
+    /// Lets a segment grow to the size given to [`Log::set_state_bytes`] while the disk has space. A checkpoint at each
+    /// segment's base then costs about as much as the segment, however large the state is.
+    pub fn grow_segments_with_state(&self) {
+        (self.inner.shared.budget).grow_segments_with_state(&self.inner.path);
+    }
+
     /// Whether space is kept back for its checkpoints.
     pub fn has_large_state(&self) -> bool {
         self.inner.shared.budget.has_large_state(&self.inner.path)

@@ -142,7 +142,10 @@ async fn a_state_that_came_as_a_snapshot_is_never_seen_ahead_of_the_log() {
     let snapshot = leader.shared.snapshot.lock().clone().unwrap();
     let mut follower = simulated(&SimulatedDisk::new(2), Durability::Fsync);
     follower.append(1, 0..3).await;
-    follower.shared.install_snapshot(snapshot.bytes).unwrap();
+    follower
+        .shared
+        .install_snapshot(snapshot.cached.unwrap())
+        .unwrap();
     let shown = *follower.shared.ends.borrow();
     assert_eq!(shown.high_watermark.get(), 9);
     assert_eq!(follower.shared.log.ends().end_offset, shown.high_watermark);
@@ -164,7 +167,9 @@ async fn a_snapshot_that_finds_the_disk_full_is_installed_once_there_is_space() 
     disk.set_capacity(0);
     let meta = snapshot.position.meta();
     {
-        let installing = follower.machine.install_snapshot(&meta, snapshot.bytes);
+        let installing = follower
+            .machine
+            .install_snapshot(&meta, snapshot.cached.unwrap());
         let mut installing = std::pin::pin!(installing);
         let early = tokio::time::timeout(Duration::from_millis(300), &mut installing).await;
         assert!(early.is_err(), "{early:?}");

@@ -27,9 +27,10 @@ pub(crate) async fn answer(
         Some(RecoveryRequest::Entries { first, end }) => entries(log, first, end).await,
         Some(RecoveryRequest::LocalSummary) => local_summary(log).await,
         Some(RecoveryRequest::LeaderSummary) => leader_summary(&group).await,
-        Some(RecoveryRequest::Snapshot { from }) => match stored(&group) {
-            Some(bytes) => Ok(SnapshotReply(bytes).encode_from(from)),
-            None => Err("no snapshot is here".to_owned()),
+        Some(RecoveryRequest::Snapshot { from }) => match stored(&group).await {
+            Ok(Some(bytes)) => Ok(SnapshotReply(bytes).encode_from(from)),
+            Ok(None) => Err("no snapshot is here".to_owned()),
+            Err(error) => Err(error),
         },
         Some(RecoveryRequest::Settled(wanted)) => {
             let lent = |part: &SettledPart| {
@@ -51,9 +52,16 @@ pub(crate) async fn snapshot(log: Log, from: u64) -> Result<PeerReply, String> {
     Ok(SnapshotReply(bytes).encode_from(from))
 }
 
-fn stored(group: &RaftGroup) -> Option<Bytes> {
-    let snapshot = group.shared.snapshot.lock();
-    snapshot.as_ref().map(|stored| stored.bytes.clone())
+async fn stored(group: &RaftGroup) -> Result<Option<Bytes>, String> {
+    let shared = group.shared.clone();
+    let cached = shared.snapshot.lock().as_ref().map(|it| it.cached.clone());
+    match cached {
+        Some(None) => {
+            let read = blocking(move || shared.cache_snapshot_bytes());
+            read.await.map_err(|error| error.to_string())
+        }
+        cached => Ok(cached.flatten()),
+    }
 }
 
 pub(crate) async fn entries(log: Log, first: LogIndex, end: LogIndex) -> Result<PeerReply, String> {
@@ -94,7 +102,7 @@ async fn leader_summary(group: &RaftGroup) -> Result<PeerReply, String> {
         terms: shared.log.terms(),
         first: shared.log.ends().first_index,
         end: shared.log.ends().end_index,
-        snapshot: stored(group),
+        snapshot: stored(group).await?,
     };
     // Another leader may have changed the log during these reads.
     let last = summary.terms.last().map(|(last, ..)| last.get());

@@ -1,0 +1,106 @@
+//! What a large state costs its group.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use replication::{StateGroup, StateMachine};
+use segment_log::disk::SimulatedDisk;
+
+use crate::harness::{PATIENCE, Process, until};
+use crate::states::serve;
+
+const COMMAND_BYTES: usize = 256 << 10;
+const KEPT: u8 = 1;
+const IGNORED: u8 = 0;
+
+/// Keeps the commands that begin with [`KEPT`], and counts how often it is encoded.
+#[derive(Default)]
+struct CountedState {
+    bytes: Vec<u8>,
+    encodings: AtomicUsize,
+}
+
+impl StateMachine for CountedState {
+    fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
+        if command.first() == Some(&KEPT) {
+            self.bytes.extend_from_slice(command);
+        }
+        Ok(Bytes::new())
+    }
+
+    fn snapshot(&self) -> Bytes {
+        self.encodings.fetch_add(1, Ordering::Relaxed);
+        Bytes::copy_from_slice(&self.bytes)
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
+        self.bytes = snapshot.to_vec();
+        Ok(())
+    }
+}
+
+/// Retries, because a checkpoint takes the free space for a moment.
+async fn write(group: &StateGroup<CountedState>, kind: u8, mebibytes: usize) {
+    let command = Bytes::from(vec![kind; COMMAND_BYTES]);
+    for _ in 0..(mebibytes << 20) / COMMAND_BYTES {
+        let written = async {
+            while group.propose(command.clone()).await.is_err() {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        };
+        let written = tokio::time::timeout(PATIENCE, written).await;
+        written.expect("the command passes in time");
+    }
+}
+
+fn encodings(group: &StateGroup<CountedState>) -> usize {
+    group.read(|state| state.encodings.load(Ordering::Relaxed))
+}
+
+#[tokio::test]
+async fn a_large_state_is_stored_once_as_many_bytes_of_commands_were_written() {
+    let disk = SimulatedDisk::new(1);
+    let process = Process::start(disk.mount());
+    let group = serve::<CountedState>(&process, "counted").await;
+    write(&group, KEPT, 16).await;
+    assert!(encodings(&group) <= 12, "{}", encodings(&group));
+    drop(group);
+    process.stop().await;
+
+    let process = Process::start(disk.mount());
+    let group = serve::<CountedState>(&process, "counted").await;
+    assert_eq!(group.read(|state| state.bytes.len()), 16 << 20);
+    let before = encodings(&group);
+    write(&group, IGNORED, 6).await;
+    assert!(encodings(&group) <= before + 2, "{}", encodings(&group));
+    drop(group);
+    process.stop().await;
+}
+
+#[tokio::test]
+async fn commands_pass_on_a_full_disk_that_has_no_space_for_a_segment_as_large_as_the_state() {
+    let disk = SimulatedDisk::new(1);
+    let process = Process::start(disk.mount());
+    let group = serve::<CountedState>(&process, "counted").await;
+    write(&group, KEPT, 8).await;
+    let before = encodings(&group);
+    while encodings(&group) == before {
+        write(&group, IGNORED, 1).await;
+    }
+    // A checkpoint and a snapshot of the whole state, and the short segment after them.
+    until(|| {
+        let listed = disk.mount().list("state/counted".as_ref()).unwrap();
+        let large = listed.iter().filter(|file| file.length > 2 << 20);
+        let large: Vec<_> = large.collect();
+        let is_current = |name: &str| name == "snapshot" || name.ends_with(".checkpoint");
+        large.len() == 2 && (large.iter()).all(|it| it.length > 8 << 20 && is_current(&it.name))
+    })
+    .await;
+    // Too little for producers, who leave 7 MiB beside two copies of the state.
+    disk.leave_free((2 * 8 + 6) << 20);
+    process.replication.measure_headroom();
+    write(&group, IGNORED, 6).await;
+    drop(group);
+    process.stop().await;
+}
