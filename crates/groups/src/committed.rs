@@ -32,7 +32,7 @@ impl CoordinatorRequest for FetchOffsets {
         let find =
             |partition: &NamedPartition| kept?.offsets.get(&round.partition(partition)?).cloned();
         let all = || {
-            let offsets = kept.into_iter().flat_map(|kept| &kept.offsets);
+            let offsets = kept.into_iter().flat_map(|kept| kept.offsets.iter());
             let offsets = offsets
                 .filter_map(|(of, one)| Some((round.named_partition(of)?, Some(one.clone()))));
             let mut offsets: Vec<_> = offsets.collect();

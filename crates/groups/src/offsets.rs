@@ -11,10 +11,10 @@ pub const COMMIT_METADATA_BYTES_MAX: usize = 4_096;
 /// Default of the memory for the committed offsets of all coordinators, in bytes.
 pub const OFFSETS_MEMORY_DEFAULT: u64 = 256 << 20;
 
-/// The memory of an offset without its metadata, in a tree whose nodes are half full.
+/// The memory of an offset without its metadata, and as much again for its copy in a checkpoint and for the allocator.
 const OFFSET_BYTES: u64 = 2 * size_of::<(crate::PartitionId, OffsetAndMetadata)>() as u64;
 
-/// The memory of a group with offsets: its name, its record and its tree's first node.
+/// The memory of a group with offsets: its name, its record and its place in the tree of groups.
 pub(crate) const GROUP_WITH_OFFSETS_BYTES: u64 = 1 << 10;
 
 /// A committed offset.

@@ -68,7 +68,7 @@ fn positions(name: &GroupName, kept: &StoredGroup, cluster: &ClusterState) -> Gr
     let mut by_partition: BTreeMap<PartitionId, (Option<Offset>, Option<&MemberId>)> =
         BTreeMap::new();
     let mut topics = Vec::new();
-    for (key, commit) in &kept.offsets {
+    for (key, commit) in kept.offsets.iter() {
         by_partition.insert(*key, (Some(commit.offset), None));
     }
     for (id, member) in &group.consumer.members {

@@ -1,6 +1,7 @@
 //! The groups of one coordinator, as they are replicated. Changed by [`CoordinatorState::apply`] alone.
 
 mod change;
+mod offset_table;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,13 +9,13 @@ use std::sync::Arc;
 use model::GroupName;
 use serde::{Deserialize, Serialize};
 
-use super::PartitionId;
 use super::group::GroupRecord;
 use super::offsets::{GROUP_WITH_OFFSETS_BYTES, OffsetAndMetadata};
 use super::pending_offsets::{GroupAndProducer, PendingOffsets};
 use super::transactions::TransactionTable;
 
 pub(crate) use change::{CoordinatorChange, CoordinatorEntry, changes};
+use offset_table::OffsetTable;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "CoordinatorSnapshot")]
@@ -64,7 +65,7 @@ impl From<CoordinatorSnapshot> for CoordinatorState {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredGroup {
     pub(crate) group: Arc<GroupRecord>,
-    pub(crate) offsets: BTreeMap<PartitionId, OffsetAndMetadata>,
+    pub(crate) offsets: OffsetTable,
 }
 
 impl StoredGroup {
