@@ -99,6 +99,9 @@ pub struct BrokerSettings {
     /// The memory for committed offsets, in equal shares for the coordinators; growth beyond it is refused. Bounds:
     /// [`BrokerSettings::OFFSETS_MEMORY`].
     pub offsets_memory_max: u64,
+    /// The memory for the members of groups, in equal shares for the coordinators; joins beyond it are refused. Bounds:
+    /// [`BrokerSettings::MEMBERS_MEMORY`].
+    pub members_memory_max: u64,
     /// How long a broker's silent session with a queue's log, and its exclusive queues, outlive the contact with it. Default
     /// 10 s. Only tests shorten it: with different values on two brokers, a message could have two holders.
     pub queue_session_timeout: Duration,
@@ -130,6 +133,8 @@ impl BrokerSettings {
     pub const SCRUB_RATE_DEFAULT: u64 = 32 << 20;
     /// Default of `offsets_memory_max`.
     pub const OFFSETS_MEMORY_DEFAULT: u64 = groups::OFFSETS_MEMORY_DEFAULT;
+    /// Default of `members_memory_max`.
+    pub const MEMBERS_MEMORY_DEFAULT: u64 = 1536 << 20;
     /// Default of `offsets_retention`.
     pub const OFFSETS_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 60 * 60);
     /// Default of `queue_memory_max`.
@@ -154,6 +159,8 @@ impl BrokerSettings {
         Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 60 * 60);
     /// Bounds of `offsets_memory_max`.
     pub const OFFSETS_MEMORY: RangeInclusive<u64> = 1 << 20..=64 << 30;
+    /// Bounds of `members_memory_max`. A coordinator's third must fit into a checkpoint.
+    pub const MEMBERS_MEMORY: RangeInclusive<u64> = 1 << 20..=2 << 30;
     /// Bounds of `offsets_retention`.
     pub const OFFSETS_RETENTION: RangeInclusive<Duration> =
         Duration::from_secs(1)..=Duration::from_secs(3660 * 24 * 60 * 60);
@@ -182,6 +189,7 @@ impl BrokerSettings {
             leader_balance_after: Duration::from_secs(30),
             offsets_retention: Self::OFFSETS_RETENTION_DEFAULT,
             offsets_memory_max: Self::OFFSETS_MEMORY_DEFAULT,
+            members_memory_max: Self::MEMBERS_MEMORY_DEFAULT,
             queue_session_timeout: Duration::from_secs(10),
             queue_memory_max: Self::QUEUE_MEMORY_DEFAULT,
             security: SecuritySettings::default(),

@@ -25,6 +25,9 @@ const PARTITION_BYTES: usize = 24;
 /// The approximate memory of a member and its session, beyond its encoded size.
 pub(crate) const MEMBER_BYTES: usize = 512;
 
+/// The same of a topic's name in a subscription, which has an allocation of its own.
+const SUBSCRIBED_TOPIC_BYTES: usize = 64;
+
 /// A group without its offsets. In a mixed group, classic members appear in both `consumer` and `classic`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupRecord {
@@ -201,7 +204,12 @@ impl GroupRecord {
 
     /// The approximate memory of its members and pending ids.
     pub(crate) fn memory(&self) -> usize {
-        self.bytes() + (self.members().count() + self.classic.issued.len()) * MEMBER_BYTES
+        let members = self.members().count() + self.classic.issued.len();
+        let consumers = self.consumer.members.values();
+        let topics: usize = consumers
+            .map(|it| it.settings.subscription.topics.len())
+            .sum();
+        self.bytes() + members * MEMBER_BYTES + topics * SUBSCRIBED_TOPIC_BYTES
     }
 
     /// The first invariant that does not hold, named. Checked after every change in debug builds.

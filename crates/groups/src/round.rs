@@ -18,9 +18,9 @@ use crate::GroupError;
 /// How many bytes are written in one round, about. A group that is touched last may add all of its own.
 pub(crate) const ROUND_BYTES_MAX: usize = 1 << 20;
 
-/// Limits on one coordinator's groups and on their members' memory.
+/// The limit on one coordinator's groups.
 const GROUPS_MAX: usize = 100_000;
-const MEMBERS_BYTES_MAX: usize = 128 << 20;
+/// A larger member is refused earlier.
 const SMALL_MEMBER_BYTES: usize = 2 << 10;
 
 /// A round's inputs and accumulated changes.
@@ -31,6 +31,8 @@ pub(crate) struct CoordinatorRound<'a> {
     /// `now` as wall-clock time.
     pub(crate) time: Timestamp,
     pub(crate) offset_budget: OffsetBudget,
+    /// The memory of members beyond which no more join. A new round has no limit.
+    pub(crate) member_bytes_max: usize,
     pub(crate) transactions: RoundTransactions,
     /// The pending offsets that have changed; `None` deletes them.
     pub(crate) pending: BTreeMap<GroupAndProducer, Option<PendingOffsets>>,
@@ -77,6 +79,7 @@ impl<'a> CoordinatorRound<'a> {
             now,
             time,
             offset_budget: OffsetBudget::of(state, offset_bytes_max),
+            member_bytes_max: usize::MAX,
             transactions: RoundTransactions::default(),
             pending: BTreeMap::new(),
             touched: BTreeMap::new(),
@@ -183,12 +186,12 @@ impl<'a> CoordinatorRound<'a> {
         }
         // Active groups can still rebalance when new ones are refused, and small members join for longest.
         let limit = match self.group(name).is_none_or(GroupRecord::is_empty) {
-            _ if bytes <= SMALL_MEMBER_BYTES => 4 * MEMBERS_BYTES_MAX,
-            true => MEMBERS_BYTES_MAX,
-            false => 2 * MEMBERS_BYTES_MAX,
+            _ if bytes <= SMALL_MEMBER_BYTES => self.member_bytes_max,
+            true => self.member_bytes_max / 4,
+            false => self.member_bytes_max / 2,
         };
         if bytes > 0 && self.state.member_bytes > limit {
-            return full(limit, "bytes of subscriptions and assignments");
+            return full(limit, "bytes of members, its share of members_memory_max");
         }
         Ok(())
     }

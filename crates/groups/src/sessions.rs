@@ -28,6 +28,9 @@ const LOST_CONNECTION_WAIT: Duration = Duration::from_secs(3);
 /// Delays a classic group's first rebalance, so that members starting together join one generation.
 const FIRST_JOIN_WAIT: Duration = Duration::from_millis(300);
 
+/// With more rebalances under way, only the round of a tick visits them all. Otherwise each request would.
+const REBALANCES_IN_EVERY_ROUND_MAX: usize = 256;
+
 /// The sessions of all members of one coordinator's groups.
 #[derive(Debug, Default)]
 pub struct MemberSessions {
@@ -134,6 +137,8 @@ impl MemberSessions {
                 round.remove_members(&name, &members);
                 self.advance_rebalance(&name, round);
             }
+        } else if self.rebalances.len() > REBALANCES_IN_EVERY_ROUND_MAX {
+            return;
         }
         let under_way: Vec<_> = self.rebalances.keys().cloned().collect();
         for name in under_way {

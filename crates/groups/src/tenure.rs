@@ -44,6 +44,8 @@ pub struct RoundInputs<'a> {
     pub offsets_retention: Duration,
     /// The most memory of this coordinator's committed offsets.
     pub offset_bytes_max: u64,
+    /// The most memory of this coordinator's members.
+    pub member_bytes_max: usize,
 }
 
 /// The changes of one round, to be replicated.
@@ -136,9 +138,11 @@ impl CoordinatorTenure {
         !self.topics_to_check.is_empty()
     }
 
-    /// Makes the next rounds check every group for changes of its topics.
+    /// Makes the next rounds check every group that the coordinator assigns to for changes of its topics.
     pub fn check_topics(&mut self, machine: &GroupsMachine) {
-        self.topics_to_check = machine.groups().groups.keys().cloned().collect();
+        let groups = machine.groups().groups.iter();
+        let assigned = groups.filter(|(_, kept)| !kept.group.consumer.members.is_empty());
+        self.topics_to_check = assigned.map(|(name, _)| name.clone()).collect();
     }
 
     /// Decides all that can be decided now.
@@ -151,6 +155,7 @@ impl CoordinatorTenure {
             (now, inputs.time),
             inputs.offset_bytes_max,
         );
+        round.member_bytes_max = inputs.member_bytes_max;
         if self.known_version != Some(state.version) {
             // A member may have joined in an entry whose outcome was unknown.
             self.sessions.adopt(state, now);

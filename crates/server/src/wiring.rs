@@ -66,6 +66,7 @@ pub(crate) fn broker_settings(
         producer_expiry: settings.producer_expiry,
         offsets_retention: settings.offsets_retention,
         offsets_memory_max: settings.offsets_memory_max,
+        members_memory_max: settings.members_memory_max,
         scrub_interval: settings.scrub_interval,
         scrub_bytes_per_second: settings.scrub_bytes_per_second,
         ..BrokerSettings::new(identity)

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::CoordinatorMachine;
+use super::{COORDINATORS, CoordinatorMachine};
 use crate::{Broker, ChangeError};
 use offset_memory::OffsetRefusals;
 
@@ -217,6 +217,8 @@ impl<'a> ActiveCoordinator<'a> {
                     time,
                     offsets_retention: broker.settings.offsets_retention,
                     offset_bytes_max: offset_memory::share(broker),
+                    member_bytes_max: broker.settings.members_memory_max as usize
+                        / COORDINATORS.len(),
                 })
             })
         })

@@ -390,6 +390,7 @@ async fn a_waiting_join_fails_with_the_entry_that_would_have_stored_it() {
         time: stage.time,
         offsets_retention: Duration::MAX,
         offset_bytes_max: u64::MAX,
+        member_bytes_max: usize::MAX,
     };
     let (caller, mut response) = tokio::sync::oneshot::channel();
     let mut tenure = CoordinatorTenure::begin(stage.now);

@@ -42,6 +42,7 @@ fn admit(
     mut request: impl CoordinatorRequest,
 ) -> Result<(), GroupError> {
     let mut round = CoordinatorRound::new(state, &stage.cluster, (stage.now, stage.time), u64::MAX);
+    round.member_bytes_max = 512 << 20;
     let answer = request.decide(&mut DecisionContext {
         round: &mut round,
         sessions: &mut MemberSessions::default(),
@@ -113,7 +114,7 @@ fn a_coordinator_over_its_byte_limit_refuses_large_members_of_new_groups_before_
         Err(GroupError::CoordinatorFull {
             group: name(group),
             limit,
-            of: "bytes of subscriptions and assignments",
+            of: "bytes of members, its share of members_memory_max",
         })
     };
     let heavy = Arc::new(ClassicMember {
@@ -278,4 +279,43 @@ fn timers_that_are_due_together_take_several_rounds() {
         (1_000..2 * ROUND_BYTES_MAX).contains(&bytes)
     });
     assert_eq!(is_small, [true; 3]);
+}
+
+#[test]
+fn many_rebalances_are_visited_at_each_tick_and_not_in_each_round() {
+    let (stage, mut state) = (Stage::of(&[]), CoordinatorState::default());
+    let joined = ClassicMember {
+        session_timeout_ms: u32::MAX,
+        has_joined: true,
+        ..ClassicMember::default()
+    };
+    let mut group = GroupRecord::default();
+    group.classic.members.insert(member("a"), Arc::new(joined));
+    fill(&mut state, 1_000, &group);
+    let mut sessions = MemberSessions::default();
+    sessions.adopt(&state, stage.now);
+    let round_at = |millis| {
+        let clocks = (stage.now + Duration::from_millis(millis), stage.time);
+        CoordinatorRound::new(&state, &stage.cluster, clocks, &|_| false, u64::MAX)
+    };
+    for name in state.groups.keys() {
+        sessions.advance_rebalance(name, &mut round_at(0));
+    }
+    // The first wait ends at 300 ms, between the ticks at 200 and 450 ms.
+    let completed = [200, 400, 450].map(|millis| {
+        let mut round = round_at(millis);
+        sessions.expire(&mut round);
+        round.decided().changed.len()
+    });
+    assert_eq!(completed, [0, 0, 1_000]);
+}
+
+#[test]
+fn short_topic_names_count_with_their_memory_and_not_with_their_length() {
+    let (stage, mut state) = (Stage::of(&[]), CoordinatorState::default());
+    let names: Vec<_> = (0..1_000).map(|number| number.to_string()).collect();
+    let mut request = join("g", "a");
+    request.settings = settings(&Vec::from_iter(names.iter().map(String::as_str)));
+    admit(&stage, &mut state, request).unwrap();
+    assert!(state.member_bytes > 1_000 * 48, "{}", state.member_bytes);
 }

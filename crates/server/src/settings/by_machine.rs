@@ -1,5 +1,7 @@
 //! Defaults that depend on the machine, and checks against its limits.
 
+use broker::BrokerSettings;
+
 use super::error::SettingsError;
 use crate::machine;
 
@@ -30,6 +32,16 @@ pub(super) fn workers() -> String {
 /// A budget of whole mebibytes, scaled down on a small machine.
 pub(super) fn budget(bytes: u64) -> String {
     fitted(bytes >> 20, machine::memory_bytes()).to_string()
+}
+
+pub(super) fn members_memory() -> String {
+    members_memory_in(machine::memory_bytes()).to_string()
+}
+
+/// A checkpoint takes as much again for a moment.
+fn members_memory_in(memory: Option<u64>) -> u64 {
+    let quarter = memory.unwrap_or(u64::MAX) / 4;
+    quarter.clamp(BUDGET_MIN, BrokerSettings::MEMBERS_MEMORY_DEFAULT)
 }
 
 pub(super) fn replicas() -> String {
@@ -64,6 +76,15 @@ mod tests {
         assert_eq!(
             memories.map(|memory| fitted(512, memory) >> 20),
             [512, 512, 256, 64]
+        );
+    }
+
+    #[test]
+    fn the_members_of_groups_fit_into_a_small_container() {
+        let memories = [None, Some(64 << 30), Some(1 << 30), Some(128 << 20)];
+        assert_eq!(
+            memories.map(|memory| members_memory_in(memory) >> 20),
+            [1536, 1536, 256, 64]
         );
     }
 

@@ -227,6 +227,7 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("producer_expiry", &[&duration, &["999ms", "367d", "18M"]]),
         ("offsets_retention", &[&duration, &["999ms", "3661d", "1M"]]),
         ("offsets_memory_max", &[&bytes, &["1048575", "65GiB"]]),
+        ("members_memory_max", &[&bytes, &["1048575", "3GiB"]]),
         ("amqp_consumer_timeout", &[&duration, &["999ms", "367d"]]),
         ("scrub_interval", &[&duration, &["9ms", "367d"]]),
         ("scrub_bytes_per_second", &[&bytes, &["65535", "65GiB"]]),

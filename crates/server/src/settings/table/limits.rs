@@ -59,6 +59,18 @@ pub(crate) static OFFSETS_MEMORY_MAX: Setting<Bytes> = Setting {
            offset or metadata are refused; those of new groups already at seven eighths. Give all brokers the same.",
 };
 
+pub(crate) static MEMBERS_MEMORY_MAX: Setting<Bytes> = Setting {
+    name: "members_memory_max",
+    placeholder: "BYTES",
+    kind: Bytes::within(BrokerSettings::MEMBERS_MEMORY),
+    default: Default::Computed {
+        shown: "a quarter of the memory, up to 1536MiB",
+        text: by_machine::members_memory,
+    },
+    help: "The memory for the members of groups, a third for each coordinator. Beyond it, new members are refused; \
+           those over 2 KiB already at half, in an empty group at a quarter. Give all brokers the same.",
+};
+
 pub(crate) static FETCH_BYTES_MAX: Setting<Bytes> = Setting {
     name: "fetch_bytes_max",
     placeholder: "BYTES",
