@@ -21,7 +21,7 @@ mod warm_pages;
 
 pub(crate) use alternation::{Floor, Rounds, Subject, alternate, take_turns};
 pub(crate) use child::{Child, announce, exit_with_parent, measure_processes};
-pub(crate) use cpu_time::{children_of, compiler_seconds};
+pub(crate) use cpu_time::{children_of, compiler_seconds, cpu_seconds};
 pub(crate) use figure::{Bound, Figure, print_json, print_table};
 pub(crate) use hops::{HOPS, profile, profile_every_pass, profile_if_asked};
 pub(crate) use latency::Latencies;
@@ -29,7 +29,7 @@ pub(crate) use machine::Machine;
 pub(crate) use markdown::print_markdown;
 pub(crate) use pass::Pass;
 pub(crate) use pin::{OneProcessor, unpinned_and_pinned};
-pub(crate) use resident::Resident;
+pub(crate) use resident::{Resident, peak_mebibytes};
 pub(crate) use scratch::{Scratch, disk_bytes, target_directory};
 pub(crate) use slow_disk::SlowDisk;
 pub(crate) use statistics::{SplitMix64, Spread};

@@ -56,6 +56,7 @@
 //! | `many-queues` | 50,000 queues; 10,000 connections with a consumer each | none of them | – |
 //! | `moving` | `strand queue import`; listing 10,000 queues | the slower end; RabbitMQ 4 | – |
 //! | `churn` | topics, groups, queues and producers that come and go: memory, files, disk; memory after a drain | an early period | – |
+//! | `limits` | peak memory at the limits of a broker with 1 GiB, and its refusals; CPU of ten times the topics, groups, ids, subjects and versions | a tenth of each count | the copies of a state in a checkpoint |
 //! | `console-lists` | the console's pages with 10,000 topics and groups: time, size; idle CPU and memory | `/healthz` | – |
 //! | `console-load` | produce at a fixed rate beside live readers, idle tabs and searches: p50, p99; `/healthz` | nobody looking | – |
 //! | `versus` | bulk, pipelined, durable and single batches in short passes | the build that `--before` names | – |

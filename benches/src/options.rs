@@ -94,8 +94,8 @@ pub(crate) struct Setup {
     #[arg(long)]
     pub(crate) keys: Option<usize>,
 
-    /// In `keyed`, `keyed-cluster`, `tailing`, `transactions`, `transforms`, `rabbitmq` and `moving`, run only the loads
-    /// whose name contains one of these texts.
+    /// In `keyed`, `keyed-cluster`, `tailing`, `transactions`, `transforms`, `rabbitmq`, `moving` and `limits`, run only the
+    /// loads whose name contains one of these texts.
     #[arg(long, value_name = "TEXT")]
     pub(crate) only: Vec<String>,
 
@@ -110,6 +110,10 @@ pub(crate) struct Setup {
     /// How long `churn` runs its load.
     #[arg(long, default_value_t = 4)]
     pub(crate) minutes: u32,
+
+    /// The counts and budgets of `limits`, in percent of their full size.
+    #[arg(long, default_value_t = 100)]
+    pub(crate) percent: usize,
 
     /// Number of messages in `deep-queue`.
     #[arg(long, default_value_t = 10_000_000)]
@@ -215,6 +219,8 @@ pub(crate) enum Target {
     Moving,
     /// Topics, groups, queues and producers that come and go on three brokers; memory after a drain.
     Churn,
+    /// Peak memory at the limits of a broker with 1 GiB; CPU time of ten times the topics, groups, ids and schemas.
+    Limits,
     /// The console's pages with 10,000 topics and 10,000 groups.
     ConsoleLists,
     /// Produce latency beside the console's live readers, idle tabs and searches.

@@ -20,6 +20,7 @@ mod hibernation;
 mod idle_latency;
 mod instructions;
 mod kafka;
+mod limits;
 mod many_partitions;
 mod many_queues;
 mod memory;
@@ -115,6 +116,7 @@ pub(crate) fn measure(target: Target, setup: &Setup) -> Result<Vec<Figure>> {
         Target::DeepQueue => deep_queue::measure(setup),
         Target::ManyQueues => many_queues::measure(setup),
         Target::Churn => churn::measure(setup),
+        Target::Limits => limits::measure(setup),
         Target::ConsoleLists => console_lists::measure(setup),
         Target::ConsoleLoad => console_load::measure(setup),
         Target::Versus => versus::measure(setup),

@@ -28,6 +28,12 @@ impl Resident {
     }
 }
 
+/// `VmHWM`: the highest `VmRSS` since the process started.
+pub(crate) fn peak_mebibytes(process: u32) -> Result<f64> {
+    let status = fs::read_to_string(format!("/proc/{process}/status"))?;
+    mebibytes(&status, "VmHWM:").context("the process has ended")
+}
+
 fn mebibytes(status: &str, field: &str) -> Option<f64> {
     let value = status.lines().find_map(|line| line.strip_prefix(field))?;
     let kibibytes: f64 = value.trim().strip_suffix(" kB")?.parse().ok()?;
