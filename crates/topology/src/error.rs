@@ -1,5 +1,7 @@
 //! Why a change, a lookup or a message was refused.
 
+mod plain_words;
+
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 

@@ -47,5 +47,5 @@ pub fn topology(error: TopologyError) -> v1::Error {
         TopologyErrorKind::OtherKind => Reason::NameInUse,
         TopologyErrorKind::OverLimit => Reason::TopologyLimit,
     };
-    v1::Error::new(reason, error.text)
+    v1::Error::new(reason, error.in_plain_words())
 }

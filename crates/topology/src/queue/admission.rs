@@ -2,6 +2,7 @@
 //!
 //! The stored arguments differ from the declared ones, which are then kept in `x-strandline-declared`, for
 //! - a stream whose topic has another name: `x-strandline-topic` names it, and the topic's configs hold its limits;
+//! - a stream with `x-consumer-timeout`: replicas of 0.3.0 would refuse that argument, and only listeners read it;
 //! - a quorum queue: its `x-overflow` yields to a policy, and it has a default priority. A queue that was stored without
 //!   one keeps 0, or new messages would overtake its backlog.
 
@@ -111,7 +112,9 @@ impl QueueDeclaration {
     pub fn unused_arguments(&self) -> Vec<String> {
         let is_unused = |key: &[u8], value: &FieldValue| match key {
             b"x-delayed-retry-type" => value.as_str() == Some("returned"),
-            _ => !KnownArgument::exists(key) && !UNCHECKED.map(str::as_bytes).contains(&key),
+            _ => {
+                KnownArgument::named(key).is_none() && !UNCHECKED.map(str::as_bytes).contains(&key)
+            }
         };
         let entries = self.arguments.iter();
         let unused = entries.filter(|(key, value)| is_unused(key, value));
@@ -172,7 +175,11 @@ impl QueueDeclaration {
                 ..
             } if topic.as_str() != &*self.path.name => {
                 arguments = KnownArgument::owning().fold(arguments, |rest, key| rest.without(key));
+                arguments = arguments.without(CONSUMER_TIMEOUT);
                 arguments = arguments.with(TOPIC, topic.as_str().into());
+            }
+            WantedStorage::Stream { .. } if arguments.get(CONSUMER_TIMEOUT).is_some() => {
+                arguments = arguments.without(CONSUMER_TIMEOUT);
             }
             WantedStorage::List if QueueType::of(self)? == QueueType::Quorum => {
                 let priority = FieldValue::U8(QUORUM_PRIORITY_DEFAULT);

@@ -127,7 +127,7 @@ static KNOWN: &[KnownArgument] = &[
     KnownArgument("x-strandline-dead-letters",       QUEUE | POLICY,                   DEAD_LETTERS),
     KnownArgument("x-strandline-held-max",           QUEUE | POLICY,                   POSITIVE),
     // Checked and compared, without effect on a queue's settings.
-    KnownArgument("x-consumer-timeout",              QUEUE | POLICY,                   COUNT),
+    KnownArgument("x-consumer-timeout",              QUEUE | STREAM | POLICY,          COUNT),
     KnownArgument("x-consumer-disconnected-timeout", QUORUM | POLICY,                  COUNT),
     KnownArgument("x-dead-letter-strategy",          QUORUM | POLICY,                  STRATEGY),
     KnownArgument("x-max-in-memory-length",          QUORUM | POLICY,                  COUNT),
@@ -157,8 +157,8 @@ impl KnownArgument {
         owning.map(|known| known.0)
     }
 
-    pub(crate) fn exists(key: &[u8]) -> bool {
-        KNOWN.iter().any(|known| known.0.as_bytes() == key)
+    pub(crate) fn named(key: &[u8]) -> Option<&'static Self> {
+        KNOWN.iter().find(|known| known.0.as_bytes() == key)
     }
 
     /// The argument that a policy's `key` sets.
@@ -173,6 +173,21 @@ impl KnownArgument {
 
     fn has(&self, flag: u8) -> bool {
         self.1 & flag != 0
+    }
+
+    /// The valid values, for people.
+    pub(crate) fn expected(&self) -> String {
+        match self.2 {
+            Integer(i64::MIN, _) => "an integer".to_owned(),
+            Integer(least, i64::MAX) => format!("an integer of at least {least}"),
+            Integer(least, MILLIS_MAX) => format!("{least} ms to 10 years ({MILLIS_MAX} ms)"),
+            Integer(least, most) => format!("an integer from {least} to {most}"),
+            Flag => "true or false".to_owned(),
+            Name => "text".to_owned(),
+            OneOf(values, _) => format!("one of {}", values.join(", ")),
+            Age => "a number above 0 and one of the units Y, M, D, h, m, s, as in 7D".to_owned(),
+            Start => "earliest, latest or a timestamp".to_owned(),
+        }
     }
 
     /// Describes an invalid value in RabbitMQ's words.
