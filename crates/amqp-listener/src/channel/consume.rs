@@ -221,7 +221,7 @@ impl AmqpChannel {
     fn consumer_timeout(&self, queue: &QueueDefinition, of_consumer: Option<Duration>) -> Duration {
         let redeclared = (self.client.declared.lock().timeouts.get(&queue.number)).copied();
         let of_queue =
-            redeclared.or_else(|| millis(&queue.declared.arguments.get(CONSUMER_TIMEOUT)?));
+            redeclared.or_else(|| millis(&queue.declared_arguments().get(CONSUMER_TIMEOUT)?));
         let of_policy = self.client.queues().topology(|topology| {
             let policy = topology.policy_of(queue)?;
             millis(&policy.definition.get("consumer-timeout")?)

@@ -228,7 +228,7 @@ impl AmqpChannel {
             }
             declared => declared?,
         };
-        let stored = queue.declared.arguments.get(CONSUMER_TIMEOUT);
+        let stored = queue.declared_arguments().get(CONSUMER_TIMEOUT);
         let timeouts = &mut self.client.declared.lock().timeouts;
         match stored.as_ref().and_then(millis) == Some(timeout) {
             true => timeouts.remove(&queue.number),

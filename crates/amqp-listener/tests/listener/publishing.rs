@@ -182,11 +182,11 @@ async fn a_message_too_large_for_its_topic_closes_the_channel_with_the_reason() 
     let stage = Stage::open().await;
     let mut client = stage.client().await;
     client.call(declare_typed("s", "stream")).await;
+    let (topic, limit): (_, usize) = (model::TopicName::new("s").unwrap(), 1 << 20);
+    let set = [("max.message.bytes".to_owned(), limit.to_string())].into();
+    let updated = (stage.broker).update_topic(&topic, set, Default::default(), false);
+    updated.await.unwrap();
     // The second fits the limit only without its record's framing.
-    let limit = stage.broker.state(|state| {
-        let topic = state.topic_named(&"s".to_owned().try_into().unwrap());
-        topic.unwrap().config().batch_bytes_max as usize
-    });
     for (bytes, reason) in [
         (2 * limit, "max.message.bytes of topic 's'"),
         (limit - 8, "the limit is"),

@@ -22,6 +22,9 @@ const DERIVED_STEM_BYTES_MAX: usize = 200;
 const SEGMENT_BYTES_MIN: i64 = 64 << 10;
 const SEGMENT_BYTES_MAX: i64 = i32::MAX as i64;
 
+/// A stream takes as much as a list: a message of 16 MiB, with its properties and the batch's overhead.
+const STREAM_BATCH_BYTES_MAX: i64 = 18 << 20;
+
 /// The storage that a declaration asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WantedStorage {
@@ -194,6 +197,7 @@ impl QueueDeclaration {
         let segment = number("x-stream-max-segment-size-bytes");
         let segment = segment.map(|bytes| bytes.clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX));
         let configs = [
+            ("max.message.bytes", Some(STREAM_BATCH_BYTES_MAX)),
             ("retention.ms", Some(retention)),
             ("retention.bytes", number("x-max-length-bytes")),
             ("segment.bytes", segment),

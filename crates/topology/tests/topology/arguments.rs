@@ -211,7 +211,10 @@ fn a_streams_arguments_become_its_topics_configs() {
         }) => format!("{topic} {configs:?}"),
         other => panic!("{other:?}"),
     };
-    assert_eq!(configs(&[]), r#"s {"retention.ms": "-1"}"#);
+    assert_eq!(
+        configs(&[]),
+        r#"s {"max.message.bytes": "18874368", "retention.ms": "-1"}"#
+    );
     let limited = [
         ("x-max-age", "2h".into()),
         ("x-max-length-bytes", 9.into()),
@@ -219,7 +222,7 @@ fn a_streams_arguments_become_its_topics_configs() {
     ];
     assert_eq!(
         configs(&limited),
-        r#"s {"retention.bytes": "9", "retention.ms": "7200000", "segment.bytes": "65536"}"#
+        r#"s {"max.message.bytes": "18874368", "retention.bytes": "9", "retention.ms": "7200000", "segment.bytes": "65536"}"#
     );
     for age in ["", "7", "0s", "-1s", "1w", "s"] {
         assert!(

@@ -286,6 +286,7 @@ async fn letters_whose_target_a_repair_has_lost_wait_with_a_warning() {
 async fn a_letter_that_is_too_large_for_a_stream_stays_alone() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     let stream = TestQueue::declare(&node.queues, "s", &[("x-queue-type", "stream".into())]).await;
+    node.set("s", "max.message.bytes", "1000000").await;
     let relay = relay(&node.queues, "relay", &[]).await;
     pass(&relay, "s", &"x".repeat(2 << 20)).await;
     pass(&relay, "s", "small").await;
