@@ -12,7 +12,8 @@ const BACKOFF: &str = "x-strandline-backoff";
 const BACKOFF_MAX: &str = "x-strandline-backoff-max";
 const DEAD_LETTERS: &str = "x-strandline-dead-letters";
 const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
-/// Lists the arguments that are only defaults, which a policy overrides.
+/// Lists the arguments that are only defaults, which a policy overrides. Even an empty list makes the queue keep dead
+/// letters that have no route.
 const DEFAULTS: &str = "x-strandline-defaults";
 
 /// What a request sets. The topology validates most values.
@@ -78,10 +79,7 @@ impl RequestedArguments {
                 added.push(key);
             }
         }
-        match added.is_empty() {
-            true => table,
-            false => table.with(DEFAULTS, added.join(",").as_str().into()),
-        }
+        table.with(DEFAULTS, added.join(",").as_str().into())
     }
 }
 

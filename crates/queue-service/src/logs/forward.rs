@@ -428,7 +428,7 @@ impl DeadLetterForwarder<'_> {
 }
 
 fn no_route() -> QueueError {
-    let reason = "the dead-letter exchange is missing or has no route for a letter, which `at-least-once` keeps; \
+    let reason = "the dead-letter exchange is missing or has no route for a letter, which waits; \
                   declare the exchange and bind a queue";
     QueueError::refused(reason)
 }

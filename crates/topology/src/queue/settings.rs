@@ -110,10 +110,14 @@ impl Topology {
         is_chosen("x-delivery-limit") || is_chosen("x-strandline-attempts")
     }
 
-    /// Whether a queue's dead letters wait for a route rather than being dropped.
+    /// Whether a queue's dead letters wait for a route rather than being dropped. Unless a strategy is chosen, they do
+    /// if the queue was declared with Strandline's defaults. With AMQP's they are dropped, as in RabbitMQ.
     pub fn keeps_unroutable_letters(&self, queue: &QueueDefinition) -> bool {
         let values = ArgumentsAndPolicy::of(&queue.declared, self.policy_of(queue));
-        values.text("x-dead-letter-strategy").as_deref() == Some("at-least-once")
+        match values.text("x-dead-letter-strategy") {
+            Some(strategy) => &*strategy == "at-least-once",
+            None => queue.declared_arguments().get(DEFAULTS).is_some(),
+        }
     }
 }
 

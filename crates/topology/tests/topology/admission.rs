@@ -354,3 +354,81 @@ fn a_vhosts_default_type_applies_to_new_durable_lists_without_one() {
         assert_eq!(again, Ok(QueueAdmission::Existing(topology.get(name))));
     }
 }
+
+#[test]
+fn a_stream_takes_a_consumer_timeout_which_replicas_do_not_see() {
+    let mut topology = Topology::default();
+    for name in ["plain", "app:events"] {
+        let timed = |timeout| typed(name, "stream", &[("x-consumer-timeout", timeout)]);
+        assert_eq!(
+            verdict(&topology, &timed("soon".into())),
+            Err(InvalidArgument)
+        );
+        let stream = admit(&mut topology, &timed(5.into()));
+        assert_eq!(stream.declared.arguments.get("x-consumer-timeout"), None);
+        assert_eq!(stream.declared_arguments(), timed(5.into()).arguments);
+        assert_eq!(verdict(&topology, &timed(5.into())), Ok(false));
+        assert_eq!(verdict(&topology, &typed(name, "stream", &[])), Ok(false));
+    }
+}
+
+#[test]
+fn only_with_the_defaults_of_amqp_is_a_letter_without_a_route_dropped() {
+    let own = || ("x-strandline-defaults", FieldValue::from(""));
+    let strategy = |name: &str| ("x-dead-letter-strategy", FieldValue::from(name));
+    for (arguments, keeps) in [
+        (vec![], false),
+        (vec![("x-overflow", "drop-head".into())], false),
+        (vec![strategy("at-least-once")], true),
+        (vec![own()], true),
+        (vec![own(), strategy("at-most-once")], false),
+    ] {
+        let mut topology = Topology::default();
+        let queue = admit(&mut topology, &typed("q", "quorum", &arguments));
+        assert_eq!(
+            topology.keeps_unroutable_letters(&queue),
+            keeps,
+            "{arguments:?}"
+        );
+    }
+}
+
+#[test]
+fn a_refusal_says_in_plain_words_what_is_valid() {
+    let mut topology = Topology::default();
+    for (key, value, end) in [
+        (
+            "x-message-ttl",
+            FieldValue::I64(691_200_000_000),
+            "0 ms to 10 years (315360000000 ms), not 691200000000",
+        ),
+        ("x-max-priority", 256.into(), "from 0 to 255, not 256"),
+        ("x-max-length", "9".into(), "an integer of at least 0"),
+        ("x-dead-letter-exchange", 1.into(), "expected text"),
+        (
+            "x-overflow",
+            "drop".into(),
+            "reject-publish, reject-publish-dlx",
+        ),
+        (
+            "x-dead-letter-routing-key",
+            "k".into(),
+            "it needs 'x-dead-letter-exchange'",
+        ),
+        (
+            "x-max-age",
+            "1h".into(),
+            "the type classic does not take it",
+        ),
+    ] {
+        let refusal = topology.admit_queue(&queue("a: b", &[(key, value)]));
+        let text = refusal.unwrap_err().in_plain_words();
+        assert!(text.contains(key) && text.ends_with(end), "{text}");
+    }
+    let change = SetPolicy(policy("p", "", &[("expires", 0.into())]));
+    let text = topology.apply(&change).unwrap_err().in_plain_words();
+    assert!(
+        text.ends_with("'expires': expected 1 ms to 10 years (315360000000 ms), not 0"),
+        "{text}"
+    );
+}
