@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use boxed::boxed;
 use futures_util::future::try_join_all;
+use metadata::format::SAFE_DEFAULTS_SINCE;
 use model::PartitionIndex;
-use queues::{MessageId, MessageRun, QueueOperation};
+use queues::{MessageId, MessageRun, OperationReply, QueueOperation};
 use topology::QueueDefinition;
 
 use crate::logs::{LogPoint, QueueLogId};
-use crate::operate::check_not_stream;
+use crate::operate::{check_not_stream, refused};
 use crate::{DeadLetter, QueueError, QueueService};
 
 /// The runs of dead letters that one command redrives.
@@ -17,6 +18,27 @@ const REDRIVE_RUNS_MAX: u32 = 5_000;
 
 /// Dead letters by partition and id; `None` selects all.
 type Selection<'a> = Option<&'a [(PartitionIndex, MessageId)]>;
+
+/// The dead letters that a selection names in one log; `None` is all.
+type SelectedRuns = Option<Vec<MessageRun>>;
+
+/// What a redrive has done.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RedriveOutcome {
+    /// The dead letters that are ready again.
+    pub messages: u64,
+    /// Whether others stay dead, because they would exceed the queue's length limit.
+    pub is_full: bool,
+}
+
+impl RedriveOutcome {
+    fn plus(self, other: Self) -> Self {
+        Self {
+            messages: self.messages + other.messages,
+            is_full: self.is_full || other.is_full,
+        }
+    }
+}
 
 impl QueueService {
     /// Dead letters by partition and id, from `from` (inclusive). Only an empty page means that there are no more.
@@ -49,20 +71,50 @@ impl QueueService {
         Ok(Vec::new())
     }
 
-    /// Makes dead letters ready again with all their attempts, and returns their number.
+    /// Makes dead letters ready again with all their attempts, as many as the queue's length limits allow.
     #[boxed]
     pub async fn redrive(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
         which: Selection<'_>,
-    ) -> Result<u64, QueueError> {
-        if which.is_some() {
-            return self.with_dead(queue, which, QueueOperation::Redrive).await;
+    ) -> Result<RedriveOutcome, QueueError> {
+        let selected = self.selected_runs(queue, which)?;
+        if has_length_limit(queue) {
+            let raised = self.broker.require_format(SAFE_DEFAULTS_SINCE).await;
+            raised.map_err(QueueError::FormatNotRaised)?;
         }
-        check_not_stream(queue, "dead letters")?;
-        let logs = self.logs_of(queue)?;
-        let counts = try_join_all(logs.iter().map(|log| self.redrive_all_in(log, queue))).await?;
-        Ok(counts.into_iter().sum())
+        let mut redrives = Vec::new();
+        for (log, runs) in selected {
+            redrives.push(async move {
+                match runs {
+                    Some(runs) => self.redrive_runs(&log, queue, runs).await,
+                    None => self.redrive_all_in(&log, queue).await,
+                }
+            });
+        }
+        let outcomes = try_join_all(redrives).await?.into_iter();
+        Ok(outcomes.fold(RedriveOutcome::default(), RedriveOutcome::plus))
+    }
+
+    async fn redrive_runs(
+        self: &Arc<Self>,
+        log: &QueueLogId,
+        queue: &Arc<QueueDefinition>,
+        runs: Vec<MessageRun>,
+    ) -> Result<RedriveOutcome, QueueError> {
+        let operation = match has_length_limit(queue) {
+            true => QueueOperation::RedriveWithinLimits(Some(runs)),
+            false => QueueOperation::Redrive(Some(runs)),
+        };
+        let ticket = self.queue_link(log).submit(queue, operation);
+        ticket.wait().await;
+        let (messages, is_full) = match ticket.reply()? {
+            OperationReply::Count(count) => (count, false),
+            OperationReply::Redriven { count, is_full } => (count, is_full),
+            OperationReply::Refused(refusal) => return Err(refused(queue, refusal)),
+            _ => (0, false),
+        };
+        Ok(RedriveOutcome { messages, is_full })
     }
 
     /// Redrives in pieces, so that the log's other queues go on. A letter that dies again meanwhile stays dead.
@@ -70,14 +122,12 @@ impl QueueService {
         self: &Arc<Self>,
         log: &QueueLogId,
         queue: &Arc<QueueDefinition>,
-    ) -> Result<u64, QueueError> {
-        let redrive =
-            |which| self.operate(queue, vec![(log.clone(), QueueOperation::Redrive(which))]);
+    ) -> Result<RedriveOutcome, QueueError> {
         self.queue_link(log).flushed().await;
-        let (mut from, mut total) = (MessageId(0), 0);
+        let (mut from, mut total) = (MessageId(0), RedriveOutcome::default());
         // No message has a higher id.
         let last = MessageId(self.offset_in(log, LogPoint::End).await?.get());
-        while from < last {
+        while from < last && !total.is_full {
             let end = self
                 .after_dead_runs(log, queue.number, from, REDRIVE_RUNS_MAX)
                 .await?;
@@ -88,7 +138,7 @@ impl QueueService {
                     first: MessageId(first),
                     count: u32::try_from(end.0 - first).unwrap_or(u32::MAX),
                 });
-            total += redrive(Some(runs.collect())).await?;
+            total = total.plus(self.redrive_runs(log, queue, runs.collect()).await?);
             from = end;
         }
         Ok(total)
@@ -101,27 +151,32 @@ impl QueueService {
         queue: &Arc<QueueDefinition>,
         which: Selection<'_>,
     ) -> Result<u64, QueueError> {
-        self.with_dead(queue, which, QueueOperation::RemoveDead)
-            .await
+        let selected = self.selected_runs(queue, which)?.into_iter();
+        let removals = selected.map(|(log, runs)| (log, QueueOperation::RemoveDead(runs)));
+        self.operate(queue, removals.collect()).await
     }
 
-    async fn with_dead(
-        self: &Arc<Self>,
-        queue: &Arc<QueueDefinition>,
+    /// Leaves out the logs in which nothing is selected.
+    fn selected_runs(
+        &self,
+        queue: &QueueDefinition,
         which: Selection<'_>,
-        operation: fn(Option<Vec<MessageRun>>) -> QueueOperation,
-    ) -> Result<u64, QueueError> {
+    ) -> Result<Vec<(QueueLogId, SelectedRuns)>, QueueError> {
         check_not_stream(queue, "dead letters")?;
-        let mut operations = Vec::new();
+        let mut selected = Vec::new();
         for log in self.logs_of(queue)? {
             let runs = which.map(|which| -> Vec<_> {
                 let here = which.iter().filter(|(at, _)| *at == log.partition);
                 here.map(|(_, id)| MessageRun::one(*id)).collect()
             });
             if runs.as_ref().is_none_or(|runs| !runs.is_empty()) {
-                operations.push((log, operation(runs)));
+                selected.push((log, runs));
             }
         }
-        self.operate(queue, operations).await
+        Ok(selected)
     }
+}
+
+fn has_length_limit(queue: &QueueDefinition) -> bool {
+    queue.settings.length_max.is_some() || queue.settings.bytes_max.is_some()
 }

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use boxed::boxed;
 use metadata::Command;
-use queues::{OperationRefusal, QueueOperation};
-use topology::{QueueDefinition, QueueStorage, TopologyChange};
+use metadata::format::SAFE_DEFAULTS_SINCE;
+use queues::{DeadLetterPolicy, OperationRefusal, QueueCounts, QueueOperation};
+use topology::{QueueDefinition, QueueStorage, TopologyChange, TopologyErrorKind};
 
 use crate::operate::{check_not_stream, is_stream, refused};
 use crate::{QueueError, QueueService};
@@ -17,8 +18,18 @@ const DELETE: QueueOperation = QueueOperation::Delete {
     if_empty: false,
 };
 
+/// Which messages keep a queue from being empty, and count as deleted with it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CountedMessages {
+    /// The ready and delayed ones, as in RabbitMQ.
+    Waiting,
+    /// Also the held ones and the dead letters.
+    All,
+}
+
 impl QueueService {
-    /// Deletes a queue, and the topic that a stream has created. Returns how many messages were waiting.
+    /// Deletes a queue as AMQP does, and the topic that a stream has created. Returns how many messages were waiting.
+    /// With `if_empty`, a queue that keeps dead letters must have no message in any state.
     #[boxed]
     pub async fn delete_queue(
         self: &Arc<Self>,
@@ -26,8 +37,43 @@ impl QueueService {
         if_unused: bool,
         if_empty: bool,
     ) -> Result<u64, QueueError> {
+        let keeps_letters = match queue.settings.dead_letters {
+            DeadLetterPolicy::Keep => true,
+            DeadLetterPolicy::Forward => self.topology(|it| it.keeps_unroutable_letters(queue)),
+            DeadLetterPolicy::Discard => false,
+        };
+        let counted = match if_empty && keeps_letters {
+            true => CountedMessages::All,
+            false => CountedMessages::Waiting,
+        };
+        self.delete_counting(counted, queue, if_unused, if_empty)
+            .await
+    }
+
+    /// Like [`Self::delete_queue`], but held messages and dead letters always count, for `if_empty` and in the result.
+    #[boxed]
+    pub async fn delete_queue_counting_all(
+        self: &Arc<Self>,
+        queue: &Arc<QueueDefinition>,
+        if_unused: bool,
+        if_empty: bool,
+    ) -> Result<u64, QueueError> {
+        self.delete_counting(CountedMessages::All, queue, if_unused, if_empty)
+            .await
+    }
+
+    async fn delete_counting(
+        self: &Arc<Self>,
+        counted: CountedMessages,
+        queue: &Arc<QueueDefinition>,
+        if_unused: bool,
+        if_empty: bool,
+    ) -> Result<u64, QueueError> {
         self.await_forwarding(&[queue.number]).await;
-        let waiting = match self.check_deletable(queue, if_unused, if_empty).await {
+        let messages = match self
+            .check_deletable(counted, queue, if_unused, if_empty)
+            .await
+        {
             Err(QueueError::Deleted { .. }) => 0,
             checked => checked?,
         };
@@ -47,13 +93,14 @@ impl QueueService {
                 self.queue_link(&log).submit(queue, DELETE);
             }
         }
-        Ok(waiting)
+        Ok(messages)
     }
 
-    /// Checks the conditions and counts the waiting messages. A list that meets a condition is closed in the same step,
-    /// so that it confirms no further message.
+    /// Checks the conditions and counts the messages. A list that meets a condition is closed in the same step, so that
+    /// it confirms no further message.
     async fn check_deletable(
         self: &Arc<Self>,
+        counted: CountedMessages,
         queue: &Arc<QueueDefinition>,
         if_unused: bool,
         if_empty: bool,
@@ -67,23 +114,34 @@ impl QueueService {
         if if_empty && crate::intake::has_records(self, queue).await? {
             return Err(refused(queue, OperationRefusal::NotEmpty));
         }
-        let has_condition = if_unused || if_empty;
-        if has_condition && queue.topic().is_none() {
-            let close = QueueOperation::Delete {
-                if_unused,
-                if_empty,
-            };
-            return self.operate_everywhere(queue, close).await;
-        }
         let counts = self.queue_status(queue).await?.total;
-        let waiting = counts.ready + counts.delayed;
+        let others = match counted {
+            CountedMessages::Waiting => 0,
+            CountedMessages::All => counts.held + counts.dead,
+        };
+        let messages = counts.ready + counts.delayed + others;
         if if_unused && counts.consumers > 0 {
             return Err(refused(queue, OperationRefusal::InUse));
         }
-        if if_empty && waiting > 0 {
-            return Err(refused(queue, OperationRefusal::NotEmpty));
+        if if_empty && messages > 0 {
+            return Err(match counted {
+                CountedMessages::Waiting => refused(queue, OperationRefusal::NotEmpty),
+                CountedMessages::All => not_drained(queue, &counts),
+            });
         }
-        Ok(waiting)
+        if !(if_unused || if_empty) || queue.topic().is_some() {
+            return Ok(messages);
+        }
+        // A deletion is no reason to raise the format. Below it, only the count above sees held and dead messages.
+        let can_drain = self.broker.metadata_version() >= SAFE_DEFAULTS_SINCE;
+        let close = match if_empty && counted == CountedMessages::All && can_drain {
+            true => QueueOperation::DeleteIfDrained { if_unused },
+            false => QueueOperation::Delete {
+                if_unused,
+                if_empty,
+            },
+        };
+        Ok(self.operate_everywhere(queue, close).await? + others)
     }
 
     /// Drops the messages that are not held, and returns their number. A window's records stay in their topic.
@@ -95,4 +153,20 @@ impl QueueService {
         check_not_stream(queue, "purging")?;
         self.operate_everywhere(queue, QueueOperation::Purge).await
     }
+}
+
+fn not_drained(queue: &QueueDefinition, counts: &QueueCounts) -> QueueError {
+    let QueueCounts {
+        ready,
+        delayed,
+        held,
+        dead,
+        ..
+    } = counts;
+    let text = format!(
+        "{} is not empty: it has {ready} ready, {delayed} delayed, {held} held and {dead} dead messages; \
+         remove them first, or delete it without that condition",
+        queue.path()
+    );
+    QueueError::of_kind(TopologyErrorKind::InUse, text)
 }

@@ -51,6 +51,7 @@ pub use connections::{
     DirectReplyMemory, QueueConnection, QueueConnectionDetails, QueueConnectionEvent,
 };
 pub use consumers::{ConsumerAttachments, ConsumerDetails, HeldMessages, ListedConsumer};
+pub use dead_letters::RedriveOutcome;
 pub use error::QueueError;
 pub use import::ImportPosition;
 pub use logs::{DeadLetter, QueueStats, SessionLosses};

@@ -132,6 +132,13 @@ pub enum QueueOperation {
         /// The records; may be none.
         run: EnqueueRun,
     },
+    /// Like `Delete` with `if_empty`, but a held message or a dead letter refuses it too. It needs metadata format 15.
+    DeleteIfDrained {
+        /// Also refuse if it has a consumer.
+        if_unused: bool,
+    },
+    /// Like `Redrive`, for as many as the length limits allow. Replies `Redriven`. It needs metadata format 15.
+    RedriveWithinLimits(Option<Vec<MessageRun>>),
 }
 
 /// Consecutive records of a batch with the same attributes.

@@ -59,6 +59,13 @@ pub enum OperationReply {
     Settled(Vec<(MessageRun, LeaseFault)>),
     /// It had no effect.
     Refused(OperationRefusal),
+    /// Dead messages are ready again.
+    Redriven {
+        /// Their number.
+        count: u64,
+        /// Whether others stay dead, because they would exceed a length limit.
+        is_full: bool,
+    },
 }
 
 /// Why a lease cannot be settled.

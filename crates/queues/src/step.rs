@@ -68,6 +68,7 @@ impl QueueStep<'_> {
                 if_unused,
                 if_empty,
             } => self.delete(*if_unused, *if_empty),
+            Op::DeleteIfDrained { if_unused } => self.delete_if_drained(*if_unused),
             // The leader forwards the dead letters of an unused queue until it is deleted.
             Op::RemoveDead(which) if !self.queue.is_unused || self.queue.dead.count() > 0 => {
                 let count = for_dead(which.as_deref(), |ids| self.drop_dead(ids));
@@ -101,6 +102,7 @@ impl QueueStep<'_> {
                 let count = for_dead(which.as_deref(), |ids| self.redrive(ids));
                 Ok(OperationReply::Count(count))
             }
+            Op::RedriveWithinLimits(which) => Ok(self.redrive_within_limits(which.as_deref())),
             Op::ResetWindow(to) => self.reset_window(*to),
             Op::PassGap(gap) => self.pass_gap(gap),
         }
@@ -181,6 +183,25 @@ impl QueueStep<'_> {
             }));
         }
         count
+    }
+
+    fn redrive_within_limits(&mut self, which: Option<&[MessageRun]>) -> OperationReply {
+        let mut is_full = false;
+        let count = for_dead(which, |ids| {
+            let mut count = 0;
+            loop {
+                let Some(run) = self.queue.dead.within(ids.clone()).next() else {
+                    return count;
+                };
+                let fitting = run.head(self.capacity_for(run.state.message.size));
+                if fitting.count == 0 {
+                    is_full = true;
+                    return count;
+                }
+                count += self.redrive(fitting.ids());
+            }
+        });
+        OperationReply::Redriven { count, is_full }
     }
 
     fn notice(&mut self, consumer: ConsumerKey) -> &mut ConsumerNotice {

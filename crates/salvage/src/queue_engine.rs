@@ -168,9 +168,10 @@ impl SalvageEngine {
                 }
                 // A lost consumer or message may have refused it. If none did, the topology has deleted the queue.
                 QueueOperation::Delete {
-                    if_unused,
-                    if_empty,
-                } if *if_unused || *if_empty => {
+                    if_unused: true, ..
+                }
+                | QueueOperation::Delete { if_empty: true, .. }
+                | QueueOperation::DeleteIfDrained { .. } => {
                     operations.push((number, QueueOperation::Skip));
                     continue;
                 }

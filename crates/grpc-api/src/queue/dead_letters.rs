@@ -65,7 +65,16 @@ impl QueueRpcService {
         let name = audited(&queue.declared);
         let change = caller.begin_change(format!("redrove dead letters of {name}"));
         let done = self.queues.redrive(&queue, which.as_deref()).await;
-        let messages = count(change.finish_with(done.map_err(failure::queue))?);
+        let done = change.finish_with(done.map_err(failure::queue))?;
+        let messages = count(done.messages);
+        if done.is_full {
+            let text = format!(
+                "redrove {messages} of the dead letters; the others stay, because they would exceed the length limit \
+                 of {}. Consume messages or raise the limit, then redrive again",
+                queue.path()
+            );
+            return Err(v1::Error::new(rpc::Reason::QueueFull, text).with("messages", messages));
+        }
         Ok(v1::RedriveResponse { messages })
     }
 

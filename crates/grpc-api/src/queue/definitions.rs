@@ -52,9 +52,9 @@ impl QueueRpcService {
             caller.charge_topic_change(1)?;
         }
         let change = caller.begin_change(format!("deleted {}", audited(&queue.declared)));
-        let deleted = self
-            .queues
-            .delete_queue(&queue, request.if_unused, request.if_empty);
+        let deleted =
+            self.queues
+                .delete_queue_counting_all(&queue, request.if_unused, request.if_empty);
         let messages = count(change.finish_with(deleted.await.map_err(failure::queue))?);
         Ok(v1::DeleteQueueResponse { messages })
     }

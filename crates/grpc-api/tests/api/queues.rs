@@ -1,5 +1,6 @@
 //! The service `Queue`: definitions and sending. The helpers here serve its other files and `exchanges` too.
 
+mod kept;
 mod leases;
 mod peek;
 mod receive;
@@ -357,7 +358,8 @@ async fn purging_spares_held_messages_and_deleting_can_be_conditional() {
     let purged = api.purge_queue(of_q!(PurgeQueueRequest)).await;
     assert_eq!(purged.unwrap().into_inner().messages, 2);
     assert_eq!(stage.counts().await.held, 1);
-    api.delete_queue(of_q!(DeleteQueueRequest)).await.unwrap();
+    let deleted = api.delete_queue(of_q!(DeleteQueueRequest)).await;
+    assert_eq!(deleted.unwrap().into_inner().messages, 1);
     assert_eq!(
         reason(api.delete_queue(of_q!(DeleteQueueRequest)).await),
         "UNKNOWN_QUEUE"

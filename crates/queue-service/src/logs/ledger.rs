@@ -358,7 +358,7 @@ impl LinkLedger {
                         self.holding.insert(one.queue, now);
                     }
                 }
-                (QueueOperation::Delete { .. }, _)
+                (QueueOperation::Delete { .. } | QueueOperation::DeleteIfDrained { .. }, _)
                 | (_, OperationReply::Refused(OperationRefusal::UnknownQueue)) => {
                     if let Some(session) = &mut self.session {
                         session.configured.remove(&one.queue);

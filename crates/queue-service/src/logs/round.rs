@@ -212,10 +212,10 @@ impl LinkRound {
             _ => 0..0,
         };
         // Only a changed policy, which may lower a limit, sends a `Configure` of its own.
-        use QueueOperation::{Configure, Delete, Purge, RemoveDead};
+        use QueueOperation::{Configure, Delete, DeleteIfDrained, Purge, RemoveDead};
         self.frees_space |= matches!(
             operation,
-            Purge | Delete { .. } | RemoveDead(None) | Configure { .. }
+            Purge | Delete { .. } | DeleteIfDrained { .. } | RemoveDead(None) | Configure { .. }
         );
         self.is_transient &= definition.is_some_and(|it| may_lose(it, is_delivery(&operation)));
         let added = RoundOperation::new(queue, operation, needs_batch);
@@ -469,7 +469,9 @@ pub(super) fn split_off<R: Copy>(
 pub(super) fn operation_bytes(operation: &QueueOperation) -> usize {
     let runs = match operation {
         QueueOperation::Settle(runs, _) => runs.len(),
-        QueueOperation::RemoveDead(Some(runs)) | QueueOperation::Redrive(Some(runs)) => runs.len(),
+        QueueOperation::RemoveDead(Some(runs))
+        | QueueOperation::Redrive(Some(runs))
+        | QueueOperation::RedriveWithinLimits(Some(runs)) => runs.len(),
         _ => 0,
     };
     OPERATION_BYTES + runs * RUN_BYTES

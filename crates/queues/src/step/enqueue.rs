@@ -114,6 +114,14 @@ impl QueueStep<'_> {
         }
     }
 
+    /// How many more messages of this size the length limits allow.
+    pub(super) fn capacity_for(&self, size: u32) -> u64 {
+        let settings = &self.queue.settings;
+        let free = |limit: Option<u64>, used: u64| limit.unwrap_or(u64::MAX).saturating_sub(used);
+        let by_bytes = free(settings.bytes_max, self.queue.bytes()).checked_div(size.into());
+        free(settings.length_max, self.queue.list_length()).min(by_bytes.unwrap_or(u64::MAX))
+    }
+
     /// Returns the end of the ids that were accepted.
     fn admit(&mut self, run: ReadyRun) -> u64 {
         let (message, due) = (run.state, run.state.since);

@@ -109,6 +109,13 @@ impl QueueStep<'_> {
         Ok(OperationReply::Count(count))
     }
 
+    pub(super) fn delete_if_drained(&mut self, if_unused: bool) -> OperationResult {
+        if self.queue.held.count() + self.queue.dead.count() > 0 {
+            return Err(OperationRefusal::NotEmpty);
+        }
+        self.delete(if_unused, true)
+    }
+
     /// Dead messages below the new start stay; the others become unread.
     pub(super) fn reset_window(&mut self, to: Option<Offset>) -> OperationResult {
         let window = self.queue.window.as_mut();

@@ -294,3 +294,37 @@ fn a_list_takes_records_only_at_its_mark_and_moves_it_past_those_it_takes() {
         assert_eq!(log.counts().ready, ready);
     }
 }
+
+#[test]
+fn a_list_is_drained_only_without_waiting_held_and_dead_messages() {
+    let mut log = TestLog::list(|_| {});
+    let close = Op::DeleteIfDrained { if_unused: false };
+    let not_empty = Reply::Refused(Refusal::NotEmpty);
+    log.enqueue(plain(1));
+    assert_eq!(log.op(close.clone()), not_empty);
+    log.take(1);
+    assert_eq!(log.op(close.clone()), not_empty);
+    log.settle(lease(0, 1, 1), Settlement::Reject);
+    assert_eq!(log.states(), [0, 0, 0, 1]);
+    assert_eq!(log.op(close.clone()), not_empty);
+    log.op(Op::RemoveDead(None));
+    assert_eq!(log.op(close), Reply::Count(0));
+    let closed = Reply::Refused(Refusal::UnknownQueue);
+    assert_eq!(log.enqueue(plain(1)), closed);
+}
+
+#[test]
+fn a_redrive_stops_at_each_length_limit() {
+    for (length_max, bytes_max) in [(Some(3), None), (None, Some(39))] {
+        let mut log = TestLog::list(|it| (it.length_max, it.bytes_max) = (length_max, bytes_max));
+        log.enqueue(plain(7));
+        log.take(2);
+        assert_eq!(log.states(), [1, 0, 2, 4]);
+        for is_full in [true, false] {
+            let reply = log.op(Op::RedriveWithinLimits(None));
+            assert_eq!(reply, Reply::Redriven { count: 2, is_full });
+            assert_eq!(log.counts().ready, 3);
+            log.take(2);
+        }
+    }
+}

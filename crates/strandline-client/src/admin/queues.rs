@@ -129,8 +129,8 @@ impl Admin {
         self.checked(wire::count("messages", answer.messages))
     }
 
-    /// Deletes a queue, and returns the number of its messages that were not held. With `if_unused` a consumer, and
-    /// with `if_empty` such a message, makes it fail with `STILL_IN_USE`.
+    /// Deletes a queue, and returns the number of its messages, including held ones and dead letters. With `if_unused` a
+    /// consumer, and with `if_empty` any such message, makes it fail with `STILL_IN_USE`.
     pub async fn delete_queue(
         &self,
         name: &str,

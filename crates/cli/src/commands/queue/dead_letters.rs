@@ -22,7 +22,8 @@ Examples:
   strand queue dead-letters mail --delete --all        asks first, on a terminal";
 
 const REDRIVE_HELP: &str = "\
-The messages start again at attempt 1, without a time to live.
+The messages start again at attempt 1, without a time to live. Those that would exceed the queue's length limit stay \
+dead, and the command then fails with QUEUE_FULL.
 
 Examples:
   strand queue redrive mail 0-17 0-18

@@ -32,7 +32,7 @@ pub(super) struct DeleteQueueArgs {
     /// Only if it has no consumer
     #[arg(long)]
     if_unused: bool,
-    /// Only if it has no ready or delayed message
+    /// Only if it has no message: ready, delayed, held or dead
     #[arg(long)]
     if_empty: bool,
     /// Do not ask for confirmation

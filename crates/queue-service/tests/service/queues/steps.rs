@@ -67,7 +67,11 @@ async fn many_messages_are_settled_and_redriven_by_several_commands() {
     let settled = commands();
     assert!(settled > before);
     assert_eq!(
-        node.queues.redrive(&queue.queue, None).await.unwrap(),
+        node.queues
+            .redrive(&queue.queue, None)
+            .await
+            .unwrap()
+            .messages,
         22_500
     );
     queue.reaches((22_500, 22_500, 0)).await;
