@@ -4,6 +4,7 @@
 //! <data>/strandline        the identity: format, disk id, broker, start counter, cluster, replica, epoch
 //! <data>/strandline.lock   locked by the running broker, holds its process id
 //! <data>/closed            exists while the cluster is closed
+//! <data>/loopback          exists after a start on loopback without `--insecure`
 //! <data>/damaged/<n>/      the files that the n-th offline repair has replaced, and its report
 //! <data>/admin.sock        the admin socket of the running broker
 //! <data>/…                 votes, logs, journals: replication's and segment-log's
@@ -14,6 +15,7 @@ mod closed;
 mod error;
 mod identity;
 mod lock;
+mod loopback;
 mod repair;
 mod stored;
 
@@ -224,7 +226,7 @@ fn refuse_foreign(path: &Path) -> Result<(), DirectoryError> {
         let name = name.to_string_lossy().into_owned();
         match name.as_str() {
             IDENTITY_FILE => return Ok(()),
-            "lost+found" | LOCK_FILE | "strandline.tmp" => {}
+            "lost+found" | LOCK_FILE | loopback::LOOPBACK_FILE | "strandline.tmp" => {}
             _ => strangers.push(name),
         }
     }

@@ -1,4 +1,4 @@
-//! Refuses a start that would expose a new cluster by accident, and logs how a started broker is protected.
+//! Refuses a start that would expose an open cluster by accident, and logs how a started broker is protected.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -34,6 +34,17 @@ pub enum ExposureError {
         setting: &'static str,
         address: SocketAddr,
     },
+    /// An open cluster that has only been on loopback would be open to other machines. A key does not close it.
+    #[error(
+        "{setting} = {address} is reachable from other machines, and any client could read and delete everything: \
+         the cluster is open, and this broker has listened only on loopback. To secure the cluster, start it on \
+         loopback, create users and run `strand security close`. To let every client in, start once with \
+         `strand broker --insecure`"
+    )]
+    LeavesLoopback {
+        setting: &'static str,
+        address: SocketAddr,
+    },
     /// The other brokers of a closed cluster would refuse this one.
     #[error(
         "the data directory assumes a closed cluster, whose brokers accept only those with the cluster key; start \
@@ -61,10 +72,6 @@ pub(crate) fn check_start(
             return Err(ExposureError::Unprotected { setting, address }.into());
         }
         directory.record_closed(has_key && !insecure)?;
-        // It fails for a volume that belongs to another user, who decides its mode.
-        if has_key && let Err(error) = hide_from_other_users(&settings.data) {
-            tracing::debug!(%error, "cannot change the mode of the data directory");
-        }
     } else if insecure && !directory.was_ever_registered() {
         // The file holds only the assumption of an earlier start.
         directory.record_closed(false)?;
@@ -74,13 +81,34 @@ pub(crate) fn check_start(
         let file = settings.data.join(CLOSED_FILE);
         return Err(ExposureError::ClosedWithoutKey { file }.into());
     }
+    if let Some(&ExposedListener { setting, address }) = exposed.first()
+        && !assume_closed
+        && !insecure
+        && directory.is_kept_to_loopback()?
+    {
+        return Err(ExposureError::LeavesLoopback { setting, address }.into());
+    }
+    // A broker must start on a full disk too. The next start tries again.
+    if let Err(error) = directory.keep_to_loopback(exposed.is_empty() && !insecure) {
+        tracing::warn!(%error, "cannot record in the data directory whether the broker listens only on loopback");
+    }
+    // It fails for a volume that belongs to another user, who decides its mode.
+    if let Err(error) = hide_from_other_users(&settings.data) {
+        tracing::warn!(
+            %error,
+            "other users of this machine can read the data directory; have its owner run `chmod o-rwx` on it"
+        );
+    }
     Ok(assume_closed)
 }
 
 /// Records and password verifiers are stored in the clear. The group keeps its access, for backups.
 fn hide_from_other_users(directory: &Path) -> io::Result<()> {
     let mode = fs::metadata(directory)?.permissions().mode();
-    fs::set_permissions(directory, Permissions::from_mode(mode & !0o007))
+    match mode & 0o007 {
+        0 => Ok(()),
+        _ => fs::set_permissions(directory, Permissions::from_mode(mode & !0o007)),
+    }
 }
 
 /// Logs whether the cluster is closed, what to do first if it has no users, and what an open one exposes.
@@ -136,14 +164,60 @@ mod tests {
     use crate::BrokerArgs;
     use crate::data_directory::ClusterBinding;
 
-    #[test]
-    fn insecure_removes_the_closed_file_only_if_the_directory_was_never_registered() {
-        let flags = [("insecure".to_owned(), std::ffi::OsString::from("true"))];
+    /// A start of a directory that belongs to a cluster from then on. Nothing listens.
+    fn start(data: &Path, flag: &str, is_exposed: bool) -> Result<DataDirectory, RunError> {
+        let mut flags = vec![("data".to_owned(), data.as_os_str().to_owned())];
+        flags.extend((!flag.is_empty()).then(|| (flag.to_owned(), "true".into())));
         let args = BrokerArgs {
-            flags: flags.into(),
+            flags: flags.into_iter().collect(),
             print_config: false,
         };
         let settings = Settings::of(&args, &|_| None).unwrap();
+        let directory = DataDirectory::open(data, 0, &SystemClock).unwrap();
+        let exposed = is_exposed.then(|| ExposedListener {
+            setting: "grpc",
+            address: "0.0.0.0:7700".parse().unwrap(),
+        });
+        check_start(&settings, &directory, exposed.as_slice())?;
+        let promised = ClusterBinding::Promised {
+            cluster: ClusterId::from_bytes([7; 16]),
+            initial_brokers: 3,
+        };
+        directory.join(promised).unwrap();
+        Ok(directory)
+    }
+
+    #[test]
+    fn an_open_directory_leaves_loopback_only_with_consent_and_a_closed_one_without() {
+        let temporary = TempDir::new().unwrap();
+        let data = temporary.path();
+        start(data, "", false).unwrap();
+        for _ in 0..2 {
+            let refusal = start(data, "", true).err().unwrap().to_string();
+            assert!(refusal.contains("only on loopback"), "{refusal}");
+        }
+        start(data, "insecure", true).unwrap();
+        start(data, "", true).unwrap();
+        start(data, "", false).unwrap().record_closed(true).unwrap();
+        start(data, "", true).unwrap();
+    }
+
+    #[test]
+    fn every_start_closes_the_directory_to_other_users() {
+        let temporary = TempDir::new().unwrap();
+        let data = temporary.path();
+        for _ in 0..2 {
+            fs::set_permissions(data, Permissions::from_mode(0o755)).unwrap();
+            start(data, "", false).unwrap();
+            assert_eq!(
+                fs::metadata(data).unwrap().permissions().mode() & 0o777,
+                0o750
+            );
+        }
+    }
+
+    #[test]
+    fn insecure_removes_the_closed_file_only_if_the_directory_was_never_registered() {
         for was_registered in [false, true] {
             let temporary = TempDir::new().unwrap();
             let open = || DataDirectory::open(temporary.path(), 0, &SystemClock).unwrap();
@@ -158,10 +232,8 @@ mod tests {
                 first.stored().record_registered().unwrap();
             }
             drop(first);
-            assert_eq!(
-                check_start(&settings, &open(), &[]).unwrap(),
-                was_registered
-            );
+            let second = start(temporary.path(), "insecure", false).unwrap();
+            assert_eq!(second.closed_file().exists(), was_registered);
         }
     }
 }

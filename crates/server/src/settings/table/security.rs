@@ -46,8 +46,8 @@ pub(crate) static INSECURE: Setting<Switch> = Setting {
     placeholder: SWITCH,
     kind: Switch,
     default: Default::Is("false"),
-    help: "Lets a new data directory start open, even beyond loopback or with a cluster key: every client may do \
-           everything. It never opens a closed cluster.",
+    help: "Lets an open data directory start beyond loopback, and a new one start open with a cluster key: every client \
+           may do everything. It never opens a closed cluster.",
 };
 
 pub(crate) static TLS_CERTIFICATE: Setting<FilePath> = Setting {
