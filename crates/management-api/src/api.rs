@@ -23,10 +23,12 @@ use tonic::service::Routes;
 use crate::call::ManagementCall;
 use crate::rates::QueueReadings;
 use crate::reply::{ApiResult, ManagementError};
-use crate::{import, routes};
+use crate::{import, parsed_size, routes};
 
 /// Requests in progress at once.
 const REQUESTS_MAX: usize = 32;
+/// Lists in progress at once. A list is built whole, before the port can count it as an unread response.
+pub(crate) const LISTS_MAX: usize = 4;
 const SLOT_WAIT_MAX: Duration = Duration::from_secs(15);
 const BODY_BYTES_MAX: usize = 1 << 20;
 const DEFINITIONS_BYTES_MAX: usize = 16 << 20;
@@ -68,6 +70,8 @@ pub struct ManagementApi {
     pub(crate) readings: QueueReadings,
     routes: Routes,
     requests: Semaphore,
+    /// Lists wait apart, so that they delay no other request.
+    lists: Semaphore,
     /// A parsed file is large, so one is imported at a time.
     imports: Semaphore,
 }
@@ -80,6 +84,7 @@ impl ManagementApi {
             readings: QueueReadings::default(),
             routes,
             requests: Semaphore::new(REQUESTS_MAX),
+            lists: Semaphore::new(LISTS_MAX),
             imports: Semaphore::new(1),
         }
     }
@@ -132,13 +137,23 @@ impl ManagementApi {
                 .await
                 .map_err(busy)?;
             let file = read(body, DEFINITIONS_BYTES_MAX, "use `strand exchange import`").await?;
+            parsed_size::check_definitions(&file)?;
             return import::run(&call, &file, vhost.first().copied()).await;
+        }
+        if head.method.is_safe() && routes::is_long_list(&path) {
+            let _slot = timeout(SLOT_WAIT_MAX, self.lists.acquire())
+                .await
+                .map_err(busy)?;
+            // Yielding lets the connections that have given way free their responses first.
+            tokio::task::yield_now().await;
+            return routes::answer(&call, &head.method, &path).await;
         }
         let _slot = timeout(SLOT_WAIT_MAX, self.requests.acquire())
             .await
             .map_err(busy)?;
         let body = read(body, BODY_BYTES_MAX, "send less, or publish over AMQP").await?;
         if !body.is_empty() {
+            parsed_size::check_body(&body)?;
             let object = serde_json::from_slice(&body).map(Value::Object);
             call.body = object.map_err(|error| {
                 ManagementError::invalid(format!("the body is no JSON object: {error}"))

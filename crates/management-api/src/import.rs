@@ -20,11 +20,15 @@ const REQUESTS_IN_FLIGHT: usize = 128;
 /// As in AMQP.
 const VHOST_BYTES_MAX: usize = 255;
 
+/// The refusals that the report lists. It counts the others.
+const REFUSALS_MAX: usize = 10_000;
+
 #[derive(Default)]
 struct ImportedDefinitions {
     counts: BTreeMap<&'static str, u64>,
     omissions: ImportOmissions,
     refused: Vec<Value>,
+    more_refused: u64,
     revoked: Vec<Value>,
     first_refusal: Option<ManagementError>,
 }
@@ -60,6 +64,9 @@ pub(crate) async fn run(call: &ManagementCall, file: &[u8], vhost: Option<&str>)
         .err()
         .or(imported.first_refusal);
     let mut report = json!({"imported": imported.counts, "not_imported": imported.omissions.to_json(), "refused": imported.refused, "revoked": imported.revoked});
+    if imported.more_refused > 0 {
+        report["more_refused"] = imported.more_refused.into();
+    }
     match error {
         None if imported.omissions.0.is_empty() && imported.revoked.is_empty() => done(),
         None => Ok(json(&report)),
@@ -128,6 +135,7 @@ impl ImportedDefinitions {
         match outcome {
             Ok(()) => *self.counts.entry(kind.name()).or_default() += 1,
             Err(error) if error.status == StatusCode::SERVICE_UNAVAILABLE => return Err(error),
+            Err(_) if self.refused.len() >= REFUSALS_MAX => self.more_refused += 1,
             Err(error) => {
                 self.refused
                     .push(json!({"kind": kind.name(), "name": name, "error": error.reason}));

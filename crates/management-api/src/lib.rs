@@ -3,7 +3,7 @@
 //! ```text
 //! api ── one request: who may ask, who asks, the body; then routes
 //!   ├─ cluster, connections, vhosts, users, exchanges, bindings, queues, messages, export, import
-//!   └─ call, listing, rates, reply ── what they share
+//!   └─ call, listing, parsed_size, rates, reply ── what they share
 //! ```
 //! Like the console it is a gRPC client inside the process, and knows neither the broker nor sockets. So every right and
 //! limit is that of gRPC. It stores nothing; it only remembers recent counts, for rates.
@@ -18,6 +18,7 @@ mod export;
 mod import;
 mod listing;
 mod messages;
+mod parsed_size;
 mod queues;
 mod rates;
 mod reply;

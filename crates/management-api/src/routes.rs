@@ -60,6 +60,21 @@ pub(crate) fn answer<'a>(
     known.unwrap_or_else(|| ready(absent(method, path)).boxed())
 }
 
+/// Whether reading the path may give megabytes.
+pub(crate) fn is_long_list(path: &[&str]) -> bool {
+    matches!(
+        path,
+        ["connections" | "users" | "permissions"]
+            | ["definitions" | "queues" | "exchanges" | "bindings" | "policies"]
+            | [
+                "definitions" | "queues" | "exchanges" | "bindings" | "policies",
+                _
+            ]
+            | ["vhosts", _, "connections" | "permissions"]
+            | ["exchanges", _, _, "bindings", _]
+    )
+}
+
 fn read<'a>(call: &'a ManagementCall, path: &'a [&'a str]) -> Option<PendingAnswer<'a>> {
     let second = path.get(1).copied();
     Some(match *path {

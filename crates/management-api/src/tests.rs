@@ -8,17 +8,31 @@ use axum::http::{Extensions, Request, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use prost::Message;
 use rpc::v1;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
+use crate::api::LISTS_MAX;
 use crate::{ManagementApi, ManagementSettings};
 
 /// A sender who passes its own checks of rights. The methods without a response here are not allowed.
-fn api(mut responses: Vec<(&'static str, Vec<u8>)>) -> Arc<ManagementApi> {
+fn api(responses: Vec<(&'static str, Vec<u8>)>) -> Arc<ManagementApi> {
+    api_with_stalled(responses, None)
+}
+
+/// With `stalled`, each call of ListQueues is reported there and never answered.
+fn api_with_stalled(
+    mut responses: Vec<(&'static str, Vec<u8>)>,
+    stalled: Option<UnboundedSender<()>>,
+) -> Arc<ManagementApi> {
     let allowed = v1::CheckOwnAccessResponse {
         allowed: vec![true],
     };
     responses.push(("CheckOwnAccess", allowed.encode_to_vec()));
     responses.push(("WhoAmI", Vec::new()));
     let services = Router::new().fallback(move |uri: Uri| async move {
+        if let Some(stalled) = stalled.filter(|_| uri.path().ends_with("ListQueues")) {
+            stalled.send(()).unwrap();
+            std::future::pending::<()>().await;
+        }
         let found = responses.iter().find(|(rpc, _)| uri.path().ends_with(rpc));
         let Some((_, message)) = found else {
             return [("grpc-status", "7")].into_response();
@@ -40,12 +54,12 @@ fn api(mut responses: Vec<(&'static str, Vec<u8>)>) -> Arc<ManagementApi> {
     Arc::new(ManagementApi::new(settings, services.into()))
 }
 
-async fn ask(api: &Arc<ManagementApi>, method: &str, path: &str, body: &'static str) -> Response {
+async fn ask(api: &Arc<ManagementApi>, method: &str, path: &str, body: &str) -> Response {
     let request = Request::builder()
         .method(method)
         .uri(format!("/api/{path}"))
         .header("host", "localhost");
-    let request = request.body(Body::from(body)).unwrap();
+    let request = request.body(Body::from(body.to_owned())).unwrap();
     api.clone().respond(Extensions::new(), false, request).await
 }
 
@@ -116,4 +130,46 @@ async fn definitions_are_not_imported_into_a_vhost_that_cannot_exist() {
         let response = ask(&api, "POST", &format!("definitions/{vhost}/"), file).await;
         assert_eq!(response.status(), StatusCode::NOT_FOUND);
     }
+}
+
+#[tokio::test]
+async fn a_body_of_many_small_objects_is_refused_before_it_is_parsed() {
+    let api = api(Vec::new());
+    let arguments = |objects| format!(r#"{{"a":[{}0]}}"#, r#"{"":0},"#.repeat(objects));
+    let queue = |objects| format!(r#"{{"name":"q","arguments":{}}}"#, arguments(objects));
+    let file = |queues, objects| {
+        format!(
+            r#"{{"queues":[{}]}}"#,
+            vec![queue(objects); queues].join(",")
+        )
+    };
+    for (method, path, body) in [
+        ("PUT", "queues/%2F/q", queue(100_000)),
+        ("POST", "definitions", file(1, 100_000)),
+        ("POST", "definitions", file(100, 1_000)),
+        ("POST", "definitions", file(50_000, 10)),
+    ] {
+        let (status, text) = read(ask(&api, method, path, &body).await).await;
+        assert_eq!(
+            (status.as_u16(), text.contains("so many objects")),
+            (413, true),
+            "{text}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn few_lists_are_built_at_once_and_other_requests_pass_them() {
+    let (stalled, mut begun) = unbounded_channel();
+    let api = api_with_stalled(Vec::new(), Some(stalled));
+    for _ in 0..200 {
+        let api = api.clone();
+        tokio::spawn(async move { ask(&api, "GET", "queues/%2F", "").await });
+    }
+    for _ in 0..LISTS_MAX {
+        begun.recv().await.unwrap();
+    }
+    let other = ask(&api, "GET", "cluster-name", "").await;
+    assert_eq!(other.status(), StatusCode::OK);
+    assert!(begun.is_empty());
 }

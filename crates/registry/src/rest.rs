@@ -59,6 +59,7 @@ pub struct RegistryApi {
     settings: RegistryApiSettings,
     registry: Arc<SchemaRegistry>,
     bodies: Semaphore,
+    lists: Semaphore,
 }
 
 impl RegistryApi {
@@ -68,6 +69,7 @@ impl RegistryApi {
             settings,
             registry,
             bodies: Semaphore::new(BODIES_BYTES_MAX),
+            lists: Semaphore::new(1),
         }
     }
 
@@ -150,6 +152,7 @@ impl RegistryApi {
             .collect();
         let call = RestCall {
             registry: &self.registry,
+            lists: &self.lists,
             caller,
             query: head.uri.query().unwrap_or_default(),
             body,

@@ -7,17 +7,24 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::failure;
 use crate::SchemaRegistry;
 use crate::add::{CONTRACT_BYTES_MAX, NUMBER_MAX, SchemaDraft, contract_text, guid_of, kind_named};
 use crate::error::{RegistryFault, RegistryResult};
+use crate::lookup::REFERENCES_MAX;
 use crate::records::{StoredSchema, VersionReference};
 
 const LIST_BYTES_MAX: usize = 16 << 20;
 
+/// A request keeps the fields of its body while it waits for the catalog.
+const FIELDS_MAX: usize = 100;
+
 pub(super) struct RestCall<'a> {
     pub(super) registry: &'a SchemaRegistry,
+    /// Its one permit is the turn to build a long list.
+    pub(super) lists: &'a Semaphore,
     pub(super) caller: Caller,
     pub(super) query: &'a str,
     pub(super) body: Bytes,
@@ -67,6 +74,14 @@ impl RestCall<'_> {
         move |is_deleted| if is_deleted { also || only } else { !only }
     }
 
+    /// Long lists are built one at a time, so that other requests pass them, and so that the port can drop an unread
+    /// response before the next one takes memory.
+    pub(super) async fn await_turn(&self) -> Option<SemaphorePermit<'_>> {
+        let turn = self.lists.acquire().await.ok();
+        tokio::task::yield_now().await;
+        turn
+    }
+
     /// A JSON array of the items that `offset` and `limit` select.
     pub(super) fn list(&self, items: &mut dyn Iterator<Item = Value>) -> RegistryResult<String> {
         self.list_as(items, &|item| item)
@@ -110,6 +125,12 @@ impl RestCall<'_> {
             serde_json::from_slice(self.body.get(..CONTRACT_BYTES_MAX).unwrap_or(&self.body))
                 .map_err(malformed)?;
         fields.retain(|_, value| !value.is_null());
+        if fields.len() > FIELDS_MAX {
+            return Err(failure(
+                422,
+                format!("the body has more than {FIELDS_MAX} fields"),
+            ));
+        }
         Ok(fields)
     }
 
@@ -120,6 +141,8 @@ impl RestCall<'_> {
             .references
             .into_iter()
             .flatten()
+            // One more than the limit is enough for the refusal.
+            .take(REFERENCES_MAX + 1)
             .map(|it| VersionReference {
                 name: it.name,
                 subject: in_default_context(&it.subject).to_owned(),

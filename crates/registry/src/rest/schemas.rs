@@ -19,6 +19,7 @@ use crate::rights;
 impl RestCall<'_> {
     pub(super) async fn list_subjects(&self) -> RegistryResult<String> {
         self.registry.catalog.catch_up().await?;
+        let _turn = self.await_turn().await;
         let (prefix, shows) = (self.parameter("subjectPrefix"), self.shows());
         let state = self.registry.catalog.state();
         let names = state.subjects_from(&prefix, "").filter(|name| {
@@ -29,6 +30,7 @@ impl RestCall<'_> {
 
     pub(super) async fn list_schemas(&self) -> RegistryResult<String> {
         self.registry.catalog.catch_up().await?;
+        let _turn = self.await_turn().await;
         let prefix = self.parameter("subjectPrefix");
         let (with_deleted, is_latest_only) = (self.flag("deleted"), self.flag("latestOnly"));
         let mut found = Vec::new();
