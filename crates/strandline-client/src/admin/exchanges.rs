@@ -214,7 +214,7 @@ impl Admin {
         self.client.checked(results.into_iter().map(read).collect())
     }
 
-    /// Returns the steps that a message would take, without publishing it. No step to a queue means it would be dropped.
+    /// Returns the steps that a message would take, without publishing it. Steps that the caller may not describe are left out.
     pub async fn explain_route(
         &self,
         exchange: &str,

@@ -6,7 +6,9 @@ use clap::Args;
 use model::exchange::ExchangeKind;
 use readable::millis_of;
 use serde_json::{Value, json};
-use strandline_client::{Admin, AmqpProperties, BindingDestination, CallError, Reason, RouteHop};
+use strandline_client::{
+    Admin, AmqpProperties, BindingDestination, CallError, Principal, Reason, RouteHop,
+};
 
 use super::{shown_destination, shown_name, type_and_name};
 use crate::amqp_table;
@@ -79,21 +81,29 @@ pub(super) async fn run(
         true => Some(why_nowhere(admin, &exchange, &key, &hops).await?),
         false => None,
     };
+    let caller = answered(admin.who_am_i()).await?;
+    let is_complete = !caller.is_closed || caller.principal == Principal::Admin;
     if session.json() {
         let hops: Vec<_> = hops.iter().map(hop_json).collect();
-        return write_json(&json!({"queues": queues, "hops": hops, "why_nowhere": why_nowhere}));
+        return write_json(
+            &json!({"queues": queues, "hops": hops, "why_nowhere": why_nowhere, "complete": is_complete}),
+        );
     }
     if !hops.is_empty() {
         write_table(["EXCHANGE", "TO", "BY"], hops.iter().map(row))?;
         write_line("")?;
     }
     write_line(&match why_nowhere {
-        Some(reason) => format!("the message would be dropped: {reason}"),
+        Some(reason) if is_complete => format!("the message would be dropped: {reason}"),
+        Some(reason) => format!(
+            "the message would reach no queue that you may see; as far as you may see, {reason}"
+        ),
         None => {
             let names: Vec<_> = queues.into_iter().map(escaped).collect();
             format!(
-                "the message would reach {}: {}",
+                "the message would reach {}{}: {}",
                 quantity(names.len() as u64, "queue"),
+                if is_complete { "" } else { " that you may see" },
                 names.join(", ")
             )
         }

@@ -164,7 +164,7 @@ pub(super) async fn run(command: QuotaCommand, session: &CliSession) -> Result<(
                 .map(|(key, _)| args.entity.change(key, None))
                 .collect()
         }
-        QuotaAction::List => return show(&answered(admin.list_quotas()).await?, session),
+        QuotaAction::List => return show(&answered(admin.list_quotas()).await?, &[], session),
     };
     answered(admin.update_quotas(&changes)).await?;
     if let Some(set) = changes.iter().find(|one| one.rate.is_some())
@@ -173,7 +173,32 @@ pub(super) async fn run(command: QuotaCommand, session: &CliSession) -> Result<(
     {
         warn_unless_user(&admin, user).await;
     }
-    show(&changes, session)
+    let stored = match changes.iter().any(|one| one.rate.is_none()) {
+        true => answered(admin.list_quotas()).await?,
+        false => Vec::new(),
+    };
+    show(&changes, &stored, session)
+}
+
+/// The stored quota that takes the place of a removed one. As in the broker, the user decides first, then the client id.
+fn fallback<'a>(removed: &QuotaChange, stored: &'a [QuotaChange]) -> Option<&'a QuotaChange> {
+    let rank = |own: &Option<QuotaName>, other: &Option<QuotaName>| match other {
+        Some(QuotaName::Named(_)) => (own == other).then_some(0),
+        Some(QuotaName::Default) => Some(1),
+        None => Some(2),
+    };
+    let own = &removed.entity;
+    let of_key = stored
+        .iter()
+        .filter(|it| removed.rate.is_none() && it.key == removed.key);
+    let ranked = of_key.filter_map(|it| {
+        let ranks = [
+            rank(&own.user, &it.entity.user)?,
+            rank(&own.client_id, &it.entity.client_id)?,
+        ];
+        Some((ranks, it))
+    });
+    ranked.min_by_key(|(ranks, _)| *ranks).map(|(_, it)| it)
 }
 
 /// A quota may precede its user, but more often the name is misspelled.
@@ -189,30 +214,50 @@ async fn warn_unless_user(admin: &Admin, name: &str) {
     }
 }
 
-fn show(quotas: &[QuotaChange], session: &CliSession) -> Result<(), CliError> {
+/// A removed quota is shown with the one of `stored` that applies instead.
+fn show(
+    quotas: &[QuotaChange],
+    stored: &[QuotaChange],
+    session: &CliSession,
+) -> Result<(), CliError> {
     if session.json() {
-        return write_json(&quotas.iter().map(quota_json).collect::<Vec<_>>());
+        let with_fallback = |quota: &QuotaChange| {
+            let mut json = quota_json(quota);
+            if let Some(other) = fallback(quota, stored) {
+                json["falls_back_to"] = quota_json(other);
+            }
+            json
+        };
+        return write_json(&quotas.iter().map(with_fallback).collect::<Vec<_>>());
     }
     if quotas.is_empty() {
         return write_line("no quotas");
     }
-    write_table(["FOR", "QUOTA", "LIMIT PER BROKER"], quotas.iter().map(row))
+    let rows = quotas.iter().map(|quota| row(quota, stored));
+    write_table(["FOR", "QUOTA", "LIMIT PER BROKER"], rows)
 }
 
-fn row(quota: &QuotaChange) -> [String; 3] {
+fn row(quota: &QuotaChange, stored: &[QuotaChange]) -> [String; 3] {
     let name = match quota.key {
         QuotaKey::ProduceBytes => "produce",
         QuotaKey::FetchBytes => "fetch",
         QuotaKey::RequestTime => "request-time",
         QuotaKey::TopicChanges => "topic-changes",
     };
-    let limit = match (quota.key, quota.rate.map(QuotaRate::get)) {
+    let limit = match fallback(quota, stored) {
+        Some(other) => format!("{}, as for {}", limit(other), other.entity),
+        None => limit(quota),
+    };
+    [quota.entity.to_string(), name.to_owned(), limit]
+}
+
+fn limit(quota: &QuotaChange) -> String {
+    match (quota.key, quota.rate.map(QuotaRate::get)) {
         (_, None) => "none".to_owned(),
         (QuotaKey::RequestTime, Some(rate)) => format!("{rate} % of a processor"),
         (QuotaKey::TopicChanges, Some(rate)) => format!("{rate} partitions/s"),
         (_, Some(rate)) => format!("{}/s", BinaryBytes(rate as u64)),
-    };
-    [quota.entity.to_string(), name.to_owned(), limit]
+    }
 }
 
 fn quota_json(quota: &QuotaChange) -> Value {
@@ -236,6 +281,31 @@ fn quota_json(quota: &QuotaChange) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_removed_quota_shows_the_one_that_applies_instead() {
+        let quota = |user, client_id, rate| QuotaChange {
+            entity: QuotaEntity { user, client_id },
+            key: QuotaKey::ProduceBytes,
+            rate: QuotaRate::new(rate),
+        };
+        let named = |name: &str| Some(QuotaName::Named(name.to_owned()));
+        let stored = [
+            quota(named("other"), None, 1.0),
+            quota(None, Some(QuotaName::Default), 2.0),
+            quota(Some(QuotaName::Default), None, 3.0),
+        ];
+        let removed = quota(named("app"), None, 0.0);
+        let shown = [1, 2, 3].map(|count| row(&removed, &stored[..count])[2].clone());
+        assert_eq!(
+            shown,
+            [
+                "none",
+                "2 B/s, as for each client id",
+                "3 B/s, as for each user"
+            ]
+        );
+    }
 
     #[test]
     fn rates_are_positive_and_may_name_their_unit() {
