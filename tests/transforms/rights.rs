@@ -41,7 +41,7 @@ fn a_transform_needs_each_right_of_its_owner_while_it_runs() {
     }
     closed.admin("security user delete app --yes");
     closed.admin("security user add app");
-    closed.admin("security allow app all topic *");
+    closed.admin("security allow app all topic * /*");
     closed.feed("produce in", "1").ok();
     closed.described("t", |it| {
         it["problem"].to_string().contains("take it over") && it["lag"] == 1
@@ -139,7 +139,7 @@ fn the_intake_of_a_list_counts_towards_the_quota_of_partitions() {
     let closed = SecuredBroker::with(&[RECORD_TIME]);
     let login = closed.tls().basic("app", &closed.add_user("app"));
     closed.admin("topic create in");
-    closed.admin("security allow app all topic *");
+    closed.admin("security allow app all topic * /*");
     closed.admin("security allow app describe cluster");
     // One partition is just more than a burst.
     closed.admin("security quota set --user app --topic-changes 0.08");

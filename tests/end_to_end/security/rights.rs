@@ -96,21 +96,30 @@ fn a_hidden_topic_looks_like_a_missing_one() {
 fn every_rule_is_listed_as_it_acts_and_can_be_revoked() {
     let secured = SecuredBroker::with(&[]);
     secured.add_user("app");
-    let added = secured.admin("security deny app all topic pay* --literal");
-    assert!(added.stderr.contains("has no effect"), "{added}");
-    secured.admin("security allow app read topic *");
-    let report = secured.admin("security report").text();
-    for part in ["no topic can be named `pay*`", "covers every queue"] {
-        assert!(report.contains(part), "{report}");
-    }
-    secured.admin("security allow app read topic * --topics-only");
+    let flawed = [
+        "security",
+        "deny",
+        "app",
+        "all",
+        "topic",
+        "pay*",
+        "--literal",
+    ];
+    let refused = secured.broker.admin(&flawed).exits(4);
+    assert!(
+        refused.stderr.contains("no topic can be named"),
+        "{refused}"
+    );
+    secured.admin("security deny app all group pay* --literal");
+    let added = secured.admin("security allow app read topic *");
+    assert!(added.text().contains("(topics only)"), "{added}");
     let check = ["security", "check", "app", "read", "--queue", "mail"];
     secured.broker.admin(&check).exits(4);
     let listed = secured.admin("security rules app").text();
     for part in ["pay* (literal)", "* (topics only)"] {
         assert!(listed.contains(part), "{listed}");
     }
-    for rule in ["all topic pay* --literal --deny", "read topic *"] {
+    for rule in ["all group pay* --literal --deny", "read topic *"] {
         let revoked = secured.admin(&format!("security revoke app {rule}"));
         assert_eq!(revoked.text(), "1 rule removed\n");
     }
@@ -125,4 +134,22 @@ fn remedy_in(refused: &Ran) -> String {
     };
     let rest = &refused.stderr[start..];
     rest.split(['`', '\n']).next().unwrap().to_owned()
+}
+
+#[test]
+fn a_route_to_a_hidden_queue_is_not_called_a_drop() {
+    let secured = SecuredBroker::with(&[]);
+    secured.add_user("app");
+    secured.admin("queue create hidden");
+    secured.admin("exchange bind amq.fanout --queue hidden");
+    secured.admin("security allow app describe --exchange amq.fanout");
+    let route = secured
+        .strand_as("app", "exchange route amq.fanout", b"")
+        .ok();
+    assert!(
+        route.text().contains("no queue that you may see"),
+        "{route}"
+    );
+    let route = secured.admin("exchange route amq.direct");
+    assert!(route.text().contains("would be dropped"), "{route}");
 }

@@ -76,6 +76,8 @@ impl Broker {
 
     /// Whether a change would have an effect, or why it would be refused.
     pub fn rehearse_amqp_user(&self, change: &AmqpUserChange) -> Result<bool, AccessChangeError> {
+        self.check_user_name(&change.name)
+            .map_err(AccessChangeError::Refused)?;
         let tried = self.access_state().would_change(change);
         let is_change = tried.map_err(AccessChangeError::Refused)?;
         self.check_all_read(RABBITMQ_SINCE)?;

@@ -1,5 +1,7 @@
 //! Changes users, tokens, rules and quotas, and opens or closes the cluster. The listener has authorised the caller.
 
+mod names;
+
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -69,6 +71,8 @@ impl Broker {
         mut change: AccessChange,
     ) -> Result<AccessChanged, AccessChangeError> {
         self.refresh_metadata().await;
+        self.check_names(&change)
+            .map_err(AccessChangeError::Refused)?;
         let closes = matches!(change, AccessChange::SetClosed(true));
         if closes && !(self.is_registered() && self.is_closed()) {
             let obstacles = self.obstacles_to_closing();

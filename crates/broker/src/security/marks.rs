@@ -7,6 +7,16 @@ use metadata::AccessState;
 use model::access::AccessRule;
 
 use super::AccessChanged;
+use crate::Broker;
+
+impl Broker {
+    /// The mark to add with a rule on the topics `*`, so that a new rule covers only topics and a stored one keeps its
+    /// reach.
+    pub fn mark_to_add(&self, rule: &AccessRule) -> Option<AccessRule> {
+        let mark = rule.topics_only_mark()?;
+        (self.has_rule(&mark) || !self.has_rule(rule)).then_some(mark)
+    }
+}
 
 /// How the marks of a change distort its counts, in which a rule with its mark is one rule.
 #[derive(Default)]

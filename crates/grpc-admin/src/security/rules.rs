@@ -1,9 +1,11 @@
 //! Rules, and which of them decides a request.
 
+use std::collections::BTreeSet;
+
 use broker::AccessChange;
 use grpc_api::access::GrpcCaller;
 use grpc_api::numbers::count;
-use model::access::{AccessRule, Permission, Principal, RuleFilter};
+use model::access::{AccessRule, Operation, Permission, Principal, ResourceType, RuleFilter};
 use rpc::{InvalidField, access, v1};
 
 use super::{SecurityService, each};
@@ -16,8 +18,11 @@ impl SecurityService {
         caller: &GrpcCaller,
         request: v1::UpdateRulesRequest,
     ) -> Result<v1::UpdateRulesResponse, v1::Error> {
+        let add = each("add", &request.add, v1::Rule::to_model_with_mark)?.concat();
+        // Whether a rule is new decides its reach.
+        self.broker.refresh_metadata().await;
         let change = AccessChange::UpdateRules {
-            add: each("add", &request.add, v1::Rule::to_model_with_mark)?.concat(),
+            add: self.with_marks(add),
             remove: each("remove", &request.remove, v1::Rule::to_model)?,
         };
         let (changed, pending_brokers) = self.change(caller, change).await?;
@@ -26,6 +31,24 @@ impl SecurityService {
             removed: count(changed.removed),
             pending_brokers,
         })
+    }
+
+    /// A new allow rule on the topics `*` covers only topics, unless it comes with every right on the cluster, as the
+    /// rules of an administrator do.
+    fn with_marks(&self, rules: Vec<AccessRule>) -> Vec<AccessRule> {
+        let allowing = || rules.iter().filter(|it| it.permission == Permission::Allow);
+        let administrators: BTreeSet<_> = allowing()
+            .filter(|it| {
+                (it.resource_type, it.operation) == (ResourceType::Cluster, Operation::All)
+            })
+            .map(|it| &it.grantee)
+            .collect();
+        let marks: BTreeSet<_> = allowing()
+            .filter(|it| !administrators.contains(&it.grantee))
+            .filter_map(|it| self.broker.mark_to_add(it))
+            .collect();
+        let unmarked = rules.iter().filter(|it| !marks.contains(*it));
+        unmarked.chain(&marks).cloned().collect()
     }
 
     pub(super) async fn rules(

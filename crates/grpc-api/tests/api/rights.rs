@@ -5,6 +5,7 @@ mod every_method;
 mod forwarded;
 mod hidden;
 mod limits;
+mod new_rules;
 mod own_access;
 mod queues;
 mod quotas;

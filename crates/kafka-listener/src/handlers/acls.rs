@@ -24,16 +24,10 @@ pub(super) fn rules(
     broker: &Broker,
 ) -> Result<Vec<AccessRule>, AccessRejection> {
     let rule = rule(acl)?;
-    if let Grantee::User(user) = &rule.grantee
-        && let Some(reason) = broker.why_not_a_user(user)
-    {
-        return Err(AccessRejection::invalid(reason));
-    }
-    Ok(match rule.topics_only_mark() {
-        Some(mark) if broker.has_rule(&mark) || !broker.has_rule(&rule) => vec![rule, mark],
-        // A stored rule keeps its meaning. It is proposed all the same: only a quorum knows that it still exists.
-        _ => vec![rule],
-    })
+    broker.check_new_rule(&rule)?;
+    // A stored rule is proposed all the same: only a quorum knows that it still exists.
+    let mark = broker.mark_to_add(&rule);
+    Ok([rule].into_iter().chain(mark).collect())
 }
 
 /// Like Kafka, this takes an operation that the resource does not have.
@@ -54,13 +48,11 @@ fn rule(acl: &AclCreation) -> Result<AccessRule, AccessRejection> {
         operation: known("operation", acl.operation, Operation::of_code)?,
         permission: known("permission type", acl.permission_type, Permission::of_code)?,
     };
-    broker::check_rule(&rule)?;
-    let reserved = || format!("no topic can be named `{}`", rule.name);
-    let flaw = rule.is_topics_only_mark().then(reserved);
-    match flaw.or_else(|| rule.flaw_of_name_or_host()) {
-        Some(flaw) => Err(AccessRejection::invalid(flaw)),
-        None => Ok(rule),
+    if rule.is_topics_only_mark() {
+        let reserved = format!("no topic can be named `{}`", rule.name);
+        return Err(AccessRejection::invalid(reserved));
     }
+    Ok(rule)
 }
 
 /// `None` if the filter names a principal or host that no rule can have.

@@ -179,8 +179,8 @@ impl Admin {
 
     /// Adds and removes rules, all or none. Adding an existing rule or removing a missing one is no error.
     ///
-    /// A rule on the topics `*` also covers queues and exchanges, unless it is added with its
-    /// [`AccessRule::topics_only_mark`].
+    /// A new allow rule on the topics `*` covers only topics, unless it comes with all operations on the cluster. A deny
+    /// rule also covers queues and exchanges, unless it is added with its [`AccessRule::topics_only_mark`].
     pub async fn update_rules(
         &self,
         add: &[AccessRule],

@@ -86,7 +86,10 @@ async fn stored_rules_and_passwords_that_mislead_are_listed() {
         allow("Role:admins", Operation::All, "*"),
         on_cluster("Role:admins", Operation::All),
     ] {
-        add_rule(broker, rule).await;
+        // Earlier releases stored rules without checking their names.
+        let (add, remove) = (vec![rule], Vec::new());
+        let command = metadata::Command::ChangeAccess(AccessChange::UpdateRules { add, remove });
+        broker.change(command).await.unwrap();
     }
     let expected = [
         "user `app` has an earlier password for SCRAM-SHA-256",

@@ -27,12 +27,14 @@ Examples:
 
 Allowing read, write, delete or alter also allows describe; alter-configs also allows describe-configs. \
 A queue counts as the topic /queues/NAME, an exchange as /exchanges/NAME; other vhosts than / add /vhosts/VHOST in front. \
-So a rule for the topics '*' also covers all queues, exchanges, subjects and transforms, unless it has --topics-only.";
+Allowing the topics '*' covers only topics; the topics '/*' are all queues, exchanges, subjects and transforms.";
 
 pub(super) const DENY_HELP: &str = "\
 Examples:
   strand security deny app all topic 'payroll-*'
-  strand security revoke app all topic 'payroll-*' --deny      undoes it";
+  strand security revoke app all topic 'payroll-*' --deny      undoes it
+
+Denying the topics '*' also covers all queues, exchanges, subjects and transforms, unless the rule has --topics-only.";
 
 const REVOKE_HELP: &str = "\
 Examples:
@@ -64,7 +66,7 @@ pub(super) struct RuleArgs {
     /// Take a `*` in a name as an ordinary character, not as a prefix
     #[arg(long)]
     literal: bool,
-    /// With the topics '*': leave out queues and exchanges, as `kafka-acls` does
+    /// With the topics '*': leave out queues and exchanges, as a new allow rule always does
     #[arg(long)]
     topics_only: bool,
 }
@@ -129,11 +131,17 @@ pub(super) async fn add(
 ) -> Result<(), CliError> {
     let rules = args.rules(permission, false).map_err(CliError::usage)?;
     let marks = rules.iter().filter_map(AccessRule::topics_only_mark);
-    let marks: BTreeSet<_> = marks.filter(|_| args.topics_only).collect();
+    let mut marks: BTreeSet<_> = marks.filter(|_| args.topics_only).collect();
     let with_marks: Vec<_> = rules.iter().chain(&marks).cloned().collect();
     let admin = session.admin();
     let added = answered(admin.update_rules(&with_marks, &[])).await?.added;
     warn_of_pending(&admin);
+    if permission == Permission::Allow && rules.iter().any(|rule| rule.topics_only_mark().is_some())
+    {
+        // Only the broker knows whether the rule is new, and so covers only topics.
+        let stored = answered(admin.list_rules(Some(&args.grantee))).await?;
+        marks.extend(stored.into_iter().filter(AccessRule::is_topics_only_mark));
+    }
     for rule in &rules {
         if let Some(flaw) = rule.flaw() {
             notice(&format!(

@@ -52,6 +52,11 @@ fn requested(query: &FormFields) -> Result<v1::Rule, PageError> {
         "deny" => true,
         _ => return Err(PageError::invalid("`effect` must be allow or deny")),
     };
+    let topics_only = match query.get("remove") {
+        Some(_) => query.get("topics-only").is_some(),
+        // The broker narrows a new allow rule anyway, and the preview must show that.
+        None => !deny && !prefixed && resource == WILDCARD && query.text("type") == "topic",
+    };
     Ok(v1::Rule {
         principal: principal(query.required("name")?),
         resource_type: access.kind.code().into(),
@@ -60,7 +65,7 @@ fn requested(query: &FormFields) -> Result<v1::Rule, PageError> {
         host: access.host.clone(),
         operation: access.operation.code().into(),
         deny,
-        topics_only: query.get("remove").and(query.get("topics-only")).is_some(),
+        topics_only,
     })
 }
 
@@ -196,8 +201,8 @@ mod tests {
         rule.name.push('*');
         assert_eq!(requested(&removal("app", &rule).query).unwrap(), rule);
         assert_eq!(rule_command(&rule, true), None);
-        let mut rule = typed("type=topic&resource=*").unwrap();
-        rule.topics_only = true;
+        let rule = typed("type=topic&resource=*").unwrap();
+        assert!(rule.topics_only);
         assert_eq!(requested(&removal("app", &rule).query).unwrap(), rule);
     }
 }
