@@ -7,7 +7,8 @@
 //! the cluster.
 //!
 //! There can never be two clusters: founding needs all N promises, and a disk gives up its promise only to become a
-//! member of an existing cluster.
+//! member of an existing cluster. With N = 1, broker 0 founds a cluster on any empty disk, so no broker joins while
+//! broker 0 has that setting.
 //!
 //! ```text
 //! Empty ──(0: all N are empty │ k: asked by 0)──▶ Promised ──(0: all N promised, twice │ k: meets a member)──▶ Member
@@ -287,7 +288,10 @@ impl ClusterBootstrap {
 
     /// Requests a replica id: immediately from the first member met, then round-robin on each tick.
     fn ask_replica(&mut self, tick: bool, actions: &mut Vec<BootstrapAction>) {
-        if self.asking.is_some() || (self.asked_last.is_some() && !tick) {
+        if self.asking.is_some()
+            || (self.asked_last.is_some() && !tick)
+            || self.does_founder_need_no_other()
+        {
             return;
         }
         let after_last = self
@@ -318,6 +322,12 @@ impl ClusterBootstrap {
             sitting: self.me.start_counter,
             number: self.round,
         }
+    }
+
+    /// Whether broker 0 is set to found a cluster by itself, as it would again after its disk was replaced.
+    fn does_founder_need_no_other(&self) -> bool {
+        let founder = self.peers.get(&FOUNDER);
+        founder.is_some_and(|view| view.initial_brokers == 1)
     }
 
     fn is_initial(&self, broker: BrokerId) -> bool {

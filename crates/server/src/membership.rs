@@ -19,6 +19,22 @@ pub enum MembershipError {
          them with --cluster-peers, or choose an empty directory with --data"
     )]
     NeedsPeers { cluster: ClusterId },
+    /// With these settings, broker 0 would found another cluster on an empty disk.
+    #[error(
+        "the cluster has several brokers, but broker 0 is the only initial broker in its settings, so it would found a \
+         second cluster after its disk was replaced; list all brokers in --cluster-peers, or set --initial-brokers to \
+         their number"
+    )]
+    SoleFounder,
+}
+
+/// Rejects the settings with which broker 0 founds a cluster by itself, once other brokers vote on its metadata.
+pub(crate) fn check_founder(settings: &Settings, voters: usize) -> Result<(), MembershipError> {
+    let founds_alone = settings.id == 0 && settings.initial_brokers == STANDALONE_BROKERS;
+    match founds_alone && voters > 1 {
+        true => Err(MembershipError::SoleFounder),
+        false => Ok(()),
+    }
 }
 
 /// Rejects the absence of peers for a cluster of several brokers.

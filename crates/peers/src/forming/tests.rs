@@ -337,7 +337,8 @@ fn seeds(count: u64) -> std::ops::Range<u64> {
 fn chaos(seed: u64, disks: bool) -> World {
     let mut random = Random(seed);
     let initial = 1 + random.below(5) as u32;
-    let later = random.below(2) as u32;
+    // No broker joins a sole initial one.
+    let later = random.below(2) as u32 * u32::from(initial > 1);
     let mut world = World::new(initial + later, initial);
     let steps = 20 + random.below(200);
     let lost = random.below(steps);
@@ -558,4 +559,29 @@ fn an_empty_broker_that_meets_a_member_asks_for_a_replica_id_and_the_next_member
     assert!(
         matches!(joined[..], [BootstrapAction::Persist(_), BootstrapAction::Broadcast, BootstrapAction::Done(m)] if m.initial_brokers.is_none())
     );
+}
+
+#[test]
+fn no_broker_joins_while_broker_0_would_found_a_cluster_by_itself() {
+    let founder = |initial_brokers| {
+        let view = PeerView {
+            standing: MembershipStatus::Member(ClusterMembership {
+                cluster: id(0, 0),
+                replica: ReplicaId::new(0),
+                initial_brokers: Some(1),
+            }),
+            initial_brokers,
+            answered: None,
+        };
+        BootstrapEvent::PeerReported(FOUNDER, view)
+    };
+    let mut machine = machine(1, 0, 1, 3, MembershipStatus::Empty);
+    assert_eq!(machine.step(founder(1)), []);
+    assert_eq!(machine.step(BootstrapEvent::Tick), []);
+    assert!(machine.waits_for()[0].contains("restart broker 0"));
+    let asked = machine.step(founder(3));
+    assert!(matches!(
+        asked[..],
+        [BootstrapAction::RequestReplicaId { .. }]
+    ));
 }

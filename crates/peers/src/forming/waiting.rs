@@ -12,6 +12,15 @@ impl ClusterBootstrap {
             return Vec::new();
         }
         let mut reasons: Vec<_> = self.refused.iter().cloned().collect();
+        if self.does_founder_need_no_other() {
+            reasons.push(
+                "broker 0 is the only initial broker in its settings, so it would found a second cluster after its \
+                 disk was replaced; restart broker 0 with all brokers in its cluster_peers, or with their number as \
+                 its initial_brokers"
+                    .to_owned(),
+            );
+            return reasons;
+        }
         if let Some((through, cluster)) = self.members().next() {
             reasons.push(format!(
                 "cluster {cluster} exists (broker {through} is a member of it): waiting for a replica id from it, \
