@@ -1,5 +1,6 @@
 //! The table of topics and their local partitions. Only the [`reconcile`] loop updates it from the metadata.
 
+pub(crate) mod begin_again;
 mod doubts;
 pub(crate) mod free_memory;
 pub(crate) mod heal;
@@ -10,7 +11,7 @@ mod plan;
 mod reconcile;
 mod slot;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -104,8 +105,29 @@ impl PartitionTable {
         slots.is_some_and(|(now, then)| Arc::ptr_eq(now, then))
     }
 
-    fn publish(&self, topics: TopicMap, is_complete: bool) {
-        *self.topics.write() = Arc::new(topics);
+    /// The entries of these names; `None`: all.
+    fn entries(&self, names: Option<&BTreeSet<TopicName>>) -> Arc<TopicMap> {
+        let topics = self.topics();
+        let Some(names) = names else { return topics };
+        let entry = |name: &TopicName| Some((name.clone(), topics.get(name)?.clone()));
+        Arc::new(names.iter().filter_map(entry).collect())
+    }
+
+    /// Replaces the entries of these names, or all, with `topics`.
+    fn publish(&self, names: Option<&BTreeSet<TopicName>>, topics: TopicMap, is_complete: bool) {
+        match names {
+            None => *self.topics.write() = Arc::new(topics),
+            Some(names) if names.is_empty() => return,
+            Some(names) => {
+                let mut table = self.topics.write();
+                // Copies the table only while a scan holds the previous one.
+                let table = Arc::make_mut(&mut *table);
+                for name in names {
+                    table.remove(name);
+                }
+                table.extend(topics);
+            }
+        }
         self.is_complete.fetch_or(is_complete, Ordering::AcqRel);
         self.version.send_modify(|version| *version += 1);
     }

@@ -23,6 +23,7 @@ pub mod query;
 pub mod refusal;
 pub mod replication_factor;
 pub mod state;
+mod tally;
 #[cfg(test)]
 mod test_seed;
 pub mod topic;
@@ -46,4 +47,5 @@ pub use plan::{TopicPlan, TopicSpec};
 pub use refusal::MetadataRefusal;
 pub use replication_factor::ReplicationFactor;
 pub use state::ClusterState;
+pub use tally::PlacedLoad;
 pub use topic::{Partition, ReplicaPlacement, Topic};

@@ -47,14 +47,11 @@ impl ClusterState {
                 replica: broker.replica,
                 is_avoided: !broker.state.may_lead() || avoid.contains(&broker.id),
                 rack: broker.rack.clone(),
-                leaders: 0,
-                replicas: 0,
+                leaders: self.placed_on(broker.replica).leaders,
+                replicas: self.placed_on(broker.replica).replicas,
             })
             .collect();
         candidates.sort_unstable_by_key(|candidate| candidate.replica);
-        for partition in self.topics().flat_map(|topic| topic.partitions()) {
-            add_load(&mut candidates, &partition.replicas);
-        }
         candidates
     }
 }

@@ -8,6 +8,7 @@ use crate::broker::BrokerRecord;
 use crate::limits::ClusterLimits;
 use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
+use crate::tally::PlacedLoad;
 use crate::topic::{Partition, Topic};
 
 impl ClusterState {
@@ -93,6 +94,17 @@ impl ClusterState {
         self.topics_by_name
             .values()
             .filter_map(|id| self.topics.get(id))
+    }
+
+    /// The topics with a moving partition, sorted by name. Visits no other topic.
+    pub fn moving_topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        let names = self.tally.moving.iter();
+        names.filter_map(|name| self.topic_named(name))
+    }
+
+    /// What is placed on a replica's broker. Visits no topic.
+    pub fn placed_on(&self, replica: ReplicaId) -> PlacedLoad {
+        self.tally.loads.get(&replica).copied().unwrap_or_default()
     }
 
     /// How many topics there are.

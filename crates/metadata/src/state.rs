@@ -9,6 +9,7 @@ use model::{BrokerId, ClusterId, DiskId, ReplicaId, TopicId, TopicName};
 use crate::access::AccessState;
 use crate::broker::{BrokerAdminState, BrokerRecord};
 use crate::limits::ClusterLimits;
+use crate::tally::TopicTally;
 use crate::topic::Topic;
 
 /// Debug builds check a larger access state only in snapshots: filling it would take quadratic time.
@@ -46,6 +47,8 @@ pub struct ClusterState {
     pub(crate) topics_by_name: BTreeMap<TopicName, TopicId>,
     /// Derived from `topics`: the partitions of all topics.
     pub(crate) partitions_total: u64,
+    /// Derived from `topics`.
+    pub(crate) tally: TopicTally,
     /// The topics deleted last, oldest first.
     pub(crate) deleted_topics: VecDeque<TopicId>,
     pub(crate) next_producer: u64,
@@ -67,6 +70,7 @@ impl ClusterState {
 
     pub(crate) fn insert_topic(&mut self, topic: Topic) {
         self.partitions_total += topic.partitions().len() as u64;
+        self.tally.add(&topic);
         self.topics_by_name.insert(topic.name().clone(), topic.id());
         self.topics.insert(topic.id(), Arc::new(topic));
     }
@@ -75,6 +79,7 @@ impl ClusterState {
         let topic = self.topics.remove(&id)?;
         self.topics_by_name.remove(topic.name());
         self.partitions_total -= topic.partitions().len() as u64;
+        self.tally.remove(&topic);
         Some(topic)
     }
 
@@ -109,6 +114,10 @@ impl ClusterState {
             (
                 self.names_match_topics(),
                 "names and topics match one to one",
+            ),
+            (
+                self.tally == TopicTally::of(&self.topics),
+                "the tally matches the topics",
             ),
             (
                 self.placements_are_issued(),

@@ -45,7 +45,7 @@ pub(crate) async fn run_intakes(service: Arc<QueueService>) {
             if state.queue_logs().is_none() {
                 return;
             }
-            for topic in state.topics() {
+            for topic in state.internal_topics() {
                 if let Some(ServiceTopic::Intake(number)) = ServiceTopic::of(topic.id())
                     && known.insert(number)
                 {

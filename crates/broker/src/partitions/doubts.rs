@@ -1,6 +1,8 @@
 //! Local replicas in doubt, which may have lost acknowledged records. Each waits for readmission and is reported to the
 //! metadata, so that every broker can show it and an operator can accept the loss.
 
+use std::sync::Arc;
+
 use metadata::command::{EndedDoubt, NoteDoubts, ReportedDoubt};
 use metadata::{Command, DoubtStatus};
 use model::{PartitionIndex, ReplicaId, TopicName};
@@ -37,9 +39,9 @@ fn accepted(topic: &OpenTopic, partition: PartitionIndex, here: ReplicaId) -> u6
     accepted.map_or(0, |doubt| doubt.since)
 }
 
-/// Reports new and ended doubts to the metadata. Returns false if it must be retried.
-pub(super) async fn report(broker: &Broker) -> bool {
-    let (news, lost) = unreported(broker);
+/// Reports the new and ended doubts of these topics to the metadata. Returns false if it must be retried.
+pub(super) async fn report(broker: &Broker, topics: &[Arc<OpenTopic>]) -> bool {
+    let (news, lost) = unreported(broker, topics);
     if news.arisen.is_empty() && news.ended.is_empty() {
         return true;
     }
@@ -59,7 +61,10 @@ pub(super) async fn report(broker: &Broker) -> bool {
 }
 
 /// The unreported changes, and the partitions that lost records.
-fn unreported(broker: &Broker) -> (NoteDoubts, Vec<(TopicName, PartitionIndex)>) {
+fn unreported(
+    broker: &Broker,
+    topics: &[Arc<OpenTopic>],
+) -> (NoteDoubts, Vec<(TopicName, PartitionIndex)>) {
     let here = broker.replica();
     let mut news = NoteDoubts {
         replica: here,
@@ -67,7 +72,7 @@ fn unreported(broker: &Broker) -> (NoteDoubts, Vec<(TopicName, PartitionIndex)>)
         ended: Vec::new(),
     };
     let mut lost = Vec::new();
-    for open in broker.partitions.topics().values() {
+    for open in topics {
         let topic = open.topic.id();
         for ((index, slot), placed) in (0..).zip(&open.slots).zip(open.topic.partitions()) {
             let partition = PartitionIndex::new(index);

@@ -1,5 +1,5 @@
 //! The loop that opens, closes and configures partitions to match the metadata. It compares states, so it cannot miss
-//! an event.
+//! an event. After a command it compares only the topics that have changed, unless the last pass left something to do.
 //!
 //! **Until this start is registered** the metadata may be older than this directory, because committed entries are
 //! applied only once a leader confirms them. Until then the loop opens only groups that have files, bootstraps none and
@@ -20,6 +20,7 @@ use super::plan::{local_partitions, plan};
 use super::{OpenTopic, doubts};
 use crate::cluster_gossip::BrokerAddress;
 use crate::{Broker, StartError};
+pub(super) use open::open_without_files;
 use open::to_open;
 use pace::open_all;
 
@@ -35,6 +36,8 @@ pub(crate) struct Reconciler {
     stored: BTreeSet<(TopicId, PartitionIndex)>,
     /// Whether `find_leftovers` has run.
     leftovers_found: bool,
+    /// Whether the table matches the metadata, but for the topics that have changed since the last pass.
+    is_current: bool,
 }
 
 impl Reconciler {
@@ -52,7 +55,13 @@ impl Reconciler {
         let mut applied = broker.metadata.applied();
         let mut registered = broker.registered.subscribe();
         let mut freed = broker.replication.freed();
+        // The pass at the start came before these subscriptions.
+        self.is_current = false;
         loop {
+            let has_news = |changed: Result<bool, _>| changed.unwrap_or(true);
+            if has_news(registered.has_changed()) || has_news(freed.has_changed()) {
+                self.is_current = false;
+            }
             // Later changes trigger another pass.
             applied.mark_unchanged();
             registered.mark_unchanged();
@@ -60,9 +69,9 @@ impl Reconciler {
             let is_done = self.pass(&broker).await;
             tokio::select! {
                 changed = applied.changed() => if changed.is_err() { return },
-                _ = registered.changed() => {}
-                _ = freed.changed() => {}
-                () = broker.partitions.wake.notified() => {}
+                _ = registered.changed() => self.is_current = false,
+                _ = freed.changed() => self.is_current = false,
+                () = broker.partitions.wake.notified() => self.is_current = false,
                 () = tokio::time::sleep(RETRY_AFTER), if !is_done => {}
                 () = broker.wait_for_shutdown() => return,
             }
@@ -74,16 +83,29 @@ impl Reconciler {
         let is_registered = broker.is_registered();
         // Read before the state: commands applied in between trigger another pass.
         let applied = *broker.metadata.applied().borrow();
-        let wanted = broker.all_topics();
+        let (names, wanted) = broker.metadata.read(|machine| {
+            let state = machine.state();
+            let names = machine.take_changed_topics().filter(|_| self.is_current);
+            let wanted: Vec<_> = match &names {
+                Some(names) => (names.iter().filter_map(|name| state.topic_named(name)))
+                    .cloned()
+                    .collect(),
+                None => state.topics().cloned().collect(),
+            };
+            (names, wanted)
+        });
         publish_brokers(broker);
         let here = broker.replica();
         let local: BTreeSet<_> = wanted
             .iter()
             .flat_map(|topic| local_partitions(topic, here))
             .collect();
-        let plan = plan(&broker.partitions.topics(), wanted, here);
-        let mut opening = to_open(plan.topics.values());
-        broker.partitions.publish(plan.topics, is_registered);
+        let plan = plan(&broker.partitions.entries(names.as_ref()), wanted, here);
+        let compared: Vec<_> = plan.topics.values().cloned().collect();
+        let mut opening = to_open(compared.iter());
+        broker
+            .partitions
+            .publish(names.as_ref(), plan.topics, is_registered);
         for topic in &plan.configure {
             configure(topic);
         }
@@ -101,12 +123,14 @@ impl Reconciler {
             opening.retain(|wanted| self.stored.contains(&wanted.group()));
         }
         let opened = open_all(broker, opening, is_paced).await;
-        let reported = !is_registered || doubts::report(broker).await;
+        let reported = !is_registered || doubts::report(broker, &compared).await;
         broker
             .partitions
             .reconciled
             .send_if_modified(|reconciled| std::mem::replace(reconciled, applied) != applied);
-        opened && reported && self.doomed.is_empty()
+        let is_done = opened && reported && self.doomed.is_empty();
+        self.is_current = is_done && is_registered;
+        is_done
     }
 
     /// Cancels the deletion of partitions that moved back, and closes their groups so that they reopen normally.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use boxed::boxed;
 use bytes::Bytes;
-use metadata::command::RaisedFormat;
+use metadata::command::{CreateTopicCommand, RaisedFormat};
 use metadata::format::{FORMAT_VERSION, decode_answer};
 use metadata::{BrokerAdminState, ClusterState, Command, CommandReply, Topic};
 use model::{BrokerId, ReplicaId};
@@ -176,6 +176,10 @@ impl Broker {
             return;
         }
         let shows = || {
+            // A trial copies the index of all topics, which would make creating many of them quadratic.
+            if let Command::CreateTopic(CreateTopicCommand { id, .. }) = command {
+                return self.state(|state| state.topic(*id).is_some() || state.was_deleted(*id));
+            }
             let mut trial = self.state(Clone::clone);
             let again = trial.apply(command);
             again.map_or(true, |outcome| outcome.effects.is_empty())
@@ -226,6 +230,11 @@ impl Broker {
     /// Every topic, sorted by name, to visit without the metadata's lock.
     pub(crate) fn all_topics(&self) -> Vec<Arc<Topic>> {
         self.state(|state| state.topics().cloned().collect())
+    }
+
+    /// The same for the topics with a moving partition.
+    pub(crate) fn moving_topics(&self) -> Vec<Arc<Topic>> {
+        self.state(|state| state.moving_topics().cloned().collect())
     }
 
     pub(crate) fn change_error(&self, error: ProposeError) -> ChangeError {

@@ -1,12 +1,16 @@
 //! The cluster's state as the metadata group replicates it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::format::encode_answer;
 use metadata::{AccessChange, ClusterState, Command};
+use model::TopicName;
+use parking_lot::Mutex;
 use replication::StateMachine;
 
+use super::changed_topics::ChangedTopics;
 use crate::security::AppliedAccess;
 
 /// Applies commands to the state.
@@ -15,12 +19,18 @@ pub(crate) struct ClusterMachine {
     state: ClusterState,
     /// Follows `state`.
     access: Arc<AppliedAccess>,
+    changed: Mutex<ChangedTopics>,
 }
 
 impl ClusterMachine {
     /// The state as it is applied here.
     pub(crate) fn state(&self) -> &ClusterState {
         &self.state
+    }
+
+    /// The names of the topics that have changed since the last call; `None` if any may have. For the reconciler only.
+    pub(crate) fn take_changed_topics(&self) -> Option<BTreeSet<TopicName>> {
+        self.changed.lock().take()
     }
 
     /// The access state, which sessions read without the metadata's lock.
@@ -51,8 +61,13 @@ impl StateMachine for ClusterMachine {
                 "a command of the cluster cannot be read by this version of the broker: {error}"
             )
         })?;
+        let changed = &self.changed;
         let apply = |state: &mut ClusterState| {
-            encode_answer(&state.apply(&command).map(|outcome| outcome.answer))
+            let applied = state.apply(&command);
+            for effect in applied.iter().flat_map(|outcome| &outcome.effects) {
+                changed.lock().note(effect, state);
+            }
+            encode_answer(&applied.map(|outcome| outcome.answer))
         };
         let (Command::ChangeAccess(_) | Command::FormClosedCluster(_)) = &command else {
             return Ok(apply(&mut self.state));
@@ -81,17 +96,19 @@ impl StateMachine for ClusterMachine {
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
         self.state = ClusterState::decode_snapshot(snapshot).map_err(|error| error.to_string())?;
         self.access.replace(|| self.state.access().cloned());
+        self.changed = Mutex::default();
         Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use metadata::command::FormCluster;
-    use metadata::{ClusterLimits, CommandReply};
-    use model::ClusterId;
+    use metadata::command::{CreateTopicCommand, FormCluster};
+    use metadata::{ClusterLimits, CommandReply, ReplicaPlacement, ReplicationFactor};
+    use model::{BrokerId, ClusterId, DiskEpoch, DiskId, ReplicaId, TopicId};
 
     use super::*;
+    use crate::BrokerIdentity;
 
     fn form() -> Bytes {
         let command = Command::FormCluster(FormCluster {
@@ -113,6 +130,44 @@ mod tests {
         assert_eq!(other.state(), machine.state());
         assert!(other.restore(b"not a snapshot").is_err());
         assert_eq!(other.state(), machine.state());
+    }
+
+    #[test]
+    fn a_new_topic_is_the_only_changed_one_until_a_snapshot_replaces_all() {
+        let mut machine = ClusterMachine::default();
+        machine.apply(&form()).unwrap();
+        let registration = crate::registration(&identity(), Some(ReplicaId::new(0)));
+        machine.apply(&registration.unwrap()).unwrap();
+        assert_eq!(machine.take_changed_topics(), None);
+        for (number, name) in [(1, "a"), (2, "b")] {
+            let name = TopicName::new(name).unwrap();
+            let command = Command::CreateTopic(CreateTopicCommand {
+                id: TopicId::from_bytes([number; 16]),
+                name: name.clone(),
+                replication_factor: ReplicationFactor::ONE,
+                partitions: vec![ReplicaPlacement {
+                    replicas: vec![ReplicaId::new(0)],
+                }],
+                configs: Default::default(),
+            });
+            machine.apply(&command.encode().unwrap()).unwrap();
+            assert_eq!(machine.take_changed_topics(), Some([name].into()));
+        }
+        machine.restore(&machine.snapshot()).unwrap();
+        assert_eq!(machine.take_changed_topics(), None);
+    }
+
+    fn identity() -> BrokerIdentity {
+        BrokerIdentity {
+            broker: BrokerId::new(0),
+            disk: DiskId::from_bytes([1; 16]),
+            start_counter: 1,
+            epoch: DiskEpoch::default(),
+            grpc_address: String::new(),
+            peer_address: String::new(),
+            kafka_address: None,
+            rack: None,
+        }
     }
 
     #[test]

@@ -18,13 +18,7 @@ impl Broker {
         new: &[ReplicaPlacement],
         coming: &[ReplicaPlacement],
     ) -> Result<(), ChangeError> {
-        let mut held = count(coming.iter().flat_map(|placed| &placed.replicas));
-        self.state(|state| {
-            let partitions = state.topics().flat_map(|topic| topic.partitions());
-            for replica in partitions.flat_map(|partition| &partition.replicas) {
-                *held.entry(*replica).or_default() += 1;
-            }
-        });
+        let pending = count(coming.iter().flat_map(|placed| &placed.replicas));
         for (replica, added) in count(new.iter().flat_map(|placed| &placed.replicas)) {
             let Some(broker) = self.broker_of(replica) else {
                 continue;
@@ -41,7 +35,8 @@ impl Broker {
                 let short = load.headroom.map(writable).filter(|it| *it < PLENTY_BYTES);
                 (load.replicas_max, short.or(load.free_bytes))
             };
-            let wanted = held.get(&replica).unwrap_or(&0) + added;
+            let held = self.state(|state| state.placed_on(replica).replicas);
+            let wanted = held + pending.get(&replica).unwrap_or(&0) + added;
             if let Some(limit) = limit.filter(|limit| wanted > *limit) {
                 return Err(ChangeError::TooManyReplicas {
                     broker,

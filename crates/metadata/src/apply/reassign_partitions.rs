@@ -1,7 +1,6 @@
 //! Sets the target replicas of partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use model::TopicId;
 
@@ -91,7 +90,8 @@ impl ClusterState {
     }
 
     pub(crate) fn replace_topic(&mut self, topic: Topic) {
-        self.topics.insert(topic.id(), Arc::new(topic));
+        self.remove_topic(topic.id());
+        self.insert_topic(topic);
     }
 }
 

@@ -6,6 +6,7 @@ use model::ReplicaId;
 
 use crate::outcome::Effect;
 use crate::state::ClusterState;
+use crate::tally::TopicTally;
 
 impl ClusterState {
     /// Substitutes `new` for `old` in each partition's target replicas; an ordinary move then removes `old`. Partitions
@@ -25,6 +26,7 @@ impl ClusterState {
             }
             effects.push(Effect::PartitionsMoved { topic: topic.id() });
         }
+        self.tally = TopicTally::of(&self.topics);
         effects
     }
 }

@@ -23,6 +23,7 @@ use crate::command::{
 use crate::doubt::Doubt;
 use crate::limits::ClusterLimits;
 use crate::state::{ClusterState, EnabledQueues, FormedCluster};
+use crate::tally::TopicTally;
 use crate::topic::{Partition, ReplicaPlacement, Topic};
 
 macro_rules! records {
@@ -210,6 +211,7 @@ impl Encodable for ClusterState {
         }
         let share = |(id, topic)| (id, Arc::new(topic));
         state.topics = topics.into_iter().map(share).collect();
+        state.tally = TopicTally::of(&state.topics);
         Ok(state)
     }
 }
