@@ -181,7 +181,7 @@ fn a_decommission_shows_what_is_left_and_why_it_is_stuck() {
     {
         let mut view = fake.view();
         view.brokers = vec![
-            leaves(2),
+            leaves(3),
             broker(1, "127.0.0.1:1", v1::BrokerState::Unreachable),
         ];
         view.moves = vec![under_way(v1::MoveState::CatchingUp, Some(7))];
@@ -190,7 +190,11 @@ fn a_decommission_shows_what_is_left_and_why_it_is_stuck() {
     let mut strand = Strand::run(&fake.address, &decommission);
     strand.says("0 of 3 replicas moved");
     strand.says("broker 1 is unreachable; the replica on broker 1 is 7 batches behind");
-    fake.view().moves.clear();
+    {
+        let mut view = fake.view();
+        view.moves.clear();
+        view.brokers[0].replicas = 2;
+    }
     strand.says("1 of 3 replicas moved; 2 replicas are left");
     strand.says("no broker is found that can take more: broker 1 is unreachable");
     strand.goes_on();

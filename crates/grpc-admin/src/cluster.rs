@@ -1,5 +1,6 @@
 //! The `Cluster` service: cluster description, leadership transfers and replica moves.
 
+pub(crate) mod move_sizes;
 pub(crate) mod movements;
 mod versions;
 

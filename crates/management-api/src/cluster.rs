@@ -164,12 +164,13 @@ pub(crate) async fn health(call: &ManagementCall, check: &[&str]) -> ApiResult {
             let needed = cluster
                 .brokers
                 .iter()
-                .find(|it| it.id == cluster.broker && it.needed_by > 0);
+                .filter(|it| it.needed_by > 0 || it.is_needed_by_metadata)
+                .find(|it| it.id == cluster.broker);
             verdict(
                 needed.map(|it| {
                     format!(
                         "{} logs would lose their quorum without this broker",
-                        it.needed_by
+                        it.needed_by + i64::from(it.is_needed_by_metadata)
                     )
                 }),
                 json!({}),

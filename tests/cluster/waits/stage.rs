@@ -198,6 +198,7 @@ impl Cluster for Service {
         self.say(|view| v1::RebalanceResponse {
             moves: view.moves,
             leader_moves: view.leader_moves,
+            unevenness: String::new(),
         })
     }
 

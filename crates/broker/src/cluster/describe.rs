@@ -55,14 +55,18 @@ pub struct BrokerOverview {
     pub leaders: u64,
     /// Leaderships that cannot be transferred: there is no other replica, or all brokers are stopping.
     pub leads_alone: u64,
-    /// Partitions with a replica on it, including incoming ones.
+    /// Partitions with a replica on it, including those that a move adds or removes.
     pub replicas: u64,
     /// The last reported size of its logs.
     pub disk_bytes: Option<u64>,
     /// Partitions that would lose their quorum without this broker, not counting on draining brokers that stop before
-    /// it. The metadata counts as one. Excludes lost partitions and those with one or two replicas, which can never
-    /// spare one. Zero if all brokers are stopping.
+    /// it. Excludes lost partitions and those with one or two replicas, which can never spare one. Zero if all brokers
+    /// are stopping.
     pub needed_by: u64,
+    /// The same for the state groups.
+    pub is_needed_by_metadata: bool,
+    /// If it is unreachable: the partitions with a replica on it that have no quorum on the reachable brokers.
+    pub must_return_for: u64,
     /// Partitions with one or two replicas that have one on it, and so stop with it. Excludes lost partitions.
     pub always_needed_by: u64,
 }
@@ -74,6 +78,8 @@ struct PartitionCounts {
     lead_alone: HashMap<ReplicaId, u64>,
     replicas: HashMap<ReplicaId, u64>,
     needed_by: HashMap<ReplicaId, u64>,
+    needed_by_metadata: Vec<ReplicaId>,
+    must_return_for: HashMap<ReplicaId, u64>,
     always_needed_by: HashMap<ReplicaId, u64>,
     under_replicated: u64,
     leaderless: u64,
@@ -128,6 +134,11 @@ impl Broker {
         })
     }
 
+    /// The number of brokers that vote on the metadata. The local log has it before any leader is known.
+    pub fn metadata_voter_count(&self) -> usize {
+        self.metadata.members().voters.len()
+    }
+
     /// Where clients reach a broker's gRPC API.
     pub fn grpc_address_of(&self, broker: BrokerId) -> Option<String> {
         self.state(|state| Some(state.broker(broker)?.grpc_address.clone()))
@@ -177,6 +188,8 @@ impl Broker {
             replicas: count(&counts.replicas),
             disk_bytes: load.map(|load| load.disk_bytes),
             needed_by: count(&counts.needed_by),
+            is_needed_by_metadata: counts.needed_by_metadata.contains(&broker.replica),
+            must_return_for: count(&counts.must_return_for),
             always_needed_by: count(&counts.always_needed_by),
         }
     }
@@ -199,13 +212,18 @@ impl Broker {
             let topics: Vec<_> = state.topics().cloned().collect();
             (topics, does_any_stay, draining_replicas(state))
         });
-        let mut counts = PartitionCounts::default();
-        counts.needed(self.needed_by_state_groups(&draining));
+        let mut counts = PartitionCounts {
+            needed_by_metadata: self.needed_by_state_groups(&draining),
+            ..PartitionCounts::default()
+        };
         for topic in topics {
             for (index, partition) in (0..).zip(topic.partitions()) {
                 let index = PartitionIndex::new(index);
-                for replica in &partition.replicas {
+                for replica in partition.replicas.iter().chain(&partition.removing) {
                     *counts.replicas.entry(*replica).or_default() += 1;
+                }
+                for replica in self.awaited_replicas(partition) {
+                    *counts.must_return_for.entry(replica).or_default() += 1;
                 }
                 if self.needs_every_replica(&topic, index, partition) {
                     for replica in partition.replicas.iter().chain(&partition.removing) {
@@ -235,6 +253,7 @@ impl Broker {
         if !does_any_stay {
             counts.lead_alone = counts.leaders.clone();
             counts.needed_by.clear();
+            counts.needed_by_metadata.clear();
         }
         counts
     }
@@ -290,7 +309,7 @@ impl Broker {
             || self.needed_by_state_groups(draining).contains(&replica)
     }
 
-    /// The replicas without which a state group has no quorum. All state groups count as one partition.
+    /// The replicas without which a state group has no quorum.
     fn needed_by_state_groups(&self, draining: &[ReplicaId]) -> Vec<ReplicaId> {
         let mut all = BTreeSet::new();
         for voters in self.state_voters() {

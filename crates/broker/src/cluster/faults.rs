@@ -15,7 +15,12 @@ pub struct FaultyPartition {
     pub has_leader: bool,
     /// Whether too many of its disks were replaced for it ever to have a leader again.
     pub is_lost: bool,
+    /// Whether its topic is internal, and so cannot be deleted.
+    pub is_internal: bool,
+    /// The brokers with a replica, including those that a move adds or removes.
     pub replicas: Vec<BrokerId>,
+    /// The unreachable brokers with a replica, if the others are no quorum.
+    pub must_return: Vec<BrokerId>,
     /// Empty without a leader, or until the leader has reported.
     pub out_of_sync: Vec<BrokerId>,
     /// The replicas that may have lost acknowledged records in a power cut.
@@ -54,7 +59,8 @@ impl Broker {
         let in_sync = view.map(|view| view.in_sync).unwrap_or_default();
         let lacks_replicas = is_out_of_sync(partition, &in_sync);
         let in_doubt = self.brokers_of(replicas_in_doubt(partition));
-        if has_leader && !lacks_replicas && in_doubt.is_empty() {
+        let must_return = self.brokers_of(&self.awaited_replicas(partition));
+        if has_leader && !lacks_replicas && in_doubt.is_empty() && must_return.is_empty() {
             return None;
         }
         let replicas = &partition.replicas;
@@ -66,7 +72,9 @@ impl Broker {
             partition: index,
             has_leader,
             is_lost: self.lost(topic, index, partition).is_some(),
-            replicas: self.brokers_of(replicas),
+            is_internal: self.is_internal(topic),
+            replicas: self.brokers_of(replicas.iter().chain(&partition.removing)),
+            must_return,
             out_of_sync: self.brokers_of(lagging),
             in_doubt,
         })

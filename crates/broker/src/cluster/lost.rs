@@ -1,7 +1,7 @@
-//! Lost partitions: after disk replacements, the remaining replicas cannot form a quorum.
+//! Partitions without a quorum: for good after disk replacements, or until unreachable brokers return.
 
 use metadata::{Partition, Topic};
-use model::{PartitionIndex, TopicName};
+use model::{PartitionIndex, ReplicaId, TopicName};
 
 use crate::{At, Broker, PartitionError};
 
@@ -28,6 +28,21 @@ impl Broker {
             let group = &found.partition.group;
             group.leader().0 == Some(self.replica()) && !group.is_confirmed()
         })
+    }
+
+    /// The unreachable replicas of a partition whose reachable ones are no quorum. The replicas that a move adds do
+    /// not count, since only a quorum can admit them. Empty for a lost partition, which no return helps.
+    pub(super) fn awaited_replicas(&self, partition: &Partition) -> Vec<ReplicaId> {
+        let replicas = partition.settled_replicas();
+        let quorum = replicas.len() / 2 + 1;
+        let mut away = replicas.to_vec();
+        away.retain(|replica| !self.is_replica_reachable(*replica));
+        let reachable = replicas.len() - away.len();
+        away.retain(|replica| self.broker_of(*replica).is_some());
+        if reachable >= quorum || reachable + away.len() < quorum {
+            away.clear();
+        }
+        away
     }
 
     /// The error if too many replicas that held the records were on replaced disks.

@@ -21,7 +21,7 @@ pub struct ReplicaMove {
     pub state: ReplicaMoveState,
     /// The lag of the slowest new replica, in entries; known to the leader only.
     pub lag: Option<u64>,
-    /// The approximate bytes that a new replica must copy; known to the leader only.
+    /// The approximate bytes that a new replica must copy; known to brokers with a replica only.
     pub bytes: Option<u64>,
     /// What blocks the move, for display.
     pub problem: Option<String>,
@@ -61,7 +61,7 @@ impl Broker {
     /// The moves that are under way, by topic and partition; only those from or to `broker`, where it is given.
     pub fn moves(&self, broker: Option<BrokerId>) -> Vec<ReplicaMove> {
         let mut moves = Vec::new();
-        for topic in &self.all_topics() {
+        for topic in &self.moving_topics() {
             for (index, partition) in (0..).zip(topic.partitions()) {
                 if partition.is_moving() {
                     moves.push(self.describe_move(topic, PartitionIndex::new(index), partition));
@@ -83,11 +83,17 @@ impl Broker {
         shown.epoch = partition.epoch;
         let found = self.partitions.find(topic.name(), index).ok();
         match found.map(|found| found.partition) {
+            // A leader without a quorum admits no replica, however far that has caught up.
+            _ if shown.problem.is_some() => {}
             Some(local) if local.group.serves() => {
                 self.show_progress(&mut shown, &local, partition);
             }
             _ if self.leader_of(topic.name(), index).is_none() => {
-                shown.problem = Some("no leader is known of the partition".to_owned());
+                let problem = match self.lost(topic, index, partition) {
+                    Some(_) => "too many of the partition's disks were replaced, and it is lost",
+                    None => "no leader is known of the partition",
+                };
+                shown.problem = Some(problem.to_owned());
             }
             _ => {}
         }
@@ -101,6 +107,11 @@ impl Broker {
         from: &[ReplicaId],
         to: &[ReplicaId],
     ) -> ReplicaMove {
+        let placed = topic.partition(index);
+        let has_records = placed.is_some_and(|it| it.settled_replicas().contains(&self.replica()));
+        let local = self.partitions.find(topic.name(), index).ok();
+        let local = local.filter(|_| has_records);
+        let copies_nothing = to.iter().all(|replica| from.contains(replica));
         ReplicaMove {
             topic: topic.name().clone(),
             partition: index,
@@ -108,9 +119,28 @@ impl Broker {
             to: self.brokers_of(to),
             state: ReplicaMoveState::Planned,
             lag: None,
-            bytes: None,
-            problem: None,
+            bytes: match copies_nothing {
+                true => Some(0),
+                false => local.map(|found| found.partition.bytes()),
+            },
+            problem: placed.and_then(|placed| self.missing_quorum(placed)),
             epoch: 0,
+        }
+    }
+
+    /// Names the brokers that must return before a partition can move.
+    fn missing_quorum(&self, partition: &Partition) -> Option<String> {
+        let away = self.brokers_of(&self.awaited_replicas(partition));
+        let away: Vec<String> = away.iter().map(ToString::to_string).collect();
+        match away.as_slice() {
+            [] => None,
+            [broker] => Some(format!(
+                "broker {broker} must return: without its replica the partition has no quorum, and cannot move"
+            )),
+            brokers => Some(format!(
+                "enough of the brokers {} must return: without their replicas the partition has no quorum, and cannot move",
+                brokers.join(", ")
+            )),
         }
     }
 
@@ -131,7 +161,7 @@ impl Broker {
             .filter(|follower| coming.contains(&follower.replica))
             .map(|follower| follower.lag);
         shown.lag = lags.max();
-        shown.bytes = (!coming.is_empty()).then(|| local.bytes());
+        shown.bytes = Some(if coming.is_empty() { 0 } else { local.bytes() });
         shown.state = if !coming.is_empty() {
             ReplicaMoveState::CatchingUp
         } else {

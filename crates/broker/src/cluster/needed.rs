@@ -4,7 +4,7 @@ use model::ReplicaId;
 
 /// The replicas without which too few are in sync for a quorum. Empty if a group of this size can never spare one,
 /// since waiting would not help. Draining replicas stop in id order: otherwise two could count on each other and both
-/// stop, or both wait for ever.
+/// stop, or both wait for ever. Any other replica counts on all that are in sync.
 pub(super) fn needed<'a>(
     replicas: impl IntoIterator<Item = &'a ReplicaId>,
     size: usize,
@@ -13,7 +13,9 @@ pub(super) fn needed<'a>(
 ) -> Vec<ReplicaId> {
     let quorum = size / 2 + 1;
     let is_needed = |replica: &&ReplicaId| {
-        let goes_before = |other: &ReplicaId| other < *replica && draining.contains(other);
+        let drains = draining.contains(*replica);
+        let goes_before =
+            |other: &ReplicaId| drains && other < *replica && draining.contains(other);
         let others = in_sync.iter().filter(|other| other != replica);
         quorum < size && others.filter(|other| !goes_before(other)).count() < quorum
     };
@@ -49,9 +51,14 @@ mod tests {
 
     #[test]
     fn of_several_that_drain_one_goes_after_the_other() {
-        assert_eq!(needed_among(3, &[0, 1, 2], &[1]), [2]);
-        assert_eq!(needed_among(3, &[0, 1, 2], &[0, 2]), [1, 2]);
-        assert_eq!(needed_among(5, &[0, 1, 2, 3, 4], &[0, 1, 4]), [2, 3, 4]);
+        assert_eq!(needed_among(3, &[0, 1, 2], &[0, 2]), [2]);
+        assert_eq!(needed_among(5, &[0, 1, 2, 3, 4], &[0, 1, 4]), [4]);
+    }
+
+    #[test]
+    fn the_replicas_beside_a_draining_one_are_judged_alike() {
+        assert_eq!(needed_among(3, &[0, 1, 2], &[1]), [0_u64; 0]);
+        assert_eq!(needed_among(3, &[0, 2], &[1]), [0, 2]);
     }
 
     #[test]

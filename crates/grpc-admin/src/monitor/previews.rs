@@ -7,6 +7,7 @@ use model::access::Operation;
 use rpc::v1;
 
 use super::MonitorService;
+use crate::cluster::move_sizes::complete_sizes;
 use crate::cluster::movements::{self, leader_move, wire_move};
 use crate::topic::requests;
 
@@ -70,11 +71,14 @@ impl MonitorService {
             .await;
         let mut moves = moves.map_err(|error| failure::change(&error))?;
         moves.retain(|one| caller.may_describe(one.topic.as_str()));
-        caller.check_still_admitted()?;
         let total = count(moves.len() as u64);
-        let shown = moves.into_iter().take(MOVES_SHOWN_MAX);
+        // Blocked moves come first, so that the limit hides none of them behind others.
+        moves.sort_by_key(|one| one.problem.is_none());
+        moves.truncate(MOVES_SHOWN_MAX);
+        complete_sizes(&self.broker, &self.forward, moves.iter_mut().collect()).await;
+        caller.check_still_admitted()?;
         Ok(v1::PreviewDecommissionResponse {
-            moves: shown.map(wire_move).collect(),
+            moves: moves.into_iter().map(wire_move).collect(),
             total,
         })
     }

@@ -84,6 +84,8 @@ pub(crate) fn broker(broker: &broker::BrokerOverview) -> v1::BrokerInfo {
         peer_address: broker.peer_address.clone(),
         needed_by: count(broker.needed_by),
         leads_alone: count(broker.leads_alone),
+        must_return_for: count(broker.must_return_for),
+        is_needed_by_metadata: broker.is_needed_by_metadata,
     }
 }
 

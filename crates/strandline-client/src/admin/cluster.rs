@@ -55,13 +55,17 @@ pub struct BrokerDescription {
     pub leaders: u64,
     /// Number of those leaderships that cannot be transferred: there is no other replica, or all brokers are stopping.
     pub leads_alone: u64,
-    /// Number of replicas it hosts.
+    /// Number of replicas it hosts, including those that are moving to it or away from it.
     pub replicas: u64,
     /// Size of its data directory in bytes; `None` if not reported.
     pub disk_bytes: Option<u64>,
-    /// Number of partitions that have no quorum of in-sync replicas without this broker; the cluster metadata counts as
-    /// one. Zero if all brokers are stopping.
+    /// Number of partitions that have no quorum of in-sync replicas without this broker. Zero if all brokers are
+    /// stopping.
     pub needed_by: u64,
+    /// The same for the cluster's metadata.
+    pub is_needed_by_metadata: bool,
+    /// If it is unreachable: the number of partitions with a replica on it that have no quorum on the other brokers.
+    pub must_return_for: u64,
 }
 
 /// A broker's state. If several apply, the last one in this list is reported.
@@ -201,5 +205,7 @@ pub(super) fn read_broker(info: v1::BrokerInfo) -> Result<BrokerDescription, Pro
         replicas: wire::count("replicas", info.replicas)?,
         disk_bytes: wire::known_count("disk_bytes", info.disk_bytes)?,
         needed_by: wire::count("needed_by", info.needed_by)?,
+        is_needed_by_metadata: info.is_needed_by_metadata,
+        must_return_for: wire::count("must_return_for", info.must_return_for)?,
     })
 }

@@ -52,8 +52,10 @@ async fn a_broker_that_is_about_to_stop_does_not_count_on_another_that_is() {
         let draining = stage.broker(0).drain(BrokerId::new(broker)).await;
         draining.unwrap();
     }
-    // By the three partitions, and the metadata.
-    eventually("one goes first", async || needed(&stage) == (0, 4)).await;
+    eventually("one goes first", async || needed(&stage) == (0, 3)).await;
+    let brokers = stage.broker(0).describe_cluster().brokers.into_iter();
+    let by_metadata: Vec<_> = brokers.map(|it| it.is_needed_by_metadata).collect();
+    assert_eq!(by_metadata, [false, false, true]);
     stage.stop(1).await;
     stage.start(1).await;
     eventually("then the other one", async || needed(&stage).1 == 0).await;
@@ -161,6 +163,51 @@ async fn a_decommission_is_refused_until_the_others_can_take_the_replicas() {
     stage.sees(2, BrokerAdminState::Decommissioned).await;
 }
 
+#[tokio::test]
+async fn a_dead_broker_that_is_decommissioned_holds_its_only_copies_and_must_return() {
+    let mut stage = Stage::of(3).await;
+    stage.create(0, "one", 3, 1).await;
+    // The leader of one of these stays, and loses its quorum.
+    stage.create(0, "two", 3, 2).await;
+    let (broker, dead) = (stage.broker(0).clone(), BrokerId::new(2));
+    let held = broker.describe_cluster().brokers[2].replicas;
+    stage.kill(2).await;
+    let all_wait = |moves: Vec<broker::ReplicaMove>| {
+        let waits = |one: &broker::ReplicaMove| {
+            let problem = one.problem.as_deref().unwrap_or_default();
+            problem.starts_with("broker 2 must return")
+                && one.state != broker::ReplicaMoveState::CatchingUp
+        };
+        moves.len() as u64 == held && moves.iter().all(waits)
+    };
+    assert!(all_wait(broker.preview_decommission(dead).unwrap()));
+    eventually("it is decommissioned", async || {
+        broker.decommission(dead).await.is_ok()
+    })
+    .await;
+    for via in 0..2 {
+        let moves = || stage.broker(via).moves(None);
+        eventually("every move waits", async || all_wait(moves())).await;
+    }
+    let shown = broker.describe_cluster().brokers.swap_remove(2);
+    assert_eq!((shown.replicas, shown.must_return_for), (held, held));
+    let faults = broker.faulty_partitions().into_iter();
+    let waiting = faults.filter(|it| it.must_return == [dead] && it.replicas.contains(&dead));
+    assert_eq!(waiting.count() as u64, held);
+    stage.start(2).await;
+    stage.sees(2, BrokerAdminState::Decommissioned).await;
+}
+
+#[tokio::test]
+async fn a_rebalance_does_not_call_a_cluster_with_a_drained_broker_even() {
+    let stage = Stage::of(3).await;
+    stage.create(0, "t", 6, 3).await;
+    stage.broker(0).drain(BrokerId::new(2)).await.unwrap();
+    let plan = stage.broker(0).rebalance(true).await.unwrap();
+    let reason = plan.unevenness.unwrap();
+    assert_eq!(reason, "broker 2 is drained and takes no part");
+}
+
 /// Why the cluster rejects a starting broker.
 async fn refusal(stage: &mut Stage, broker: u32) -> String {
     match stage.try_start(broker).await {
@@ -199,6 +246,8 @@ async fn a_new_broker_gets_its_share_when_the_cluster_is_rebalanced() {
     stage.join(3).await;
     let planned = stage.broker(3).rebalance(true).await.unwrap();
     assert_eq!(planned.moves.len(), 6);
+    let at_holder = stage.broker(0).rebalance(true).await.unwrap().moves;
+    assert!(at_holder.iter().all(|one| one.bytes.is_some()));
     assert!(stage.broker(0).moves(None).is_empty());
     stage.broker(3).rebalance(false).await.unwrap();
     stage.settled().await;

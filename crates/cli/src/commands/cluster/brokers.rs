@@ -1,11 +1,12 @@
 //! `strand cluster brokers`.
 
 use clap::Args;
+use readable::counted;
 use serde::Serialize;
 use strandline_client::BrokerDescription;
 
 use crate::failure::CliError;
-use crate::output::{write_json_lines, write_table};
+use crate::output::{notice, write_json_lines, write_table};
 use crate::session::CliSession;
 use crate::stats::known_number;
 use crate::waiting::answered;
@@ -29,7 +30,20 @@ pub(crate) async fn run(_args: BrokersArgs, session: &CliSession) -> Result<(), 
     if session.json() {
         return write_json_lines(brokers.iter().map(BrokerJson::of));
     }
-    write_table(BROKER_HEADINGS, brokers.iter().map(broker_cells))
+    write_table(BROKER_HEADINGS, brokers.iter().map(broker_cells))?;
+    warn_of_awaited(&brokers);
+    Ok(())
+}
+
+/// Warns of each unreachable broker that partitions wait for.
+pub(super) fn warn_of_awaited<'a>(brokers: impl IntoIterator<Item = &'a BrokerDescription>) {
+    for broker in brokers.into_iter().filter(|it| it.must_return_for > 0) {
+        notice(&format!(
+            "warning: broker {} must return: it holds replicas of {} without a quorum, which a decommission cannot move",
+            broker.id,
+            counted(broker.must_return_for.cast_signed(), "partition")
+        ));
+    }
 }
 
 /// A broker as JSON. The names are part of the command line's contract.
@@ -42,6 +56,7 @@ pub(super) struct BrokerJson<'a> {
     leaders: u64,
     replicas: u64,
     disk_bytes: Option<u64>,
+    must_return_for: u64,
 }
 
 impl<'a> BrokerJson<'a> {
@@ -54,6 +69,7 @@ impl<'a> BrokerJson<'a> {
             leaders: broker.leaders,
             replicas: broker.replicas,
             disk_bytes: broker.disk_bytes,
+            must_return_for: broker.must_return_for,
         }
     }
 }

@@ -1,11 +1,14 @@
 //! `strand cluster decommission`.
 
+use std::time::Duration;
+
 use clap::Args;
 use model::BrokerId;
 use serde_json::json;
 use strandline_client::{BrokerDescription, BrokerState, Move, MoveState};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
+use super::brokers::warn_of_awaited;
 use super::dry_run;
 use super::moves::show_decided;
 use super::settled::progress_note;
@@ -22,6 +25,9 @@ Examples:
   strand cluster decommission 3 --wait       broker 3 may be stopped once this exits with 0
 
 This cannot be undone: the broker hosts no replicas afterwards and receives no new ones.";
+
+/// How long the question waits for the state of the broker.
+const WARNING_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Permanently move all replicas off a broker
 #[derive(Debug, Args)]
@@ -42,6 +48,13 @@ pub(crate) struct DecommissionArgs {
 
 pub(crate) async fn run(args: DecommissionArgs, session: &CliSession) -> Result<(), CliError> {
     let broker = args.broker;
+    // A failure shows in the calls below, which name its cause.
+    if !session.json()
+        && let Ok(Ok(brokers)) = timeout(WARNING_WAIT_MAX, session.admin().list_brokers()).await
+    {
+        let is_leaver = |it: &&BrokerDescription| i64::from(it.id.get()) == i64::from(broker);
+        warn_of_awaited(brokers.iter().filter(is_leaver));
+    }
     if args.dry_run {
         return dry_run::decommission(broker, session).await;
     }
@@ -96,12 +109,12 @@ impl DecommissionStatus {
         let leaves = |one: &Move| {
             one.from.contains(&id) && !one.to.contains(&id) && one.state != MoveState::Done
         };
-        let moves = moves.filter(leaves).collect();
+        let moves: Vec<_> = moves.filter(leaves).collect();
         let brokers = admin.list_brokers().await?;
         let found = brokers.iter().find(|found| found.id == id);
         Ok(Self {
             id,
-            undecided: found.map_or(0, |found| found.replicas),
+            undecided: found.map_or(0, |found| found.replicas.saturating_sub(moves.len() as u64)),
             moves,
             is_gone: found.is_some_and(|found| found.state == BrokerState::Decommissioned),
             brokers,

@@ -4,7 +4,7 @@ use clap::Args;
 use serde::Serialize;
 use strandline_client::{BrokerDescription, CallError, ClusterDescription, ClusterVersions};
 
-use super::brokers::{BROKER_HEADINGS, BrokerJson, broker_cells};
+use super::brokers::{BROKER_HEADINGS, BrokerJson, broker_cells, warn_of_awaited};
 use crate::failure::CliError;
 use crate::output::{write_json, write_line, write_table};
 use crate::session::CliSession;
@@ -78,7 +78,9 @@ pub(crate) async fn run(_args: DescribeClusterArgs, session: &CliSession) -> Res
             [known(version, str::to_owned), reads.text()],
         )
     });
-    write_table(joined(BROKER_HEADINGS, ["VERSION", "READS"]), rows)
+    write_table(joined(BROKER_HEADINGS, ["VERSION", "READS"]), rows)?;
+    warn_of_awaited(&cluster.brokers);
+    Ok(())
 }
 
 fn joined<T>([a, b, c, d, e, f, g]: [T; 7], [h, i]: [T; 2]) -> [T; 9] {

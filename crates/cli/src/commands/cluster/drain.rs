@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use readable::counted;
 use serde_json::json;
 use strandline_client::{
     BrokerDescription, BrokerState, CallError, Client, ClientSettings, ClusterDescription, Reason,
@@ -173,12 +174,16 @@ fn progress(
 /// lagging.
 fn until_not_needed(step: WaitProgress, drained: &BrokerDescription) -> WaitProgress {
     let (broker, needed_by) = (drained.id, drained.needed_by);
-    if needed_by == 0 || !step.is_over {
+    if (needed_by == 0 && !drained.is_needed_by_metadata) || !step.is_over {
         return step;
     }
+    let needing = match needed_by {
+        0 => "the cluster's metadata".to_owned(),
+        count => counted(count.cast_signed(), "partition"),
+    };
     WaitProgress {
         note: format!(
-            "{needed_by} partitions would have no quorum without broker {broker}: waiting until others are in sync"
+            "{needing} would have no quorum without broker {broker}: waiting until others are in sync and not about to stop"
         ),
         is_over: false,
         ..step

@@ -44,7 +44,10 @@ pub(crate) async fn run(args: RebalanceArgs, session: &CliSession) -> Result<(),
         return write_json(&RebalanceJson::of(&plan));
     }
     if plan.moves.is_empty() && plan.leader_moves.is_empty() {
-        return write_line("nothing to move: replicas and leaderships are spread evenly");
+        return write_line(&match plan.unevenness.as_str() {
+            "" => "nothing to move: replicas and leaderships are spread evenly".to_owned(),
+            reason => format!("nothing to move now: {reason}"),
+        });
     }
     if !plan.moves.is_empty() {
         write_moves(&plan.moves)?;
@@ -88,6 +91,8 @@ pub(super) fn write_leader_moves(moves: &[LeaderMove]) -> Result<(), CliError> {
 struct RebalanceJson<'a> {
     moves: Vec<MoveJson<'a>>,
     leader_moves: Vec<LeaderMoveJson<'a>>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    unevenness: &'a str,
 }
 
 #[derive(Serialize)]
@@ -115,6 +120,7 @@ impl<'a> RebalanceJson<'a> {
         Self {
             moves: plan.moves.iter().map(MoveJson::of).collect(),
             leader_moves: leader_moves.collect(),
+            unevenness: &plan.unevenness,
         }
     }
 }

@@ -152,6 +152,8 @@ mod tests {
             replicas: 0,
             disk_bytes: None,
             needed_by: 0,
+            is_needed_by_metadata: false,
+            must_return_for: 0,
         }
     }
 

@@ -22,7 +22,10 @@ pub(super) fn unreachable(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFindin
         let start = evidence.lasting(&HealthCondition::Unreachable(broker))?;
         let faults = evidence.observed.partitions.iter();
         let held = faults.filter(|fault| fault.replicas.contains(&broker));
-        let (led, leaderless): (Vec<_>, Vec<_>) = held.partition(|fault| fault.has_leader);
+        let (waiting, others): (Vec<_>, Vec<_>) =
+            held.partition(|fault| fault.must_return.contains(&broker));
+        let (led, leaderless): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|fault| fault.has_leader);
         let mut detail = format!("Broker {} has no contact with it. ", evidence.here);
         if !leaderless.is_empty() {
             let partitions = counted(leaderless.len() as i64, "partition");
@@ -33,10 +36,19 @@ pub(super) fn unreachable(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFindin
             detail +=
                 &format!("The other brokers serve {partitions} without it, with fewer copies. ");
         }
-        detail += "Start it, or repair the network. If it will not return, decommission it.";
+        if waiting.is_empty() {
+            detail += "Start it, or repair the network. If it will not return, decommission it.";
+        } else {
+            let partitions = counted(waiting.len() as i64, "partition");
+            detail += &format!(
+                "It must return: it holds replicas of {partitions} without a quorum, which a decommission cannot \
+                 move. Start it, or repair the network. Only if its disk is lost, start it with an empty data \
+                 directory, which gives those replicas up."
+            );
+        }
         Some(v1::HealthFinding {
             kind: Kind::BrokerUnreachable.into(),
-            is_urgent: !leaderless.is_empty(),
+            is_urgent: !leaderless.is_empty() || !waiting.is_empty(),
             headline: format!("Broker {broker} is unreachable."),
             detail,
             since_ms: Some(start.at_ms),

@@ -4,6 +4,7 @@ use maud::{Markup, html};
 use readable::counted;
 use rpc::v1::{self, BrokerState, Operation};
 
+use super::stopping::must_return;
 use super::{action_heading, moves, named_broker};
 use crate::address::hidden;
 use crate::links;
@@ -53,7 +54,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
         BrokerState::Decommissioning | BrokerState::Decommissioned => true,
         // This state hides the other two, so only the moves show that the broker is being emptied.
         BrokerState::Unreachable => {
-            broker.replicas == 0 && leaving.is_some_and(|leaving| leaving > 0)
+            leaving.is_some_and(|leaving| leaving > 0 && leaving >= broker.replicas)
         }
         _ => false,
     };
@@ -65,7 +66,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
     let content = html! {
         (action_heading(&title, SUMMARY))
         (action_failure("The broker was not decommissioned.", failure.as_ref()))
-        div #status .findings { @if has_begun { (status(&broker, leaving)) } }
+        div #status .findings { (must_return(&broker)) @if has_begun { (status(&broker)) } }
         (previewed)
         @if has_begun || leaving.is_some_and(|leaving| leaving > 0) { (moves::in_progress(&moving)) }
     };
@@ -77,7 +78,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
     }))
 }
 
-fn status(broker: &v1::BrokerInfo, leaving: Option<i64>) -> Markup {
+fn status(broker: &v1::BrokerInfo) -> Markup {
     let id = broker.id;
     if broker.state() == BrokerState::Decommissioned {
         let headline = format!("Broker {id} is decommissioned and may be stopped.");
@@ -87,10 +88,9 @@ fn status(broker: &v1::BrokerInfo, leaving: Option<i64>) -> Markup {
             "It hosts no replicas and receives no new ones.",
         );
     }
-    let detail = match leaving.map(|leaving| leaving + broker.replicas) {
-        Some(0) => "Its replicas have moved; the cluster's metadata still needs it.".to_owned(),
-        Some(left) => format!("Left to move: {}.", counted(left, "replica")),
-        None => String::new(),
+    let detail = match broker.replicas {
+        0 => "Its replicas have moved; the cluster's metadata still needs it.".to_owned(),
+        left => format!("Left to move: {}.", counted(left, "replica")),
     };
     remark(
         Tone::Neutral,

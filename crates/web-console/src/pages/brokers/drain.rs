@@ -116,7 +116,7 @@ fn status(broker: &v1::BrokerInfo, has_risks: bool) -> Markup {
             headline,
             "Each leadership moves once another replica is in sync and not drained.",
         )
-    } else if broker.needed_by > 0 {
+    } else if broker.needed_by > 0 || broker.is_needed_by_metadata {
         (
             Tone::Warning,
             format!("Do not stop broker {id} yet."),
@@ -160,7 +160,11 @@ fn needed(broker: &v1::BrokerInfo, plan: Option<&v1::PreviewDrainResponse>) -> M
         .sum();
     let others = plan.needed_by_total - named as i64;
     let detail = html! {
-        @if broker.needed_by > 0 { "Other replicas are down or out of sync; wait until they have caught up. " }
+        @if broker.needed_by > 0 || broker.is_needed_by_metadata {
+            "Other replicas are down, out of sync, or on a drained broker that stops first; wait until they are back. "
+        } @else if broker.state() == BrokerState::Active {
+            "A drained broker with a lower id stops first, and does not count. "
+        }
         "A quorum of one or two replicas always needs them all."
         @for topic in &plan.needed_by {
             " " (name_link(links::topic_part(&topic.topic, "partitions"), &topic.topic))

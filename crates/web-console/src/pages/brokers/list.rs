@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use readable::{byte_rate, count, counted, span};
 use rpc::v1::{self, BrokerState, Operation};
 
-use super::stopping::{is_small, verdict};
+use super::stopping::{is_small, member_count, verdict};
 use super::{all_brokers, broker_state, disk_bar, moves};
 use crate::links;
 use crate::pages::overview::{self, health_finding};
@@ -53,7 +53,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     let heading = PageHeading {
         title: "Brokers",
         summary: html! {
-            (counted(brokers.len() as i64, "broker")) ". A broker is safe to stop if every partition keeps its quorum "
+            (counted(member_count(&brokers) as i64, "broker")) ". A broker is safe to stop if every partition keeps its quorum "
             "without it. Stop one at a time, and drain it first."
         },
         actions: html! { @if may_alter { a.button href=(links::page("rebalance")) { "Rebalance" } } },

@@ -65,7 +65,11 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
                 moves::leader_moves(&plan.leader_moves, plan.leader_moves.len() as i64)))
         }
         @if plan.moves.is_empty() && plan.leader_moves.is_empty() {
-            (remark(Tone::Good, "There is nothing to move.", "Replicas and leaders are spread evenly."))
+            @if plan.unevenness.is_empty() {
+                (remark(Tone::Good, "There is nothing to move.", "Replicas and leaders are spread evenly."))
+            } @else {
+                (remark(Tone::Neutral, "There is nothing to move now.", &format!("The reason: {}.", plan.unevenness)))
+            }
         } @else {
             (button.render(visit))
         }
