@@ -67,7 +67,8 @@ fn one_cluster_forms_whatever_the_order_and_the_repetition_of_starts() {
         ]
     );
     for broker in brokers {
-        let expected = "address disk_bytes id leaders rack reads replicas state version";
+        let expected =
+            "address disk_bytes id leaders must_return_for rack reads replicas state version";
         assert_eq!(names(broker).join(" "), expected);
     }
     serves(&cluster, &mut chance);
@@ -124,16 +125,16 @@ fn two_of_three_wait_say_so_and_stop_cleanly_and_the_third_completes_them() {
 
 #[test]
 fn a_broker_that_comes_later_joins() {
-    let mut cluster = Cluster::start(1);
+    let mut cluster = Cluster::start(2);
     let before = cluster_ids(&cluster);
     let later = cluster.add(&[]);
     cluster.restart(later);
     let ids = eventually("the later broker among the others", || {
         let described = cluster.describe();
         let brokers = described["brokers"].as_array()?.clone();
-        (brokers.len() == 2).then_some(brokers)
+        (brokers.len() == 3).then_some(brokers)
     });
-    assert_eq!(ids[1]["id"], later);
+    assert_eq!(ids[2]["id"], later);
     assert_eq!(cluster_ids(&cluster), before);
 }
 

@@ -14,6 +14,7 @@ mod dev;
 mod failed_disk;
 mod failover;
 mod forming;
+mod growing;
 mod kafka_admin;
 mod lines;
 mod metrics;

@@ -10,8 +10,10 @@ mod moves;
 mod needed;
 mod nodes;
 mod previews;
+mod replicate;
 mod topic_health;
 mod transfer;
+mod unevenness;
 
 pub use change::{ReassignmentRequest, RebalanceSummary};
 pub(crate) use describe::expected_in_sync;

@@ -2,6 +2,7 @@
 //! keeps no state, so a new leader resumes by comparing the two.
 
 mod decommission;
+pub(crate) mod growth;
 mod repair_wait;
 
 use std::sync::Arc;
@@ -172,7 +173,7 @@ async fn step_all(broker: &Broker) -> bool {
 fn moving(broker: &Broker) -> (Vec<MovingPartition>, bool) {
     let mut moving = Vec::new();
     let mut are_there_more = false;
-    for topic in broker.all_topics() {
+    for topic in broker.moving_topics() {
         for (index, partition) in (0..).zip(topic.partitions()) {
             if !partition.is_moving() {
                 continue;

@@ -13,6 +13,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use model::TopicName;
 use replication::{AttachedMachine, PeerService, StateMachine};
 use tokio::time::Instant;
 
@@ -30,6 +31,9 @@ pub type ServiceTask = BoxFuture<'static, ()>;
 /// What a service does before the broker transfers its leaderships. It must end by the given deadline.
 pub type LeaveHook = Box<dyn Fn(Instant) -> BoxFuture<'static, ()> + Send + Sync>;
 
+/// Names the ordinary topics that a service has created for its own use. The broker calls it every second.
+pub type ServiceTopicList = Box<dyn Fn() -> Vec<TopicName> + Send + Sync>;
+
 /// A broker whose metadata is open, but no partition yet. Services register here, before [`StartingBroker::start`].
 pub struct StartingBroker {
     pub(crate) broker: Arc<Broker>,
@@ -46,6 +50,7 @@ pub struct StartingBroker {
 pub(crate) struct RegisteredServices {
     pub(crate) state_groups: Vec<Arc<dyn AnyStateGroup>>,
     pub(crate) leave_hooks: Vec<LeaveHook>,
+    pub(crate) growing_topics: Vec<ServiceTopicList>,
     pub(crate) validator: Option<std::sync::Weak<dyn BatchValidator>>,
 }
 
@@ -83,6 +88,11 @@ impl StartingBroker {
         service: Arc<dyn PeerService>,
     ) {
         self.peer_calls.add(first_bytes, service);
+    }
+
+    /// Lets these topics get three replicas once there are three brokers, as the internal topics do.
+    pub fn add_growing_topics(&mut self, list: ServiceTopicList) {
+        self.services.growing_topics.push(list);
     }
 
     /// Adds a step of [`Broker::leave`] that runs while the partitions still have their leaders.

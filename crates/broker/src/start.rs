@@ -27,7 +27,7 @@ use crate::cluster_gossip::ClusterGossip;
 use crate::coordinators::{self, CoordinatorShards};
 use crate::fetch::FetchBudget;
 use crate::meters::BrokerMeters;
-use crate::partitions::{PartitionTable, Reconciler, free_memory, heal};
+use crate::partitions::{PartitionTable, Reconciler, begin_again, free_memory, heal};
 use crate::producer_ids::ProducerIds;
 use crate::security::BrokerSecurity;
 use crate::services::{
@@ -104,6 +104,7 @@ impl StartingBroker {
             runtime: tokio::runtime::Handle::current(),
         };
         starting.add_peer_calls(LOG_CALLS, Arc::new(logs));
+        begin_again::register(&mut starting);
         Ok(starting)
     }
 
@@ -143,6 +144,7 @@ impl Broker {
         background.extend([
             spawn(reconciler.run(self.clone())),
             spawn(movement::run(self.clone())),
+            spawn(movement::growth::run(self.clone())),
             spawn(leadership::run(self.clone())),
             spawn(gossip::run(self.clone())),
             spawn(retention::run(self.clone())),

@@ -192,11 +192,16 @@ impl TopicService {
             which.unwrap_or_default()
         );
         let change = caller.begin_change(change).unless(request.validate_only);
-        let accepted = self
-            .broker
-            .accept_loss(&name, partition, request.validate_only)
-            .await;
-        let accepted = accepted.map_err(|error| failure::change(&error).in_topic(name.as_str()));
+        let (broker, validate_only) = (&self.broker, request.validate_only);
+        let begun = broker.begin_lost_logs_again(&name, partition, validate_only);
+        let accepted = match begun.await {
+            Ok(begun) if begun.is_empty() => {
+                let accepted = broker.accept_loss(&name, partition, validate_only).await;
+                accepted.map_err(|error| failure::change(&error))
+            }
+            begun => begun.map_err(|it| v1::Error::new(rpc::Reason::NotReady, it.to_string())),
+        };
+        let accepted = accepted.map_err(|error| error.in_topic(name.as_str()));
         let accepted = change.finish_with(accepted)?;
         Ok(v1::AcceptLossResponse {
             accepted: accepted.into_iter().map(describe::accepted_loss).collect(),

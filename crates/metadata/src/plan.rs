@@ -2,6 +2,7 @@
 //! refuses most errors early. The state may change before the command is applied, so `apply` validates again.
 
 mod accept_loss;
+mod growth;
 mod queues;
 mod reassignment;
 mod rebalance;

@@ -56,6 +56,14 @@ impl Partition {
         self.replicas.contains(&replica) || self.removing.contains(&replica)
     }
 
+    /// The replicas that are known to have the records: during a move, those from before it.
+    pub fn settled_replicas(&self) -> &[ReplicaId] {
+        match self.is_moving() {
+            true => &self.moved_from,
+            false => &self.replicas,
+        }
+    }
+
     /// The replicas that the current move adds.
     pub fn adding(&self) -> impl Iterator<Item = ReplicaId> {
         let new = |replica: &ReplicaId| self.is_moving() && !self.moved_from.contains(replica);

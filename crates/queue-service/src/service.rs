@@ -6,11 +6,12 @@ use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Weak};
 
 use broker::{Broker, StartingBroker};
-use model::ReplicaId;
+use model::{ReplicaId, TopicName};
 use parking_lot::RwLock;
 use replication::ByteBudget;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout_at};
+use topology::QueueStorage;
 
 use crate::connections::ConnectionRegistry;
 use crate::consumers::ConsumerRegistry;
@@ -67,6 +68,8 @@ impl QueueService {
         starting.add_task(Box::pin(run_topology(service.clone())));
         starting.add_task(Box::pin(crate::intake::run_intakes(service.clone())));
         starting.add_peer_calls(0..=15, Arc::new(QueuePeerService(weak.clone())));
+        let of_streams = weak.clone();
+        starting.add_growing_topics(Box::new(move || stream_topics(&of_streams)));
         starting.add_leave_hook(Box::new(move |deadline| {
             Box::pin(leave(weak.clone(), deadline))
         }));
@@ -83,6 +86,22 @@ impl fmt::Debug for QueueService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("QueueService").finish_non_exhaustive()
     }
+}
+
+/// The topics that streams have created for themselves.
+fn stream_topics(service: &Weak<QueueService>) -> Vec<TopicName> {
+    let Some(service) = service.upgrade() else {
+        return Vec::new();
+    };
+    service.topology(|known| {
+        let own = known
+            .topic_queues()
+            .filter_map(|queue| match &queue.storage {
+                QueueStorage::Stream { topic, is_own, .. } if *is_own => Some(topic.clone()),
+                _ => None,
+            });
+        own.collect()
+    })
 }
 
 /// Ends the sessions while the logs still have their leaders, so that held messages return at once.

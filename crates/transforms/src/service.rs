@@ -40,6 +40,15 @@ impl TransformService {
             memory,
             status: Arc::default(),
         });
+        let registry = Arc::downgrade(&service.registry);
+        starting.add_growing_topics(Box::new(move || {
+            let all = registry.upgrade().and_then(|registry| {
+                crate::definition::StoredTransform::all(&registry.catalog.state()).ok()
+            });
+            let all = all.into_iter().flatten();
+            all.filter_map(|it| model::TopicName::new(&it.errors.name).ok())
+                .collect()
+        }));
         starting.add_peer_calls(STATUS_CALLS, service.status.clone());
         starting.add_task(Box::pin(supervisor::run(service.clone())));
         service

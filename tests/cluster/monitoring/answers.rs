@@ -267,9 +267,14 @@ fn findings(asked: Asked<'_>) -> Verdict {
     let found = Value::from(found);
     same(
         column(&found, "kind"),
-        json!(["group-abandoned", "queue-without-consumer", "dead-letters"]),
+        json!([
+            "group-abandoned",
+            "queue-without-consumer",
+            "dead-letters",
+            "few-replicas"
+        ]),
     )?;
-    same(column(&found, "queue"), json!([null, "mail", "mail"]))?;
+    same(column(&found, "queue"), json!([null, "mail", "mail", null]))?;
     let page = asked.page("/")?;
     has(&page, " Group gone has no consumers, 1 h")?;
     has(&page, " Queue mail has 5 ready messages and no consumer. ")?;

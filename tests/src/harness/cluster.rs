@@ -181,6 +181,11 @@ impl Cluster {
         self.member_mut(id).binary = binary.map(Path::to_path_buf);
     }
 
+    /// From their next start on, all brokers have this many initial brokers in their settings.
+    pub fn set_initial_brokers(&mut self, brokers: u32) {
+        self.initial = brokers;
+    }
+
     /// From their next start on, all brokers have this environment variable.
     pub fn set_variable(&mut self, name: &'static str, value: &'static str) {
         self.variables.push((name, value));

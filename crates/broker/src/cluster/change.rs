@@ -14,7 +14,7 @@ use super::{LeadershipMove, ReplicaMove};
 use crate::{Broker, ChangeError};
 
 /// How many partitions one command moves.
-const MOVES_AT_A_TIME: usize = 1_000;
+pub(super) const MOVES_AT_A_TIME: usize = 1_000;
 
 /// The requested replicas of a partition.
 #[allow(missing_docs)]
@@ -32,6 +32,8 @@ pub struct ReassignmentRequest {
 pub struct RebalanceSummary {
     pub moves: Vec<ReplicaMove>,
     pub leader_moves: Vec<LeadershipMove>,
+    /// If there are no moves: why the cluster is uneven all the same.
+    pub unevenness: Option<String>,
 }
 
 impl Broker {
@@ -118,6 +120,9 @@ impl Broker {
                 shown.moves.push(a_move);
             }
         }
+        if shown.moves.is_empty() && shown.leader_moves.is_empty() {
+            shown.unevenness = self.unevenness();
+        }
         if !dry_run {
             for some in plan.chunks(MOVES_AT_A_TIME) {
                 self.propose_moves(some.to_vec(), false).await?;
@@ -194,7 +199,7 @@ impl Broker {
     }
 
     /// The replicas that the moves add.
-    fn added_by(&self, moves: &[PartitionReassignment]) -> Vec<ReplicaPlacement> {
+    pub(super) fn added_by(&self, moves: &[PartitionReassignment]) -> Vec<ReplicaPlacement> {
         let added = |wanted: &PartitionReassignment| {
             let mut replicas = wanted.replicas.clone();
             self.state(|state| {
@@ -224,7 +229,7 @@ impl Broker {
         }
     }
 
-    fn show_reassignment(
+    pub(super) fn show_reassignment(
         &self,
         wanted: &PartitionReassignment,
     ) -> Result<ReplicaMove, MetadataRefusal> {

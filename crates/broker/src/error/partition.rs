@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use model::{BrokerId, Offset, PartitionIndex, TopicName};
+use model::name::QUEUE_LOGS_TOPIC;
+use model::{BrokerId, Offset, PartitionIndex, ServiceTopic, TopicName};
 
 use super::{Explain, MissingTopicError, NotJoined};
 
@@ -85,7 +86,8 @@ impl Explain for PartitionError {
                 "partition {partition} of topic `{topic}` has no quorum; try again, or list missing replicas with `strand topic describe {topic}`"
             ),
             Self::Lost { gone, of } => format!(
-                "partition {partition} of topic `{topic}` has no leader: {gone} of its {of} replicas were on disks that were replaced, and no quorum of those that knew its records is left; delete the topic, and create it again"
+                "partition {partition} of topic `{topic}` has no leader: {gone} of its {of} replicas were on disks that were replaced, and no quorum of those that knew its records is left; {}",
+                lost_remedy(topic)
             ),
             Self::Damaged { file, byte, reason } => format!(
                 "partition {partition} of topic `{topic}` is damaged: {} at byte {byte}: {reason}; {}",
@@ -128,5 +130,13 @@ fn hint(leader: Option<BrokerId>) -> String {
     match leader {
         Some(leader) => format!("broker {leader} does"),
         None => "no leader is known now; try again".to_owned(),
+    }
+}
+
+/// An internal topic cannot be deleted.
+fn lost_remedy(topic: &TopicName) -> String {
+    match topic.as_str() == QUEUE_LOGS_TOPIC || ServiceTopic::is_name(topic.as_str()) {
+        true => format!("`strand topic accept-loss {topic}` lets it begin again without them"),
+        false => "delete the topic, and create it again".to_owned(),
     }
 }

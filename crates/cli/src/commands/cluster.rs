@@ -9,6 +9,7 @@ mod dry_run;
 mod health;
 mod moves;
 mod rebalance;
+mod replicate;
 mod settled;
 mod stuck;
 mod transfer_leader;
@@ -41,6 +42,7 @@ enum ClusterAction {
     Undrain(undrain::UndrainArgs),
     Decommission(decommission::DecommissionArgs),
     Rebalance(rebalance::RebalanceArgs),
+    Replicate(replicate::ReplicateArgs),
     Moves(moves::MovesArgs),
 }
 
@@ -62,6 +64,7 @@ pub(crate) async fn run(command: ClusterCommand, session: &CliSession) -> Result
         ClusterAction::Undrain(args) => undrain::run(args, session).await,
         ClusterAction::Decommission(args) => decommission::run(args, session).await,
         ClusterAction::Rebalance(args) => rebalance::run(args, session).await,
+        ClusterAction::Replicate(args) => replicate::run(args, session).await,
         ClusterAction::Moves(args) => moves::run(args, session).await,
     }
 }

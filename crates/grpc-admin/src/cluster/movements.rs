@@ -1,6 +1,6 @@
 //! Leadership transfers and replica moves. The access layer has checked the rights.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use broker::{ReassignmentRequest, TopicWarning};
 use grpc_api::access::GrpcCaller;
@@ -13,6 +13,7 @@ use rpc::{InvalidField, v1};
 use tonic::Response;
 
 use super::ClusterService;
+use super::move_sizes::complete_sizes;
 
 impl ClusterService {
     pub(super) async fn transfer(
@@ -47,6 +48,13 @@ impl ClusterService {
         caller: &GrpcCaller,
         request: v1::ReassignPartitionsRequest,
     ) -> Result<v1::ReassignPartitionsResponse, v1::Error> {
+        if let Some(wanted) = &request.replicate {
+            if !request.reassignments.is_empty() {
+                let (count, expected) = (request.reassignments.len(), "none with `replicate`");
+                return Err(InvalidField::new("reassignments", count, expected).into());
+            }
+            return self.replicate(caller, wanted, request.validate_only).await;
+        }
         if request.reassignments.is_empty() {
             return Err(InvalidField::missing("reassignments", "at least one partition").into());
         }
@@ -59,7 +67,9 @@ impl ClusterService {
                 .unless(request.validate_only)
         };
         let changes: Vec<_> = wishes.iter().map(begin).collect();
-        let decided = self.broker.reassign(wishes, request.validate_only).await;
+        let mut decided = self.broker.reassign(wishes, request.validate_only).await;
+        let moves = decided.iter_mut().flatten().collect();
+        complete_sizes(&self.broker, &self.forward, moves).await;
         let result = |decided| match decided {
             Ok(decided) => v1::ReassignmentResult {
                 warning: warning_of(&decided),
@@ -78,6 +88,31 @@ impl ClusterService {
         Ok(v1::ReassignPartitionsResponse { results })
     }
 
+    async fn replicate(
+        &self,
+        caller: &GrpcCaller,
+        wanted: &v1::ReplicateTopics,
+        validate_only: bool,
+    ) -> Result<v1::ReassignPartitionsResponse, v1::Error> {
+        let names = wanted.topics.iter().map(|name| TopicName::new(name));
+        let names = names.collect::<Result<BTreeSet<_>, _>>()?;
+        let change = caller.begin_change(match names.is_empty() {
+            true => "gave all topics three replicas".to_owned(),
+            false => format!("gave the topics {:?} three replicas", wanted.topics),
+        });
+        let change = change.unless(validate_only);
+        let decided = self.broker.replicate(&names, validate_only).await;
+        let mut moves = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
+        complete_sizes(&self.broker, &self.forward, moves.iter_mut().collect()).await;
+        let result = |decided| v1::ReassignmentResult {
+            r#move: Some(wire_move(decided)),
+            ..v1::ReassignmentResult::default()
+        };
+        Ok(v1::ReassignPartitionsResponse {
+            results: moves.into_iter().map(result).collect(),
+        })
+    }
+
     pub(super) async fn even_out(
         &self,
         caller: &GrpcCaller,
@@ -86,8 +121,11 @@ impl ClusterService {
         let change = caller.begin_change("rebalanced the cluster".to_owned());
         let change = change.unless(request.dry_run);
         let decided = self.broker.rebalance(request.dry_run).await;
-        let decided = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
+        let mut decided = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
+        let moves = decided.moves.iter_mut().collect();
+        complete_sizes(&self.broker, &self.forward, moves).await;
         Ok(v1::RebalanceResponse {
+            unevenness: decided.unevenness.unwrap_or_default(),
             moves: decided.moves.into_iter().map(wire_move).collect(),
             leader_moves: decided.leader_moves.into_iter().map(leader_move).collect(),
         })
@@ -127,7 +165,8 @@ impl ClusterService {
         let leaves = broker("broker", request.broker)?;
         let change = caller.begin_change(format!("began to decommission broker {leaves}"));
         let decided = self.broker.decommission(leaves).await;
-        let moves = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
+        let mut moves = change.finish_with(decided.map_err(|error| failure::change(&error)))?;
+        complete_sizes(&self.broker, &self.forward, moves.iter_mut().collect()).await;
         Ok(v1::DecommissionResponse {
             moves: moves.into_iter().map(wire_move).collect(),
         })

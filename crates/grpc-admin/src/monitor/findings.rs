@@ -9,6 +9,7 @@ mod groups;
 mod observed;
 mod partitions;
 mod queues;
+mod replicas;
 mod starts;
 mod transactions;
 mod transforms;
@@ -148,6 +149,7 @@ impl MonitorService {
                 now_ms: this.now_ms(),
                 partitions: this.broker.faulty_partitions(),
                 unreachable: this.broker.brokers_out_of_contact(),
+                few_replicas: this.broker.topics_with_few_replicas(),
                 blocked_moves,
             };
             observed.note_in(&mut starts);
@@ -230,6 +232,7 @@ fn assess(evidence: &HealthEvidence<'_>) -> (Vec<v1::HealthFinding>, i64) {
         of_cluster(brokers::filling_disks(evidence)),
         partitions::out_of_sync(evidence),
         of_cluster(partitions::blocked_moves(evidence)),
+        replicas::too_few(evidence),
     ];
     let (mut findings, mut omitted) = (Vec::new(), 0);
     for mut found in by_kind {

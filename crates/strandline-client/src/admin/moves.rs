@@ -77,6 +77,8 @@ pub struct Rebalance {
     pub moves: Vec<Move>,
     /// The leadership transfers.
     pub leader_moves: Vec<LeaderMove>,
+    /// If there are no moves: why the cluster is uneven all the same. Empty if it is even.
+    pub unevenness: String,
 }
 
 /// A leadership transfer.
@@ -161,6 +163,7 @@ impl Admin {
         let request = v1::ReassignPartitionsRequest {
             reassignments: reassignments.collect(),
             validate_only,
+            replicate: None,
         };
         let answer = self
             .idempotent(request, Clusters::reassign_partitions)
@@ -177,6 +180,25 @@ impl Admin {
         self.checked(answer.results.into_iter().map(read).collect())
     }
 
+    /// Gives these topics three replicas, or all topics if there are no names. Returns the moves, which continue in the
+    /// background. `dry_run` only returns the plan.
+    pub async fn replicate(
+        &self,
+        topics: Vec<String>,
+        dry_run: bool,
+    ) -> Result<Vec<Move>, CallError> {
+        let request = v1::ReassignPartitionsRequest {
+            reassignments: Vec::new(),
+            validate_only: dry_run,
+            replicate: Some(v1::ReplicateTopics { topics }),
+        };
+        let answer = self
+            .idempotent(request, Clusters::reassign_partitions)
+            .await?;
+        let results = answer.results.into_iter();
+        self.moves(results.filter_map(|result| result.r#move).collect())
+    }
+
     /// Spreads replicas and leaderships evenly. `dry_run` only returns the plan.
     pub async fn rebalance(&self, dry_run: bool) -> Result<Rebalance, CallError> {
         let request = v1::RebalanceRequest { dry_run };
@@ -185,6 +207,7 @@ impl Admin {
         Ok(Rebalance {
             moves: self.moves(answer.moves)?,
             leader_moves: self.checked(leader_moves.collect())?,
+            unevenness: answer.unevenness,
         })
     }
 

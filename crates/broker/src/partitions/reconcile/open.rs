@@ -81,6 +81,35 @@ pub(super) fn to_open<'a>(topics: impl Iterator<Item = &'a Arc<OpenTopic>>) -> V
 /// Opens a partition and, if it is the only replica, waits until it serves. False if it should be retried.
 pub(super) async fn open(broker: &Broker, wanted: &ToOpen) -> bool {
     let topic = &wanted.topic.topic;
+    let placed = topic.partition(wanted.partition);
+    let lost = placed.and_then(|placed| broker.lost(topic, wanted.partition, placed));
+    // The founders of a lost partition are no quorum, and the log may have begun again without them.
+    let start = match lost {
+        Some(_) => GroupStart::Join,
+        None => wanted.start(broker.replica()),
+    };
+    open_as(broker, wanted, start).await
+}
+
+/// Opens a local replica whose files were just deleted.
+pub(in crate::partitions) async fn open_without_files(
+    broker: &Broker,
+    topic: Arc<OpenTopic>,
+    partition: PartitionIndex,
+    start: GroupStart,
+) {
+    if let Some(slot) = topic.slot(partition).cloned() {
+        let wanted = ToOpen {
+            topic,
+            partition,
+            slot,
+        };
+        open_as(broker, &wanted, start).await;
+    }
+}
+
+async fn open_as(broker: &Broker, wanted: &ToOpen, start: GroupStart) -> bool {
+    let topic = &wanted.topic.topic;
     let config = topic.config();
     let settings = log_settings(LogSettings::default(), config);
     let replication = &broker.replication;
@@ -90,7 +119,7 @@ pub(super) async fn open(broker: &Broker, wanted: &ToOpen) -> bool {
             topic.id(),
             wanted.partition,
             settings,
-            wanted.start(here),
+            start,
             wanted.replicas_per_broker(),
         )
         .await

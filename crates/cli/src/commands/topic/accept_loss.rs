@@ -18,11 +18,15 @@ replicas. Without such a quorum, this command lets the replicas in doubt start w
 records that were not synced before the power cut and that no reachable replica holds are lost. Restart every \
 recoverable broker first. A later power cut needs a new acceptance.
 
+An internal topic cannot be deleted. If too many disks of one of its partitions were replaced, this command lets \
+that partition begin again, empty. Every broker must be running.
+
 Examples:
   strand topic accept-loss metrics                    asks first, on a terminal
-  strand topic accept-loss metrics --partition 3 --yes";
+  strand topic accept-loss metrics --partition 3 --yes
+  strand topic accept-loss __strandline_queues        queues whose log is lost work again";
 
-/// Let replicas in doubt after a power cut start with their remaining data
+/// Let replicas in doubt start with their remaining data, or a lost internal log begin again
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct AcceptLossArgs {
@@ -79,6 +83,7 @@ impl LossJson {
 fn shown(topic: &str, loss: &AcceptedLoss) -> String {
     let brokers: Vec<_> = loss.brokers.iter().map(ToString::to_string).collect();
     let whose = match brokers.len() {
+        0 => "all of its records".to_owned(),
         1 => format!("the replica on broker {}", brokers.concat()),
         _ => format!("the replicas on brokers {}", brokers.join(", ")),
     };
@@ -89,9 +94,20 @@ fn shown(topic: &str, loss: &AcceptedLoss) -> String {
 }
 
 fn confirmed(topic: &str, at_stake: &[AcceptedLoss]) -> Result<bool, CliError> {
-    eprintln!("In doubt after a power cut:");
+    let are_lost = at_stake.iter().all(|loss| loss.brokers.is_empty());
+    match are_lost {
+        true => eprintln!("Lost with replaced disks:"),
+        false => eprintln!("In doubt after a power cut:"),
+    }
     for loss in at_stake {
         eprintln!("  {}", shown(topic, loss));
+    }
+    if are_lost {
+        eprintln!(
+            "These partitions will begin again, empty, and any remaining replica of them is deleted. Queues keep their\n\
+             definitions. An empty catalog issues schema ids from the start, so first register the former ids again."
+        );
+        return is_confirmed("Accept the loss?");
     }
     eprintln!(
         "Acknowledged records that were not synced before the power cut, and that no reachable replica holds,\n\

@@ -18,6 +18,8 @@ pub(super) struct HealthObservation {
     pub(super) partitions: Vec<FaultyPartition>,
     /// Sorted.
     pub(super) unreachable: Vec<BrokerId>,
+    /// The topics with one or two replicas, if the cluster could give them three. Sorted.
+    pub(super) few_replicas: Vec<TopicName>,
     /// The moves that have a problem.
     pub(super) blocked_moves: Vec<v1::Move>,
 }
@@ -103,6 +105,9 @@ impl HealthEvidence<'_> {
         self.observed
             .partitions
             .retain(|one| is_topic_visible(one.topic.as_str()));
+        self.observed
+            .few_replicas
+            .retain(|topic| is_topic_visible(topic.as_str()));
         self.observed
             .blocked_moves
             .retain(|one| is_topic_visible(&one.topic));

@@ -19,6 +19,7 @@ type ReplicaKeys<'a> = BTreeSet<(&'a str, i32, i32)>;
 /// Why a partition has no leader, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum LeaderlessCause {
+    InternalDisksReplaced,
     DisksReplaced,
     Unreachable,
     InDoubt,
@@ -61,8 +62,12 @@ fn cause_of(
     let halted = replicas().filter(|id| stopped.contains(&replica_key(fault, *id)));
     let halted: Vec<_> = halted.collect();
     let has_quorum = fault.replicas.len() - away.len() > fault.replicas.len() / 2;
-    if fault.is_lost {
+    if fault.is_lost && fault.is_internal {
+        (LeaderlessCause::InternalDisksReplaced, Vec::new())
+    } else if fault.is_lost {
         (LeaderlessCause::DisksReplaced, Vec::new())
+    } else if !fault.must_return.is_empty() {
+        (LeaderlessCause::Unreachable, fault.must_return.clone())
     } else if !has_quorum && !away.is_empty() {
         (LeaderlessCause::Unreachable, away)
     } else if !fault.in_doubt.is_empty() {
@@ -82,6 +87,12 @@ fn leaderless_detail(
     let brokers = named_brokers(&affected.brokers);
     let effect = "Writes and reads fail until a leader is elected.";
     match cause {
+        LeaderlessCause::InternalDisksReplaced => {
+            "Too many replicas were on disks that were replaced, so the messages, schemas or transforms in these \
+             internal logs are lost, and what uses them waits. Run `strand topic accept-loss` with the topic's name: \
+             the lost partitions begin again, empty."
+                .to_owned()
+        }
         LeaderlessCause::DisksReplaced => {
             "Too many replicas were on disks that were replaced, so no leader can ever \
              be elected, and the records cannot be read. Delete the topic, and create it again."

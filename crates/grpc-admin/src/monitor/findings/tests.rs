@@ -17,7 +17,9 @@ fn leaderless(topic: &str, partition: u32) -> FaultyPartition {
         partition: PartitionIndex::new(partition),
         has_leader: false,
         is_lost: false,
+        is_internal: false,
         replicas: ids(&[0, 1, 2]),
+        must_return: Vec::new(),
         out_of_sync: Vec::new(),
         in_doubt: Vec::new(),
     }
@@ -191,6 +193,46 @@ fn leaderless_partitions_are_grouped_by_cause() {
         assert!(finding.is_urgent && finding.since_ms == Some(0) && !finding.is_since_bound);
     }
     assert_eq!(found[1].headline, "2 partitions of `away` have no leader.");
+}
+
+#[test]
+fn a_dead_broker_whose_only_copy_is_to_move_away_must_return() {
+    let moving = FaultyPartition {
+        must_return: ids(&[2]),
+        ..leaderless("a", 0)
+    };
+    let (findings, _) = assess(&after(10, observation(vec![moving], &[2])));
+    assert!(findings.iter().all(|finding| finding.is_urgent));
+    assert!(findings[0].detail.contains("no contact with broker 2"));
+    assert!(findings[1].detail.contains("It must return"));
+    assert!(!findings[1].detail.contains("decommission it"));
+}
+
+#[test]
+fn a_lost_internal_log_has_a_remedy_that_deletes_no_topic() {
+    let lost = FaultyPartition {
+        is_lost: true,
+        is_internal: true,
+        ..leaderless("__strandline_queues", 0)
+    };
+    let (findings, _) = assess(&after(10, observation(vec![lost], &[])));
+    assert!(findings[0].detail.contains("strand topic accept-loss"));
+}
+
+#[test]
+fn topics_with_few_replicas_are_one_warning_that_names_the_visible_ones() {
+    let observed = HealthObservation {
+        few_replicas: ["a", "b"].map(|name| TopicName::new(name).unwrap()).into(),
+        ..HealthObservation::default()
+    };
+    let mut evidence = after(0, observed);
+    let (findings, _) = assess(&evidence);
+    assert!(findings[0].detail.contains("`a` and `b`") && !findings[0].is_urgent);
+    evidence.hide(|topic| topic == "b", |_| true);
+    assert_eq!(
+        headlines(&evidence),
+        ["Topic `b` has fewer than three replicas."]
+    );
 }
 
 #[test]

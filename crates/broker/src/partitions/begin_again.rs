@@ -1,0 +1,222 @@
+//! Lets a lost partition of an internal topic begin again without records, since such a topic cannot be deleted.
+//!
+//! A lost partition is in a move that no leader can complete. Its first replica founds a new group alone, and then
+//! completes that move like any leader, so the metadata needs no command for this. Before that, every replica deletes
+//! its files, whose entries would conflict with the new ones, and every broker forgets the old group's gossip, whose
+//! higher term would hide the new leader. Each step may be repeated: a replica of a group that can elect a leader
+//! refuses all of them.
+//!
+//! A head is `u8 240`, then the call or its reply in postcard, by position.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use boxed::boxed;
+use model::{BrokerId, GroupId, PartitionIndex, ReplicaId, TopicName};
+use replication::process::spawn_on;
+use replication::{GroupHandle, GroupStart, PeerService, ServiceMessage, ServiceReply};
+use serde::{Deserialize, Serialize};
+use tokio::runtime::Handle;
+use tokio::sync::Mutex;
+
+use super::LocalReplicaState;
+use super::reconcile::open_without_files;
+use crate::{Broker, LogAddress, LogCallError, LossAcceptance, PartitionError, StartingBroker};
+
+const FORMAT: u8 = 240;
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum BeginningStep {
+    /// Changes nothing.
+    Check,
+    /// Deletes the replica's files, and forgets the gossip.
+    Discard,
+    /// The same, and founds the new group.
+    Found,
+}
+
+impl Broker {
+    /// Lets the lost partitions of an internal topic (`None`: all of them) begin again without records, and returns
+    /// them. Returns none for any other topic. `validate_only` just lists them.
+    ///
+    /// # Errors
+    /// [`LogCallError::Unavailable`] unless every broker agrees. Safe to repeat.
+    #[boxed]
+    pub async fn begin_lost_logs_again(
+        &self,
+        name: &TopicName,
+        only: Option<PartitionIndex>,
+        validate_only: bool,
+    ) -> Result<Vec<LossAcceptance>, LogCallError> {
+        let topic = self.state(|state| state.topic_named(name).cloned());
+        let Some(topic) = topic.filter(|topic| self.is_internal(topic)) else {
+            return Ok(Vec::new());
+        };
+        let mut begun = Vec::new();
+        for (index, placed) in (0..).zip(topic.partitions()) {
+            let partition = PartitionIndex::new(index);
+            let is_wanted = only.is_none_or(|only| only == partition);
+            if !is_wanted || self.lost(&topic, partition, placed).is_none() {
+                continue;
+            }
+            let Some(&founder) = self.brokers_of(&placed.replicas).first() else {
+                continue;
+            };
+            let log = LogAddress {
+                topic: name.clone(),
+                id: topic.id(),
+                partition,
+            };
+            if !validate_only {
+                self.begin_again(&log, founder).await?;
+                tracing::error!(topic = %name, %partition, "LOSS ACCEPTED: a lost log has begun again without its records");
+            }
+            begun.push(LossAcceptance {
+                partition,
+                brokers: Vec::new(),
+                leader: None,
+            });
+        }
+        Ok(begun)
+    }
+
+    async fn begin_again(&self, log: &LogAddress, founder: BrokerId) -> Result<(), LogCallError> {
+        let brokers = self.cluster_members();
+        // A former leader gossips until its own discard, so the brokers before it must forget once more.
+        let steps = [
+            BeginningStep::Check,
+            BeginningStep::Discard,
+            BeginningStep::Discard,
+        ];
+        for step in steps {
+            for broker in &brokers {
+                self.ask_for_step(broker.id, log, step).await?;
+            }
+        }
+        self.ask_for_step(founder, log, BeginningStep::Found).await
+    }
+
+    async fn ask_for_step(
+        &self,
+        broker: BrokerId,
+        log: &LogAddress,
+        step: BeginningStep,
+    ) -> Result<(), LogCallError> {
+        let failed = |reason: String| {
+            LogCallError::Unavailable(format!(
+                "partition {} of topic `{}` begins again only if every broker runs and agrees; broker {broker}: {reason}",
+                log.partition, log.topic
+            ))
+        };
+        let to = self.current_replica(broker);
+        let to = to.ok_or_else(|| failed("it is not registered".to_owned()))?;
+        let request = ServiceMessage::encode(FORMAT, &(log, step));
+        let replied = async {
+            let sent = self.replication.call_service(to, request, CALL_TIMEOUT);
+            sent.await?.await
+        };
+        let reply = replied.await.map_err(|error| failed(error.to_string()))?;
+        let answer = reply.decode::<Result<(), String>>(FORMAT);
+        let answer = answer.unwrap_or_else(|| Err("malformed response".to_owned()));
+        answer.map_err(failed)
+    }
+}
+
+pub(crate) fn register(starting: &mut StartingBroker) {
+    let service = BeginningService {
+        broker: Arc::downgrade(starting.broker()),
+        runtime: Handle::current(),
+        turn: Arc::default(),
+    };
+    starting.add_peer_calls(FORMAT..=FORMAT, Arc::new(service));
+}
+
+struct BeginningService {
+    broker: Weak<Broker>,
+    runtime: Handle,
+    /// Keeps a step's check and its deletion together.
+    turn: Arc<Mutex<()>>,
+}
+
+impl PeerService for BeginningService {
+    fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
+        let Some((log, step)) = request.decode::<(LogAddress, BeginningStep)>(FORMAT) else {
+            return reply.refuse("this broker cannot read the call; upgrade it");
+        };
+        let Some(broker) = self.broker.upgrade() else {
+            return;
+        };
+        let turn = self.turn.clone();
+        spawn_on(&self.runtime, async move {
+            let _turn = turn.lock().await;
+            let answer = take_step(&broker, &log, step).await;
+            reply.send(ServiceMessage::encode(FORMAT, &answer));
+        });
+    }
+}
+
+async fn take_step(broker: &Broker, log: &LogAddress, step: BeginningStep) -> Result<(), String> {
+    broker.refresh_metadata().await;
+    broker.caught_up().await;
+    let partition = log.partition;
+    let open = broker.partitions.topics().get(&log.topic).cloned();
+    let open = open.filter(|open| open.topic.id() == log.id && broker.is_internal(&open.topic));
+    let open = open.ok_or("it does not know the topic")?;
+    let placed = open.topic.partition(partition);
+    let placed = placed.filter(|placed| broker.lost(&open.topic, partition, placed).is_some());
+    let placed = placed.ok_or("the partition is not lost")?;
+    let slot = open.slot(partition).filter(|slot| slot.is_local()).cloned();
+    match slot.as_ref().and_then(|slot| slot.local()) {
+        Some(LocalReplicaState::Opening) => return Err("its replica is being opened".to_owned()),
+        Some(LocalReplicaState::Open(local)) if can_elect(broker, &local.group) => {
+            return Err("its replica has a quorum; wait for `strand cluster moves`".to_owned());
+        }
+        _ => {}
+    }
+    let start = match step {
+        BeginningStep::Check => return Ok(()),
+        BeginningStep::Discard => GroupStart::Join,
+        BeginningStep::Found if placed.replicas.first() == Some(&broker.replica()) => {
+            GroupStart::alone(broker.replica())
+        }
+        BeginningStep::Found => return Err("the partition's replicas have changed".to_owned()),
+    };
+    let group = GroupId::Log {
+        topic: log.id,
+        partition,
+    };
+    let Some(slot) = slot else {
+        broker.gossip.forget(group);
+        return Ok(());
+    };
+    // The reconciler leaves a slot in this state alone.
+    slot.set(LocalReplicaState::Failed {
+        error: PartitionError::Opening,
+        is_retryable: false,
+    });
+    let removed = broker.replication.remove_log_group(log.id, partition).await;
+    broker.gossip.forget(group);
+    if removed.is_ok() {
+        open_without_files(broker, open, partition, start).await;
+    }
+    if slot.open().is_none() {
+        slot.set(LocalReplicaState::Opening);
+        broker.partitions.wake.notify_one();
+        removed.map_err(|error| error.to_string())?;
+        return Err("its replica cannot be opened; its log says why".to_owned());
+    }
+    Ok(())
+}
+
+/// Whether a quorum of the voters that this replica knows is on disks that still exist. The metadata shows a partition
+/// as lost until its move is recorded, which may be well after the group has got such voters.
+fn can_elect(broker: &Broker, group: &GroupHandle) -> bool {
+    let voters = group.members().voters;
+    let left = broker.brokers_of(&voters).len();
+    // During a change of the voters, the old ones need a quorum of their own.
+    match group.half_voters().is_empty() {
+        true => left > voters.len() / 2,
+        false => left == voters.len(),
+    }
+}
