@@ -5,7 +5,7 @@
 //! zstd: RFC 8878.
 
 use std::fmt;
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::str::FromStr;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -16,6 +16,8 @@ const SNAPPY_JAVA_VERSION: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 const SNAPPY_BLOCK_BYTES: usize = 32 << 10;
 /// Bounds a zstd decoder's window to 8 MiB (RFC 8878 recommends that decoders support this much).
 const ZSTD_WINDOW_LOG_MAX: u32 = 23;
+/// A block that decompresses to more is measured before it gets its buffer.
+const GROWN_BYTES_MAX: usize = 16 << 20;
 
 /// How a records block is compressed.
 #[allow(missing_docs)]
@@ -121,45 +123,52 @@ pub fn compress(codec: Codec, plain: Bytes) -> Result<Bytes, CodecError> {
 
 /// Decompresses a block to at most `limit` bytes. An uncompressed block is returned unchanged, whatever its size.
 pub fn decompress(codec: Codec, block: &Bytes, limit: usize) -> Result<Bytes, CodecError> {
-    let damaged = |reason: String| CodecError::Damaged { codec, reason };
     match codec {
         Codec::None => Ok(block.clone()),
         Codec::Snappy => decompress_snappy(block, limit),
-        Codec::Gzip => read_bounded(
-            codec,
-            flate2::read::MultiGzDecoder::new(block.as_ref()),
-            limit,
-        ),
-        Codec::Lz4 => read_bounded(
-            codec,
-            lz4_flex::frame::FrameDecoder::new(block.as_ref()),
-            limit,
-        ),
-        Codec::Zstd => {
-            let mut decoder = zstd::stream::read::Decoder::new(block.as_ref())
-                .map_err(|error| damaged(error.to_string()))?;
-            decoder
-                .window_log_max(ZSTD_WINDOW_LOG_MAX)
-                .map_err(|error| damaged(error.to_string()))?;
-            read_bounded(codec, decoder, limit)
-        }
+        Codec::Gzip => read_bounded(codec, limit, || {
+            Ok(flate2::read::MultiGzDecoder::new(block.as_ref()))
+        }),
+        Codec::Lz4 => read_bounded(codec, limit, || {
+            Ok(lz4_flex::frame::FrameDecoder::new(block.as_ref()))
+        }),
+        Codec::Zstd => read_bounded(codec, limit, || {
+            let mut decoder = zstd::stream::read::Decoder::new(block.as_ref())?;
+            decoder.window_log_max(ZSTD_WINDOW_LOG_MAX)?;
+            Ok(decoder)
+        }),
     }
 }
 
-fn read_bounded(codec: Codec, decoder: impl Read, limit: usize) -> Result<Bytes, CodecError> {
+/// A buffer that doubles takes up to three times its content, so a large block is decoded twice: first for its size.
+fn read_bounded<D: Read>(
+    codec: Codec,
+    limit: usize,
+    open: impl Fn() -> io::Result<D>,
+) -> Result<Bytes, CodecError> {
+    let damaged = |error: io::Error| CodecError::Damaged {
+        codec,
+        reason: error.to_string(),
+    };
+    let mut decoder = open()
+        .map_err(damaged)?
+        .take((limit as u64).saturating_add(1));
     let mut plain = Vec::new();
-    decoder
-        .take((limit as u64).saturating_add(1))
-        .read_to_end(&mut plain)
-        .map_err(|error| CodecError::Damaged {
-            codec,
-            reason: error.to_string(),
-        })?;
-    if plain.len() > limit {
-        Err(CodecError::TooLarge { codec, limit })
-    } else {
-        Ok(plain.into())
+    let mut head = decoder.by_ref().take(GROWN_BYTES_MAX as u64);
+    let mut size = head.read_to_end(&mut plain).map_err(damaged)?;
+    if size == GROWN_BYTES_MAX {
+        size += io::copy(&mut decoder, &mut io::sink()).map_err(damaged)? as usize;
     }
+    if size > limit {
+        return Err(CodecError::TooLarge { codec, limit });
+    }
+    if size > plain.len() {
+        drop((plain, decoder));
+        plain = vec![0; size];
+        let whole = open().and_then(|mut decoder| decoder.read_exact(&mut plain));
+        whole.map_err(damaged)?;
+    }
+    Ok(plain.into())
 }
 
 fn compress_snappy(plain: &[u8]) -> Result<Bytes, snap::Error> {
@@ -229,4 +238,24 @@ fn push_raw_snappy(plain: &mut BytesMut, raw: &[u8], limit: usize) -> Result<(),
         .decompress(raw, target)
         .map_err(damaged)?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_block_gets_a_buffer_of_its_own_size() {
+        let size = GROWN_BYTES_MAX + 1_000;
+        let plain = Bytes::from(b"12345678".repeat(size / 8));
+        let block = compress(Codec::Zstd, plain.clone()).unwrap();
+        let read = decompress(Codec::Zstd, &block, size).unwrap();
+        assert!(read == plain);
+        assert_eq!(Vec::from(read).capacity(), size);
+        let (codec, limit) = (Codec::Zstd, size - 1);
+        assert_eq!(
+            decompress(codec, &block, limit).err(),
+            Some(CodecError::TooLarge { codec, limit })
+        );
+    }
 }
