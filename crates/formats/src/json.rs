@@ -69,8 +69,13 @@ pub(crate) fn to_serde(value: &Val) -> Result<serde_json::Value, Misfit> {
     })
 }
 
+/// Reads a text that a person has written, so an error names its line.
 pub(crate) fn parse_text(text: &str) -> Result<Val, Misfit> {
-    parse(&Bytes::copy_from_slice(text.as_bytes()))
+    let text = Bytes::copy_from_slice(text.as_bytes());
+    let line = |read: &[u8]| format!("in line {}", read.split(|it| *it == b'\n').count());
+    located_value(&text, line, |next, lexer| {
+        value(next, lexer, &text, DEPTH_MAX)
+    })
 }
 
 pub(crate) fn too_deep() -> Misfit {
@@ -83,13 +88,22 @@ fn only_value(
     text: &[u8],
     read: impl FnOnce(u8, &mut SliceLexer<'_>) -> Result<Val, Error>,
 ) -> Result<Val, Misfit> {
+    located_value(text, |read| format!("at byte {}", read.len()), read)
+}
+
+/// `locate` describes the position of an error, given the text before it.
+fn located_value(
+    text: &[u8],
+    locate: fn(&[u8]) -> String,
+    read: impl FnOnce(u8, &mut SliceLexer<'_>) -> Result<Val, Error>,
+) -> Result<Val, Misfit> {
     let mut lexer = SliceLexer::new(text);
     let parsed = lexer.exactly_one(Lex::ws_peek, read);
     parsed.map_err(|error| match error {
         Error::Depth => too_deep(),
         _ => Misfit::new(format!(
-            "not JSON: {error} at byte {}",
-            text.len() - lexer.as_slice().len()
+            "not JSON: {error} {}",
+            locate(text.split_at(text.len() - lexer.as_slice().len()).0)
         )),
     })
 }

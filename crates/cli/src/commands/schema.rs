@@ -1,6 +1,7 @@
 //! `strand schema`: the subjects and schemas of the registry.
 
 mod change;
+mod file;
 mod import;
 mod show;
 

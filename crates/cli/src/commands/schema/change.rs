@@ -18,7 +18,7 @@ pub(super) struct SchemaFileArgs {
     /// The subject, such as orders-value
     subject: String,
 
-    /// The schema's file, or - for stdin
+    /// The schema's file, also in the form {"schema": "…"} of the REST API; or - for stdin
     file: PathBuf,
 
     /// Its format [default: by the file's ending .avsc, .proto or .json]
@@ -44,6 +44,7 @@ pub(super) struct CompatibilityArgs {
 
 /// Delete a subject or a version; records with its id stay readable
 #[derive(Debug, Args)]
+#[command(disable_version_flag = true)]
 pub(super) struct DeleteSchemaArgs {
     /// The subject
     subject: String,
@@ -51,6 +52,10 @@ pub(super) struct DeleteSchemaArgs {
     /// The version [default: all]
     #[arg(value_name = "VERSION", value_parser = value_parser!(u32).range(1..))]
     number: Option<u32>,
+
+    /// The same, as an option
+    #[arg(long = "version", value_name = "N", conflicts_with = "number", value_parser = value_parser!(u32).range(1..))]
+    named_number: Option<u32>,
 
     /// Remove its id too, unless another subject has that schema
     #[arg(long)]
@@ -81,26 +86,10 @@ pub(super) async fn add(
     dry_run: bool,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    let kind = match (
-        args.kind.as_deref(),
-        args.file.extension().and_then(|it| it.to_str()),
-    ) {
-        (Some(kind), _) | (_, Some(kind @ "json")) => kind,
-        (_, Some("avsc" | "avro")) => "avro",
-        (_, Some("proto")) => "protobuf",
-        _ => {
-            return Err(CliError::usage(
-                "the file's name does not tell its format; add --type avro, protobuf or json",
-            ));
-        }
-    };
-    let schema = v1::SchemaVersion {
-        subject: args.subject.clone(),
-        r#type: kind.to_uppercase(),
-        schema: read_text(&args.file).await?,
-        references: args.references,
-        ..Default::default()
-    };
+    let text = read_text(&args.file).await?;
+    let mut schema = super::file::schema_in(&args.file, text, args.kind.as_deref())?;
+    schema.subject.clone_from(&args.subject);
+    schema.references.extend(args.references);
     let added = session
         .admin()
         .add_schema(v1::AddSchemaRequest {
@@ -156,7 +145,8 @@ pub(super) async fn set_level(
 
 pub(super) async fn delete(args: DeleteSchemaArgs, session: &CliSession) -> Result<(), CliError> {
     let (admin, subject) = (session.admin(), escaped(&args.subject));
-    let which = args.number.map_or("all versions".to_owned(), |number| {
+    let number = args.number.or(args.named_number);
+    let which = number.map_or("all versions".to_owned(), |number| {
         format!("version {number}")
     });
     let effect = if args.permanent {
@@ -172,7 +162,7 @@ pub(super) async fn delete(args: DeleteSchemaArgs, session: &CliSession) -> Resu
     let delete = |permanent| {
         admin.delete_schema(v1::DeleteSchemaRequest {
             subject: args.subject.clone(),
-            version: args.number.unwrap_or(0),
+            version: number.unwrap_or(0),
             permanent,
         })
     };

@@ -17,6 +17,7 @@ pub(super) struct ListSubjectsArgs {
 
 /// Print a schema; what else is known of it goes to stderr
 #[derive(Debug, Args)]
+#[command(disable_version_flag = true)]
 pub(super) struct ShowSchemaArgs {
     /// The subject
     #[arg(required_unless_present = "id")]
@@ -25,6 +26,10 @@ pub(super) struct ShowSchemaArgs {
     /// The version [default: the latest]
     #[arg(value_name = "VERSION", value_parser = value_parser!(u32).range(1..))]
     number: Option<u32>,
+
+    /// The same, as an option
+    #[arg(long = "version", value_name = "N", conflicts_with_all = ["number", "id"], value_parser = value_parser!(u32).range(1..))]
+    named_number: Option<u32>,
 
     /// The schema with this id instead
     #[arg(long, value_name = "N", conflicts_with = "subject")]
@@ -74,7 +79,7 @@ pub(super) async fn list(args: ListSubjectsArgs, session: &CliSession) -> Result
 pub(super) async fn show(args: ShowSchemaArgs, session: &CliSession) -> Result<(), CliError> {
     let request = v1::GetSchemaRequest {
         subject: args.subject.unwrap_or_default(),
-        version: args.number.unwrap_or(0),
+        version: args.number.or(args.named_number).unwrap_or(0),
         id: args.id.unwrap_or(0),
     };
     let found = session
