@@ -2,6 +2,7 @@
 //!
 //! The same format, normalized text, references, metadata and rules have one id in all subjects.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use boxed::boxed;
@@ -18,7 +19,7 @@ use crate::error::RegistryFault::{Incompatible, InvalidSubject, NotPermitted, Ot
 use crate::error::{RegistryResult, invalid_schema};
 use crate::lookup::{FoundVersion, REFERENCES_MAX, too_many_references};
 use crate::records::{StoredSchema, SubjectVersion};
-use crate::settings::SubjectMode;
+use crate::settings::{CompatibilityLevel, SubjectMode};
 use crate::{CatalogChange, CatalogState, SchemaRegistry, of_worker, rights};
 
 const SCHEMA_BYTES_MAX: usize = 1 << 20;
@@ -46,8 +47,8 @@ pub(crate) struct SchemaDraft {
 }
 
 impl SchemaRegistry {
-    /// Adds a known schema to a transform's destination, with its owner's rights. Versions that `origin` has side by side
-    /// are not compared again, since records may bring them in any order.
+    /// Adds a known schema to a transform's destination, with its owner's rights and at the destination's level. Records
+    /// may bring versions in any order, so those that `origin` has are compared in its order.
     #[boxed]
     pub async fn adopt(
         &self,
@@ -104,12 +105,7 @@ impl SchemaRegistry {
                 named.version = state.referenced(named, true)?.number;
             }
             // Most requests repeat a known text, and need no worker.
-            let is_same = |it: &Arc<StoredSchema>| {
-                (it.kind, &it.text, &it.references)
-                    == (schema.kind, &schema.text, &schema.references)
-            };
-            let mut versions = state.versions(subject, true).map(|it| it.schema);
-            if let Some(known) = versions.rfind(is_same) {
+            if let Some(known) = with_same_text(&state, subject, schema) {
                 schema.content = known.content;
                 schema.serialized.clone_from(&known.serialized);
                 schema.unreadable.clone_from(&known.unreadable);
@@ -121,7 +117,7 @@ impl SchemaRegistry {
             )
         };
         let tenant = caller.principal().to_string();
-        let normalized = match self.workers.inspect(&tenant, source).await {
+        let normalized = match self.inspectors.inspect(&tenant, source).await {
             Ok(forms) => {
                 schema.text = match normalizes {
                     true => forms.normalized.as_str().into(),
@@ -152,7 +148,7 @@ impl SchemaRegistry {
         subject: &str,
         draft: &SchemaDraft,
     ) -> RegistryResult<(FoundVersion, bool)> {
-        let mut compared = Vec::new();
+        let mut compared = BTreeSet::new();
         loop {
             let (mut added, mut pending, mut level) = Default::default();
             let description = format!("added a schema to the subject {subject:?}");
@@ -181,9 +177,22 @@ impl SchemaRegistry {
             if let Some(added) = added {
                 return Ok(added);
             }
-            let mut messages = self
-                .incompatibilities(caller, &draft.schema, &pending, level)
-                .await?;
+            let (later, earlier): (Vec<_>, Vec<_>) = {
+                let state = self.catalog.state();
+                let own = draft.id.and_then(|id| draft.number_in_origin(&state, id));
+                let is_later = |old: &FoundVersion| {
+                    own.is_some() && draft.number_in_origin(&state, old.id) > own
+                };
+                pending.iter().cloned().partition(is_later)
+            };
+            let mut messages = Vec::new();
+            for (versions, level) in [
+                (earlier, level),
+                (later, CompatibilityLevel::reversed(level)),
+            ] {
+                let found = self.incompatibilities(caller, &draft.schema, &versions, level);
+                messages.extend(found.await?);
+            }
             if messages.len() > 4 {
                 messages.truncate(4);
                 messages.push("and more".to_owned());
@@ -205,35 +214,55 @@ impl SchemaDraft {
         with_deleted: bool,
     ) -> Option<FoundVersion> {
         let own = &self.schema;
-        state.versions(subject, with_deleted).rfind(|known| {
+        let ids = state.with_digest(own.content).map(|(id, _)| id);
+        let versions = ids.flat_map(|id| state.versions_with(subject, id));
+        let same = versions.filter(|known| {
             let extras = [
                 (&own.metadata, &known.schema.metadata),
                 (&own.rule_set, &known.schema.rule_set),
             ];
             known.schema.content == own.content
+                && (with_deleted || !known.is_deleted)
                 && extras
                     .iter()
                     .all(|(own, known)| own.is_none() || own == known)
                 && self.number.is_none_or(|number| number == known.number)
                 && self.id.is_none_or(|id| id == known.id)
-        })
+        });
+        same.max_by_key(|it| it.number)
     }
 
     fn is_import(&self) -> bool {
         self.id.is_some() && self.origin.is_none()
     }
 
+    fn number_in_origin(&self, state: &CatalogState, id: u32) -> Option<u32> {
+        let versions = state.versions_with(self.origin.as_deref()?, id);
+        versions.map(|it| it.number).max()
+    }
+
     fn binding_versions(&self, state: &CatalogState, subject: &str) -> Vec<FoundVersion> {
-        let is_of_origin = |id| {
-            self.origin
-                .as_ref()
-                .is_some_and(|origin| state.uses_of(id).any(|(of, ..)| of == origin))
+        if self.is_import() {
+            return Vec::new();
+        }
+        let versions = state.binding_versions(subject);
+        let number_of = |id| self.number_in_origin(state, id);
+        let own = match (&versions[..], self.id.and_then(number_of)) {
+            ([latest], Some(own)) if number_of(latest.id).is_some() => own,
+            _ => return versions,
         };
-        let mut versions = state.binding_versions(subject);
-        versions.retain(|old| {
-            !(self.is_import() || (is_of_origin(old.id) && self.id.is_some_and(is_of_origin)))
-        });
-        versions
+        // The subject's latest version is only the last that has arrived. The neighbours in the origin's order bind instead.
+        let shared = || {
+            let all = state.versions(subject, false);
+            all.filter_map(|it| Some((number_of(it.id)?, it)))
+        };
+        let before = shared().filter(|(number, _)| *number < own);
+        let after = shared().filter(|(number, _)| *number > own);
+        let neighbours = [
+            before.max_by_key(|(number, _)| *number),
+            after.min_by_key(|(number, _)| *number),
+        ];
+        neighbours.into_iter().flatten().map(|(_, it)| it).collect()
     }
 
     /// The version, and the changes that add it unless the subject has it.
@@ -349,6 +378,21 @@ impl SchemaDraft {
     }
 }
 
+/// The latest schema of a subject that has this format, text and references.
+fn with_same_text(
+    state: &CatalogState,
+    subject: &str,
+    wanted: &StoredSchema,
+) -> Option<Arc<StoredSchema>> {
+    let ids = state.ids_with_text(&wanted.text);
+    let versions = ids.flat_map(|id| state.versions_with(subject, id));
+    let same = versions.filter(|FoundVersion { schema, .. }| {
+        (schema.kind, &schema.text, &schema.references)
+            == (wanted.kind, &wanted.text, &wanted.references)
+    });
+    Some(same.max_by_key(|it| it.number)?.schema)
+}
+
 /// Empty means none yet.
 pub(crate) fn guid_of(text: &str) -> RegistryResult<Uuid> {
     match text {
@@ -444,3 +488,6 @@ fn digest_of(value: &Value) -> Uuid {
     let digest = digest(&SHA256, value.to_string().as_bytes());
     Uuid::from_bytes(digest.as_ref().first_chunk().copied().unwrap_or_default())
 }
+
+#[cfg(test)]
+mod tests;

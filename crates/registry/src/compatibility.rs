@@ -22,6 +22,19 @@ impl CatalogState {
     }
 }
 
+impl CompatibilityLevel {
+    /// The same demand on a pair of schemas whose new one is the earlier version.
+    pub(crate) fn reversed(self) -> Self {
+        match self {
+            Backward => Forward,
+            Forward => Backward,
+            BackwardTransitive => ForwardTransitive,
+            ForwardTransitive => BackwardTransitive,
+            None | Full | FullTransitive => self,
+        }
+    }
+}
+
 impl SchemaRegistry {
     /// The incompatibilities with the first version that has any. Each names the field and the rule.
     pub(crate) async fn incompatibilities(
@@ -48,7 +61,7 @@ impl SchemaRegistry {
                 }
                 let [reader, writer] = sides.map(|it| self.catalog.state().source_of(it));
                 match self
-                    .workers
+                    .inspectors
                     .compare(&caller.principal().to_string(), reader?, writer?)
                     .await
                 {

@@ -7,6 +7,7 @@
 //! settings/SUBJECT       JSON of SubjectSettings; without a subject, the defaults
 //! next-id/               a number, so that the id of a deleted schema is not used again
 //! transform/NAME         opaque here
+//! errors/TOPIC           opaque here: an error topic that outlasts its transform's use of it; since format 15
 //! ```
 //! A reader refuses keys and fields that it does not know. A newer form needs a newer format of the metadata.
 
@@ -28,6 +29,7 @@ pub enum CatalogChange {
     Settings(String, Option<SubjectSettings>),
     NextId(u32),
     Transform(String, Option<Bytes>),
+    ErrorTopic(String, Option<Bytes>),
 }
 
 /// A schema, which never changes.
@@ -84,6 +86,7 @@ impl CatalogChange {
             ),
             Self::NextId(id) => ("next-id/".to_owned(), Some(serde_json::to_vec(id))),
             Self::Transform(name, bytes) => return (format!("transform/{name}"), bytes.clone()),
+            Self::ErrorTopic(name, bytes) => return (format!("errors/{name}"), bytes.clone()),
         };
         (key, json.map(|it| it.unwrap_or_default().into()))
     }
@@ -108,6 +111,9 @@ impl CatalogChange {
             ("transform", name) => {
                 Self::Transform(name.to_owned(), value.map(Bytes::copy_from_slice))
             }
+            ("errors", name) => {
+                Self::ErrorTopic(name.to_owned(), value.map(Bytes::copy_from_slice))
+            }
             _ => return None,
         })
     }
@@ -130,6 +136,7 @@ mod tests {
             ),
             ("next-id/", Some("8")),
             ("transform/t", Some("\u{1}")),
+            ("errors/t.errors", Some("\u{1}")),
         ] {
             let change = CatalogChange::decode(key.as_bytes(), value.map(str::as_bytes)).unwrap();
             assert_eq!(change.encode(), (key.to_owned(), value.map(Bytes::from)));

@@ -12,8 +12,10 @@ pub struct SchemaRegistry {
     pub(crate) broker: Arc<Broker>,
     /// Schemas, and the definitions of transforms.
     pub catalog: Arc<Catalog>,
-    /// For programs, new schemas, and records that people look at.
+    /// For programs, and records that people look at. They have a low priority.
     pub workers: WorkerPool,
+    /// For new schemas and programs, at the broker's priority: their clients wait, however busy the machine is.
+    pub inspectors: WorkerPool,
     /// Apart from those, so that no program or new schema delays a producer.
     pub(crate) validators: WorkerPool,
 }
@@ -30,16 +32,15 @@ impl SchemaRegistry {
             "Batches and messages that schema validation has refused."
         );
         let broker = starting.broker().clone();
+        let single = WorkerSettings {
+            count: 1,
+            ..workers.clone()
+        };
         let registry = Arc::new(Self {
             catalog: Arc::new(Catalog::new(broker.clone())),
             broker,
-            validators: WorkerPool::new(
-                WorkerSettings {
-                    count: 1,
-                    ..workers.clone()
-                },
-                0,
-            ),
+            inspectors: WorkerPool::new(single.clone(), 0),
+            validators: WorkerPool::new(single, 0),
             workers: WorkerPool::new(workers, 10),
         });
         starting.set_validator(Arc::<Self>::downgrade(&registry));

@@ -23,7 +23,7 @@ pub struct SubjectSettings {
 }
 
 /// Backward: a new version reads what the latest has written. Forward: the reverse. Transitive: for all versions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub(crate) enum CompatibilityLevel {
     None,

@@ -1,6 +1,7 @@
 //! The catalog in memory, with its indexes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use rpc::{ExtendedReason, v1};
 use uuid::Uuid;
 
 use crate::error::RegistryResult;
+use crate::lookup::FoundVersion;
 use crate::records::{CatalogChange, StoredSchema, SubjectVersion};
 use crate::settings::SubjectSettings;
 
@@ -28,6 +30,8 @@ pub struct CatalogState {
     pub end: Offset,
     /// The definitions of transforms, by name.
     pub transforms: BTreeMap<String, Bytes>,
+    /// The error topics that no definition names any more, by name.
+    pub error_topics: BTreeMap<String, Bytes>,
     /// Each with the offset of its record.
     pub(crate) schemas: BTreeMap<u32, (Arc<StoredSchema>, Offset)>,
     pub(crate) subjects: BTreeMap<String, BTreeMap<u32, SubjectVersion>>,
@@ -35,6 +39,10 @@ pub struct CatalogState {
     pub(crate) next_id: u32,
     /// The ids by their content and by their GUID.
     digests: BTreeSet<(Uuid, u32)>,
+    /// The ids by a hash of their text.
+    texts: BTreeSet<(u64, u32)>,
+    /// The size of each subject's schemas.
+    subject_bytes: BTreeMap<String, usize>,
     /// Id, subject and number of every version.
     uses: BTreeSet<(u32, String, u32)>,
     /// Subject and number of a version, and the id of a schema that names it.
@@ -65,6 +73,12 @@ impl CatalogState {
                     let Some(schema) = schema else { continue };
                     mark(&mut self.digests, (schema.content, id), is_new);
                     mark(&mut self.digests, (schema.guid, id), is_new);
+                    mark(&mut self.texts, (hash_of(&schema.text), id), is_new);
+                    // After compaction, a version may come before its schema.
+                    let subjects = Vec::from_iter(self.uses_of(id).map(|(of, ..)| of.to_owned()));
+                    for subject in subjects {
+                        self.count_bytes(&subject, schema.bytes(), is_new);
+                    }
                     for named in &schema.references {
                         let referrer = (named.subject.clone(), named.version, id);
                         mark(&mut self.referrers, referrer, is_new);
@@ -79,6 +93,11 @@ impl CatalogState {
                 if versions.is_empty() {
                     self.subjects.remove(&subject);
                 }
+                for (version, is_new) in [(old, false), (new, true)] {
+                    if let Some((schema, _)) = version.and_then(|it| self.schemas.get(&it.id)) {
+                        self.count_bytes(&subject, schema.bytes(), is_new);
+                    }
+                }
                 old.inspect(|old| mark(&mut self.uses, (old.id, subject.clone(), number), false));
                 self.uses
                     .extend(new.map(|new| (new.id, subject.clone(), number)));
@@ -91,8 +110,21 @@ impl CatalogState {
             CatalogChange::Transform(name, new) => {
                 return drop(replace(&mut self.transforms, name, new));
             }
+            CatalogChange::ErrorTopic(name, new) => {
+                return drop(replace(&mut self.error_topics, name, new));
+            }
         };
         self.bytes -= old.bytes();
+    }
+
+    fn count_bytes(&mut self, subject: &str, bytes: usize, is_added: bool) {
+        let before = self.subject_bytes.get(subject).copied().unwrap_or(0);
+        let after = match is_added {
+            true => before + bytes,
+            false => before - bytes,
+        };
+        let after = Some(after).filter(|it| *it > 0);
+        replace(&mut self.subject_bytes, subject.to_owned(), after);
     }
 
     /// Checks that these additions to a subject are within the limits.
@@ -120,8 +152,8 @@ impl CatalogState {
 
     /// Checks that a subject has room for the text of another schema.
     pub(crate) fn check_share(&self, subject: &str, new: &StoredSchema) -> RegistryResult<()> {
-        let known = self.versions(subject, true).map(|it| it.schema.bytes());
-        match known.sum::<usize>() + new.bytes() <= BYTES_PER_SUBJECT_MAX {
+        let known = self.subject_bytes.get(subject).copied().unwrap_or(0);
+        match known + new.bytes() <= BYTES_PER_SUBJECT_MAX {
             true => Ok(()),
             false => Err(full(&format!(
                 "{} MiB in one subject",
@@ -138,6 +170,31 @@ impl CatalogState {
         self.digests
             .range((digest, 0)..=(digest, u32::MAX))
             .filter_map(|(_, id)| Some((*id, &self.schemas.get(id)?.0)))
+    }
+
+    /// The ids of the schemas with this text, and perhaps of others.
+    pub(crate) fn ids_with_text(&self, text: &str) -> impl Iterator<Item = u32> + use<'_> {
+        let hash = hash_of(text);
+        let found = self.texts.range((hash, 0)..=(hash, u32::MAX));
+        found.map(|(_, id)| *id)
+    }
+
+    /// The versions of a subject that have this schema, also deleted ones. The time does not grow with the other versions.
+    pub(crate) fn versions_with<'a>(
+        &'a self,
+        subject: &'a str,
+        id: u32,
+    ) -> impl Iterator<Item = FoundVersion> + use<'a> {
+        let uses = self.uses_from(id, subject);
+        let uses = uses.take_while(move |(of, ..)| *of == subject);
+        uses.filter_map(move |(_, number, is_deleted)| {
+            Some(FoundVersion {
+                number,
+                id,
+                is_deleted,
+                schema: self.schemas.get(&id)?.0.clone(),
+            })
+        })
     }
 
     /// The versions that have this schema: subject, number, and whether it is deleted.
@@ -210,6 +267,12 @@ impl StoredSchema {
             .map(|it| ENTRY_BYTES / 2 + it.name.len() + 2 * it.subject.len());
         ENTRY_BYTES + self.text.len() + texts.chain(references).sum::<usize>()
     }
+}
+
+fn hash_of(text: &str) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    text.hash(&mut hasher);
+    hasher.finish()
 }
 
 fn full(limit: &str) -> v1::Error {
