@@ -7,10 +7,13 @@
 
 mod bad_input;
 mod beside_jq;
+mod errors;
 mod kills;
 mod operations;
 mod pages;
 mod records;
 mod rights;
+mod schema_files;
 mod schemas;
 mod stage;
+mod tables;

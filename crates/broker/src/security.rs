@@ -16,6 +16,7 @@ mod cache;
 mod caller;
 mod change;
 mod denied;
+mod error_topics;
 mod header;
 mod jwt;
 mod lists;
@@ -47,6 +48,7 @@ use parking_lot::RwLock;
 use crate::Broker;
 use crate::meters::SecurityMeters;
 use audit::AuditLog;
+use error_topics::ErrorTopicSources;
 use jwt::JwtIssuer;
 use login_queue::LoginQueue;
 use quota::QuotaBuckets;
@@ -83,6 +85,7 @@ pub(crate) struct BrokerSecurity {
     report: SecurityReport,
     audit: AuditLog,
     buckets: QuotaBuckets,
+    error_topics: ErrorTopicSources,
     logins: LoginQueue,
     refresh: SharedRefresh,
     jwt: RwLock<JwtIssuer>,
@@ -103,6 +106,7 @@ impl BrokerSecurity {
             report: SecurityReport::default(),
             audit: AuditLog::default(),
             buckets: QuotaBuckets::default(),
+            error_topics: ErrorTopicSources::default(),
             logins: LoginQueue::new(),
             refresh: SharedRefresh::default(),
             jwt: RwLock::default(),

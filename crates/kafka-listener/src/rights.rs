@@ -158,7 +158,13 @@ pub(crate) fn check(
     let checked = call
         .caller
         .check_counted(operation, resource, &call.refusals);
-    checked.map_err(|denied| KafkaRefusal::denied(resource.kind, denied.as_ref()))
+    checked.map_err(|denied| match denied {
+        // Clients give up after a refusal. They retry this code, in a fetch and in a commit.
+        Some(denied) if denied.is_temporary() && resource.kind == ResourceType::Topic => {
+            KafkaRefusal::new(ErrorCode::UnknownTopicOrPartition, denied)
+        }
+        denied => KafkaRefusal::denied(resource.kind, denied.as_ref()),
+    })
 }
 
 /// Checks that the caller may create a topic.

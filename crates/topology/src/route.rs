@@ -9,6 +9,7 @@ pub(crate) mod hash;
 pub(crate) mod headers;
 mod parsed;
 pub(crate) mod publication;
+mod reach;
 mod topic;
 
 use std::cell::OnceCell;

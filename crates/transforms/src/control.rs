@@ -30,6 +30,7 @@ impl TransformService {
         check_topic(caller, operation, &resource_name(name))?;
         catalog.catch_up().await?;
         let mut prepared = StoredTransform::find(&catalog.state(), name)?;
+        let mut guard = None;
         let verb = match action {
             Unspecified => {
                 let expected = "pause, resume, reset, retry or delete";
@@ -46,13 +47,19 @@ impl TransformService {
                 self.prepare_retry(&mut prepared).await?;
                 "retried the errors of"
             }
-            Delete => "deleted",
+            Delete => {
+                guard = self.lasting_guard(&prepared).await?;
+                "deleted"
+            }
         };
         let mut plan = |state: &CatalogState| {
             let mut new = StoredTransform::find(state, name)?;
             let is_same = (new.generation, new.version) == (prepared.generation, prepared.version);
             match action {
-                Delete => return Ok(vec![CatalogChange::Transform(name.clone(), None)]),
+                Delete if new.keeps_errors() == prepared.keeps_errors() => {
+                    let deletion = CatalogChange::Transform(name.clone(), None);
+                    return Ok(guard.iter().cloned().chain([deletion]).collect());
+                }
                 Pause => new.is_paused = true,
                 Resume => (new.is_paused, new.failure) = (false, None),
                 Reset if is_same && new.retry_end == 0 => {

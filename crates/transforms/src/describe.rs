@@ -1,17 +1,19 @@
 //! Describes transforms and their progress. What does not answer in time stays unknown.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use boxed::boxed;
-use broker::{Caller, LogBound};
+use broker::{Caller, LogAddress, LogBound};
 use futures_util::future::join_all;
+use model::Offset;
 use model::access::{Operation, Resource};
 use rpc::{v1, wire_offset};
 use tokio::time::timeout;
 
 use crate::control::CALLS_AT_ONCE;
 use crate::definition::{StoredTransform, check_topic, resource_name};
-use crate::progress::{self, InputPosition};
+use crate::progress;
 use crate::route::source_deleted;
 use crate::{TransformResult, TransformService};
 
@@ -134,13 +136,21 @@ impl TransformService {
                 .iter()
                 .for_each(|it| progress::add(info.totals.get_or_insert_default(), it.totals));
         }
-        info.has_errors = match positions.pop_if(|it| it.key.is_none()) {
+        let errors = positions.pop_if(|it| it.key.is_none());
+        let open = match &errors {
             Some(errors) => {
-                info.is_retrying = errors.next.get() < transform.retry_end;
-                self.has_records(&errors).await
+                let has_retry = errors.next.get() < transform.retry_end;
+                let is_stopped = transform.is_paused || transform.failure.is_some();
+                info.is_retrying = has_retry && !is_stopped;
+                info.is_retry_waiting = has_retry && is_stopped;
+                self.open_offsets(errors).await
             }
-            None => Some(false),
+            None => Some(Offset::ZERO..Offset::ZERO),
         };
+        info.has_errors = open.as_ref().map(|it| !it.is_empty());
+        info.open_errors = (info.has_errors == Some(false)).then_some(0);
+        let open = open.filter(|it| !it.is_empty());
+        info.open_errors_offset = open.as_ref().map(|it| wire_offset(it.start));
         for (positions, shown) in positions
             .chunks(CALLS_AT_ONCE)
             .zip(info.partitions.chunks_mut(CALLS_AT_ONCE))
@@ -159,14 +169,25 @@ impl TransformService {
                 .map(|it| Some((it.end? - it.offset?).max(0).unsigned_abs()))
                 .sum(),
         );
+        if let Some((errors, offsets)) = errors.zip(open).filter(|_| with_lag) {
+            info.open_errors = self.count_open(&errors.log, offsets, info.totals).await;
+        }
         Some(())
     }
 
-    async fn has_records(&self, InputPosition { log, next, .. }: &InputPosition) -> Option<bool> {
-        let find = |bound| self.broker.find_in_log(log, bound);
-        let (start, end) = tokio::try_join!(find(LogBound::Start), find(LogBound::End)).ok()?;
-        let from = start.max(*next);
-        Some(from < end && find(LogBound::RecordFrom(from)).await.ok()? < end)
+    /// Markers take offsets, and the totals know of no deletion, so it counts the first records themselves.
+    async fn count_open(
+        &self,
+        log: &LogAddress,
+        offsets: Range<Offset>,
+        totals: Option<v1::TransformTotals>,
+    ) -> Option<u64> {
+        let _memory = self.memory.reserve(&self.previews, 0).await.ok()?;
+        let most = offsets.end.since(offsets.start);
+        let first = self.read_open_errors(log, offsets).await.ok()?;
+        let by_totals = totals.filter(|_| !first.is_complete);
+        let by_totals = by_totals.map_or(0, |it| it.errors.saturating_sub(it.retried));
+        Some(first.count().max(by_totals.min(most)))
     }
 }
 

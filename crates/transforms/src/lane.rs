@@ -6,12 +6,16 @@ mod inputs;
 mod intakes;
 pub(crate) mod producer;
 mod round;
+mod space;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use broker::Caller;
+use model::Offset;
 use model::access::QuotaKey;
+use parking_lot::Mutex;
+use queue_service::Topology;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -45,6 +49,10 @@ struct Lane<'a> {
     /// A wait for a quota or a full list then does not show that the lane is well again.
     has_failed_round: bool,
     intakes: intakes::LaneIntakes,
+    /// Set while a destination has no room.
+    full: Option<space::SpaceProbe>,
+    /// The catalog's end and the topology's version at which dead letters have last been found to close no cycle.
+    acyclic_at: Mutex<Option<(Offset, u64)>>,
 }
 
 /// The definition and its topics at one moment.
@@ -71,6 +79,8 @@ pub(crate) async fn run(
         pause: PAUSE_MIN,
         has_failed_round: false,
         intakes: Default::default(),
+        full: None,
+        acyclic_at: Mutex::default(),
     };
     let mut changes = service.registry.catalog.watch();
     while let Err(error) = lane.attempt().await {
@@ -86,9 +96,14 @@ impl Lane<'_> {
     async fn attempt(&mut self) -> TransformResult<()> {
         let (broker, catalog) = (&*self.service.broker, &self.service.registry.catalog);
         let mut changes = catalog.watch();
-        if self.view().await?.is_none() {
+        let Some(view) = self.view().await? else {
             return Ok(());
+        };
+        if let Some(probe) = &self.full {
+            probe.check(broker, &view.route).await?;
         }
+        self.full = None;
+        drop(view);
         let mut producer = LaneProducer::take_over(broker, &self.name, self.index).await?;
         let mut inputs = LaneInputs::new(broker);
         while let Some(view) = self.view().await? {
@@ -113,6 +128,7 @@ impl Lane<'_> {
             if wait.is_zero() {
                 let ran = self.run_rounds(&mut inputs, &mut producer).await;
                 self.has_failed_round = ran.is_err();
+                self.full = producer.take_probe();
                 ran?;
             } else {
                 if !self.has_failed_round || self.intakes.problem.is_some() {
@@ -189,11 +205,24 @@ impl Lane<'_> {
                     .map_err(unavailable)?;
             }
         }
+        self.check_dead_letters(&transform)?;
         Ok(Some(LaneView {
             transform,
             owner,
             route,
         }))
+    }
+
+    fn check_dead_letters(&self, transform: &StoredTransform) -> TransformResult<()> {
+        let service = self.service;
+        let end = service.registry.catalog.state().end;
+        let now = Some((end, service.queues.topology(Topology::version)));
+        let mut checked = self.acyclic_at.lock();
+        if *checked != now {
+            service.check_dead_letters(transform)?;
+            *checked = now;
+        }
+        Ok(())
     }
 
     fn report(&self, lag: LaneLag) {

@@ -11,8 +11,11 @@
 mod control;
 mod definition;
 mod describe;
+mod errors;
 mod grpc;
+mod guard;
 mod lane;
+mod links;
 mod memory;
 mod preview;
 mod progress;

@@ -1,7 +1,8 @@
-//! Runs a definition on the source's last records, without writing anything.
+//! Runs a definition on the open errors and the source's last records, without writing anything.
 
 use broker::{Broker, Caller, LogAddress, LogBound, LogCallError};
 use model::Offset;
+use model::access::{Operation, Resource};
 use model::batch::Batch;
 use rpc::{v1, wire_offset};
 use workers::{JOB_BYTES, RecordPreview, TransformInput};
@@ -28,11 +29,48 @@ impl TransformService {
         caller: &Caller,
     ) -> TransformResult<Vec<v1::PreviewedRecord>> {
         let _memory = self.memory.reserve(&self.previews, JOB_BYTES).await?;
-        let mut inputs = self
-            .previewed_inputs(transform)
-            .await
-            .map_err(unavailable)?;
+        let errors = self.previewed_errors(transform, caller).await?;
+        let mut previews = self.try_inputs(transform, route, caller, errors).await?;
+        previews.iter_mut().for_each(|it| it.is_open_error = true);
+        let inputs = self.previewed_inputs(transform).await;
+        let inputs = inputs.map_err(unavailable)?;
         self.registry.catalog.catch_up().await?;
+        let mut last = self.try_inputs(transform, route, caller, inputs).await?;
+        let position = |it: &v1::PreviewedRecord| (it.partition, it.offset);
+        last.retain(|it| previews.iter().all(|open| position(open) != position(it)));
+        previews.extend(last);
+        Ok(previews)
+    }
+
+    /// The first open errors, which an update is most likely meant for.
+    async fn previewed_errors(
+        &self,
+        transform: &StoredTransform,
+        caller: &Caller,
+    ) -> TransformResult<Vec<TransformInput>> {
+        let mut transform = transform.clone();
+        if transform.version == 1
+            || !caller.may(Operation::Read, Resource::topic(&transform.errors.name))
+            || self.follow_error_topic(&mut transform).is_err()
+        {
+            return Ok(Vec::new());
+        }
+        let unknown = || unavailable(format!("`{}` cannot be read", transform.errors.name));
+        let positions = transform.positions(&self.broker, &[None]).await;
+        let positions = positions.map_err(|failure| unavailable(failure.reason))?;
+        let errors = positions.first().ok_or_else(unknown)?;
+        let offsets = self.open_offsets(errors).await.ok_or_else(unknown)?;
+        let open = self.read_open_errors(&errors.log, offsets).await?;
+        Ok(open.inputs(RECORDS))
+    }
+
+    async fn try_inputs(
+        &self,
+        transform: &StoredTransform,
+        route: &TransformRoute,
+        caller: &Caller,
+        mut inputs: Vec<TransformInput>,
+    ) -> TransformResult<Vec<v1::PreviewedRecord>> {
         let (mut previews, mut deaths) = (Vec::new(), 0);
         while !inputs.is_empty() && deaths < DEATHS_MAX {
             let outcome = self
@@ -161,5 +199,6 @@ fn described(preview: RecordPreview, route: &TransformRoute) -> v1::PreviewedRec
         outputs: outputs.collect(),
         output_count: preview.output_count as u32,
         error: preview.error.map(|it| it.to_string()).unwrap_or_default(),
+        is_open_error: false,
     }
 }

@@ -9,15 +9,15 @@ use grpc_api::failure;
 use metadata::Topic;
 use model::access::Operation;
 use model::{ServiceTopic, TopicName};
-use queue_service::{QueueDeclaration, QueueRights};
+use queue_service::{FieldTable, QueueDeclaration, QueueRights};
 use registry::CatalogState;
 use rpc::{ExtendedReason, InvalidField, Reason, v1};
 
 use crate::control::bound_of;
 use crate::definition::{InputTopic, StoredTransform, TransformOwner, check_topic, resource_name};
-use crate::route::{BATCH_BYTES_MAX, RouteTarget, TransformRoute, queue_path};
+use crate::route::{RouteTarget, TransformRoute, queue_path};
 use crate::spec::{check_among, check_request, output_subject};
-use crate::{TransformResult, TransformService};
+use crate::{TransformResult, TransformService, errors};
 
 const LANES_DEFAULT_MAX: u32 = 8;
 
@@ -39,7 +39,7 @@ impl TransformService {
         check_topic(caller, operation, &resource_name(&spec.name))?;
         catalog.catch_up().await?;
         let mut transform = self.draft(caller, spec, &request).await?;
-        let route = self.route(&transform, caller)?;
+        let (before, route) = (transform.clone(), self.route(&transform, caller)?);
         transform.written = route
             .targets
             .iter()
@@ -55,7 +55,9 @@ impl TransformService {
             .into());
         }
         check_among(StoredTransform::all(&catalog.state())?, &transform)?;
+        self.check_dead_letters(&transform)?;
         let mut response = missing(&transform, &route, caller)?;
+        self.check_former_errors(&transform).await?;
         self.run_job(&transform, &route, caller, Vec::new(), true)
             .await?;
         if request.dry_run {
@@ -79,6 +81,10 @@ impl TransformService {
             self.find_starts(&mut transform.errors, LogBound::End)
                 .await?;
         }
+        let guard = match transform.keeps_errors() {
+            true => None,
+            false => self.lasting_guard(&before).await?,
+        };
         let description = format!(
             "put version {} of the transform `{}`",
             transform.version, transform.spec.name
@@ -97,7 +103,7 @@ impl TransformService {
                     return Err(v1::Error::new(Reason::Conflict, message));
                 }
             }
-            Ok(new.stored())
+            Ok(guard.iter().cloned().chain(new.stored()).collect())
         };
         catalog.change(caller, &description, &mut plan).await?;
         Ok(response)
@@ -200,7 +206,7 @@ impl TransformService {
                     is_auto_delete: false,
                     owner: None,
                     share_group: None,
-                    arguments: Default::default(),
+                    arguments: keeping_dead_letters(),
                 };
                 let declared = self.queues.declare_queue(declaration).await;
                 change.finish_with(declared.map(drop).map_err(failure::queue))
@@ -268,22 +274,26 @@ fn missing(
     Ok(response)
 }
 
-/// A topic like the source, without what would refuse its outputs. Errors are kept as long, from the time that they fail.
+/// The arguments of a queue whose dead letters wait in it: without a dead-letter exchange, and while a policy's has no route.
+/// They are Strandline's own, so an AMQP client can declare the queue again without them.
+fn keeping_dead_letters() -> FieldTable {
+    const DEAD_LETTERS: &str = "x-strandline-dead-letters";
+    FieldTable::default()
+        .with(DEAD_LETTERS, "keep".into())
+        .with("x-strandline-defaults", DEAD_LETTERS.into())
+}
+
+/// A topic like the source, without what would refuse its outputs. An error topic has only as many replicas.
 fn like(source: &Topic, name: &TopicName, is_for_errors: bool) -> CreateTopic {
     let mut configs = source.overrides().clone();
-    configs.retain(|name, _| match is_for_errors {
-        true => name == "retention.ms",
-        false => {
-            !name.starts_with("schema.")
-                && !name.ends_with(".throttled.replicas")
-                && name != "message.timestamp.before.max.ms"
-        }
+    configs.retain(|name, _| {
+        !name.starts_with("schema.")
+            && !name.ends_with(".throttled.replicas")
+            && name != "message.timestamp.before.max.ms"
     });
     let mut partitions = source.partition_count();
     if is_for_errors {
-        partitions = 1;
-        configs.insert("max.message.bytes".into(), BATCH_BYTES_MAX.to_string());
-        configs.insert("message.timestamp.type".into(), "LogAppendTime".into());
+        (partitions, configs) = (1, errors::configs().collect());
     }
     CreateTopic {
         name: name.clone(),

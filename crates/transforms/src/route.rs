@@ -14,6 +14,7 @@ use rpc::{Reason, v1};
 use workers::{DestinationLimits, RecordPart, TransformPlan};
 
 use crate::definition::{StoredTransform, check_topic};
+use crate::links::StoredLinks;
 use crate::spec::TransformChoices;
 use crate::{TransformResult, TransformService};
 
@@ -102,6 +103,13 @@ impl TransformService {
             destinations.push(limits);
         }
         let catalog = &self.registry.catalog;
+        if destinations.iter().any(|it| it.is_table_copy) {
+            // A tombstone would delete what another transform has written under the same key.
+            let others = StoredLinks::of_others(&catalog.state(), &spec.name);
+            for limits in &mut destinations {
+                limits.is_table_copy &= others.iter().all(|it| !it.written.contains(&limits.name));
+            }
+        }
         let plan = TransformPlan {
             version: transform.version,
             source: transform.source.name.clone(),
@@ -250,6 +258,7 @@ fn limits(
         batch_bytes_max: queue_service::MESSAGE_BYTES_MAX as usize,
         value_bytes_max: None,
         needs_keys: false,
+        is_table_copy: false,
         timestamps: (
             Timestamp::from_millis(i64::MIN),
             Timestamp::from_millis(i64::MAX),
@@ -264,6 +273,7 @@ fn limits(
     let config = topic.config();
     limits.partitions = topic.partition_count();
     limits.needs_keys = config.cleanup.compact;
+    limits.is_table_copy = !is_queue && config.cleanup.compact && source.config().cleanup.compact;
     limits.batch_bytes_max = config.batch_bytes_max.min(BATCH_BYTES_MAX) as usize;
     if matches!(target, RouteTarget::Topic(_)) {
         let parts = [

@@ -60,17 +60,17 @@ impl TransformService {
         } else {
             resource_name(&transform.spec.name)
         };
+        let workers = match is_preview {
+            true => &self.registry.inspectors,
+            false => &self.registry.workers,
+        };
         loop {
             let job = TransformJob {
                 plan: route.plan.clone(),
                 inputs: inputs.clone(),
                 is_preview,
             };
-            let outcome = self
-                .registry
-                .workers
-                .transform(&tenant, job, schemas.clone())
-                .await;
+            let outcome = workers.transform(&tenant, job, schemas.clone()).await;
             let outcome =
                 outcome.map_err(|error| of_worker(error, ExtendedReason::InvalidProgram))?;
             let Some(TransformObstacle::Unregistered(to, part, id)) = outcome

@@ -50,7 +50,9 @@ impl TransformService {
                 .collect()
         }));
         starting.add_peer_calls(STATUS_CALLS, service.status.clone());
-        starting.add_task(Box::pin(supervisor::run(service.clone())));
+        service.broker.set_error_topics(None);
+        let changes = service.registry.catalog.watch();
+        starting.add_task(Box::pin(supervisor::run(service.clone(), changes)));
         service
     }
 }

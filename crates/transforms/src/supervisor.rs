@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::sleep;
 
 use crate::definition::StoredTransform;
-use crate::{TransformResult, TransformService, lane, unavailable};
+use crate::{TransformResult, TransformService, errors, guard, lane, unavailable};
 
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-pub(crate) async fn run(service: Arc<TransformService>) {
+/// `changes` has watched the catalog since before it was loaded.
+pub(crate) async fn run(service: Arc<TransformService>, changes: watch::Receiver<()>) {
     let sweeping = async {
         // Nothing runs before the catalog's first use.
         let _ = service.registry.catalog.watch().changed().await;
@@ -29,7 +30,9 @@ pub(crate) async fn run(service: Arc<TransformService>) {
     tokio::select! {
         biased;
         () = service.broker.wait_for_shutdown() => {}
+        () = guard::publish(&service, changes) => {}
         () = supervise(&service) => {}
+        () = errors::tend(&service) => {}
         () = sweeping => {}
     }
 }
@@ -88,5 +91,5 @@ async fn sweep(service: &TransformService) -> TransformResult<()> {
             deleted.map_err(unavailable)?;
         }
     }
-    Ok(())
+    service.forget_deleted_errors().await
 }

@@ -39,6 +39,7 @@ pub(crate) struct JobContext<'a> {
     steps: u64,
     record_bytes: Option<usize>,
     began: Instant,
+    time_allowed: Duration,
 }
 
 /// A schema with all that framing needs.
@@ -83,6 +84,7 @@ impl<'a> JobContext<'a> {
             steps: 0,
             record_bytes: None,
             began: Instant::now(),
+            time_allowed: JOB_TIME,
         }
     }
 
@@ -97,6 +99,14 @@ impl<'a> JobContext<'a> {
             .culprit
             .filter(|it| it.step == self.steps)
             .map_or(Ok(()), Err)
+    }
+
+    /// Ends the search for a record. A job that has long decompressed its first batch gets as long again for the records, or
+    /// it would end after one of them, and the next job would decompress that batch again.
+    pub(crate) fn found_record(&mut self) {
+        if self.steps == 1 {
+            self.time_allowed = JOB_TIME.max(2 * self.began.elapsed());
+        }
     }
 
     /// Begins work that belongs to no record.
@@ -121,7 +131,9 @@ impl<'a> JobContext<'a> {
     pub(crate) fn is_over(&self) -> bool {
         match self.history.culprit {
             Some(culprit) => self.steps >= culprit.step,
-            None => self.steps > 0 && self.link.is_some() && self.began.elapsed() >= JOB_TIME,
+            None => {
+                self.steps > 0 && self.link.is_some() && self.began.elapsed() >= self.time_allowed
+            }
         }
     }
 

@@ -4,6 +4,7 @@
 
 mod fields;
 mod functions;
+mod keys;
 mod paths;
 mod patterns;
 mod rewrite;
@@ -35,6 +36,7 @@ pub(crate) struct JqProgram {
     filter: Filter<JqData>,
     pub(crate) emits: bool,
     pub(crate) reads_key: bool,
+    pub(crate) may_hide_key: bool,
     reads_headers: bool,
     /// The only fields of its input that it reads or changes, if that is evident.
     pub(crate) fields: Option<Vec<String>>,
@@ -50,6 +52,7 @@ impl JqProgram {
             return Err(first(text, [(name, reason)]));
         }
         let fields = fields::used_by(&body);
+        let may_hide_key = keys::may_hide(&mut body);
         rewrite::as_in_jq(&mut body, &mut names);
         let own = [
             functions::all(),
@@ -100,6 +103,7 @@ impl JqProgram {
             filter,
             emits: names.contains(&"emit"),
             reads_key: names.contains(&"$key"),
+            may_hide_key,
             reads_headers: names.contains(&"$headers"),
             fields,
         })

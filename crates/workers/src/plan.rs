@@ -96,6 +96,9 @@ pub struct DestinationLimits {
     /// Of a list that refuses what exceeds its limit of bytes.
     pub value_bytes_max: Option<u64>,
     pub needs_keys: bool,
+    /// Whether it and the source are compacted, and no other transform writes to it. A key that has no output there any more
+    /// gets a tombstone.
+    pub is_table_copy: bool,
     /// The earliest and the latest.
     pub timestamps: (Timestamp, Timestamp),
     /// The parts that must fit a schema of its subject.

@@ -10,13 +10,15 @@ use model::batch::{Batch, Record, Records};
 use model::limits::DECOMPRESSED_BYTES_MAX;
 
 use self::batches::OutputBatches;
-use self::record::{RecordFailure, RecordTransformer};
+use self::record::{RecordFailure, RecordTransformer, TransformedRecord};
 use crate::context::JobContext;
 use crate::{
     FailureStage, InputProgress, JOB_BYTES, PlainRecord, RecordPreview, ShownParts, TransformInput,
     TransformJob, TransformObstacle, TransformOutcome,
 };
 
+/// A batch that a broker stores unopened may exceed what it would decompress itself. A worker's memory is its own.
+const BATCH_BYTES_MAX: usize = 2 * DECOMPRESSED_BYTES_MAX;
 const PREVIEWED_OUTPUTS_MAX: usize = 10;
 const PREVIEWED_BYTES_MAX: usize = 2_000;
 
@@ -89,12 +91,13 @@ impl TransformRun<'_, '_> {
             if let Some(culprit) = culprit.filter(|it| it.is_unreadable) {
                 return self.fail_batch(input, batch, Misfit::new(culprit.death));
             }
-            let next =
-                match records.get_or_insert_with(|| Records::of(batch, DECOMPRESSED_BYTES_MAX)) {
-                    Ok(records) => records
-                        .find(|it| !it.as_ref().is_ok_and(|it| it.offset < input.offsets.start)),
-                    Err(error) => Some(Err(error.clone())),
-                };
+            let next = match records.get_or_insert_with(|| Records::of(batch, BATCH_BYTES_MAX)) {
+                Ok(records) => {
+                    records.find(|it| !it.as_ref().is_ok_and(|it| it.offset < input.offsets.start))
+                }
+                Err(error) => Some(Err(error.clone())),
+            };
+            self.context.found_record();
             match next {
                 Some(Ok(record)) if record.offset < input.offsets.end => {
                     self.take_record(input, record, culprit.map(|it| Misfit::new(it.death)))?
@@ -130,11 +133,8 @@ impl TransformRun<'_, '_> {
             headers,
         };
         self.progress.next = offset;
-        let lasting = input
-            .partition
-            .is_none()
-            .then(|| errors::restore(&mut record))
-            .flatten();
+        let is_retried = input.partition.is_none();
+        let lasting = is_retried.then(|| errors::restore(&mut record)).flatten();
         let failed = lasting
             .map(|it| (FailureStage::Batch, it))
             .or(death.map(|it| (FailureStage::Limit, it)));
@@ -149,7 +149,9 @@ impl TransformRun<'_, '_> {
         }
         let outputs = match failed {
             Some((stage, misfit)) => Err(RecordFailure::At(stage, misfit)),
-            None => self.transformer.run(&record, &self.batches, self.context),
+            None => self
+                .transformer
+                .run(&record, is_retried, &self.batches, self.context),
         };
         self.context.time(None);
         match outputs {
@@ -165,9 +167,10 @@ impl TransformRun<'_, '_> {
         Ok(())
     }
 
-    fn add(&mut self, outputs: Vec<(usize, PlainRecord)>) {
+    fn add(&mut self, transformed: TransformedRecord) {
+        let outputs = transformed.outputs;
         self.progress.outputs += outputs.len() as u64;
-        self.progress.filtered += u64::from(outputs.is_empty());
+        self.progress.filtered += u64::from(transformed.is_filtered);
         if let Some(preview) = self.outcome.previews.pop() {
             let shown = outputs
                 .iter()

@@ -146,6 +146,17 @@ impl ClientSession {
         if !self.stamp().is_closed() || !self.is_restricted() {
             return true;
         }
+        self.may_alone(question, checks_expiry) && self.may_read_sources(question, checks_expiry)
+    }
+
+    fn may_read_sources(&self, question: AccessQuestion<'_>, checks_expiry: bool) -> bool {
+        let may_read = |source: &String| self.may_alone(reading(source), checks_expiry);
+        let sources = self.security.error_topics.of(question);
+        sources.is_some_and(|all| all.iter().all(may_read))
+    }
+
+    /// The verdict of the rules on this resource, whatever it is derived from.
+    fn may_alone(&self, question: AccessQuestion<'_>, checks_expiry: bool) -> bool {
         let mut cache = self.cache();
         if self.check_alive_in(&cache, checks_expiry).is_err() {
             return false;
@@ -173,6 +184,24 @@ impl ClientSession {
         if !self.stamp().is_in_use() || !self.is_restricted() {
             return Ok(false);
         }
+        let mut is_reported = self.check_alone(question, api, checks_expiry)?;
+        let sources = self.security.error_topics.of(question);
+        if sources.is_none() && self.stamp().is_closed() {
+            let error = LoginError::NotJoined;
+            return Err(AccessDenied::by_session(&self.principal, question, &error));
+        }
+        for source in sources.iter().flatten() {
+            is_reported |= self.check_alone(reading(source), api, checks_expiry)?;
+        }
+        Ok(is_reported)
+    }
+
+    fn check_alone(
+        &self,
+        question: AccessQuestion<'_>,
+        api: &str,
+        checks_expiry: bool,
+    ) -> Result<bool, AccessDenied> {
         let mut cache = self.cache();
         let stamp = cache.stamp.unwrap_or_default();
         if !std::mem::replace(&mut cache.is_connection_reported, true) {
@@ -215,6 +244,7 @@ impl ClientSession {
                     && self.revoked(&view.state).is_none()
                     && rights.allow_or(operation, resource, permits)
             })
+            && self.may_read_sources(AccessQuestion::of(operation, resource), false)
     }
 
     pub(super) fn has_quotas(&self) -> bool {
@@ -371,4 +401,8 @@ impl ClientSession {
             Some(buckets.of((user, client_id), key, quota, Instant::now()))
         })
     }
+}
+
+fn reading(topic: &str) -> AccessQuestion<'_> {
+    AccessQuestion::of(Operation::Read, Resource::topic(topic))
 }

@@ -1,5 +1,6 @@
 //! `strand transform`: jq programs that the brokers apply to each record of a topic.
 
+mod errors;
 mod put;
 mod show;
 
@@ -16,7 +17,7 @@ use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 In a program, `.` is the value; $key, $headers, $timestamp, $partition and $offset describe the record. Each output \
-becomes a record. Beyond jq there are `hash`, `mask(n)` and, as the last step, `emit({to, key, headers})`.
+becomes a record. Beyond jq there are `hash`, `mask(n)` and, as the last step, `emit({to, key, headers, tombstone})`.
 
 Examples:
   strand transform create big --from orders --to big-orders \\
@@ -59,7 +60,9 @@ enum TransformSubcommand {
         #[arg(long, value_name = "WHERE", value_parser = start, allow_hyphen_values = true)]
         start: v1::TransformStart,
     },
-    /// Run the records of the error topic through the present program
+    /// List the records that have failed and were not retried, with their reasons
+    Errors(errors::OpenErrorsArgs),
+    /// Run those records through the present program
     Retry(TransformName),
     /// Delete a transform; its topics stay
     Delete(ConfirmedTransform),
@@ -129,6 +132,7 @@ pub(crate) async fn run(command: TransformCommand, session: &CliSession) -> Resu
         TransformSubcommand::Update(args) => return put::update(*args, session).await,
         TransformSubcommand::List => return show::list(session).await,
         TransformSubcommand::Describe(it) => return show::describe(&it.name, session).await,
+        TransformSubcommand::Errors(args) => return errors::list(args, session).await,
         TransformSubcommand::Pause(it) => (it.name, TransformAction::Pause, None, "is paused"),
         TransformSubcommand::Resume(it) => (it.name, TransformAction::Resume, None, "is resumed"),
         TransformSubcommand::Retry(it) => (

@@ -10,6 +10,7 @@ use model::batch::{Batch, ProducerStamp};
 use model::{
     GroupName, Offset, ProducerIdAndEpoch, TransactionNumber, TransactionOutcome, TransactionalId,
 };
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use transaction_service::{
     CallFailure, EndOrigin, Participant, PartitionId, TransactionAction, TransactionGrant,
@@ -17,6 +18,7 @@ use transaction_service::{
 };
 use workers::{JOB_BYTES, PartitionBatches};
 
+use super::space::SpaceProbe;
 use crate::definition::resource_name;
 use crate::route::TransformRoute;
 use crate::{TransformResult, unavailable};
@@ -32,6 +34,8 @@ pub(crate) struct LaneProducer<'a> {
     broker: &'a Broker,
     id: TransactionalId,
     producer: ProducerIdAndEpoch,
+    /// Set when a partition has had no room.
+    full: Mutex<Option<SpaceProbe>>,
 }
 
 impl<'a> LaneProducer<'a> {
@@ -50,7 +54,12 @@ impl<'a> LaneProducer<'a> {
             broker,
             producer: act(broker, &id, init).await?.producer,
             id,
+            full: Mutex::default(),
         })
+    }
+
+    pub(super) fn take_probe(&mut self) -> Option<SpaceProbe> {
+        self.full.get_mut().take()
     }
 
     /// After an error the outcome is unknown.
@@ -143,6 +152,9 @@ impl<'a> LaneProducer<'a> {
                         .broker
                         .append_to_log(&log, &chunk, AppendTerms::In(number))
                         .await;
+                    if let Err(LogCallError::NoSpace(_)) = appended {
+                        *self.full.lock() = SpaceProbe::new(&log, &chunk);
+                    }
                     appended.map_err(|error| CallFailure {
                         reason: error.to_string(),
                         is_transient: matches!(error, LogCallError::Unavailable(_)),

@@ -93,7 +93,7 @@ fn create_missing_objects(target: &mut Term<&str>) {
     }
 }
 
-fn children<'t, 'a>(term: &'t mut Term<&'a str>) -> Vec<&'t mut Term<&'a str>> {
+pub(super) fn children<'t, 'a>(term: &'t mut Term<&'a str>) -> Vec<&'t mut Term<&'a str>> {
     match term {
         Term::Id
         | Term::Recurse

@@ -47,6 +47,13 @@ enum InputWitness {
 
 type RecordOutputs = Vec<(usize, PlainRecord)>;
 
+/// What one record has become.
+pub(super) struct TransformedRecord {
+    pub(super) outputs: RecordOutputs,
+    /// Whether the program has had no output. The key may still get tombstones.
+    pub(super) is_filtered: bool,
+}
+
 impl<'a> RecordTransformer<'a> {
     pub(super) fn new(
         plan: &'a TransformPlan,
@@ -79,9 +86,10 @@ impl<'a> RecordTransformer<'a> {
     pub(super) fn run(
         &mut self,
         record: &PlainRecord,
+        is_retried: bool,
         batches: &OutputBatches,
         context: &mut JobContext<'_>,
-    ) -> Result<RecordOutputs, RecordFailure> {
+    ) -> Result<TransformedRecord, RecordFailure> {
         context.time(Some(record.bytes()));
         let (mut outputs, schema) = match self.plan.tombstones {
             None | Some(TombstoneRule::Pass) if record.value.is_none() => {
@@ -95,10 +103,15 @@ impl<'a> RecordTransformer<'a> {
                 check_limits(copies.len(), copies.len() * record.bytes())?;
                 (copies, None)
             }
-            Some(TombstoneRule::Drop) if record.value.is_none() => return Ok(Vec::new()),
+            Some(TombstoneRule::Drop) if record.value.is_none() => (Vec::new(), None),
             _ => self.evaluate(record, context)?,
         };
         context.time(None);
+        let is_filtered = outputs.is_empty();
+        // A retried record may be older than its key's present value.
+        if !is_retried {
+            self.delete_stale_key(record, &mut outputs);
+        }
         for (to, output) in &mut outputs {
             output.partition = self
                 .place(*to, record, output, batches)
@@ -106,7 +119,28 @@ impl<'a> RecordTransformer<'a> {
             self.check_schema(*to, output, RecordPart::Key, None, context)?;
             self.check_schema(*to, output, RecordPart::Value, schema, context)?;
         }
-        Ok(outputs)
+        Ok(TransformedRecord {
+            outputs,
+            is_filtered,
+        })
+    }
+
+    /// Adds a tombstone for each copy of the source that gets no output, where the key's former value would stay for ever.
+    fn delete_stale_key(&self, record: &PlainRecord, outputs: &mut RecordOutputs) {
+        let passes_tombstones = matches!(self.plan.tombstones, None | Some(TombstoneRule::Pass));
+        if !passes_tombstones || self.program.may_hide_key || record.key.is_none() {
+            return;
+        }
+        let reachable = if self.program.emits { usize::MAX } else { 1 };
+        for (to, limits) in self.plan.destinations.iter().enumerate().take(reachable) {
+            if limits.is_table_copy && outputs.iter().all(|(taken, _)| *taken != to) {
+                let mut tombstone = record.clone();
+                tombstone.value = None;
+                // The other headers belong to a record that the program has held back.
+                (tombstone.headers).retain(|(name, _)| name == RecordPart::Key.header());
+                outputs.push((to, tombstone));
+            }
+        }
     }
 
     /// Also returns the id of the values' schema.
@@ -130,7 +164,12 @@ impl<'a> RecordTransformer<'a> {
             let mut output = record.clone();
             let is_untouched =
                 (self.output.is_none() || record.value.is_none()) && witness.is(&value);
-            if !is_untouched {
+            if options.as_deref().is_some_and(asks_for_tombstone) {
+                output.value = None;
+                output
+                    .headers
+                    .retain(|(name, _)| name != RecordPart::Value.header());
+            } else if !is_untouched {
                 if let (ValueFormat::Framed(input), ValueFormat::Framed(_), Some(framed)) =
                     (&own, format, unchecked.take())
                 {
@@ -212,6 +251,7 @@ impl<'a> RecordTransformer<'a> {
                         Misfit::new(format!("emit: {value} is no destination of this transform"))
                     })?;
                 }
+                ("tombstone", Val::Bool(_)) => {}
                 ("key", _) if framed_key == Some(value) => {}
                 ("key", _) => {
                     output.key = nullable(value)?;
@@ -235,7 +275,7 @@ impl<'a> RecordTransformer<'a> {
                 }
                 _ => {
                     return Err(Misfit::new(format!(
-                        "emit takes `to`, `key` and an object of `headers`, not {name}: {value}"
+                        "emit takes `to`, `key`, an object of `headers` and a boolean `tombstone`, not {name}: {value}"
                     )));
                 }
             }
@@ -364,6 +404,13 @@ impl InputWitness {
             _ => false,
         }
     }
+}
+
+fn asks_for_tombstone(options: &jaq_json::Map) -> bool {
+    let mut chosen = options
+        .iter()
+        .filter(|(_, it)| matches!(it, Val::Bool(true)));
+    chosen.any(|(name, _)| json::as_str(name) == Ok("tombstone"))
 }
 
 fn check_limits(count: usize, bytes: usize) -> Result<(), RecordFailure> {

@@ -1,5 +1,6 @@
 //! `strand transform create` and `update`.
 
+use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, value_parser};
@@ -158,11 +159,14 @@ async fn put(
                 ..request.clone()
             })
             .await?;
+        // A job's log must not get the source's records, which are not masked yet.
+        let is_watched = io::stdin().is_terminal() && io::stderr().is_terminal();
         match (dry_run, session.json()) {
             (true, true) => return write_json(&result_json(&name, &tried)),
             (true, false) => return write_line(&preview_text(&tried)),
-            (false, true) if !std::io::IsTerminal::is_terminal(&std::io::stdin()) => {}
-            (false, _) => notice(&preview_text(&tried)),
+            (false, _) if is_watched => notice(&preview_text(&tried)),
+            (false, true) => {}
+            (false, false) => notice(&summary(&tried.preview)),
         }
         require_confirmation(
             false,
@@ -235,9 +239,14 @@ fn preview_text(tried: &v1::PutTransformResponse) -> String {
     let (mut lines, records) = (Vec::new(), &tried.preview);
     for record in records {
         lines.push(format!(
-            "{}:{}  {}",
+            "{}:{}{}  {}",
             record.partition,
             record.offset,
+            if record.is_open_error {
+                " (open error)"
+            } else {
+                ""
+            },
             shown(&record.key, &record.value)
         ));
         lines.extend(record.outputs.iter().map(|it| {
@@ -258,11 +267,18 @@ fn preview_text(tried: &v1::PutTransformResponse) -> String {
             ),
         }
     }
+    lines.push(summary(records));
+    lines.extend(created(tried).map(|what| format!("{what} will be created")));
+    lines.join("\n")
+}
+
+/// It quotes no record.
+fn summary(records: &[v1::PreviewedRecord]) -> String {
     let (outputs, errors) = (
         records.iter().map(|it| u64::from(it.output_count)).sum(),
         records.iter().filter(|it| !it.error.is_empty()).count(),
     );
-    lines.push(match records.len() as u64 {
+    let counts = match records.len() as u64 {
         0 => "the program compiles; the source has no records to try it on".to_owned(),
         count => format!(
             "{}: {}, {}",
@@ -270,9 +286,16 @@ fn preview_text(tried: &v1::PutTransformResponse) -> String {
             quantity(outputs, "output"),
             quantity(errors as u64, "error")
         ),
-    });
-    lines.extend(created(tried).map(|what| format!("{what} will be created")));
-    lines.join("\n")
+    };
+    let open = || records.iter().filter(|it| it.is_open_error);
+    match open().count() as u64 {
+        0 => counts,
+        tried => format!(
+            "{counts}; of {} tried, {} would pass a retry",
+            quantity(tried, "open error"),
+            open().filter(|it| it.error.is_empty()).count()
+        ),
+    }
 }
 
 fn shown(key: &Option<String>, value: &Option<String>) -> String {
@@ -296,6 +319,7 @@ fn result_json(name: &str, response: &v1::PutTransformResponse) -> Value {
         json!({
             "partition": record.partition, "offset": record.offset, "key": record.key, "value": record.value,
             "outputs": outputs, "output_count": record.output_count, "error": Some(&record.error).filter(|it| !it.is_empty()),
+            "open_error": record.is_open_error,
         })
     });
     json!({

@@ -36,7 +36,7 @@ pub(super) async fn list(session: &CliSession) -> Result<(), CliError> {
             it.lag,
             it.totals.map(|it| it.inputs),
             it.totals.map(|it| it.outputs),
-            it.totals.map(|it| it.errors),
+            it.open_errors,
         ]
         .map(known);
         [
@@ -59,7 +59,7 @@ pub(super) async fn list(session: &CliSession) -> Result<(), CliError> {
             "LAG",
             "INPUTS",
             "OUTPUTS",
-            "ERRORS",
+            "OPEN ERRORS",
         ],
         rows,
     )
@@ -80,11 +80,12 @@ pub(super) async fn describe(name: &str, session: &CliSession) -> Result<(), Cli
             it.inputs, it.outputs, it.filtered, it.errors, it.retried, it.skipped
         )
     });
+    let open = format!("{} open", known(found.open_errors));
     let errors = match found.has_errors {
-        _ if found.is_retrying => "being retried".to_owned(),
+        _ if found.is_retry_waiting => format!("{open}; their retry waits until it is resumed"),
+        _ if found.is_retrying => format!("{open}; a retry is under way"),
         Some(true) => format!(
-            "see `strand consume {} --from-beginning --read-committed --json`, then `strand transform retry {name}`",
-            found.error_topic
+            "{open}; see `strand transform errors {name}`, then `strand transform retry {name}`"
         ),
         none => known(none.map(|_| "none to retry")),
     };
@@ -175,6 +176,7 @@ fn summary_json(info: &v1::TransformInfo) -> Value {
         "message": Some(&spec.output_message).filter(|it| !it.is_empty()),
         "tombstones": or(&spec.tombstones, "pass"), "on_error": or(&spec.on_error, "topic"),
         "error_topic": info.error_topic, "has_errors": info.has_errors, "retrying": info.is_retrying,
+        "open_errors": info.open_errors, "retry_waiting": info.is_retry_waiting,
         "totals": totals, "lag": info.lag,
     })
 }

@@ -1,0 +1,60 @@
+//! Finds out whether a program may keep a record's key from its destinations. Then no tombstone may reveal that key.
+
+use jaq_core::load::lex::StrPart;
+use jaq_core::load::parse::{BinaryOp, Term};
+
+use super::rewrite::children;
+
+/// Whether it can emit another key, or choose records by their keys.
+pub(super) fn may_hide(term: &mut Term<&str>) -> bool {
+    let hides = match term {
+        Term::Call("emit", options) => !options.iter().all(keeps_key),
+        Term::Call("select", tests) => tests.iter_mut().any(reads_key),
+        Term::IfThenElse(cases, _) => cases.iter_mut().any(|(test, _)| reads_key(test)),
+        // A condition may use the key under another name.
+        Term::BinOp(bound, BinaryOp::Pipe(Some(_)), _) => reads_key(bound),
+        Term::Def(definitions, _) => definitions.iter_mut().any(|it| reads_key(&mut it.body)),
+        _ => false,
+    };
+    hides || children(term).into_iter().any(may_hide)
+}
+
+fn keeps_key(options: &Term<&str>) -> bool {
+    let Term::Obj(fields) = options else {
+        return false;
+    };
+    fields.iter().all(|field| match field {
+        (Term::Var(name), None) => *name != "$key",
+        (Term::Str(None, parts), _) => matches!(parts[..], [StrPart::Str(name)] if name != "key"),
+        _ => false,
+    })
+}
+
+fn reads_key(term: &mut Term<&str>) -> bool {
+    matches!(term, Term::Var("$key")) || children(term).into_iter().any(reads_key)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::jq::JqProgram;
+
+    #[test]
+    fn a_key_is_hidden_by_replacing_it_or_by_choosing_by_it() {
+        for (program, expected) in [
+            ("select(.active) | .id = $key", false),
+            (r#"emit({to: "a", headers: {key: 1}})"#, false),
+            (".to as $to | emit({$to})", false),
+            ("emit({key: ($key | hash)})", true),
+            ("emit({key})", true),
+            ("emit({$key})", true),
+            ("emit({(.name): 1})", true),
+            ("def send: emit(.options); send", true),
+            (r#"select($key | startswith("public"))"#, true),
+            (r#"if $key == "a" then . else empty end"#, true),
+            (r#"$key as $id | select($id == "a")"#, true),
+        ] {
+            let compiled = JqProgram::compile(program).unwrap();
+            assert_eq!(compiled.may_hide_key, expected, "{program}");
+        }
+    }
+}
