@@ -68,10 +68,12 @@ class Transactions(unittest.TestCase):
             command = [os.environ["STRAND"], "consume", "t", "--server", broker.grpc, "--until-end", *flags]
             return subprocess.check_output(command, text=True, env=without_settings(), timeout=WAIT_S).split()
 
-        self.assertEqual(strand("--from-beginning"), [*aborted, "kept", *aborted])
-        self.assertEqual(strand("--from-beginning", "--read-committed"), ["kept"])
-        self.assertEqual(strand("--from-beginning", "--read-committed", "--group", "other"), ["kept"])
-        self.assertEqual(strand("--offset", "1002", "--read-committed"), [])
+        # The last transaction's marker may still be on its way.
+        uncommitted = [word for word in strand("--from-beginning", "--read-uncommitted") if word not in ("[aborted]", "[pending]")]
+        self.assertEqual(uncommitted, [*aborted, "kept", *aborted])
+        self.assertEqual(strand("--from-beginning"), ["kept"])
+        self.assertEqual(strand("--from-beginning", "--group", "other"), ["kept"])
+        self.assertEqual(strand("--offset", "1002"), [])
 
     def test_kafkas_copier_copies_each_record_once_while_it_and_brokers_are_killed(self):
         require_installed()

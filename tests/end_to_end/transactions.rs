@@ -1,5 +1,6 @@
 //! The client's transactions, and `strand transaction`.
 
+mod isolation;
 mod lost_responses;
 mod positions;
 mod reading;
@@ -22,7 +23,7 @@ fn start() -> (Broker, Client) {
             .strand(&["topic", "create", topic, "--partitions=2"])
             .ok();
     }
-    let client = Client::connect(broker.grpc()).unwrap().read_committed();
+    let client = Client::connect(broker.grpc()).unwrap();
     (broker, client)
 }
 
@@ -58,7 +59,7 @@ fn committed(broker: &Broker) -> Vec<String> {
         (broker.strand(&["transaction", "list"]).ok().text() == "no open transactions\n")
             .then_some(())
     });
-    let read = broker.typed("consume out --from-beginning --until-end --read-committed");
+    let read = broker.typed("consume out --from-beginning --until-end");
     let mut values = Vec::from_iter(read.ok().text().lines().map(str::to_owned));
     values.sort();
     values
@@ -150,7 +151,7 @@ async fn a_reader_of_committed_records_waits_at_an_open_transaction_until_it_end
     plain(b"before");
     let transaction = written(&producer, "open").await;
     plain(b"after");
-    let consume = ["consume", "out", "--from-beginning", "--read-committed"];
+    let consume = ["consume", "out", "--from-beginning"];
     let bounded = broker.strand(&[&consume[..], &["--until-end"]].concat());
     assert_eq!(bounded.ok().text(), "before\n");
     let output = tempfile::NamedTempFile::new().unwrap();

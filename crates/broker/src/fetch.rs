@@ -1,5 +1,6 @@
 //! Reads records by offset, with long polling.
 
+mod aborted;
 mod budget;
 mod confirm;
 mod covering;

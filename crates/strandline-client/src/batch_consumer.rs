@@ -9,6 +9,7 @@ mod cursor;
 mod error;
 mod leaders;
 mod nearest;
+mod outcome;
 mod stream;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -25,6 +26,7 @@ use tonic::Status;
 pub use chunk::Chunk;
 pub(crate) use chunk::ChunkRecords;
 pub use error::{ConsumeError, Damage, DamagedError};
+pub use outcome::RecordOutcome;
 
 use crate::call_error::CallError;
 use crate::client::Client;

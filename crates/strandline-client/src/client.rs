@@ -108,11 +108,22 @@ impl Client {
             settings,
             retried: watch::Sender::new(None),
             rack: None,
-            isolation: v1::IsolationLevel::ReadUncommitted,
+            isolation: v1::IsolationLevel::ReadCommitted,
         })
     }
 
-    /// A handle whose consumers wait for open transactions and skip aborted ones. Its latest offsets are the last stable ones.
+    /// A handle whose consumers also return the records of open and aborted transactions, each with its
+    /// [`RecordOutcome`](crate::RecordOutcome). Its latest offsets are the high watermarks.
+    #[must_use]
+    pub fn read_uncommitted(&self) -> Self {
+        Self {
+            isolation: v1::IsolationLevel::ReadUncommitted,
+            ..self.clone()
+        }
+    }
+
+    /// A handle whose consumers wait for open transactions and skip aborted ones, as those of a new client do. Its latest
+    /// offsets are the last stable ones.
     #[must_use]
     pub fn read_committed(&self) -> Self {
         Self {

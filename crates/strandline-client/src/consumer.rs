@@ -82,6 +82,8 @@ pub struct Consumer {
     certain_until: Option<Instant>,
     commits: OffsetCommitter,
     transaction: TransactionInput,
+    /// See [`Consumer::take_missed`].
+    missed: BTreeMap<TopicPartition, u64>,
 }
 
 impl Consumer {
@@ -134,6 +136,7 @@ impl Consumer {
             lookup: None,
             certain_until: None,
             transaction: TransactionInput::default(),
+            missed: BTreeMap::new(),
         }
     }
 
@@ -235,6 +238,12 @@ impl Consumer {
         self.batches.trouble()
     }
 
+    /// Returns, by partition, how many offsets were deleted before the group had read them, since the previous call. A member
+    /// goes on at the first record that is left. Without a group, [`Consumer::next`] fails instead.
+    pub fn take_missed(&mut self) -> BTreeMap<TopicPartition, u64> {
+        std::mem::take(&mut self.missed)
+    }
+
     fn begin(&mut self, partition: TopicPartition, at: Offset, committed: Option<Offset>) {
         self.progress.begin(partition.clone(), at, committed);
         // A rewound partition stays paused.
@@ -276,7 +285,8 @@ impl Consumer {
                 self.progress.mark_returned(&partition, record.offset);
                 self.transaction.note_returned(&partition, record.offset);
                 self.last = Some(partition.clone());
-                Ok(Some(ConsumedRecord::new(partition, record)))
+                let outcome = ready.chunk.outcome_at(record.offset);
+                Ok(Some(ConsumedRecord::new(partition, record, outcome)))
             }
             Some(Err(damaged)) => {
                 // Fetch it again later: it may arrive intact, and no later record is skipped. Other partitions continue
@@ -359,9 +369,9 @@ impl Consumer {
         let is_below = refusal.is(Reason::OffsetBelowLogStart);
         if let Some(start) = log_start.filter(|_| is_below) {
             let start = Offset::new(start);
-            let position = self.progress.position(partition);
-            if position != Some(Offset::ZERO) {
-                tracing::warn!(%partition, %start, "records were deleted before this group had read them");
+            if let missed @ 1.. = self.progress.missed_below(partition, start) {
+                *self.missed.entry(partition.clone()).or_default() += missed;
+                tracing::warn!(%partition, %start, missed, "records were deleted before this group had read them");
             }
             self.seek(partition, start);
             return Ok(());

@@ -162,6 +162,9 @@ async fn read_one(
     }
     if !view.gets_markers {
         read.retain_records();
+        if isolation == Isolation::ReadUncommitted && read.has_transactions {
+            read.aborted = super::aborted::among(partition, from..read.next_offset).await?;
+        }
     }
     Ok(served(ends, from, Some(read)))
 }

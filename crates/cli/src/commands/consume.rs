@@ -24,7 +24,7 @@ use run::RecordPrinter;
 
 const AFTER_HELP: &str = "\
 Without a start option, only new records are read. A key or value that is framed with a schema of the registry is \
-printed as JSON, all other bytes unchanged.
+printed as JSON, all other bytes unchanged. The records of a transaction are printed once it is committed.
 With --group, members share the partitions and resume at the group's committed offsets; --from-beginning applies only \
 if there are none. Printed records are committed; in a pipe, only after its reader has read them.
 
@@ -72,9 +72,12 @@ pub(crate) struct ConsumeArgs {
     /// Read from replicas in this rack, where one is in sync [default: from the leaders]
     #[arg(long, value_name = "NAME")]
     rack: Option<String>,
-    /// Wait for open transactions, and skip aborted ones
-    #[arg(long)]
+    /// Wait for open transactions, and skip aborted ones [default]
+    #[arg(long, conflicts_with = "read_uncommitted")]
     read_committed: bool,
+    /// Also print the records of aborted and open transactions, after [aborted] or [pending]; in JSON with "transaction"
+    #[arg(long)]
+    read_uncommitted: bool,
 
     /// Print framed keys and values unchanged too
     #[arg(long)]
@@ -108,8 +111,8 @@ pub(crate) async fn run(args: ConsumeArgs, session: &CliSession) -> Result<(), C
     let mut client = session
         .client
         .in_rack(args.rack.as_deref().unwrap_or_default());
-    if args.read_committed {
-        client = client.read_committed();
+    if args.read_uncommitted {
+        client = client.read_uncommitted();
     }
     let session = &CliSession {
         client,

@@ -199,7 +199,16 @@ fn ends(asked: &RequestedPosition, fetched: &FetchedPartition) -> v1::FetchResul
         high_watermark: wire_offset(fetched.high_watermark),
         log_start: wire_offset(fetched.log_start),
         last_stable_offset: wire_offset(fetched.last_stable),
+        aborted: fetched.aborted.iter().map(aborted_range).collect(),
         ..v1::FetchResult::default()
+    }
+}
+
+fn aborted_range(range: &model::AbortedRange) -> v1::AbortedRange {
+    v1::AbortedRange {
+        producer_id: range.producer.get().cast_signed(),
+        first_offset: wire_offset(range.first_offset),
+        marker_offset: wire_offset(range.marker_offset),
     }
 }
 

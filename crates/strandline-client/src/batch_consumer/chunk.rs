@@ -7,6 +7,7 @@ use model::limits::DECOMPRESSED_BYTES_MAX;
 use rpc::v1;
 
 use super::error::{Damage, DamagedError};
+use super::outcome::{RecordOutcome, UncommittedBatches};
 use crate::topic_partition::TopicPartition;
 use crate::wire::{self, Problem};
 
@@ -23,6 +24,7 @@ pub struct Chunk {
     pub high_watermark: Offset,
     /// Each element holds consecutive whole batches.
     encoded: Vec<Bytes>,
+    uncommitted: UncommittedBatches,
 }
 
 impl Chunk {
@@ -41,9 +43,15 @@ impl Chunk {
             from,
             next_offset,
             high_watermark: wire::offset("high_watermark", result.high_watermark)?,
+            uncommitted: UncommittedBatches::of(&result),
             encoded: result.batches,
             partition,
         })
+    }
+
+    /// What has become of the transaction of the record at this offset.
+    pub fn outcome_at(&self, offset: Offset) -> RecordOutcome {
+        self.uncommitted.outcome_at(offset)
     }
 
     /// Iterates over the batches, verifying checksums but not decompressing. Ends after the first error.

@@ -70,6 +70,13 @@ impl OffsetTracker {
         self.partitions.get(partition).map(|tracked| tracked.next)
     }
 
+    /// The offsets from the position up to `log_start`. A group that has yet to begin at the earliest record misses none.
+    pub(super) fn missed_below(&self, partition: &TopicPartition, log_start: Offset) -> u64 {
+        let tracked = self.partitions.get(partition);
+        let begun = tracked.filter(|it| it.next != Offset::ZERO || it.committed.is_some());
+        begun.map_or(0, |it| log_start.since(it.next))
+    }
+
     /// Marks the records up to and including `record` as returned.
     pub(super) fn mark_returned(&mut self, partition: &TopicPartition, record: Offset) {
         if let Some(tracked) = self.partitions.get_mut(partition) {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use model::batch::{Record, RecordHeader};
 use model::{Offset, Timestamp};
 
+use crate::batch_consumer::RecordOutcome;
 use crate::topic_partition::TopicPartition;
 
 /// A record that was read.
@@ -21,11 +22,14 @@ pub struct ConsumedRecord {
     pub value: Option<Bytes>,
     /// The headers, in order. Keys may repeat.
     pub headers: Vec<RecordHeader>,
+    /// Always committed, unless the client [reads uncommitted records](crate::Client::read_uncommitted).
+    pub outcome: RecordOutcome,
 }
 
 impl ConsumedRecord {
-    pub(super) fn new(partition: TopicPartition, record: Record) -> Self {
+    pub(super) fn new(partition: TopicPartition, record: Record, outcome: RecordOutcome) -> Self {
         Self {
+            outcome,
             partition,
             offset: record.offset,
             timestamp: record.timestamp,

@@ -99,7 +99,7 @@ impl Producer {
 /// use strandline_client::*;
 ///
 /// # async fn copy() -> Result<(), Box<dyn std::error::Error>> {
-/// let client = Client::connect("127.0.0.1:7700")?.read_committed();
+/// let client = Client::connect("127.0.0.1:7700")?;
 /// let orders = Subscription::to([TopicName::new("orders")?]);
 /// let mut consumer = Consumer::join(&client, "billing", orders, ConsumerSettings::default());
 /// let id = TransactionSettings::new("billing-0");

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use model::PartitionIndex;
 use model::batch::{Record, RecordHeader};
 use serde::Serialize;
+use strandline_client::RecordOutcome;
 
 use super::RecordFormat;
 use crate::arguments::Separator;
@@ -16,6 +17,8 @@ struct RecordJson<'a> {
     partition: u32,
     offset: u64,
     timestamp: i64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transaction: Option<&'static str>,
     #[serde(flatten)]
     contents: ContentsJson<'a>,
 }
@@ -103,7 +106,16 @@ pub(super) fn put_record(
     separator: &Separator,
     partition: PartitionIndex,
     record: &Record,
+    outcome: RecordOutcome,
 ) {
+    let mark = match outcome {
+        RecordOutcome::Committed => None,
+        RecordOutcome::Aborted => Some("aborted"),
+        RecordOutcome::Pending => Some("pending"),
+    };
+    if let Some(mark) = mark.filter(|_| format != RecordFormat::Json) {
+        out.extend_from_slice(format!("[{mark}] ").as_bytes());
+    }
     match format {
         RecordFormat::Value => out.extend_from_slice(record.value.as_deref().unwrap_or_default()),
         RecordFormat::KeyValue => {
@@ -111,13 +123,19 @@ pub(super) fn put_record(
             out.extend_from_slice(&separator.0);
             out.extend_from_slice(record.value.as_deref().unwrap_or_default());
         }
-        RecordFormat::Json => put_json(out, partition, record),
+        RecordFormat::Json => put_json(out, partition, record, mark),
     }
     out.push(b'\n');
 }
 
-fn put_json(out: &mut Vec<u8>, partition: PartitionIndex, record: &Record) {
+fn put_json(
+    out: &mut Vec<u8>,
+    partition: PartitionIndex,
+    record: &Record,
+    transaction: Option<&'static str>,
+) {
     let json = RecordJson {
+        transaction,
         partition: partition.get(),
         offset: record.offset.get(),
         timestamp: record.timestamp.as_millis(),
@@ -151,6 +169,7 @@ mod tests {
             &Separator(b"\t".to_vec()),
             PartitionIndex::new(3),
             record,
+            RecordOutcome::Committed,
         );
         out
     }

@@ -9,17 +9,19 @@ use futures_util::future::{BoxFuture, Shared};
 use model::batch::Record;
 use model::{Offset, TopicName};
 use strandline_client::{
-    ConsumeError, ConsumedRecord, Consumer, ConsumerSettings, OffsetPosition, OffsetsError,
-    StartAt, Subscription, TopicPartition,
+    ConsumeError, ConsumedRecord, Consumer, ConsumerSettings, OffsetsError, StartAt, Subscription,
+    TopicPartition,
 };
 use tokio::time::{sleep, timeout};
 
 use super::decode::{self, FrameDecoder};
 use super::format::put_record;
+use super::plan::ReadableEnds;
 use super::sink::Sink;
 use super::{ConsumeArgs, RecordFormat};
 use crate::arguments::topic_name;
 use crate::failure::{CliError, ExitKind};
+use crate::output::{notice, quantity};
 use crate::retry::{report_retries, retry_transient};
 use crate::session::CliSession;
 use crate::signals::interrupted;
@@ -78,6 +80,7 @@ pub(super) async fn run(
         outcome = copy.run(&mut consumer, &sink) => outcome,
         () = trouble => Ok(()),
     };
+    warn_of_missed(&mut consumer);
     let closed = timeout(SHUTDOWN_TIMEOUT, consumer.close()).await;
     let written = timeout(SHUTDOWN_TIMEOUT, sink.close()).await;
     outcome?;
@@ -90,6 +93,15 @@ pub(super) async fn run(
         }
     }
     written.unwrap_or(Ok(()))
+}
+
+fn warn_of_missed(consumer: &mut Consumer) {
+    for (partition, missed) in consumer.take_missed() {
+        notice(&format!(
+            "warning: skipped {} of {partition}, deleted before the group had read that far",
+            quantity(missed, "record")
+        ));
+    }
 }
 
 /// Returns the current end offsets for `--until-end`. Fails if the topic does not exist.
@@ -109,11 +121,9 @@ async fn ends(
         if !args.until_end {
             return Ok(None);
         }
-        let ends = admin
-            .list_offsets(&partitions, OffsetPosition::Latest)
-            .await?;
-        let ends = ends.into_iter().map(Option::unwrap_or_default);
-        Ok(Some(partitions.into_iter().zip(ends).collect()))
+        let ends = ReadableEnds::find(session, &partitions).await?;
+        ends.warn_of_open_transactions(&partitions);
+        Ok(Some(partitions.into_iter().zip(ends.readable).collect()))
     };
     retry_transient(args.timeout, OffsetsError::is_transient, ask).await
 }
@@ -129,6 +139,7 @@ impl GroupPrinter {
                 () = self.stop.clone() => return Ok(()),
                 next = timeout(END_CHECK_INTERVAL, consumer.next()) => next,
             };
+            warn_of_missed(consumer);
             let Ok(mut next) = next else { continue };
             let (mut partitions, mut records, mut bytes) = (Vec::new(), Vec::new(), 0);
             let failed = loop {
@@ -137,9 +148,10 @@ impl GroupPrinter {
                         ended.entry(record.partition).or_insert(record.offset);
                     }
                     Ok(Some(record)) => {
+                        let outcome = record.outcome;
                         let (partition, record) = take_apart(record);
                         bytes += decode::size_of(&record);
-                        partitions.push(partition);
+                        partitions.push((partition, outcome));
                         records.push(record);
                         self.wanted -= 1;
                     }
@@ -162,7 +174,7 @@ impl GroupPrinter {
                 () = self.stop.clone() => return Ok(()),
             }
             let (mut piece, mut last) = (Vec::new(), 0);
-            for (of, record) in partitions.into_iter().zip(records) {
+            for ((of, outcome), record) in partitions.into_iter().zip(records) {
                 last = piece.len();
                 put_record(
                     &mut piece,
@@ -170,6 +182,7 @@ impl GroupPrinter {
                     &self.args.key_separator,
                     of.partition,
                     &record,
+                    outcome,
                 );
                 printed.insert(of, record.offset);
             }

@@ -8,6 +8,7 @@ use strandline_client::{CallError, OffsetPosition, OffsetsError, TopicPartition}
 
 use crate::arguments::topic_name;
 use crate::failure::CliError;
+use crate::output::{notice, quantity};
 use crate::retry::retry_transient;
 use crate::session::CliSession;
 
@@ -50,6 +51,44 @@ pub(crate) struct ConsumePlan {
     pub(crate) ends: Option<BTreeMap<TopicPartition, Offset>>,
 }
 
+/// Where partitions end, in the order of the request.
+#[derive(Debug, Default)]
+pub(super) struct ReadableEnds {
+    /// The end offsets for the session's isolation level.
+    pub(super) readable: Vec<Offset>,
+    /// The high watermarks just before. They are higher only where a transaction is open.
+    written: Vec<Offset>,
+}
+
+impl ReadableEnds {
+    pub(super) async fn find(
+        session: &CliSession,
+        partitions: &[TopicPartition],
+    ) -> Result<Self, OffsetsError> {
+        let (all, admin) = (session.client.read_uncommitted().admin(), session.admin());
+        let written = known(all.list_offsets(partitions, OffsetPosition::Latest).await?);
+        let readable = known(
+            admin
+                .list_offsets(partitions, OffsetPosition::Latest)
+                .await?,
+        );
+        Ok(Self { readable, written })
+    }
+
+    /// A read that stops at the readable ends would otherwise pass for a complete one.
+    pub(super) fn warn_of_open_transactions(&self, partitions: &[TopicPartition]) {
+        let ends = self.readable.iter().zip(&self.written);
+        for (partition, (readable, written)) in partitions.iter().zip(ends) {
+            if let held @ 1.. = written.since(*readable) {
+                notice(&format!(
+                    "warning: {partition} is read up to an open transaction at offset {readable}, which holds back {}; see `strand transaction list`",
+                    quantity(held, "offset")
+                ));
+            }
+        }
+    }
+}
+
 impl ConsumePlan {
     /// Total number of offsets to read, if there are end offsets.
     pub(crate) fn records(&self) -> Option<u64> {
@@ -80,7 +119,14 @@ impl ConsumePlan {
             matches!(start, ConsumeStart::AtTime(_)),
         );
         // A time after the last record resolves to the end offset.
-        let ends = if until_end || from_end || from_time {
+        let mut written = Vec::new();
+        let ends = if until_end {
+            let ask = async || ReadableEnds::find(session, &partitions).await;
+            let ends = retry_transient(wanted.retry_for, OffsetsError::is_transient, ask).await?;
+            ends.warn_of_open_transactions(&partitions);
+            written = ends.written;
+            ends.readable
+        } else if from_end || from_time {
             known(offsets(OffsetPosition::Latest).await?)
         } else {
             Vec::new()
@@ -102,14 +148,17 @@ impl ConsumePlan {
         if !until_end {
             return Ok(Self { starts, ends: None });
         }
-        let ends: BTreeMap<_, _> = partitions.into_iter().zip(ends).collect();
-        let unread = |(partition, from): &(TopicPartition, Offset)| {
-            ends.get(partition)
-                .is_some_and(|end| start.leaves_unread(*from, *end))
-        };
+        let mut unread = Vec::new();
+        for ((partition, from), (end, written)) in starts.into_iter().zip(ends.iter().zip(written))
+        {
+            let is_held_back = (*end..=written).contains(&from);
+            if start.leaves_unread(from, *end) && !is_held_back {
+                unread.push((partition, from));
+            }
+        }
         Ok(Self {
-            starts: starts.into_iter().filter(unread).collect(),
-            ends: Some(ends),
+            starts: unread,
+            ends: Some(partitions.into_iter().zip(ends).collect()),
         })
     }
 }

@@ -153,6 +153,7 @@ impl RecordPrinter {
                 &self.args.key_separator,
                 chunk.partition.partition,
                 &record,
+                chunk.outcome_at(record.offset),
             );
         }
         Ok(sink.write(piece).await)

@@ -1,0 +1,34 @@
+//! Finds the aborted transactions among uncommitted records, so that a reader can mark their records.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use model::{AbortedRange, Offset};
+use replication::ReadFromError;
+use replication::process::blocking;
+
+use super::read::read_error;
+use crate::partitions::LocalPartition;
+use crate::{FetchError, PartitionError};
+
+/// The result is complete for the offsets that were stable before the call.
+pub(super) async fn among(
+    partition: &Arc<LocalPartition>,
+    offsets: Range<Offset>,
+) -> Result<Vec<AbortedRange>, FetchError> {
+    let log = partition.group.log().clone();
+    // Settled files hold no aborted record.
+    let offsets = offsets.start.max(log.settled_end())..offsets.end;
+    if offsets.is_empty() {
+        return Ok(Vec::new());
+    }
+    if let Some(found) = log.cached_aborted_ranges(offsets.clone()) {
+        return Ok(found);
+    }
+    let found = blocking(move || log.aborted_ranges(offsets)).await;
+    match found.map_err(|_| PartitionError::ShuttingDown)? {
+        // The segment was purged after the read. The reader's position may still be valid, so it must not get this error.
+        Err(ReadFromError::BelowLogStart { .. }) => Ok(Vec::new()),
+        found => found.map_err(read_error),
+    }
+}
