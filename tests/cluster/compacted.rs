@@ -1,5 +1,7 @@
 //! `strand topic compact` and `erase`, also during an upgrade.
 
+mod erasure;
+
 use std::fs;
 use std::process::Command;
 
@@ -181,4 +183,33 @@ fn compaction_waits_until_the_last_broker_is_upgraded_and_old_clients_read_its_g
         .args(["--server", &cluster.servers()]);
     assert_eq!(run(old, b"", TIMEOUT).ok().text(), compacted);
     await_shown(&cluster, &[], METADATA_FORMAT);
+}
+
+#[test]
+fn a_compacted_topic_shows_its_records_and_no_retention_and_warns_before_its_keys_move() {
+    let cluster = Cluster::start(1);
+    cluster.typed(&format!("{CREATE} --partitions 1")).ok();
+    let produce = || {
+        cluster
+            .piped("produce t --key-separator :", &b"a:1\n".repeat(100))
+            .ok()
+    };
+    let records = || cluster.json("topic describe t --wide")["usage"]["records"].take();
+    produce();
+    assert_eq!(records(), 100);
+    cluster.typed("topic compact t --wait").ok();
+    assert_eq!(records(), 1);
+    produce();
+    assert_eq!(records(), 101);
+    assert_eq!(cluster.json("topic list --wide")["records"], 101);
+    let described = cluster.typed("topic describe t").ok().text();
+    assert!(!described.contains("604800000"), "{described}");
+
+    cluster.typed("topic create plain --partitions 1").ok();
+    for (topic, is_warned) in [("t", true), ("plain", false)] {
+        let altered = cluster
+            .typed(&format!("topic alter {topic} --partitions 2"))
+            .ok();
+        assert_eq!(altered.stderr.contains("keys move"), is_warned, "{altered}");
+    }
 }

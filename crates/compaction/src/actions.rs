@@ -9,7 +9,7 @@ use broker::{Broker, ChangeError};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use metadata::Topic;
-use metadata::format::COMPACTION_SINCE;
+use metadata::format::{COMPACTION_SINCE, SAFE_DEFAULTS_SINCE};
 use model::{BrokerId, Offset, PartitionIndex, ReplicaId, TopicName};
 use replication::{LogGroup, ServiceMessage};
 use serde::de::DeserializeOwned;
@@ -18,12 +18,13 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use crate::calls::{CALL_TIMEOUT, CompactionCall, FORMAT, KeySearch};
+use crate::erasures::is_error_topic;
 use crate::orders::ORDERS_AT_ONCE;
 
 /// How long a partition may be without a leader that answers. It is below the usual deadline of a call.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 const LEADER_RETRY: Duration = Duration::from_millis(100);
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const PROGRESS_TIMEOUT: Duration = Duration::from_secs(2);
 const SEARCHES_AT_ONCE: usize = 4;
 
 /// Why a topic is not cleaned. Some of its partitions may be; repeating the action does no harm.
@@ -57,6 +58,8 @@ pub struct OrderedCleaning {
     pub number: u64,
     /// Whether the partition had a value of the erased key, and so got a tombstone.
     pub had_key: bool,
+    /// The end of the offsets that were searched for it.
+    pub searched_end: Offset,
 }
 
 /// One replica of a partition.
@@ -121,16 +124,46 @@ pub async fn erase(
     name: &TopicName,
     key: &[u8],
 ) -> Result<Vec<OrderedCleaning>, CompactionError> {
-    let topic = compacted(broker, name)?;
-    if let lag @ 1.. = topic.config().compaction_lag_min.as_millis() {
-        return Err(CompactionError::LagForbids(name.clone(), lag));
-    }
+    let topic = erasable(broker, name)?;
     broker.require_format(COMPACTION_SINCE).await?;
     let orders = partitions(&topic).map(|partition| order(broker, &topic, partition, Some(key)));
     stream::iter(orders)
         .buffered(SEARCHES_AT_ONCE)
         .try_collect()
         .await
+}
+
+/// Fails if the topic's configs do not allow [`erase`].
+pub fn check_erasable(broker: &Broker, name: &TopicName) -> Result<(), CompactionError> {
+    erasable(broker, name).map(drop)
+}
+
+/// Like [`erase`], for a transform's error topic. It keeps all records of other keys, and gets no tombstone that stays.
+#[boxed]
+pub async fn erase_errors(
+    broker: &Broker,
+    name: &TopicName,
+    key: &[u8],
+) -> Result<Vec<OrderedCleaning>, CompactionError> {
+    let topic = broker.state(|state| state.require_topic(name).cloned());
+    let topic = topic.map_err(ChangeError::from)?;
+    if !is_error_topic(&topic) {
+        return erase(broker, name, key).await;
+    }
+    // An older broker would compact the topic, and keep one error of each key.
+    broker.require_format(SAFE_DEFAULTS_SINCE).await?;
+    let mut orders = Vec::new();
+    for partition in partitions(&topic) {
+        let (had_key, searched_end) = search(broker, &topic, partition, key).await?;
+        let asked = CompactionCall::EraseErrors(topic.id(), partition, key.to_vec());
+        orders.push(OrderedCleaning {
+            partition,
+            number: call_leader(broker, &topic, partition, asked).await?,
+            had_key,
+            searched_end,
+        });
+    }
+    Ok(orders)
 }
 
 /// Every replica of the topic, also those that are joining or leaving.
@@ -171,6 +204,14 @@ pub async fn describe(
     Ok(described.collect())
 }
 
+fn erasable(broker: &Broker, name: &TopicName) -> Result<Arc<Topic>, CompactionError> {
+    let topic = compacted(broker, name)?;
+    match topic.config().compaction_lag_min.as_millis() {
+        0 => Ok(topic),
+        lag => Err(CompactionError::LagForbids(name.clone(), lag)),
+    }
+}
+
 fn compacted(broker: &Broker, name: &TopicName) -> Result<Arc<Topic>, CompactionError> {
     broker.state(|state| {
         let topic = state.require_topic(name).map_err(ChangeError::from)?;
@@ -181,7 +222,7 @@ fn compacted(broker: &Broker, name: &TopicName) -> Result<Arc<Topic>, Compaction
     })
 }
 
-fn partitions(topic: &Topic) -> impl Iterator<Item = PartitionIndex> + use<> {
+pub(crate) fn partitions(topic: &Topic) -> impl Iterator<Item = PartitionIndex> + use<> {
     (0..topic.partition_count()).map(PartitionIndex::new)
 }
 
@@ -191,9 +232,32 @@ async fn order(
     partition: PartitionIndex,
     key: Option<&[u8]>,
 ) -> Result<OrderedCleaning, CompactionError> {
+    let (had_key, searched_end) = match key {
+        Some(key) => search(broker, topic, partition, key).await?,
+        None => (false, Offset::ZERO),
+    };
+    let tombstone = key.filter(|_| had_key).map(<[u8]>::to_vec);
+    let is_all = topic.config().compaction_lag_min.is_zero();
+    let clean = CompactionCall::Clean(topic.id(), partition, tombstone, is_all);
+    let number = call_leader(broker, topic, partition, clean).await?;
+    Ok(OrderedCleaning {
+        partition,
+        number,
+        had_key,
+        searched_end,
+    })
+}
+
+/// Returns whether the partition has a value of the key, and where the search has ended.
+async fn search(
+    broker: &Broker,
+    topic: &Topic,
+    partition: PartitionIndex,
+    key: &[u8],
+) -> Result<(bool, Offset), CompactionError> {
     // Up to the first high watermark: producers may be faster than the search.
     let (mut from, mut end, mut had_key) = (Offset::ZERO, None, false);
-    while let Some(key) = key.filter(|_| end.is_none_or(|end| from < end)) {
+    while end.is_none_or(|end| from < end) {
         let search = CompactionCall::Search(topic.id(), partition, key.to_vec(), from);
         let found: KeySearch = call_leader(broker, topic, partition, search).await?;
         if let Some(end) = found.undecodable {
@@ -203,15 +267,7 @@ async fn order(
         end.get_or_insert(found.high_watermark);
         (from, had_key) = (found.next, had_key || found.is_found);
     }
-    let tombstone = key.filter(|_| had_key).map(<[u8]>::to_vec);
-    let is_all = topic.config().compaction_lag_min.is_zero();
-    let clean = CompactionCall::Clean(topic.id(), partition, tombstone, is_all);
-    let number = call_leader(broker, topic, partition, clean).await?;
-    Ok(OrderedCleaning {
-        partition,
-        number,
-        had_key,
-    })
+    Ok((had_key, from))
 }
 
 async fn call_leader<R: DeserializeOwned>(
@@ -238,7 +294,7 @@ async fn call_leader<R: DeserializeOwned>(
     }
 }
 
-async fn call<R: DeserializeOwned>(
+pub(crate) async fn call<R: DeserializeOwned>(
     broker: &Broker,
     to: ReplicaId,
     asked: &CompactionCall,

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use broker::{Broker, Explain, LocalPartition};
 use metadata::TopicConfig;
-use model::batch::{Batch, BatchBuilder, Codec, KeyedBatch};
-use model::{Isolation, Offset, PartitionIndex, TimestampType, TopicId};
+use model::batch::{Batch, BatchBuilder, Codec, KeyedBatch, RecordHeader};
+use model::{Isolation, Offset, PartitionIndex, Timestamp, TimestampType, TopicId};
 use replication::process::spawn_on;
 use replication::{
     CleaningOrder, LogGroup, PeerService, ReadFromError, ServiceMessage, ServiceReply,
@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use crate::ReplicaProgress;
 use crate::background::CleanerThread;
 use crate::policy::CleaningFacts;
+use crate::{erasures, leftovers};
 
 pub(crate) const FORMAT: u8 = 32;
 pub(crate) const FORMATS: RangeInclusive<u8> = FORMAT..=47;
@@ -39,6 +40,11 @@ pub(crate) enum CompactionCall {
     Clean(TopicId, PartitionIndex, Option<Vec<u8>>, bool),
     /// Gives each open replica's partition and [`ReplicaProgress`].
     Progress(TopicId),
+    /// Fails unless the broker has no records of the topic outside these partitions, which are sorted.
+    Leftovers(TopicId, Vec<PartitionIndex>),
+    /// To the leader of an error topic: writes an erasure record for the key, and orders a cleaning of all records. Gives
+    /// the order's number.
+    EraseErrors(TopicId, PartitionIndex, Vec<u8>),
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -86,7 +92,7 @@ impl PeerService for CompactionPeerService {
 }
 
 async fn answer(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     call: CompactionCall,
     cleaner: &Notify,
     searches: &Mutex<CleanerThread>,
@@ -99,6 +105,14 @@ async fn answer(
         CompactionCall::Clean(topic, partition, key, is_all) => {
             let number = clean(broker, (topic, partition), key, is_all).await;
             ServiceMessage::encode(FORMAT, &number)
+        }
+        CompactionCall::EraseErrors(topic, partition, key) => {
+            let number = erase_errors(broker, (topic, partition), key).await;
+            ServiceMessage::encode(FORMAT, &number)
+        }
+        CompactionCall::Leftovers(topic, placed) => {
+            let checked = leftovers::check_none(broker, topic, placed).await;
+            return ServiceMessage::encode(FORMAT, &checked);
         }
         CompactionCall::Progress(topic) => {
             let open = broker.open_partitions().into_iter();
@@ -145,14 +159,7 @@ async fn clean(
         return Err("the topic's configs have changed".to_owned());
     }
     if let Some(key) = key {
-        let mut builder = BatchBuilder::new(Codec::None);
-        builder.push(now, Some(&key), None, &[]);
-        let mut batch = builder.build().map_err(|error| error.to_string())?;
-        if config.timestamp_type == TimestampType::LogAppendTime {
-            batch.set_append_time(now);
-        }
-        let written = local.group.write_tombstone(batch).await;
-        written.map_err(|error| error.to_string())?;
+        write_tombstone(&local, &config, &key, &[], now).await?;
     }
     if !is_all {
         // The order would keep the active segment young.
@@ -169,6 +176,42 @@ async fn clean(
     };
     let ordered = local.group.order_cleaning(order).await;
     ordered.map_err(|error| error.to_string())
+}
+
+async fn erase_errors(
+    broker: &Broker,
+    partition: (TopicId, PartitionIndex),
+    key: Vec<u8>,
+) -> Result<u64, String> {
+    let ((local, config), now) = (led(broker, partition).await?, broker.clock().now());
+    if config.cleanup.compact {
+        return Err("the topic's configs have changed".to_owned());
+    }
+    write_tombstone(&local, &config, &key, &[erasures::header()], now).await?;
+    // Without a horizon, so that the tombstones among the errors stay.
+    let order = CleaningOrder {
+        target: CleaningOrder::EVERYTHING,
+        ..CleaningOrder::default()
+    };
+    let ordered = local.group.order_cleaning(order).await;
+    ordered.map_err(|error| error.to_string())
+}
+
+async fn write_tombstone(
+    local: &LocalPartition,
+    config: &TopicConfig,
+    key: &[u8],
+    headers: &[RecordHeader],
+    now: Timestamp,
+) -> Result<(), String> {
+    let mut builder = BatchBuilder::new(Codec::None);
+    builder.push(now, Some(key), None, headers);
+    let mut batch = builder.build().map_err(|error| error.to_string())?;
+    if config.timestamp_type == TimestampType::LogAppendTime {
+        batch.set_append_time(now);
+    }
+    let written = local.group.write_tombstone(batch).await;
+    written.map_err(|error| error.to_string())
 }
 
 async fn search(

@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::background::CleanerThread;
+use crate::erasures::is_error_topic;
 use crate::key_map::KEYS_MAX;
 use crate::layout::SettledLayout;
 use crate::meters::CleanerMeters;
@@ -47,7 +48,7 @@ struct Cleaner<'a> {
 }
 
 /// Never returns. `wake` makes it check at once.
-pub(crate) async fn run(broker: &Broker, wake: &Arc<Notify>) {
+pub(crate) async fn run(broker: &Arc<Broker>, wake: &Arc<Notify>) {
     let mut cleaner = Cleaner {
         broker,
         meters: CleanerMeters::new(),
@@ -56,6 +57,7 @@ pub(crate) async fn run(broker: &Broker, wake: &Arc<Notify>) {
     };
     let mut pending: BTreeMap<_, PendingWork> = BTreeMap::new();
     loop {
+        crate::leftovers::purge(broker.clone()).await;
         let (mut replicas, interval) = cleaned_replicas(broker);
         let known: BTreeSet<_> = replicas.iter().map(key_of).collect();
         pending.retain(|key, _| known.contains(key));
@@ -209,8 +211,8 @@ impl Cleaner<'_> {
     ) -> Result<bool, SettleError> {
         let (broker, local) = (self.broker, &replica.partition);
         let log = local.group.log();
-        let config = broker.state(|state| Some(state.topic(replica.topic_id())?.config().clone()));
-        let Some((config, writer)) = config.zip(log.settled_or_empty().writer()) else {
+        let topic = broker.state(|state| state.topic(replica.topic_id()).cloned());
+        let Some((topic, writer)) = topic.zip(log.settled_or_empty().writer()) else {
             return Ok(false);
         };
         let headroom = broker.replication().measure_headroom().ok_or_else(|| {
@@ -218,12 +220,15 @@ impl Cleaner<'_> {
         })?;
         let sizes = (log.stored_bytes(), headroom.of(SpacePriority::Moving));
         let expiry = broker.settings().producer_expiry;
-        let layout = SettledLayout::new(&config, sizes, expiry, broker.clock().now());
+        let layout = SettledLayout::new(topic.config(), sizes, expiry, broker.clock().now());
         let (group, meters) = (local.group.clone(), self.meters.clone());
         let begun = self
             .thread
             .run(move || CleaningPass::begin(group, writer, order, (layout, KEYS_MAX), meters));
         let mut pass = begun.await.map_err(SettleError::at(log.path()))??;
+        if is_error_topic(&topic) {
+            pass.remove_only_erased();
+        }
         let mut waits = 0;
         loop {
             let stepped = self.thread.run(move || (pass.step(), pass)).await;

@@ -10,9 +10,11 @@ mod actions;
 mod background;
 mod calls;
 mod cleaner;
+mod erasures;
 mod handover;
 mod key_map;
 mod layout;
+mod leftovers;
 mod meters;
 mod orders;
 mod pass;
@@ -23,8 +25,10 @@ use std::sync::Arc;
 use broker::StartingBroker;
 
 pub use actions::{
-    CompactionError, OrderedCleaning, ReplicaCleaning, ReplicaProgress, compact, describe, erase,
+    CompactionError, OrderedCleaning, ReplicaCleaning, ReplicaProgress, check_erasable, compact,
+    describe, erase, erase_errors,
 };
+pub use leftovers::{ReplicaLeftovers, leftovers};
 
 /// Adds the service to a starting broker.
 pub fn register(starting: &mut StartingBroker) {

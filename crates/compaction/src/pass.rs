@@ -16,6 +16,7 @@ use replication::{
     SettledWriter,
 };
 
+use crate::erasures::ErasedKeys;
 use crate::key_map::KeyMap;
 use crate::layout::SettledLayout;
 use crate::meters::CleanerMeters;
@@ -32,6 +33,8 @@ pub(crate) struct CleaningPass {
     log_start: Offset,
     horizon: Offset,
     map: KeyMap,
+    /// Takes the place of `map` in an error topic.
+    erased: Option<ErasedKeys>,
     unmapped: Range<Offset>,
     /// What is left to rewrite or settle, ascending.
     inputs: VecDeque<PassInput>,
@@ -101,6 +104,7 @@ impl CleaningPass {
         let mut pass = Self {
             inputs: settled.chain(segments).collect(),
             map: KeyMap::new(dirty.clone(), keys_max),
+            erased: None,
             unmapped: dirty.clone(),
             log_start: ends.log_start,
             horizon: order.horizon,
@@ -114,6 +118,11 @@ impl CleaningPass {
         };
         pass.end_at(dirty.end.max(dirty.start));
         Ok(pass)
+    }
+
+    /// Makes a new pass keep all records but those of erased keys.
+    pub(crate) fn remove_only_erased(&mut self) {
+        self.erased = Some(ErasedKeys::default());
     }
 
     /// Returns whether the pass is complete. A step can be repeated after [`SettleError::NoSpace`].
@@ -187,7 +196,11 @@ impl CleaningPass {
         let (batches, next) = self.read(self.unmapped.clone(), false)?;
         self.unmapped.start = next;
         for batch in batches {
-            if KeyedBatch::of(&batch).is_some_and(|keyed| !self.map.add(batch.header(), &keyed)) {
+            let fits = KeyedBatch::of(&batch).is_none_or(|keyed| match &mut self.erased {
+                Some(erased) => erased.add(&keyed),
+                None => self.map.add(batch.header(), &keyed),
+            });
+            if !fits {
                 self.end_at(batch.header().base_offset());
                 break;
             }
@@ -247,7 +260,9 @@ impl CleaningPass {
 
     /// Looks for a record to remove, so that a file without any is only read.
     fn probe(&mut self, mut input: PassInput, from: Offset) -> Result<(), SettleError> {
-        let (batches, next) = match self.map.is_empty() {
+        let removes_none =
+            self.map.is_empty() && self.erased.as_ref().is_none_or(ErasedKeys::is_empty);
+        let (batches, next) = match removes_none {
             true => (Vec::new(), input.offsets.end),
             false => self.read(from..input.offsets.end, true)?,
         };
@@ -328,7 +343,8 @@ impl CleaningPass {
 
     fn keeps(&self, record: &KeyedRecord<'_>) -> bool {
         let is_expired = record.is_tombstone && record.offset < self.horizon;
-        record.offset >= self.log_start && !is_expired && !self.map.supersedes(record)
+        let is_erased = self.erased.as_ref().is_some_and(|it| it.covers(record));
+        record.offset >= self.log_start && !is_expired && !is_erased && !self.map.supersedes(record)
     }
 
     /// The first committed record batches among `offsets`, and where they end.

@@ -54,7 +54,7 @@ pub async fn routes(
         let routes = GuardedRoutes::new(&queues, Arc::clone(&clock), &stop, &settings);
         let broker = || Arc::clone(queues.broker());
         let forward = || routes.forwarder().clone();
-        let topic = Arc::new(TopicService::new(broker(), forward()));
+        let topic = Arc::new(TopicService::new(transforms.clone(), forward()));
         let cluster = Arc::new(ClusterService::new(broker(), forward(), &settings));
         let tls = settings.tls.clone();
         let security = Arc::new(SecurityService::new(

@@ -28,12 +28,15 @@ pub(crate) struct TopicService {
     broker: Arc<Broker>,
     forward: Forwarder,
     hints: LeaderHints,
+    transforms: Arc<transforms::TransformService>,
 }
 
 impl TopicService {
-    pub(crate) fn new(broker: Arc<Broker>, forward: Forwarder) -> Self {
+    pub(crate) fn new(transforms: Arc<transforms::TransformService>, forward: Forwarder) -> Self {
         Self::register_meters();
+        let broker = Arc::clone(transforms.queues.broker());
         Self {
+            transforms,
             hints: LeaderHints::new(Arc::clone(&broker)),
             broker,
             forward,

@@ -15,6 +15,27 @@ impl Replication {
         self.directory().disk().exists(&state_path(name))
     }
 
+    /// Whether the append journal may hold batches of a removed group.
+    pub fn has_removed_appends(&self) -> bool {
+        self.directory().has_removed_appends()
+    }
+
+    /// Hastens the deletion of what removed groups have left, and returns whether no file has their records. Blocks.
+    pub fn purge_removed(&self) -> io::Result<bool> {
+        self.directory().purge_removed()
+    }
+
+    /// The partitions of one topic that have a directory. Blocks.
+    pub fn stored_partitions(&self, topic: TopicId) -> io::Result<Vec<PartitionIndex>> {
+        let path = Path::new(PARTITIONS).join(topic.to_string());
+        let entries = match self.directory().disk().list(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            listed => listed?,
+        };
+        let numbers = entries.iter().filter_map(|it| it.name.parse().ok());
+        Ok(numbers.map(PartitionIndex::new).collect())
+    }
+
     /// Lists the groups with a directory `partitions/<topic id>/<partition>` in ascending order, skipping other names.
     /// Blocks.
     pub fn stored_log_groups(&self) -> io::Result<Vec<(TopicId, PartitionIndex)>> {

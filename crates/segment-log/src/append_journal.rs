@@ -85,6 +85,8 @@ pub(crate) struct AppendJournal {
     changed: Condvar,
     /// Held while writing batches back, deleting files or invalidating records. Taken before `files`.
     freeing: Mutex<()>,
+    /// The files that may still hold batches of a removed log.
+    of_removed: Mutex<Option<JournalMark>>,
 }
 
 impl AppendJournal {
@@ -131,6 +133,7 @@ impl AppendJournal {
             files: Mutex::new(JournalFiles::of_run(runs.number())),
             changed: Condvar::new(),
             freeing: Mutex::default(),
+            of_removed: Mutex::default(),
         })
     }
 
@@ -220,6 +223,28 @@ impl AppendJournal {
             self.changed.notify_all();
         }
         Ok(numbers.start >= end)
+    }
+
+    /// Notes that a log was removed. Its invalid batches stay in the present files until those are freed.
+    pub(crate) fn note_removal(&self) {
+        let mut noted = self.of_removed.lock();
+        *noted = Some(self.mark());
+    }
+
+    /// Whether a removal has not been followed by a successful [`AppendJournal::free_removed`].
+    pub(crate) fn has_removed(&self) -> bool {
+        self.of_removed.lock().is_some()
+    }
+
+    /// Like [`AppendJournal::free_before`], for the files that may hold batches of removed logs.
+    pub(crate) fn free_removed(&self) -> io::Result<bool> {
+        let Some(mark) = *self.of_removed.lock() else {
+            return Ok(true);
+        };
+        let is_freed = self.free_before(mark)?;
+        let mut noted = self.of_removed.lock();
+        noted.take_if(|latest| is_freed && *latest == mark);
+        Ok(noted.is_none())
     }
 
     /// Thread body: frees full files until [`AppendJournal::stop`].

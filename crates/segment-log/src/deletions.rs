@@ -108,6 +108,18 @@ impl Deletions {
         self.disk.sync_directory(parent(log))
     }
 
+    /// Whether the files of all removed logs are durably deleted.
+    pub(crate) fn has_deleted_logs(&self) -> io::Result<bool> {
+        let root = Path::new(DELETED);
+        if !self.disk.exists(root)? {
+            return Ok(true);
+        }
+        if !self.disk.list(root)?.is_empty() {
+            return Ok(false);
+        }
+        self.disk.sync_directory(root).map(|()| true)
+    }
+
     fn move_away(&self, log: &Path) -> io::Result<PathBuf> {
         let number = {
             let mut queue = self.queue.lock();

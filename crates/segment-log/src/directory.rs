@@ -236,6 +236,7 @@ impl LogDirectory {
         self.shared
             .invalidate_appends(path)
             .map_err(JournalError::from)?;
+        self.shared.appends.note_removal();
         self.shared.budget.forget(path);
         while let Err(error) = self.shared.recorded_ends.lower(path, None) {
             let is_transient = matches!(&error, JournalError::Failed(failed) if !failed.is_final);
@@ -248,6 +249,23 @@ impl LogDirectory {
             path: path.to_owned(),
             source,
         })
+    }
+
+    /// Whether the append journal may hold batches of a removed log. Only [`LogDirectory::purge_removed`] hastens their end.
+    pub fn has_removed_appends(&self) -> bool {
+        self.shared.appends.has_removed()
+    }
+
+    /// Has the append journal free the files that may hold batches of removed logs. Returns whether no file has any
+    /// of their records now. Blocks.
+    pub fn purge_removed(&self) -> io::Result<bool> {
+        let is_purged =
+            self.shared.appends.free_removed()? && self.shared.deletions.has_deleted_logs()?;
+        if !is_purged {
+            // Without threads, the owner deletes files when it syncs the recorded ends.
+            self.shared.queue.ends_moved();
+        }
+        Ok(is_purged)
     }
 
     /// Syncs every open log, records the durable ends, stops the threads, and records a clean shutdown if it was one.

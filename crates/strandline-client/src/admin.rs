@@ -26,7 +26,10 @@ mod vhosts;
 pub use access::{AccessReport, AccessVerdict, ClosedChanged, RulesChanged, SecurityStatus};
 pub use amqp_users::{AmqpPassword, AmqpUserUpdate, VhostPermission};
 pub use cluster::{BrokerDescription, BrokerState, ClusterDescription};
-pub use compaction::{CompactedReplica, CompactionOrder, CompactionStatistics};
+pub use compaction::{
+    CompactedReplica, CompactionOrder, CompactionStatistics, ErasureOrders, ErasureProgress,
+    FormerReplica, KeyErasure,
+};
 pub use description::{
     ConfigDescription, DoubtState, PartitionDescription, ReplicaDoubt, TopicDescription,
 };

@@ -54,23 +54,25 @@ pub use admin::{
     BrokerVersion, ClosedChanged, ClusterDescription, ClusterFinding, ClusterFindings,
     ClusterVersions, CompactedReplica, CompactionOrder, CompactionStatistics, ConfigDescription,
     ConnectionDescription, ConsumerDescription, ConsumerProgress, CreatedQueue, CreatedTopic,
-    DeadLetterAction, DoubtState, ExchangeDescription, ExchangeMessage, GroupDescription,
-    GroupLagHistory, GroupLagPoint, GroupLagSpan, GroupLagSummary, GroupListing, GroupListings,
-    GroupMember, GroupPartition, GroupSearch, GroupSearchOrder, GroupSearchState, LeaderMove,
-    LogStart, MessageCounts, MessageRates, Move, MoveState, NewQueue, NewTopic, OffsetPosition,
-    OffsetsError, OverflowAction, PartitionDescription, PlannedDecommission, PlannedDrain,
-    PolicyDescription, QueueActivity, QueueDescription, QueueHistoryPoint, QueueOptions,
-    QueuePartitionDescription, QueueSearch, QueueSearchOrder, QueueSearchState, QueueStart,
-    QueueUsage, Reassigned, Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop,
-    RoutedMessage, RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates,
-    TokenDescription, TopicChange, TopicDescription, TopicSearch, TopicSearchOrder,
-    TopicSearchState, TopicUsage, TransactionDescription, TransactionListing, TransactionListings,
-    UserDescription, UserUpdate, VhostOptions, VhostPermission,
+    DeadLetterAction, DoubtState, ErasureOrders, ErasureProgress, ExchangeDescription,
+    ExchangeMessage, FormerReplica, GroupDescription, GroupLagHistory, GroupLagPoint, GroupLagSpan,
+    GroupLagSummary, GroupListing, GroupListings, GroupMember, GroupPartition, GroupSearch,
+    GroupSearchOrder, GroupSearchState, KeyErasure, LeaderMove, LogStart, MessageCounts,
+    MessageRates, Move, MoveState, NewQueue, NewTopic, OffsetPosition, OffsetsError,
+    OverflowAction, PartitionDescription, PlannedDecommission, PlannedDrain, PolicyDescription,
+    QueueActivity, QueueDescription, QueueHistoryPoint, QueueOptions, QueuePartitionDescription,
+    QueueSearch, QueueSearchOrder, QueueSearchState, QueueStart, QueueUsage, Reassigned,
+    Reassignment, Rebalance, ReplicaDoubt, ResetOffset, ResetTo, RouteHop, RoutedMessage,
+    RulesChanged, SecurityStatus, SummaryCoverage, SummaryList, SummaryRates, TokenDescription,
+    TopicChange, TopicDescription, TopicSearch, TopicSearchOrder, TopicSearchState, TopicUsage,
+    TransactionDescription, TransactionListing, TransactionListings, UserDescription, UserUpdate,
+    VhostOptions, VhostPermission,
 };
 pub use admin_socket::admin_socket_path;
 pub use amqp::{AmqpEnvelope, AmqpProperties, AmqpTable, AmqpValue};
 pub use batch_consumer::{
-    BatchConsumer, BatchConsumerSettings, Chunk, ConsumeError, Damage, DamagedError, Trouble,
+    BatchConsumer, BatchConsumerSettings, Chunk, ConsumeError, Damage, DamagedError, RecordOutcome,
+    Trouble,
 };
 pub use batch_producer::{
     Acknowledgement, BatchDelivery, BatchProducer, BatchProducerSettings, Delivered, OutgoingBatch,

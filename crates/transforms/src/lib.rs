@@ -16,6 +16,7 @@ mod grpc;
 mod guard;
 mod lane;
 mod links;
+mod lineage;
 mod memory;
 mod preview;
 mod progress;
@@ -28,6 +29,7 @@ mod status;
 mod supervisor;
 
 pub use grpc::TransformRpcService;
+pub use lineage::{CopyKind, TransformCopies};
 pub use service::TransformService;
 pub use status::TransformStats;
 

@@ -149,6 +149,10 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
     let (topic, mut limits) = retry_transient(args.timeout, CallError::is_transient, ask).await?;
     let encoder =
         schema::LineEncoder::of(args.schema, &args.topic, session.admin(), args.timeout).await?;
+    let key_encoder = match args.key_separator {
+        Some(_) => schema::LineEncoder::of_keys(&args.topic, session.admin(), args.timeout).await?,
+        None => None,
+    };
     let codec = Codec::from(args.compression);
     let splitter = LineSplitter::new(line_bytes_max(codec, limits));
     let batch_bytes_max = args.batch_bytes.min(limits.topic).min(limits.message);
@@ -181,6 +185,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
         codec,
         limits,
         linger: args.linger,
+        key_encoder,
         encoder,
         batches: OpenBatches::new(
             codec,

@@ -1,5 +1,7 @@
 //! CompactTopic, EraseKey and DescribeCompaction.
 
+mod erasure;
+
 use compaction::{CompactionError, OrderedCleaning, ReplicaCleaning};
 use grpc_api::access::GrpcCaller;
 use grpc_api::failure;
@@ -9,6 +11,7 @@ use model::access::Operation;
 use rpc::{InvalidField, Reason, v1, wire_offset, wire_partition};
 
 use super::{TopicService, requests};
+use erasure::TopicErasure;
 
 /// The key travels with each search.
 const KEY_BYTES_MAX: usize = 1 << 20;
@@ -40,11 +43,21 @@ impl TopicService {
             )
             .into());
         }
-        // Without the key, which may be personal data itself.
-        let change = caller.begin_change(format!("erased a key of topic `{name}`"));
-        let ordered = compaction::erase(&self.broker, &name, &request.key).await;
-        let cleanings = change.finish_with(cleanings(&name, ordered))?;
-        Ok(v1::EraseKeyResponse { cleanings })
+        let response = TopicErasure::run(self, caller, &name, request.key).await?;
+        caller.check_still_admitted()?;
+        if request.allows_partial {
+            Ok(response)
+        } else if !response.unreached.is_empty() {
+            let message = format!(
+                "the key is erased from topic `{name}`, but copies may remain: {}",
+                response.unreached.join("; ")
+            );
+            Err(v1::Error::new(Reason::StillInUse, message).in_topic(name.as_str()))
+        } else if response.is_unknown_key {
+            Err(InvalidField::new("key", "in no record", "the key of a record of the topic").into())
+        } else {
+            Ok(response)
+        }
     }
 
     pub(super) async fn cleaning_progress(
@@ -53,11 +66,20 @@ impl TopicService {
         request: v1::DescribeCompactionRequest,
     ) -> Result<v1::DescribeCompactionResponse, v1::Error> {
         let name = requests::allowed_name(caller, Operation::Describe, &request.name).await?;
-        let replicas = compaction::describe(&self.broker, &name).await;
+        let (replicas, leftovers) = tokio::join!(
+            biased;
+            compaction::describe(&self.broker, &name),
+            compaction::leftovers(&self.broker, &name)
+        );
+        let leftovers = leftovers.map_err(|error| failure::change(&error))?;
         let replicas = replicas.map_err(|error| failure::change(&error))?;
         caller.check_still_admitted()?;
         Ok(v1::DescribeCompactionResponse {
             replicas: replicas.into_iter().map(replica).collect(),
+            leftovers: Vec::from_iter(leftovers.into_iter().map(|it| v1::BrokerLeftovers {
+                broker: broker_id(it.broker),
+                problem: it.problem,
+            })),
         })
     }
 }

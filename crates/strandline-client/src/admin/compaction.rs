@@ -25,6 +25,48 @@ pub struct CompactionOrder {
     pub had_key: bool,
 }
 
+/// What was ordered to erase a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeyErasure {
+    /// The topic that was named, then those that transforms have copied the key to.
+    pub topics: Vec<ErasureOrders>,
+    /// One sentence for each topic or queue that may keep a copy: its name, and why.
+    pub unreached: Vec<String>,
+    /// Whether no record of these topics has the key, not even a tombstone.
+    pub is_unknown_key: bool,
+}
+
+/// The orders that erase a key from one topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ErasureOrders {
+    /// The topic.
+    pub topic: String,
+    /// One for each partition.
+    pub orders: Vec<CompactionOrder>,
+}
+
+/// How far the brokers have removed a topic's old records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ErasureProgress {
+    /// By partition.
+    pub replicas: Vec<CompactedReplica>,
+    /// The brokers that may have files of a partition of which they are no replica now.
+    pub former: Vec<FormerReplica>,
+}
+
+/// A broker that may still have the records of a replica that has moved away.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FormerReplica {
+    /// The broker.
+    pub broker: BrokerId,
+    /// What it has yet to delete, or why that is unknown.
+    pub problem: String,
+}
+
 /// One replica of a compacted topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -64,17 +106,37 @@ impl Admin {
         self.checked(answer.cleanings.into_iter().map(read_order).collect())
     }
 
-    /// Like [`Admin::compact_topic`], after a tombstone in each partition that has a value of the key. The brokers read
-    /// the whole topic, which may take longer than the request timeout. A replica that has completed its order has no
-    /// earlier value of the key in any file.
-    pub async fn erase_key(
+    /// Like [`Admin::compact_topic`], after a tombstone in each partition that has a value of the key. A key with a schema
+    /// may be given as JSON. The key is also erased from the error topics and destinations of transforms.
+    ///
+    /// The brokers read the whole topics, which may take longer than the request timeout. See
+    /// [`Admin::describe_erasure`] for the end.
+    ///
+    /// # Errors
+    /// Also fails if no record has the key, or if a topic or queue may keep a copy. All else is erased by then.
+    pub async fn erase_key(&self, name: &str, key: &[u8]) -> Result<KeyErasure, CallError> {
+        self.erase(name, key, false).await
+    }
+
+    /// Like [`Admin::erase_key`], but reports an unknown key and remaining copies in its result.
+    pub async fn erase_key_where_possible(
         &self,
         name: &str,
         key: &[u8],
-    ) -> Result<Vec<CompactionOrder>, CallError> {
+    ) -> Result<KeyErasure, CallError> {
+        self.erase(name, key, true).await
+    }
+
+    async fn erase(
+        &self,
+        name: &str,
+        key: &[u8],
+        allows_partial: bool,
+    ) -> Result<KeyErasure, CallError> {
         let request = v1::EraseKeyRequest {
             name: name.to_owned(),
             key: key.to_vec().into(),
+            allows_partial,
         };
         let answer = self
             .client
@@ -85,7 +147,16 @@ impl Admin {
                 Topics::erase_key,
             )
             .await?;
-        self.checked(answer.cleanings.into_iter().map(read_order).collect())
+        let first = v1::TopicCleanings {
+            name: name.to_owned(),
+            cleanings: answer.cleanings,
+        };
+        let topics = [first].into_iter().chain(answer.followed);
+        Ok(KeyErasure {
+            topics: self.checked(topics.map(read_topic_orders).collect())?,
+            unreached: answer.unreached,
+            is_unknown_key: answer.is_unknown_key,
+        })
     }
 
     /// How far each replica of a topic is cleaned.
@@ -93,14 +164,37 @@ impl Admin {
         &self,
         name: &str,
     ) -> Result<Vec<CompactedReplica>, CallError> {
+        Ok(self.describe_erasure(name).await?.replicas)
+    }
+
+    /// No file of any broker has an erased value once every replica has completed its order, and no former replica is left.
+    pub async fn describe_erasure(&self, name: &str) -> Result<ErasureProgress, CallError> {
         let request = v1::DescribeCompactionRequest {
             name: name.to_owned(),
         };
         let answer = self
             .idempotent(request, Topics::describe_compaction)
             .await?;
-        self.checked(answer.replicas.into_iter().map(read_replica).collect())
+        Ok(ErasureProgress {
+            replicas: self.checked(answer.replicas.into_iter().map(read_replica).collect())?,
+            former: self.checked(answer.leftovers.into_iter().map(read_former).collect())?,
+        })
     }
+}
+
+fn read_topic_orders(topic: v1::TopicCleanings) -> Result<ErasureOrders, wire::Problem> {
+    let orders = topic.cleanings.into_iter().map(read_order);
+    Ok(ErasureOrders {
+        topic: topic.name,
+        orders: orders.collect::<Result<_, _>>()?,
+    })
+}
+
+fn read_former(leftovers: v1::BrokerLeftovers) -> Result<FormerReplica, wire::Problem> {
+    Ok(FormerReplica {
+        broker: wire::broker(leftovers.broker)?,
+        problem: leftovers.problem,
+    })
 }
 
 fn read_order(order: v1::PartitionCleaning) -> Result<CompactionOrder, wire::Problem> {

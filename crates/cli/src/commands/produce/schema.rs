@@ -1,10 +1,11 @@
-//! Has the broker encode lines of JSON by a registered schema.
+//! Has the broker encode keys and values of JSON by a registered schema.
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use clap::Args;
 use rpc::v1;
-use strandline_client::{Admin, CallError, ExtendedReason};
+use strandline_client::{Admin, CallError, Code, ExtendedReason, Reason};
 
 use super::record::{LineRecord, RecordShape};
 use crate::failure::{CliError, ExitKind};
@@ -29,6 +30,7 @@ pub(super) struct LineEncoder {
     id: u32,
     message: String,
     retry_for: Duration,
+    encodes_keys: bool,
 }
 
 impl LineEncoder {
@@ -57,7 +59,62 @@ impl LineEncoder {
             id: found.schema.unwrap_or_default().id,
             message: args.message.unwrap_or_default(),
             retry_for,
+            encodes_keys: false,
         }))
+    }
+
+    /// Keys are written as `strand consume` prints them, so that a tombstone meets its values. `None` if the topic has
+    /// no subject for keys.
+    pub(super) async fn of_keys(
+        topic: &str,
+        admin: Admin,
+        retry_for: Duration,
+    ) -> Result<Option<Self>, CliError> {
+        let request = v1::GetSchemaRequest {
+            subject: format!("{topic}-key"),
+            ..Default::default()
+        };
+        let ask = async || match admin.get_schema(request.clone()).await {
+            // A topic's writers may read its subjects, so the write itself reports the missing right.
+            Err(CallError::Refused(refusal))
+                if matches!(refusal.code, Code::NotFound | Code::Unimplemented)
+                    || refusal.is(Reason::NotAllowed) =>
+            {
+                Ok(None)
+            }
+            found => found.map(|it| it.schema),
+        };
+        let schema = retry_transient(retry_for, CallError::is_transient, ask).await?;
+        Ok(schema.map(|schema| Self {
+            admin,
+            id: schema.id,
+            message: String::new(),
+            retry_for,
+            encodes_keys: true,
+        }))
+    }
+
+    /// The text to encode, if the record has any. A key that begins with a zero byte is no JSON, and is framed already.
+    fn text_of<'a>(&self, record: &'a LineRecord, shape: &RecordShape) -> Option<&'a Bytes> {
+        match self.encodes_keys {
+            true => record.key.as_ref().filter(|key| key.first() != Some(&0)),
+            false => Some(&record.value).filter(|value| !shape.is_null(value)),
+        }
+    }
+
+    fn misfit(&self, reason: &str) -> CliError {
+        let message = match self.encodes_keys {
+            true => format!(
+                "a key does not fit the schema {} of the topic's keys: {reason}; give it as JSON that does not contain the --key-separator",
+                self.id
+            ),
+            false => format!("a line does not fit the schema {}: {reason}", self.id),
+        };
+        CliError::new(
+            ExitKind::Refused,
+            ExtendedReason::InvalidRecord.as_str(),
+            message,
+        )
     }
 
     /// After an error, only the records before the failed one are left.
@@ -67,13 +124,13 @@ impl LineEncoder {
         shape: &RecordShape,
     ) -> Result<(), CliError> {
         let mut left: Vec<_> = (0..records.len())
-            .filter(|index| !shape.is_null(&records[*index].value))
+            .filter(|index| self.text_of(&records[*index], shape).is_some())
             .collect();
         while !left.is_empty() {
             let values = left
                 .iter()
                 .take(VALUES_MAX)
-                .map(|index| records[*index].value.clone())
+                .filter_map(|index| self.text_of(&records[*index], shape).cloned())
                 .collect();
             let request = v1::EncodeValuesRequest {
                 id: self.id,
@@ -89,15 +146,14 @@ impl LineEncoder {
                     .drain(..response.values.len().min(left.len()))
                     .zip(response.values)
                 {
-                    records[index].value = value;
+                    match self.encodes_keys {
+                        true => records[index].key = Some(value),
+                        false => records[index].value = value,
+                    }
                 }
                 match &*response.error {
                     "" => Ok(()),
-                    reason => Err(CliError::new(
-                        ExitKind::Refused,
-                        ExtendedReason::InvalidRecord.as_str(),
-                        format!("a line does not fit the schema {}: {reason}", self.id),
-                    )),
+                    reason => Err(self.misfit(reason)),
                 }
             });
             encoded.inspect_err(|_| records.truncate(left.first().copied().unwrap_or(0)))?;

@@ -40,6 +40,7 @@ pub(super) struct LineProducer<'a> {
     pub(super) placement: LinePartitioner,
     pub(super) shape: RecordShape,
     pub(super) encoder: Option<super::schema::LineEncoder>,
+    pub(super) key_encoder: Option<super::schema::LineEncoder>,
     pub(super) codec: Codec,
     pub(super) limits: BatchLimits,
     pub(super) linger: Duration,
@@ -168,10 +169,11 @@ impl LineProducer<'_> {
 
     /// Lines before one that does not fit the schema are still sent.
     async fn take_lines(&mut self, mut records: Vec<LineRecord>) -> Result<(), CliError> {
-        let encoded = match &self.encoder {
-            Some(encoder) => encoder.encode(&mut records, &self.shape).await,
-            None => Ok(()),
-        };
+        let mut encoded = Ok(());
+        for encoder in self.key_encoder.iter().chain(&self.encoder) {
+            // A later failure concerns an earlier line.
+            encoded = encoder.encode(&mut records, &self.shape).await.and(encoded);
+        }
         for record in records {
             self.take_line(record).await?;
             if self.tally.has_failed() {

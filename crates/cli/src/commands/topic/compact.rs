@@ -7,10 +7,10 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
 use serde_json::json;
-use strandline_client::{CompactedReplica, CompactionOrder};
+use strandline_client::{CompactedReplica, CompactionOrder, ErasureOrders};
 
 use crate::confirm::require_confirmation;
-use crate::failure::CliError;
+use crate::failure::{CliError, ExitKind};
 use crate::output::quantity;
 use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, until_done};
@@ -22,11 +22,15 @@ Examples:
   strand topic compact users --wait";
 
 const ERASE_HELP: &str = "\
-Writes a tombstone to each partition that has the key, and compacts the whole topic. With --wait it ends when no file of any replica \
+Writes a tombstone to each partition that has the key, and compacts the whole topic. With --wait it ends when no file of any broker \
 holds an earlier value. The key itself stays in its tombstone for delete.retention.ms.
+
+The key is also erased from the error topics of transforms, and from their destinations that have one writer and the same keys. The \
+command fails if another destination may keep a copy, or if no record has the key.
 
 Examples:
   strand topic erase users --key user-17 --wait
+  strand topic erase users --key '{\"id\":17}' --wait      a key with a schema, as consume prints it
   strand topic erase users --key-base64 AAAAEQ== --wait";
 
 /// Keep only the last record of each key, now
@@ -45,7 +49,7 @@ pub(crate) struct CompactArgs {
 pub(crate) struct EraseArgs {
     #[command(flatten)]
     topic: CompactArgs,
-    /// The key, as text
+    /// The key, as text; as JSON if it has a schema
     #[arg(
         long,
         required_unless_present = "key_base64",
@@ -66,7 +70,12 @@ pub(crate) async fn compact(args: CompactArgs, session: &CliSession) -> Result<(
         .wait
         .answered(session.admin().compact_topic(name))
         .await?;
-    let bytes = await_replicas(&args, began, &orders, session).await?;
+    let awaited = AwaitedCleaning {
+        topic: name,
+        orders: &orders,
+        with_former_replicas: false,
+    };
+    let bytes = awaited.wait(&args.wait, began, session).await?;
     let line = match bytes {
         Some(bytes) => format!(
             "{name} is compacted; its replicas hold {}",
@@ -84,77 +93,129 @@ pub(crate) async fn erase(args: EraseArgs, session: &CliSession) -> Result<(), C
     let CompactArgs { name, wait } = &args.topic;
     require_confirmation(
         args.yes,
-        &format!("Erase all values of this key from {name}?"),
+        &format!("Erase all values of this key from {name}, and from what transforms make of it?"),
         "nothing was erased",
     )?;
     let key = args
         .key_base64
         .as_deref()
         .or(args.key.as_deref().map(str::as_bytes));
-    let began = Instant::now();
-    let orders = wait
-        .limited(session.admin().erase_key(name, key.unwrap_or_default()))
+    let (began, admin) = (Instant::now(), session.admin());
+    let erasure = wait
+        .limited(admin.erase_key_where_possible(name, key.unwrap_or_default()))
         .await?;
-    await_replicas(&args.topic, began, &orders, session).await?;
-    let found = Vec::from_iter(
-        orders
-            .iter()
-            .filter(|it| it.had_key)
-            .map(|it| it.partition.get()),
+    if erasure.is_unknown_key && erasure.unreached.is_empty() {
+        let message = format!(
+            "no record of {name} has this key, so nothing was erased; give it as `strand consume {name} --json` prints it"
+        );
+        return Err(CliError::new(ExitKind::NotFound, "UNKNOWN_KEY", message));
+    }
+    for erased in &erasure.topics {
+        let awaited = AwaitedCleaning {
+            topic: &erased.topic,
+            orders: &erased.orders,
+            with_former_replicas: true,
+        };
+        awaited.wait(wait, began, session).await?;
+    }
+    let with_key = |erased: &ErasureOrders| {
+        let orders = erased.orders.iter().filter(|it| it.had_key);
+        Vec::from_iter(orders.map(|it| it.partition.get()))
+    };
+    let places = erasure.topics.iter().map(|it| {
+        let partitions = quantity(with_key(it).len() as u64, "partition");
+        format!("{partitions} of {}", it.topic)
+    });
+    let found = format!(
+        "the key had values in {}",
+        Vec::from_iter(places).join(", ")
     );
+    if !erasure.unreached.is_empty() {
+        let message = format!(
+            "{found}, which are erased; copies may remain elsewhere: {}",
+            erasure.unreached.join("; ")
+        );
+        return Err(CliError::new(ExitKind::Refused, "COPIES_REMAIN", message));
+    }
     let state = match wait.wait {
-        true => "no replica has any now",
+        true => "no broker has any now",
         false => "the replicas are being cleaned",
     };
-    let line = format!(
-        "the key had values in {} of {name}; {state}",
-        quantity(found.len() as u64, "partition")
-    );
-    session.write(
-        &json!({"name": name, "done": wait.wait, "partitions": found}),
-        &line,
-    )
+    let mut topics = erasure.topics.iter();
+    let own = topics.next().map(with_key);
+    let mut json = json!({"name": name, "done": wait.wait, "partitions": own});
+    let followed =
+        Vec::from_iter(topics.map(|it| json!({"name": it.topic, "partitions": with_key(it)})));
+    if !followed.is_empty() {
+        json["followed"] = followed.into();
+    }
+    session.write(&json, &format!("{found}; {state}"))
 }
 
-/// With `--wait`, returns the bytes of all replicas once they have carried out the orders.
-async fn await_replicas(
-    args: &CompactArgs,
-    began: Instant,
-    orders: &[CompactionOrder],
-    session: &CliSession,
-) -> Result<Option<u64>, CliError> {
-    if !args.wait.wait {
-        return Ok(None);
+/// The orders of one topic.
+struct AwaitedCleaning<'a> {
+    topic: &'a str,
+    orders: &'a [CompactionOrder],
+    /// Whether the other brokers must also have deleted the replicas that have moved away.
+    with_former_replicas: bool,
+}
+
+impl AwaitedCleaning<'_> {
+    /// With `--wait`, returns the bytes of all replicas once they have carried out the orders.
+    async fn wait(
+        &self,
+        wait: &WaitArgs,
+        began: Instant,
+        session: &CliSession,
+    ) -> Result<Option<u64>, CliError> {
+        if !wait.wait {
+            return Ok(None);
+        }
+        session.discover_brokers().await;
+        let numbers = BTreeMap::from_iter(self.orders.iter().map(|it| (it.partition, it.number)));
+        let mut bytes = 0;
+        let ask = async || {
+            let progress = session.admin().describe_erasure(self.topic).await?;
+            let mut replicas = progress.replicas;
+            let total = replicas.len() as u64;
+            bytes = replicas
+                .iter()
+                .filter_map(|it| it.statistics)
+                .map(|it| it.bytes)
+                .sum();
+            replicas.retain(|it| {
+                it.statistics.map(|it| it.completed) < numbers.get(&it.partition).copied()
+            });
+            let former = progress
+                .former
+                .first()
+                .filter(|_| self.with_former_replicas);
+            let former = former.map(|it| {
+                format!(
+                    "broker {} may have a former replica: {}",
+                    it.broker, it.problem
+                )
+            });
+            Ok(WaitProgress {
+                done: total - replicas.len() as u64,
+                total,
+                is_over: replicas.is_empty() && former.is_none(),
+                note: replicas
+                    .iter()
+                    .find_map(obstacle)
+                    .or(former)
+                    .unwrap_or_default(),
+            })
+        };
+        until_done(
+            &wait.after(began.elapsed()),
+            session,
+            "replicas cleaned",
+            ask,
+        )
+        .await?;
+        Ok(Some(bytes))
     }
-    session.discover_brokers().await;
-    let numbers = BTreeMap::from_iter(orders.iter().map(|it| (it.partition, it.number)));
-    let mut bytes = 0;
-    let ask = async || {
-        let mut replicas = session.admin().describe_compaction(&args.name).await?;
-        let total = replicas.len() as u64;
-        bytes = replicas
-            .iter()
-            .filter_map(|it| it.statistics)
-            .map(|it| it.bytes)
-            .sum();
-        replicas.retain(|it| {
-            it.statistics.map(|it| it.completed) < numbers.get(&it.partition).copied()
-        });
-        Ok(WaitProgress {
-            done: total - replicas.len() as u64,
-            total,
-            note: replicas.iter().find_map(obstacle).unwrap_or_default(),
-            is_over: replicas.is_empty(),
-        })
-    };
-    until_done(
-        &args.wait.after(began.elapsed()),
-        session,
-        "replicas cleaned",
-        ask,
-    )
-    .await?;
-    Ok(Some(bytes))
 }
 
 fn obstacle(replica: &CompactedReplica) -> Option<String> {

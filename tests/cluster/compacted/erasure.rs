@@ -1,0 +1,132 @@
+//! What `strand topic erase` finds, and how far it follows a key.
+
+use std::fs;
+
+use serde_json::json;
+use strandline_tests::harness::{Cluster, eventually};
+use strandline_tests::transforms::Stage;
+
+use super::{CREATE, has_on_disk};
+
+const KEY_V1: &str = r#"{"type":"record","name":"Key","fields":[{"name":"id","type":"long"}]}"#;
+const KEY_V2: &str =
+    r#"{"type":"record","name":"Key","fields":[{"name":"id","type":"long","default":0}]}"#;
+
+#[test]
+fn a_key_with_a_schema_is_written_and_erased_as_it_is_printed_and_an_unknown_key_fails() {
+    let cluster = Cluster::start(1);
+    cluster.ok(&format!("{CREATE} --partitions 2"));
+    let produce = "produce t --key-separator = --null-marker NULL";
+    for (schema, lines) in [
+        (KEY_V1, "{\"id\":7}=hush-1\n{\"id\":8}=kept"),
+        (
+            KEY_V2,
+            "{\"id\": 7}=hush-2\n{\"id\":9}=gone\n{\"id\": 9}=NULL",
+        ),
+    ] {
+        cluster.feed("schema add t-key - --type avro", schema).ok();
+        cluster.feed(produce, lines).ok();
+    }
+    let raw = cluster.ok("consume t --from-beginning --until-end --raw --format key-value");
+    assert!(!raw.text().contains("id"), "{raw}");
+    let misfit = cluster.feed(produce, "ann=1").exits(4);
+    assert!(misfit.stderr.contains("a key does not fit"), "{misfit}");
+
+    // The second run finds only tombstones.
+    for _ in 0..2 {
+        cluster.ok(r#"topic erase t --key {"id":7} --wait"#);
+    }
+    assert!(!has_on_disk(&cluster, 0, "hush-"));
+    let mut values = cluster.values("t");
+    values.retain(|it| it != "NULL");
+    assert_eq!(values, ["kept"]);
+    for key in [r#"{"id":70}"#, "ann"] {
+        let unknown = cluster
+            .typed(&format!("topic erase t --key {key} --wait"))
+            .exits(3);
+        assert!(unknown.stderr.contains("nothing was erased"), "{unknown}");
+    }
+}
+
+#[test]
+fn an_erasure_follows_the_key_through_transforms_and_names_what_it_cannot_reach() {
+    let cluster = Cluster::start(1);
+    cluster.ok(&format!("{CREATE} --partitions 2"));
+    let lines = "eve={\"a\":\"hush-1\"}\neve=hush-2\nbob=first\nbob=second\nbob={\"a\":\"kept\"}";
+    cluster.feed("produce t --key-separator =", lines).ok();
+    for (name, route) in [
+        ("one", "--from t --to copy"),
+        ("two", "--from copy --to last"),
+    ] {
+        cluster.create(&format!("{name} {route}"), "{a}").ok();
+        cluster.drained(name);
+    }
+    assert_eq!(cluster.values("one.errors").len(), 3);
+    let erased = cluster
+        .ok("topic erase t --key eve --wait --json")
+        .json_lines()
+        .pop()
+        .unwrap();
+    let followed = erased["followed"].as_array().unwrap().iter();
+    assert_eq!(
+        json!(Vec::from_iter(followed.map(|it| &it["name"]))),
+        json!(["one.errors", "copy", "two.errors", "last"])
+    );
+    assert!(!has_on_disk(&cluster, 0, "hush-"));
+    assert_eq!(cluster.values("one.errors"), ["first", "second"]);
+    assert!(
+        cluster
+            .values("last")
+            .contains(&r#"{"a":"kept"}"#.to_owned())
+    );
+    // The errors that are left can still be retried.
+    cluster
+        .feed("transform update one --input text --yes --file -", ".")
+        .ok();
+    cluster.ok("transform retry one");
+    assert_eq!(cluster.drained("one")["retried"], 2);
+
+    let hashing = "emit({key: ($key | hash)})";
+    cluster
+        .create("three --from t --to hashed --tombstones drop", hashing)
+        .ok();
+    cluster
+        .create("four --from t --to last --to-queue jobs", ".")
+        .ok();
+    let refused = cluster.typed("topic erase t --key bob --wait").exits(4);
+    for place in ["topic `hashed`", "topic `last`", "queue `jobs`"] {
+        assert!(refused.stderr.contains(place), "{refused}");
+    }
+    assert!(cluster.values("t").iter().all(|it| it == "NULL"));
+}
+
+#[test]
+fn an_erasure_ends_when_former_replicas_have_no_value_either() {
+    let mut cluster = Cluster::start(3);
+    cluster.ok(&format!("{CREATE} --partitions 8"));
+    let lines = String::from_iter((0..40).map(|key| format!("eve:hush\n{key}:v\n"))).repeat(10);
+    eventually("the append journal has the value", || {
+        cluster
+            .feed("produce t --key-separator : --batch-bytes 1KiB", &lines)
+            .ok();
+        let files = fs::read_dir(cluster.data(2)).unwrap().flatten();
+        let journals = files.filter(|it| it.file_name().to_string_lossy().starts_with("appends."));
+        let mut contents = journals.filter_map(|it| fs::read(it.path()).ok());
+        contents
+            .any(|bytes| bytes.windows(4).any(|it| it == b"hush"))
+            .then_some(())
+    });
+    cluster.ok("topic reassign t --replicas 0,1 --wait");
+    cluster.ok("topic erase t --key eve --wait");
+    assert_eq!((0..3).find(|id| has_on_disk(&cluster, *id, "hush")), None);
+
+    cluster.terminate(2);
+    eventually("the erasure waits for the stopped broker", || {
+        let late = cluster
+            .typed("topic erase t --key eve --wait --timeout 4s")
+            .exits(5);
+        late.stderr
+            .contains("broker 2 may have a former replica")
+            .then_some(())
+    });
+}
