@@ -1,12 +1,13 @@
 //! `strand topic alter`.
 
 use clap::{ArgGroup, Args};
-use strandline_client::TopicChange;
+use strandline_client::{Admin, CallError, TopicChange};
 
 use super::show;
 use crate::arguments::{KeyValueArg, assignment, distinct_keys};
+use crate::confirm::require_confirmation;
 use crate::failure::CliError;
-use crate::output::write_line;
+use crate::output::{notice, write_line};
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
@@ -30,6 +31,9 @@ pub(crate) struct AlterArgs {
     /// The new partition count; must exceed the current one
     #[arg(long, value_name = "N", group = "change")]
     partitions: Option<i32>,
+    /// Do not ask before adding partitions to a compacted topic
+    #[arg(long, short)]
+    yes: bool,
 }
 
 pub(crate) async fn run(args: AlterArgs, session: &CliSession) -> Result<(), CliError> {
@@ -45,6 +49,9 @@ pub(crate) async fn run(args: AlterArgs, session: &CliSession) -> Result<(), Cli
     {
         let message = format!("`{key}` is given with both --config and --unset; keep one");
         return Err(CliError::usage(message));
+    }
+    if let Some(total) = args.partitions {
+        confirm_moving_keys(&admin, &args.name, &change, total, args.yes).await?;
     }
     let changes_configs = !(change.set.is_empty() && change.remove.is_empty());
     if changes_configs {
@@ -63,4 +70,38 @@ pub(crate) async fn run(args: AlterArgs, session: &CliSession) -> Result<(), Cli
         return show::measured_json(&measured);
     }
     write_line(&format!("{} altered", measured.topic.name))
+}
+
+/// Compaction works within a partition, so a key that moves keeps its old value beside the new one.
+async fn confirm_moving_keys(
+    admin: &Admin,
+    name: &str,
+    change: &TopicChange,
+    total: i32,
+    yes: bool,
+) -> Result<(), CliError> {
+    const POLICY: &str = "cleanup.policy";
+    // The change itself reports a missing topic or right.
+    let topic = match admin.get_topic(name).await {
+        Err(CallError::Refused(refusal)) if !refusal.is_transient() => return Ok(()),
+        found => found?,
+    };
+    let policies = [
+        topic.config(POLICY),
+        change.set.get(POLICY).map(String::as_str),
+    ];
+    let is_compacted = policies.iter().flatten().any(|it| it.contains("compact"));
+    let before = topic.partitions.len();
+    if !is_compacted || usize::try_from(total).unwrap_or(0) <= before {
+        return Ok(());
+    }
+    notice(&format!(
+        "warning: {name} is compacted, and with {total} partitions instead of {before} keys move to other partitions. A key's old \
+         value then stays where it is: neither a new value nor a tombstone replaces it. Partitions cannot be removed again."
+    ));
+    require_confirmation(
+        yes,
+        &format!("Add partitions to {name}?"),
+        "nothing was changed",
+    )
 }
