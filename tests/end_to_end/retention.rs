@@ -1,5 +1,7 @@
 //! Retention from outside: disk use stays bounded, segment files are deleted, readers get an error.
 
+mod missed;
+
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;

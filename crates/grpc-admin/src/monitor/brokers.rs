@@ -3,6 +3,7 @@
 pub(super) mod disk;
 mod own;
 mod queues;
+mod records;
 pub(super) mod traffic;
 
 use std::collections::{BTreeMap, HashMap};
@@ -40,6 +41,8 @@ pub(super) struct BrokerSamples {
     data_directory: Option<PathBuf>,
     pub(super) page_bytes: usize,
     history: Mutex<own::BrokerHistory>,
+    /// Held during reads from the disk, so only blocking threads take it.
+    records: Mutex<records::RecordCounts>,
     disk: SampleCache<Option<v1::DiskSpace>>,
     own: SampleCache<v1::GetBrokerSampleResponse>,
     merged: SampleCache<MergedBrokers>,
@@ -54,6 +57,7 @@ impl BrokerSamples {
             data_directory: settings.data_directory.clone(),
             page_bytes: settings.message_bytes_max.min(PAGE_BYTES_MAX),
             history: Mutex::default(),
+            records: Mutex::default(),
             disk: SampleCache::default(),
             own: SampleCache::default(),
             merged: SampleCache::default(),
@@ -86,7 +90,10 @@ impl MonitorService {
             sample_page(&sample, after.as_ref(), self.brokers.page_bytes, is_visible)
         } else {
             let topic = TopicName::new(&request.topic).ok();
-            self.own_topic(topic.filter(|topic| caller.may_describe(topic.as_str())))
+            match topic.filter(|topic| caller.may_describe(topic.as_str())) {
+                Some(topic) => self.own_topic(topic).await,
+                None => self.own_rates(),
+            }
         };
         if let Some(span) = span.filter(|_| after.is_none()) {
             response.traffic = self.own_traffic(span);

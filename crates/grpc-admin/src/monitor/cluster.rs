@@ -93,7 +93,7 @@ impl MonitorService {
         };
         let own = v1::GetBrokerSampleResponse {
             traffic: self.own_traffic(span),
-            ..self.own_topic(None)
+            ..self.own_rates()
         };
         let (samples, coverage) = self.gather_samples(&request, std::future::ready(own)).await;
         let points = summed_traffic(&samples);

@@ -88,7 +88,7 @@ impl MonitorService {
             groups: groups
                 .groups
                 .iter()
-                .filter(|one| is_troubled(one))
+                .filter(|one| is_troubled(one) || !one.missed.is_empty())
                 .cloned()
                 .collect(),
             sees_cluster: caller.identity.may(Operation::Describe, Resource::CLUSTER),
@@ -224,6 +224,7 @@ fn assess(evidence: &HealthEvidence<'_>) -> (Vec<v1::HealthFinding>, i64) {
         cleaner::behind(evidence),
         transforms::stopped(evidence),
         transforms::with_errors(evidence),
+        groups::missed_records(evidence),
         groups::stuck(evidence),
         groups::falling_back(evidence),
         groups::abandoned(evidence),

@@ -6,6 +6,7 @@
 //! ```
 
 mod lookup;
+mod missed;
 mod progress;
 mod queries;
 mod tracker;
@@ -35,7 +36,7 @@ use tonic::transport::Channel;
 use super::cache::SampleCache;
 use super::series::DAY_INTERVAL_MS;
 use super::{GrpcMonitor, MonitorService};
-use lookup::{LeaderOffsets, is_share};
+use lookup::{LeaderOffsets, is_share, local_log_starts};
 use progress::has_members;
 use tracker::{LagTracker, SampleOccasion};
 
@@ -58,6 +59,8 @@ pub struct GroupLag {
     pub seconds: f64,
     /// Whether the group's lag is unknown in another partition of the topic, so that no sum is right.
     pub is_topic_incomplete: bool,
+    /// The records of the whole topic that were deleted before the group had read them, as in its finding.
+    pub missed_in_topic: i64,
 }
 
 pub(super) struct GroupSamples {
@@ -180,6 +183,8 @@ impl MonitorService {
             let mut offsets = self.groups.offsets.lock().await;
             let as_of_ms = self.now_ms();
             let mut found = self.broker.group_positions().await;
+            // At once: applications delete records right after they have committed past them.
+            let log_starts = local_log_starts(&self.broker, &found.groups);
             let service = &self.groups.service;
             let (skipped, wanted): (Vec<&GroupPositions>, Vec<&GroupPositions>) =
                 (found.groups.iter())
@@ -188,6 +193,7 @@ impl MonitorService {
             let mut current =
                 LeaderOffsets::look_up(service, &self.broker, &wanted, first_ends, &offsets).await;
             current.keep_records(&offsets, &skipped);
+            current.log_starts.extend(log_starts);
             *offsets = current;
             let lacks_idle = !skipped.is_empty();
             for group in found.groups.iter_mut().filter(|group| is_share(group)) {
@@ -198,17 +204,18 @@ impl MonitorService {
                 group.topics.sort();
                 group.topics.dedup();
             }
-            let lags = partition_lags(&found.groups, &offsets, as_of_ms);
-            if !lags.is_empty() {
+            let mut tracker = self.groups.tracker.lock().await;
+            let groups = tracker.observe(&found, &offsets, occasion, as_of_ms);
+            drop(tracker);
+            if !groups.is_empty() {
                 yield_now().await;
             }
-            let mut tracker = self.groups.tracker.lock().await;
             CoordinatorSample {
                 as_of_ms,
                 is_complete: found.is_complete,
                 lacks_idle,
-                groups: tracker.observe(&found, &offsets, occasion, as_of_ms),
-                lags,
+                lags: partition_lags(&found.groups, &groups, &offsets, as_of_ms),
+                groups,
             }
         };
         sampling.boxed()
@@ -326,11 +333,12 @@ fn merge(mut samples: Vec<v1::GetGroupSampleResponse>) -> Vec<v1::GroupSummary> 
 
 fn partition_lags(
     groups: &[GroupPositions],
+    summaries: &[v1::GroupSummary],
     offsets: &LeaderOffsets,
     now_ms: i64,
 ) -> Vec<GroupLag> {
     let mut lags = Vec::new();
-    for group in groups {
+    for (group, summary) in groups.iter().zip(summaries) {
         let positions = group.partitions.iter().flatten();
         let committed = positions.filter(|one| one.committed.is_some()).map(|one| {
             let lag = offsets.lag_at(one, now_ms).map(|(lag, _)| lag);
@@ -346,6 +354,7 @@ fn partition_lags(
         for of_topic in all.chunk_by(|left, right| left.0 == right.0) {
             let is_topic_incomplete = of_topic.iter().any(|(.., lag)| lag.is_none());
             for &(topic, partition, lag) in of_topic {
+                let missed = summary.missed.iter().find(|it| it.topic == topic.as_str());
                 lags.extend(lag.map(|lag| GroupLag {
                     group: group.listing.group.clone(),
                     topic: topic.clone(),
@@ -353,6 +362,7 @@ fn partition_lags(
                     records: lag.records,
                     seconds: lag.seconds,
                     is_topic_incomplete,
+                    missed_in_topic: missed.map_or(0, |it| it.records),
                 }));
             }
         }

@@ -98,7 +98,7 @@ impl MonitorService {
             topic: request.topic,
             ..v1::GetBrokerSampleRequest::default()
         };
-        let own = std::future::ready(self.own_topic(Some(name.clone())));
+        let own = self.own_topic(name.clone());
         let gathered = self.gather_samples(&request, own);
         let ((samples, coverage), groups) = tokio::join!(gathered, self.all_groups());
 
@@ -208,6 +208,7 @@ impl<'a> TopicEntry<'a> {
             partitions: i32::try_from(self.outline.partitions).unwrap_or(i32::MAX),
             replication_factor: self.outline.replication_factor.into(),
             records: self.records,
+            is_records_bound: self.sums.is_records_bound,
             bytes: self.bytes,
             rates: self.sums.rates,
             last_record_ms: self.sums.last_record_ms,

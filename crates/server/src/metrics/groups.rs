@@ -31,6 +31,19 @@ pub(super) fn render(text: &mut String, lags: &[GroupLag]) {
     for (of, (_, lag)) in &topics {
         seconds.add(&labels_of(of), lag);
     }
+    drop(seconds);
+    let with_loss = lags.iter().filter(|lag| lag.missed_in_topic > 0);
+    let losses = BTreeMap::from_iter(with_loss.map(|lag| {
+        (
+            (lag.group.as_str(), lag.topic.as_str()),
+            lag.missed_in_topic,
+        )
+    }));
+    let help = "Records that were deleted before a consumer group had read them, until an hour after it has moved on.";
+    let mut missed = MetricWriter::begin(text, "strandline_group_missed_records", "gauge", help);
+    for (of, records) in &losses {
+        missed.add(&labels_of(of), records);
+    }
 }
 
 /// Renders the lag per partition.

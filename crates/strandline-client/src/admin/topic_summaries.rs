@@ -71,8 +71,10 @@ pub struct TopicUsage {
     pub partitions: u64,
     /// Replicas per partition.
     pub replication_factor: u64,
-    /// Number of offsets between the log starts and the high watermarks.
+    /// Its records, without markers, aborted records and those that compaction has removed.
     pub records: Option<u64>,
+    /// Whether `records` is only an upper bound, because some offsets are not examined yet.
+    pub is_records_bound: bool,
     /// The bytes of the leaders' logs.
     pub bytes: Option<u64>,
     /// Its traffic.
@@ -143,6 +145,7 @@ fn read_topic(info: v1::TopicSummary) -> Result<TopicUsage, Problem> {
         partitions: wire::count("partitions", info.partitions.into())?,
         replication_factor: wire::count("replication_factor", info.replication_factor.into())?,
         records: wire::known_count("records", info.records)?,
+        is_records_bound: info.is_records_bound,
         bytes: wire::known_count("bytes", info.bytes)?,
         rates: info.rates.map(SummaryRates::read),
         last_record: info.last_record_ms.map(Timestamp::from_millis),

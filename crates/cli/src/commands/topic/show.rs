@@ -123,15 +123,24 @@ fn topic(measured: &MeasuredTopic, all_configs: bool) -> Result<(), CliError> {
     }
     let set = topic.configs.iter().filter(|config| config.is_set);
     let defaults = topic.configs.iter().filter(|config| !config.is_set);
+    // Retention applies only with the policy `delete`.
+    let ignores_retention = topic
+        .config("cleanup.policy")
+        .is_some_and(|it| !it.contains("delete"));
+    let is_ignored = |name: &str| ignores_retention && name.starts_with("retention.");
+    let is_main = |name: &str| MAIN_CONFIGS.contains(&name) && !is_ignored(name);
     let (defaults, hidden): (Vec<_>, Vec<_>) =
-        defaults.partition(|config| all_configs || MAIN_CONFIGS.contains(&config.name.as_str()));
+        defaults.partition(|config| all_configs || is_main(&config.name));
     let rows = set.chain(defaults).map(|config| {
         let origin = if config.is_set { "topic" } else { "default" };
         [
             config.name.clone(),
             config.value.clone(),
             origin.to_owned(),
-            config.note.clone(),
+            match is_ignored(&config.name) {
+                true => "no effect: cleanup.policy lacks delete".to_owned(),
+                false => config.note.clone(),
+            },
         ]
     });
     write_table(["CONFIG", "VALUE", "SET BY", ""], rows)?;

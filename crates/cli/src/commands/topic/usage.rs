@@ -42,7 +42,7 @@ pub(super) fn write_list(
             topic.name.clone(),
             topic.partitions.to_string(),
             topic.replication_factor.to_string(),
-            known_count(topic.records),
+            record_count(topic),
             known_size(topic.bytes),
             written,
             read,
@@ -55,9 +55,16 @@ pub(super) fn write_list(
 }
 
 pub(super) fn usage_line(topic: &TopicUsage) -> String {
-    let (records, size) = (known_count(topic.records), known_size(topic.bytes));
+    let (records, size) = (record_count(topic), known_size(topic.bytes));
     let [written, read] = traffic(topic.rates);
     format!("records {records}  size {size}  written {written}  read {read}")
+}
+
+fn record_count(topic: &TopicUsage) -> String {
+    match topic.is_records_bound {
+        true => format!("at most {}", known_count(topic.records)),
+        false => known_count(topic.records),
+    }
 }
 
 /// The names are part of the command line's contract.
@@ -67,6 +74,7 @@ pub(super) fn usage_json(topic: &TopicUsage) -> Value {
         "partition_count": topic.partitions,
         "replication_factor": topic.replication_factor,
         "records": topic.records,
+        "is_records_bound": topic.is_records_bound,
         "bytes": topic.bytes,
         "rates": topic.rates.map(rates_json),
         "last_record_ms": topic.last_record.map(Timestamp::as_millis),

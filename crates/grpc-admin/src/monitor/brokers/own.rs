@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::disk::{DiskHistory, disk_space};
 use super::queues::QueueHistory;
+use super::records::RecordCounts;
 use super::traffic::TrafficHistory;
 use crate::monitor::MonitorService;
 use crate::monitor::findings::uncleaned;
@@ -86,6 +87,8 @@ impl MonitorService {
         let local = self.broker.local_replicas(None);
         let failures = self.broker.replica_failures();
         let queues = self.named_queues();
+        let mut counts = self.brokers.records.lock();
+        counts.advance(&self.broker, &local);
         let mut history = self.brokers.history.lock();
         let mut sample = v1::GetBrokerSampleResponse {
             as_of_ms: now_ms,
@@ -97,7 +100,7 @@ impl MonitorService {
             ..v1::GetBrokerSampleResponse::default()
         };
         for topic in &local {
-            let sums = topic_sample(topic, &history.traffic, now_ms);
+            let sums = topic_sample(topic, &counts, &history.traffic, now_ms);
             sample.led_bytes += sums.led_bytes;
             if !topic.is_internal {
                 sample.topics.push(sums);
@@ -120,27 +123,38 @@ impl MonitorService {
         stats
     }
 
-    /// A current sample with the broker's rates and at most one topic.
-    pub(in crate::monitor) fn own_topic(
-        &self,
-        topic: Option<TopicName>,
-    ) -> v1::GetBrokerSampleResponse {
-        let now_ms = self.now_ms();
-        let local = topic.and_then(|topic| self.broker.local_replicas(Some(&topic)).pop());
-        let here = broker_id(self.broker.settings().identity.broker);
-        let replicas = local.iter().flat_map(|topic| &topic.replicas);
-        let replicas = replicas
-            .map(|replica| replica_sample(here, replica))
-            .collect();
-        let history = self.brokers.history.lock();
-        let sums = local.map(|topic| topic_sample(&topic, &history.traffic, now_ms));
+    /// A current sample with only the broker's rates.
+    pub(in crate::monitor) fn own_rates(&self) -> v1::GetBrokerSampleResponse {
         v1::GetBrokerSampleResponse {
-            as_of_ms: now_ms,
-            rates: history.traffic.rates(Instant::now()),
-            topics: Vec::from_iter(sums),
-            replicas,
+            as_of_ms: self.now_ms(),
+            rates: self.brokers.history.lock().traffic.rates(Instant::now()),
             ..v1::GetBrokerSampleResponse::default()
         }
+    }
+
+    /// A current sample with the broker's rates and one topic.
+    pub(in crate::monitor) async fn own_topic(
+        &self,
+        topic: TopicName,
+    ) -> v1::GetBrokerSampleResponse {
+        self.off_thread(move |this| {
+            let mut sample = this.own_rates();
+            let local = this.broker.local_replicas(Some(&topic));
+            let mut counts = this.brokers.records.lock();
+            counts.advance(&this.broker, &local);
+            let here = broker_id(this.broker.settings().identity.broker);
+            let history = this.brokers.history.lock();
+            for topic in &local {
+                let replicas = topic.replicas.iter();
+                sample
+                    .replicas
+                    .extend(replicas.map(|replica| replica_sample(here, replica)));
+                let sums = topic_sample(topic, &counts, &history.traffic, sample.as_of_ms);
+                sample.topics.push(sums);
+            }
+            sample
+        })
+        .await
     }
 
     pub(in crate::monitor) fn own_traffic(&self, span: v1::HistorySpan) -> Vec<v1::TrafficPoint> {
@@ -157,7 +171,12 @@ impl MonitorService {
     }
 }
 
-fn topic_sample(topic: &TopicReplicas, traffic: &TrafficHistory, now_ms: i64) -> v1::TopicSample {
+fn topic_sample(
+    topic: &TopicReplicas,
+    counts: &RecordCounts,
+    traffic: &TrafficHistory,
+    now_ms: i64,
+) -> v1::TopicSample {
     let mut sample = v1::TopicSample {
         name: topic.name.to_string(),
         rates: traffic.topic_rates(topic.id),
@@ -165,12 +184,14 @@ fn topic_sample(topic: &TopicReplicas, traffic: &TrafficHistory, now_ms: i64) ->
         ..v1::TopicSample::default()
     };
     for replica in &topic.replicas {
-        let records = (wire_offset(replica.high_watermark) - wire_offset(replica.log_start)).max(0);
+        let counted = counts.of(topic.id, replica);
+        let records = count(counted.records);
         sample.records += records;
         sample.bytes += count(replica.bytes);
         if replica.serves {
             sample.led += 1;
             sample.led_records += records;
+            sample.is_records_bound |= counted.is_bound;
             sample.led_bytes += count(replica.bytes);
             sample.last_record_ms = sample.last_record_ms.max(last_record_ms(replica));
         }

@@ -8,6 +8,38 @@ use super::affected::{command_on, quoted};
 use super::observed::HealthEvidence;
 use crate::monitor::groups::name_of;
 
+pub(super) fn missed_records(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
+    let of_group = |group: &v1::GroupSummary| {
+        let (name, worst) = (
+            name_of(group),
+            group.missed.iter().max_by_key(|it| it.records)?,
+        );
+        let total: i64 = group.missed.iter().map(|it| it.records).sum();
+        let others = match group.missed.len() - 1 {
+            0 => String::new(),
+            others => format!(" and {}", counted(others as i64, "other topic")),
+        };
+        Some(v1::HealthFinding {
+            kind: Kind::GroupMissedRecords.into(),
+            headline: format!(
+                "Group {} has missed {}.",
+                quoted(name),
+                counted(total, "record")
+            ),
+            detail: format!(
+                "Records of `{}`{others} were deleted before the group had committed past them, by retention or on request. \
+                 Write them again if they are needed, and keep records longer than the group may lag.",
+                worst.topic
+            ),
+            command: command_on("strand group describe", name),
+            topic: Some(worst.topic.clone()),
+            group: Some(name.to_owned()),
+            ..v1::HealthFinding::default()
+        })
+    };
+    evidence.groups.iter().filter_map(of_group).collect()
+}
+
 pub(super) fn stuck(evidence: &HealthEvidence<'_>) -> Vec<v1::HealthFinding> {
     let groups = furthest_behind_first(evidence, v1::GroupProgress::Stuck);
     groups.into_iter().map(stuck_group).collect()

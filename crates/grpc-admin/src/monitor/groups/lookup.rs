@@ -29,6 +29,8 @@ pub(super) type PartitionOfId = (TopicId, PartitionIndex);
 #[derive(Debug, Default)]
 pub(super) struct LeaderOffsets {
     pub(super) ends: HashMap<PartitionOfId, i64>,
+    /// Those of local replicas, and of other partitions from the second sample in which a group lags there.
+    pub(super) log_starts: HashMap<PartitionOfId, i64>,
     /// The first record from each wanted offset that is below its end; `None` if there is none.
     pub(super) firsts: HashMap<(PartitionOfId, i64), Option<UnreadRecord>>,
     /// The partitions of share groups, sorted. A group without any is missing.
@@ -75,6 +77,7 @@ impl LeaderOffsets {
         };
         for found in found {
             all.ends.extend(found.ends);
+            all.log_starts.extend(found.log_starts);
             all.firsts.extend(found.firsts);
         }
         all
@@ -138,6 +141,9 @@ impl LeaderOffsets {
             };
             let Some(end) = end else { continue };
             found.ends.insert(one.id, end);
+            found
+                .log_starts
+                .extend(log_start.map(|start| (one.id, start)));
             for &offset in one.offsets.range(..end) {
                 if let Some(first) = previous.still_first(one.id, offset, log_start, end) {
                     found.firsts.insert((one.id, offset), first);
@@ -182,6 +188,27 @@ impl LeaderOffsets {
         };
         is_current.then_some(first)
     }
+}
+
+/// The log starts of the groups' partitions that have a replica here. It reads only memory, so it also serves idle groups.
+pub(super) fn local_log_starts(
+    broker: &Broker,
+    groups: &[GroupPositions],
+) -> HashMap<PartitionOfId, i64> {
+    let mut starts = HashMap::new();
+    for position in groups
+        .iter()
+        .flat_map(|one| one.partitions.iter().flatten())
+    {
+        let (id, _) = next_read(position);
+        if !starts.contains_key(&id)
+            && let Ok(local) = broker.find_partition(&position.topic, position.partition)
+            && local.topic_id() == position.topic_id
+        {
+            starts.insert(id, wire_offset(local.partition.group.ends().log_start));
+        }
+    }
+    starts
 }
 
 pub(super) fn is_share(group: &GroupPositions) -> bool {

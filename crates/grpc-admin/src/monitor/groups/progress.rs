@@ -9,6 +9,7 @@ use rpc::v1::GroupProgress;
 use rpc::{v1, wire_partition};
 
 use super::lookup::{LeaderOffsets, PartitionOfId, SharedPartitionLag, next_read};
+use super::missed::MissedWatch;
 
 /// How long a record must stay unread beside members, and how long a commit or a departed member counts as a member.
 const PATIENCE_MS: i64 = 60_000;
@@ -36,6 +37,7 @@ pub(super) struct ProgressWatch {
     waiting: Vec<((PartitionOfId, i64), i64)>,
     /// For each partition without a commit: the end that was first seen, and when a later record was first seen.
     uncommitted: BTreeMap<PartitionOfId, (i64, Option<i64>)>,
+    missed: MissedWatch,
 }
 
 /// The partitions of one sample, added up.
@@ -130,6 +132,7 @@ impl ProgressWatch {
                 .stuck
                 .map(|(_, worst)| v1::StuckPartition { others, ..worst }),
             last_hour: Vec::new(),
+            missed: self.missed.observe(&positions, offsets, now_ms),
         }
     }
 

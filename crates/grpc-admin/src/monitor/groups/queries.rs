@@ -147,6 +147,7 @@ pub(in crate::monitor) fn without_hidden_topics(
 ) -> v1::GroupSummary {
     let mut shown = group.clone();
     shown.topics.retain(|topic| is_visible(topic));
+    shown.missed.retain(|missed| is_visible(&missed.topic));
     if shown.topics.len() < group.topics.len() {
         (shown.lag_records, shown.lag_seconds) = (None, None);
         shown.last_hour.clear();

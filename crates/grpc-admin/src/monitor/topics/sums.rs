@@ -15,6 +15,7 @@ use crate::monitor::series::add_last_hour;
 #[derive(Debug, Default, PartialEq)]
 pub(in crate::monitor) struct TopicSums {
     pub(super) records: Option<i64>,
+    pub(super) is_records_bound: bool,
     pub(super) bytes: Option<i64>,
     pub(super) rates: Option<v1::TrafficRates>,
     pub(super) last_record_ms: Option<i64>,
@@ -29,7 +30,7 @@ impl TopicSums {
         let name = health.topic.as_str();
         let (mut records, mut bytes, mut last_record_ms) = (0, 0, None);
         let mut rates = Some(v1::TrafficRates::default());
-        let mut reported = BTreeMap::new();
+        let (mut reported, mut is_records_bound) = (BTreeMap::new(), false);
         for (broker, sample) in samples {
             let Some(part) = topic_in(sample, name) else {
                 continue;
@@ -40,6 +41,7 @@ impl TopicSums {
                 reported.insert(*broker, i64::from(part.led));
                 rates = sample.rates.and(rates);
                 records += part.led_records;
+                is_records_bound |= part.is_records_bound;
                 bytes += part.led_bytes;
                 last_record_ms = part.last_record_ms.max(last_record_ms);
             }
@@ -49,6 +51,7 @@ impl TopicSums {
         let is_known = health.leaderless == 0 && expected.eq(reported);
         Self {
             records: is_known.then_some(records),
+            is_records_bound: is_known && is_records_bound,
             bytes: is_known.then_some(bytes),
             rates: rates.filter(|_| is_known),
             last_record_ms: last_record_ms.filter(|_| is_known),
