@@ -97,6 +97,24 @@ class SignInTest(BrowserTest):
         self.assertEqual(self.cookies(visitor), [])
         self.assert_ends(cookie["value"])
 
+    def test_a_pasted_token_is_exchanged_for_a_session(self) -> None:
+        [token] = self.brokers.rows("security token create reader")
+
+        def sign_in() -> str:
+            cookie = self.ask_as("", "/sign-in", {"token": token["token"]}).headers["Set-Cookie"]
+            self.assertNotIn(token["token"], cookie)
+            secret = cookie.split(";")[0].partition("=")[2]
+            self.assertEqual(self.ask_as(secret, "/topics/news", broker=1).status, 200)
+            return secret
+
+        secret = sign_in()
+        self.ask_as(secret, "/sign-out", {})
+        self.assert_ends(secret)
+        secret = sign_in()
+        self.assertEqual(self.ask_as("", "/sign-in", {"token": secret}).status, 403)
+        self.brokers.run("security token revoke", token["id"])
+        self.assert_ends(secret)
+
     def test_the_sign_in_leads_to_no_other_site(self) -> None:
         for target in (f"//{FOREIGN_NAME}", f"https://{FOREIGN_NAME}/", f"/\\{FOREIGN_NAME}", f"/\t/{FOREIGN_NAME}"):
             reply = self.ask_as("", query("/sign-in", next=target), {"name": "reader", "password": PASSWORD})

@@ -94,7 +94,7 @@ pub use produce::{
 pub use readiness::{NotReady, NotReadyReason, Readiness};
 pub use security::{
     AccessChangeError, AccessChanged, AccessDenied, Caller, ClientOrigin, HeaderLogins, LoginError,
-    PasswordLogin, SaslExchange, SaslStep, SecuritySettings, with_busy_time,
+    PasswordLogin, SaslExchange, SaslStep, SecuritySettings, TokenLogin, with_busy_time,
 };
 pub use services::{
     AppendTerms, BatchValidator, LeaveHook, LogAddress, LogBound, LogCallError, LogExcerpt,

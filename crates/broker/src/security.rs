@@ -64,7 +64,7 @@ pub use header::HeaderLogins;
 pub use login_error::LoginError;
 pub use origin::ClientOrigin;
 pub use sasl::{SaslExchange, SaslStep};
-pub use session_token::PasswordLogin;
+pub use session_token::{PasswordLogin, TokenLogin};
 
 /// A broker's security settings. The default is a broker without a cluster key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use model::access::Secret;
+use model::access::{Secret, TokenId};
 use ring::digest::SHA256;
 use subtle::ConstantTimeEq;
 
@@ -25,9 +25,23 @@ pub fn generate() -> Result<Secret, RandomError> {
     Ok(Secret::new(format!("{PREFIX}{encoded}")))
 }
 
+/// Makes `token` name the token that it ends with. The digest covers that id, so a holder cannot remove it.
+pub fn with_parent(token: &Secret, parent: TokenId) -> Secret {
+    Secret::new(format!("{}.{parent}", token.expose()))
+}
+
+/// The id that [`with_parent`] has added.
+pub fn parent(text: &str) -> Option<TokenId> {
+    text.split_once('.')?.1.parse().ok()
+}
+
 /// SHA-256 of the whole text; `None` unless it has the form of a token.
 pub fn digest(text: &str) -> Option<[u8; 32]> {
-    let encoded = text.strip_prefix(PREFIX)?;
+    let own = match text.split_once('.') {
+        Some((own, _)) => parent(text).map(|_| own)?,
+        None => text,
+    };
+    let encoded = own.strip_prefix(PREFIX)?;
     let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     if encoded.len() != ENCODED_BYTES || !encoded.bytes().all(is_base64) {
         return None;

@@ -14,11 +14,11 @@ const THEME: &str = "strand-theme";
 /// As long as a session token is valid.
 const SESSION_SECONDS: u32 = 12 * 3600;
 /// Browsers drop a cookie of over 4,096 bytes.
-pub(crate) const SECRET_BYTES_MAX: usize = 4000;
+const SECRET_BYTES_MAX: usize = 4000;
 const NOTICE_SECONDS: u32 = 30;
 const NOTICE_BYTES_MAX: usize = 1500;
 
-/// The cookie that holds a visitor's token. Browsers share cookies between the ports of a host, so its name has the
+/// The cookie that holds a visitor's session token. Browsers share cookies between the ports of a host, so its name has the
 /// cluster's id.
 pub(crate) struct SessionCookie {
     name: String,
@@ -37,7 +37,7 @@ impl SessionCookie {
         }
     }
 
-    /// The token that the visitor has signed in with.
+    /// The secret of the visitor's session.
     pub(crate) fn get<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
         get(headers, &self.name).filter(|secret| can_hold(secret))
     }
@@ -58,7 +58,7 @@ impl SessionCookie {
 }
 
 /// Whether a secret fits into a cookie unchanged.
-pub(crate) fn can_hold(secret: &str) -> bool {
+fn can_hold(secret: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
     (1..=SECRET_BYTES_MAX).contains(&secret.len()) && secret.bytes().all(is_allowed)
 }

@@ -13,6 +13,7 @@ use super::audit::log_change;
 use super::question::{AccessQuestion, AccessQuestionKind};
 use super::quota;
 use super::session::ClientSession;
+use super::session_token::TokenLogin;
 use super::{AccessDenied, LoginError, PasswordLogin};
 use crate::Broker;
 
@@ -118,6 +119,13 @@ impl Caller {
     /// `None` unless the client logged in here with a password; a token in its place does not count.
     pub fn password_login(&self) -> Option<PasswordLogin> {
         self.session.login.as_ref()?.by_password()
+    }
+
+    /// `None` unless the client logged in here with a JWT, or with a token that is no session.
+    pub fn token_login(&self) -> Option<TokenLogin> {
+        let login = self.session.login.as_ref()?;
+        let applied = &self.session.security.applied;
+        applied.read(|view| login.by_token(&view.state))
     }
 
     /// The client's address in canonical form; `None` on the admin socket.

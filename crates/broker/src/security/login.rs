@@ -12,6 +12,7 @@ use model::access::{
 
 use super::login_error::LoginFailure;
 use super::session::ClientSession;
+use super::session_token::TokenLogin;
 use super::{BrokerSecurity, Caller, ClientOrigin, LoginError, PasswordLogin};
 use crate::Broker;
 
@@ -31,9 +32,13 @@ enum LoginSecret {
     Password {
         serial: u64,
     },
-    Token(TokenId),
-    /// A certificate or JWT, which the cluster does not store.
-    Issued,
+    Token {
+        id: TokenId,
+        /// The token that a session was created with.
+        parent: Option<TokenId>,
+    },
+    Jwt,
+    Certificate,
 }
 
 impl UserLogin {
@@ -58,8 +63,24 @@ impl UserLogin {
                 user: self.user.clone(),
                 password_serial: serial,
             }),
-            LoginSecret::Token(_) | LoginSecret::Issued => None,
+            LoginSecret::Token { .. } | LoginSecret::Jwt | LoginSecret::Certificate => None,
         }
+    }
+
+    /// `None` for a session, which could otherwise renew itself for ever.
+    pub(super) fn by_token(&self, state: &AccessState) -> Option<TokenLogin> {
+        let parent = match self.secret {
+            LoginSecret::Token { id, .. } if !state.is_session(state.token(id)?) => Some(id),
+            LoginSecret::Jwt => None,
+            _ => return None,
+        };
+        let record = state.user(&self.user)?;
+        (record.serial == self.serial).then(|| TokenLogin {
+            user: self.user.clone(),
+            password_serial: record.password_serial,
+            parent,
+            expires: self.expires,
+        })
     }
 
     /// Why the login no longer holds in `state`.
@@ -75,7 +96,12 @@ impl UserLogin {
             LoginSecret::Password { serial } if serial != record.password_serial => {
                 Some("the password was changed")
             }
-            LoginSecret::Token(id) if state.token(id).is_none() => Some("the token was revoked"),
+            LoginSecret::Token { id, parent }
+                if state.token(id).is_none()
+                    || parent.is_some_and(|parent| state.token(parent).is_none()) =>
+            {
+                Some("the token was revoked")
+            }
             _ => None,
         }
     }
@@ -85,16 +111,16 @@ impl BrokerSecurity {
     /// `None` unless the client's certificate names an existing user and has not expired.
     pub(super) fn certificate_login(&self, origin: &ClientOrigin) -> Option<UserLogin> {
         let (name, serial, expires) = origin.certified_user()?;
-        let mut login = self.issued_login(name)?;
+        let mut login = self.issued_login(name, LoginSecret::Certificate)?;
         login.expires = Some(expires);
         let is_same_user = serial.is_none_or(|serial| serial == login.serial);
         (is_same_user && self.clock.now() < expires).then_some(login)
     }
 
-    fn issued_login(&self, name: &UserName) -> Option<UserLogin> {
+    fn issued_login(&self, name: &UserName, secret: LoginSecret) -> Option<UserLogin> {
         self.applied.read(|view| {
             let record = view.state.user(name)?;
-            Some(UserLogin::new(name, record, LoginSecret::Issued))
+            Some(UserLogin::new(name, record, secret))
         })
     }
 
@@ -102,12 +128,13 @@ impl BrokerSecurity {
     fn token_login(&self, secret: &Secret) -> Option<UserLogin> {
         let digest = token::digest(secret.expose())?;
         let id = TokenId::of_digest(&digest);
+        let parent = token::parent(secret.expose());
         self.applied.read(|view| {
             let known = view.state.token(id)?;
             let record = view.state.user(&known.user)?;
             token::is_same(&known.digest, &digest).then(|| UserLogin {
                 expires: known.expires,
-                ..UserLogin::new(&known.user, record, LoginSecret::Token(id))
+                ..UserLogin::new(&known.user, record, LoginSecret::Token { id, parent })
             })
         })
     }
@@ -300,7 +327,7 @@ impl Broker {
         }
         let verified = self.verify_jwt(origin, &bearer).await?;
         let user = UserName::new(&verified.user).ok();
-        let login = user.and_then(|user| security.issued_login(&user));
+        let login = user.and_then(|user| security.issued_login(&user, LoginSecret::Jwt));
         Ok(UserLogin {
             expires: Some(verified.expires),
             ..login.ok_or_else(|| LoginFailure::missing_user(&verified.user))?

@@ -1,13 +1,15 @@
-//! Session tokens: a user exchanges a password for a token that ends with that password. The console keeps one in its
-//! cookie.
+//! Session tokens: a user exchanges a password, a token or a JWT for a token that does not outlive it. The console keeps
+//! one in its cookie.
 
 use std::time::Duration;
 
 use boxed::boxed;
 use credentials::token;
 use metadata::{AccessChange, AccessRefusal, TokenRecord};
+use model::Timestamp;
 use model::access::{Principal, Secret, TokenId, UserName};
 
+use super::change::invalid;
 use super::{AccessChangeError, Caller};
 use crate::Broker;
 
@@ -18,6 +20,16 @@ const SESSION_TOKEN_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
 pub struct PasswordLogin {
     pub(super) user: UserName,
     pub(super) password_serial: u64,
+}
+
+/// Proof that a user has presented a token or a JWT, from [`Caller::token_login`].
+#[derive(Clone, Debug)]
+pub struct TokenLogin {
+    pub(super) user: UserName,
+    pub(super) password_serial: u64,
+    /// `None` for a JWT, which cannot be revoked.
+    pub(super) parent: Option<TokenId>,
+    pub(super) expires: Option<Timestamp>,
 }
 
 impl Broker {
@@ -32,6 +44,31 @@ impl Broker {
         login: PasswordLogin,
     ) -> Result<(TokenRecord, Secret), AccessChangeError> {
         let (record, secret) = self.new_token(login.user, Some(SESSION_TOKEN_LIFETIME))?;
+        let change = AccessChange::CreateSession {
+            token: record.clone(),
+            password_serial: login.password_serial,
+        };
+        self.change_access(caller, change).await?;
+        Ok((record, secret))
+    }
+
+    /// Creates a session token that also ends when the presented token expires or is revoked.
+    ///
+    /// # Errors
+    /// [`AccessChangeError`]; `Refused` if the password or the user has changed since the login.
+    #[boxed]
+    pub async fn create_session_by_token(
+        &self,
+        caller: &Caller,
+        login: TokenLogin,
+    ) -> Result<(TokenRecord, Secret), AccessChangeError> {
+        let (mut record, mut secret) = self.new_token(login.user, Some(SESSION_TOKEN_LIFETIME))?;
+        record.expires = record.expires.into_iter().chain(login.expires).min();
+        if let Some(parent) = login.parent {
+            secret = token::with_parent(&secret, parent);
+            let digest = token::digest(secret.expose());
+            record.digest = digest.ok_or_else(|| invalid("the generated token is malformed"))?;
+        }
         let change = AccessChange::CreateSession {
             token: record.clone(),
             password_serial: login.password_serial,

@@ -61,9 +61,14 @@ impl SecurityService {
         _: v1::CreateSessionRequest,
     ) -> Result<v1::CreateSessionResponse, v1::Error> {
         let who = &caller.identity;
-        let login = who.password_login().ok_or_else(|| no_password(caller))?;
-        check_private(caller)?;
-        let created = self.broker.create_session(who, login).await;
+        let created = if let Some(login) = who.password_login() {
+            check_private(caller)?;
+            self.broker.create_session(who, login).await
+        } else {
+            let login = who.token_login().ok_or_else(|| no_secret(caller))?;
+            check_private(caller)?;
+            self.broker.create_session_by_token(who, login).await
+        };
         let (record, secret) = created.map_err(|error| match error {
             // The password or the user has changed since the login.
             AccessChangeError::Refused(why) => v1::Error::new(Reason::NotProven, why.to_string()),
@@ -90,7 +95,7 @@ impl SecurityService {
     }
 }
 
-fn no_password(caller: &GrpcCaller) -> v1::Error {
+fn no_secret(caller: &GrpcCaller) -> v1::Error {
     match caller.identity.principal() {
         // An open cluster also serves a wrong password as anonymous.
         Principal::Anonymous => {
@@ -98,8 +103,8 @@ fn no_password(caller: &GrpcCaller) -> v1::Error {
             v1::Error::new(Reason::NotProven, message)
         }
         principal => {
-            let message = "a session needs a login by password, since it would outlive a revoked token or \
-                           certificate; log in with the password, or keep using these credentials";
+            let message = "a session needs a login by password, token or JWT, since it would outlive a certificate or \
+                           another session; log in with one of them, or keep using these credentials";
             v1::Error::new(Reason::NotAllowed, message).with("principal", principal)
         }
     }

@@ -1,6 +1,6 @@
 //! The sign-in form, and signing out.
 
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -12,10 +12,10 @@ use super::{SIGN_IN, authorization, bearer, sign_in_address};
 use crate::address::PageAddress;
 use crate::cookies::SessionCookie;
 use crate::layout::{self, BarePage};
+use crate::links;
 use crate::parts::finding::{Tone, refusal, remark};
 use crate::reply::PageError;
 use crate::visit::Visit;
-use crate::{cookies, links};
 
 /// Where the visitor wanted to go, without a filter that another site may have chosen.
 pub(super) fn next(visit: &Visit) -> PageAddress {
@@ -42,8 +42,8 @@ pub(super) fn show(visit: &Visit, headers: &HeaderMap) -> Response {
 
 pub(super) async fn act(visit: &Visit, headers: &HeaderMap, cookie: &SessionCookie) -> Response {
     let secret = match visit.form.present("token") {
-        Some(token) => checked_token(visit, token.trim()).await,
-        None => new_session(visit).await,
+        Some(token) => session_by_token(visit, token.trim()).await,
+        None => session_by_password(visit).await,
     };
     match secret {
         Ok(secret) => {
@@ -60,7 +60,7 @@ pub(super) async fn act(visit: &Visit, headers: &HeaderMap, cookie: &SessionCook
     }
 }
 
-/// Revokes the session and clears the cookie. A token that the visitor has pasted stays valid.
+/// Revokes the session and clears the cookie.
 pub(super) async fn sign_out(
     visit: &Visit,
     headers: &HeaderMap,
@@ -83,29 +83,29 @@ pub(super) async fn sign_out(
     response
 }
 
-async fn new_session(visit: &Visit) -> Result<String, PageError> {
+async fn session_by_password(visit: &Visit) -> Result<String, PageError> {
     let (name, password) = (
         visit.form.required("name")?,
         visit.form.required("password")?,
     );
+    let credentials = STANDARD.encode(format!("{name}:{password}"));
+    new_session(visit, authorization("Basic", &credentials)).await
+}
+
+async fn session_by_token(visit: &Visit, token: &str) -> Result<String, PageError> {
+    if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(PageError::invalid("paste a token or a JWT, without spaces"));
+    }
+    new_session(visit, bearer(token)).await
+}
+
+/// The cookie gets a secret of its own, which signing out revokes.
+async fn new_session(visit: &Visit, login: Option<HeaderValue>) -> Result<String, PageError> {
     let mut api = visit.api.clone();
-    api.authorization = authorization("Basic", &STANDARD.encode(format!("{name}:{password}")));
+    api.authorization = login;
     let request = v1::CreateSessionRequest {};
     let created = api.security().create_session(request).await?;
     Ok(created.into_inner().secret)
-}
-
-async fn checked_token(visit: &Visit, token: &str) -> Result<String, PageError> {
-    if !cookies::can_hold(token) {
-        return Err(PageError::invalid(format!(
-            "paste a token or a JWT of at most {} characters, without spaces",
-            readable::count(cookies::SECRET_BYTES_MAX as i64)
-        )));
-    }
-    let mut api = visit.api.clone();
-    api.authorization = bearer(token);
-    api.security().who_am_i(v1::WhoAmIRequest {}).await?;
-    Ok(token.to_owned())
 }
 
 fn form(visit: &Visit, status: StatusCode, message: Markup) -> BarePage {

@@ -1,4 +1,6 @@
-//! A user without any rule exchanges a password for a session.
+//! A user without any rule exchanges a password or a token for a session.
+
+use std::time::Duration;
 
 use broker::{AccessChange, UserChange, UserExpectation};
 use model::access::{Operation, ResourceType};
@@ -80,10 +82,27 @@ async fn a_session_is_a_listed_token_for_twelve_hours() {
 }
 
 #[tokio::test]
-async fn only_a_password_creates_a_session() {
+async fn the_session_of_a_token_does_not_outlive_it() {
+    let (stage, client, _) = stage().await;
+    let (admin, hour) = (stage.broker.admin_caller(), Duration::from_secs(3_600));
+    let created = stage.broker.create_token(&admin, app(), Some(hour)).await;
+    let (record, token) = created.unwrap();
+    let session = create(&client, &bearer(token.expose())).await.unwrap();
+    let expires_ms = record.expires.map(|at| at.as_millis());
+    assert_eq!(session.token.unwrap().expires_ms, expires_ms);
+    assert!(!session.secret.contains(token.expose()));
+    assert!(logs_in(&client, &session.secret).await);
+    let (without_parent, _) = session.secret.split_once('.').unwrap();
+    assert!(!logs_in(&client, without_parent).await);
+    change(&stage, AccessChange::DeleteToken(record.id())).await;
+    assert!(!logs_in(&client, &session.secret).await);
+}
+
+#[tokio::test]
+async fn neither_a_session_nor_a_certificate_creates_a_session() {
     let (stage, client, token) = stage().await;
-    let session = create(&client, PASSWORD).await.unwrap();
-    for secret in [token, session.secret] {
+    for header in [PASSWORD, &bearer(&token)] {
+        let secret = create(&client, header).await.unwrap().secret;
         assert_eq!(
             reason(create(&client, &bearer(&secret)).await),
             "NOT_ALLOWED"
