@@ -119,8 +119,8 @@ impl GroupService {
         Ok(offsets.collect())
     }
 
-    /// The partitions to reset. A topic without partitions means all of them; no topics means all with a committed
-    /// offset that the caller may know of.
+    /// The partitions to reset. A topic without partitions means all of them; no topics means all of every topic
+    /// that has a committed offset and that the caller may know of.
     fn partitions_to_reset(
         &self,
         caller: &GrpcCaller,
@@ -136,7 +136,16 @@ impl GroupService {
                 };
                 caller.may_describe(topic.as_str()) || may_read()
             };
-            return Ok(committed.keys().filter(is_known).cloned().collect());
+            let mut partitions: BTreeSet<_> = committed.keys().filter(is_known).cloned().collect();
+            let names: BTreeSet<_> = partitions.iter().map(|(name, _)| name.clone()).collect();
+            for name in names {
+                // The partitions of a deleted topic get their errors from the lookup.
+                if let Ok(topic) = self.broker.topic(&name) {
+                    let all = topic.partitions.iter();
+                    partitions.extend(all.map(|one| (name.clone(), one.partition)));
+                }
+            }
+            return Ok(partitions);
         }
         let mut partitions: BTreeSet<NamedPartition> =
             requests::topic_partitions("partitions", asked)?

@@ -130,7 +130,7 @@ impl Admin {
     }
 
     /// Resets the committed offsets of a group without members. A topic with an empty partition list selects all its
-    /// partitions; empty `partitions` selects every partition with a committed offset. `dry_run` changes nothing,
+    /// partitions; empty `partitions` selects every topic with a committed offset. `dry_run` changes nothing,
     /// and returns the errors that the reset would get.
     ///
     /// Per-partition errors are in the result.

@@ -25,7 +25,7 @@ Examples:
 pub(crate) struct ResetOffsetsArgs {
     /// The group
     group: String,
-    /// Only this topic, or some of its partitions; may be repeated [default: all partitions with a committed offset]
+    /// Only this topic, or some of its partitions; may be repeated [default: every topic with a committed offset]
     #[arg(long = "topic", value_name = "NAME[:N,..]", value_parser = partitions)]
     topics: Vec<PartitionsArg>,
     /// To the first available record
