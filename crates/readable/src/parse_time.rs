@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use chrono::{
-    DateTime, Days, Local, MappedLocalTime, NaiveDate, NaiveDateTime, NaiveTime, TimeZone, Utc,
+    DateTime, Datelike, Days, Local, MappedLocalTime, NaiveDate, NaiveDateTime, NaiveTime,
+    TimeZone, Utc,
 };
 use model::vocabulary::{self, WordError};
 
@@ -38,9 +39,9 @@ fn parse_at<Z: TimeZone>(text: &str, now: &DateTime<Z>) -> Result<i64, String> {
         "NOW" => return Ok(now.timestamp_millis()),
         "TODAY" => midnight(now.date_naive()),
         "YESTERDAY" => midnight(now.date_naive() - Days::new(1)),
-        _ => match with_zone(&upper) {
+        _ => match with_zone(&upper, now.to_utc().date_naive()) {
             Some(millis) => return Ok(millis),
-            None => without_zone(&upper),
+            None => without_zone(&upper, now.date_naive()),
         },
     };
     let local = local.ok_or_else(|| why_not(text))?;
@@ -50,7 +51,8 @@ fn parse_at<Z: TimeZone>(text: &str, now: &DateTime<Z>) -> Result<i64, String> {
     }
 }
 
-/// A number is milliseconds, as in Kafka, unless its magnitude fits a date from 2001 on in another unit.
+/// A number is milliseconds, as in Kafka, unless its magnitude fits a date from 2001 on in another unit. A small one, such
+/// as `1400` or `-5`, is a slip that would select everything.
 fn since_1970(text: &str) -> Option<Result<i64, String>> {
     let text = text.strip_prefix('@').unwrap_or(text);
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
@@ -68,16 +70,21 @@ fn since_1970(text: &str) -> Option<Result<i64, String>> {
         _ if looks_like_date => {
             return Some(Err(format!("can be a date or milliseconds: {EXAMPLES}")));
         }
+        ..0 | 1..1_000_000_000 => return Some(Err(format!("is not a valid time: {EXAMPLES}"))),
         1_000_000_000_000_000..5_000_000_000_000_000 => number / 1000,
         1_000_000_000_000_000_000..5_000_000_000_000_000_000 => number / 1_000_000,
         _ => number,
     }))
 }
 
-fn with_zone(text: &str) -> Option<i64> {
+fn with_zone(text: &str, today: NaiveDate) -> Option<i64> {
     let mut in_utc = ["Z", "UTC", "GMT"].iter();
     if let Some(rest) = in_utc.find_map(|zone| text.strip_suffix(zone)) {
-        return Some(without_zone(rest.trim_end())?.and_utc().timestamp_millis());
+        return Some(
+            without_zone(rest.trim_end(), today)?
+                .and_utc()
+                .timestamp_millis(),
+        );
     }
     let text = text.replacen('T', " ", 1);
     let forms = ["%Y-%m-%d %H:%M:%S%.f %#z", "%Y-%m-%d %H:%M %#z"].iter();
@@ -86,12 +93,36 @@ fn with_zone(text: &str) -> Option<i64> {
     Some(time.timestamp_millis())
 }
 
-fn without_zone(text: &str) -> Option<NaiveDateTime> {
+fn without_zone(text: &str, today: NaiveDate) -> Option<NaiveDateTime> {
+    in_digits(text).or_else(|| as_printed(text, today))
+}
+
+/// The forms of `format_time`: `09:41:28.614`, `14 Oct 09:41:28`, `14 October 2026, 09:41`. They leave out the day or the
+/// year of `today`.
+fn as_printed(text: &str, today: NaiveDate) -> Option<NaiveDateTime> {
+    let text = text.replace(',', " ");
+    let words: Vec<_> = text.split_whitespace().collect();
+    let (time, date) = words.split_last()?;
+    let in_words = |text: String| NaiveDate::parse_from_str(&text, "%d %B %Y").ok();
+    let date = match date {
+        [] => today,
+        [day, month] => in_words(format!("{day} {month} {}", today.year()))?,
+        [_, _, year] if begins_with_year(year) => in_words(date.join(" "))?,
+        _ => return None,
+    };
+    Some(date.and_time(time_of_day(time)?))
+}
+
+fn time_of_day(text: &str) -> Option<NaiveTime> {
+    let mut forms = ["%H:%M:%S%.f", "%H:%M"].iter();
+    forms.find_map(|form| NaiveTime::parse_from_str(text, form).ok())
+}
+
+fn in_digits(text: &str) -> Option<NaiveDateTime> {
     let text = text.replacen('T', " ", 1).replace('/', "-");
     let (date, time) = text.split_once(' ').unwrap_or((&text, "00:00"));
     let date = NaiveDate::parse_from_str(date, "%Y-%m-%d").ok()?;
-    let mut forms = ["%H:%M:%S%.f", "%H:%M"].iter();
-    let time = forms.find_map(|form| NaiveTime::parse_from_str(time, form).ok())?;
+    let time = time_of_day(time)?;
     begins_with_year(&text).then(|| date.and_time(time))
 }
 
@@ -123,7 +154,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::format_millis;
+    use crate::{date_time, exact_time, format_millis, moment};
 
     const NOW: i64 = 1_700_000_000_000;
 
@@ -141,8 +172,8 @@ mod tests {
             ("@1700000000.25", NOW + 250),
             ("1700000000000000", NOW),
             ("1700000000000000000", NOW),
-            ("5000", 5000),
-            ("-5", -5),
+            ("0", 0),
+            ("23:13", NOW - 20_000),
             ("2023-11-14T22:13:20Z", NOW),
             ("2023-11-14 22:13:20 UTC", NOW),
             ("2023-11-14 23:13:20.25+01:00", NOW + 250),
@@ -170,6 +201,8 @@ mod tests {
             ("31.01.2026 08:00", "begin with the year"),
             ("20260131", "a date or milliseconds"),
             ("1h", "write -1h"),
+            ("1400", "is not a valid time"),
+            ("-5", "is not a valid time"),
             ("-1M", "minutes or months"),
             ("", "is not a valid time"),
             ("2023-02-29", "is not a valid time"),
@@ -178,6 +211,21 @@ mod tests {
         ] {
             let refusal = parsed(text).unwrap_err();
             assert!(refusal.contains(reason), "{text}: {refusal}");
+        }
+    }
+
+    #[test]
+    fn a_time_is_taken_in_every_form_that_a_page_prints() {
+        let minute = NOW - 20_000;
+        for days in [0, 31, 400] {
+            let millis = minute - days * 86_400_000;
+            for text in [
+                exact_time(millis, NOW),
+                moment(millis, NOW),
+                date_time(millis),
+            ] {
+                assert_eq!(parse_utc_millis(&text, NOW), Ok(millis), "{text}");
+            }
         }
     }
 
