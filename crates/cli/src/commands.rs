@@ -5,6 +5,7 @@ pub(crate) mod broker;
 pub(crate) mod cluster;
 pub(crate) mod completions;
 pub(crate) mod consume;
+mod deletion;
 pub(crate) mod dev;
 pub(crate) mod exchange;
 pub(crate) mod group;

@@ -10,6 +10,7 @@ use clap::{Args, Subcommand};
 use rpc::v1::{self, TransformAction};
 use serde_json::json;
 
+use crate::commands::deletion::{DeletedKind, name_dependents};
 use crate::confirm::require_confirmation;
 use crate::failure::CliError;
 use crate::output::escaped;
@@ -119,6 +120,9 @@ fn start(text: &str) -> Result<v1::TransformStart, String> {
 }
 
 pub(crate) async fn run(command: TransformCommand, session: &CliSession) -> Result<(), CliError> {
+    if let TransformSubcommand::Delete(it) = &command.action {
+        name_dependents(&session.admin(), DeletedKind::Transform, &it.name, it.yes).await;
+    }
     let confirmed = |it: ConfirmedTransform, verb: &str, effect: &str| {
         require_confirmation(
             it.yes,

@@ -9,6 +9,7 @@ use super::bindings::{binding_json, write_bindings};
 use super::shown_name;
 use crate::amqp_table;
 use crate::arguments::{KeyValueArg, assignment, distinct_keys};
+use crate::commands::deletion::{DeletedKind, name_dependents};
 use crate::confirm::require_confirmation;
 use crate::failure::CliError;
 use crate::output::{notice, write_json, write_json_lines, write_line, write_table};
@@ -159,6 +160,7 @@ pub(super) async fn delete(
     session: &CliSession,
 ) -> Result<(), CliError> {
     let name = &args.name;
+    name_dependents(admin, DeletedKind::Exchange, name, args.yes).await;
     let question = format!("Delete the exchange {name} with its bindings?");
     require_confirmation(args.yes, &question, &format!("{name} was not deleted"))?;
     admin.delete_exchange(name, args.if_unused).await?;

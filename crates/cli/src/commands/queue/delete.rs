@@ -4,6 +4,7 @@ use clap::Args;
 use serde_json::json;
 use strandline_client::Admin;
 
+use crate::commands::deletion::{DeletedKind, name_dependents};
 use crate::confirm::require_confirmation;
 use crate::failure::CliError;
 use crate::output::quantity;
@@ -57,6 +58,7 @@ pub(super) async fn delete(
     session: &CliSession,
 ) -> Result<(), CliError> {
     let name = &args.name;
+    name_dependents(admin, DeletedKind::Queue, name, args.yes).await;
     let question = format!("Delete the queue {name} with all its messages?");
     require_confirmation(args.yes, &question, &format!("{name} was not deleted"))?;
     let messages = admin

@@ -3,6 +3,7 @@
 use clap::Args;
 use serde::Serialize;
 
+use crate::commands::deletion::{DeletedKind, name_dependents};
 use crate::confirm::require_confirmation;
 use crate::failure::CliError;
 use crate::output::{write_json, write_line};
@@ -25,6 +26,7 @@ pub(crate) struct DeleteTopicArgs {
 }
 
 pub(crate) async fn run(args: DeleteTopicArgs, session: &CliSession) -> Result<(), CliError> {
+    name_dependents(&session.admin(), DeletedKind::Topic, &args.name, args.yes).await;
     let question = format!("Delete the topic {} with all its records?", args.name);
     require_confirmation(
         args.yes,
