@@ -101,6 +101,8 @@ def markup_faults(page: Node) -> Iterator[str]:
             yield f"{count} <{tag}>"
     ids = collections.Counter(node.attributes["id"] for node in nodes if "id" in node.attributes)
     yield from (f"{count} elements have the id {name}" for name, count in ids.items() if count > 1)
+    if any(form.attributes.get("class") == "act" for form in page.find("form")):
+        yield from editable_beside_the_button(page)
     labelled = {label.attributes.get("for", "-") for label in page.find("label")}
     for node in nodes:
         tag, attributes = node.tag, node.attributes
@@ -114,6 +116,16 @@ def markup_faults(page: Node) -> Iterator[str]:
             yield f"no text: {node}"
         if tag in ("form", "a") and node.is_inside(tag):
             yield f"nested: {node}"
+
+
+def editable_beside_the_button(page: Node) -> Iterator[str]:
+    """The button acts on the previewed values, so no other form may take new ones."""
+    for form in page.find("main")[0].find("form"):
+        frozen = [node for one in form.find("fieldset") if "disabled" in one.attributes for node in one.find()]
+        for node in form.find("input", "select", "textarea"):
+            is_free = node.attributes.get("type") != "hidden" and not any(node is one for one in frozen)
+            if is_free and form.attributes.get("class") != "act":
+                yield f"can be edited beside the preview's button: {node}"
 
 
 def submissions(form: Node) -> Iterator[dict[str, str]]:

@@ -54,7 +54,7 @@ pub(crate) fn respond(
         footer.bottom {
             span { "Broker " (visit.settings.broker) ", Strandline " (env!("CARGO_PKG_VERSION")) }
             span #as-of { "As of " (time(as_of, &date_time(as_of))) }
-            button #show-keys .plain.late.scripted type="button" { "Keys " kbd { "?" } }
+            button #show-keys .plain.scripted type="button" { "Keys " kbd { "?" } }
         }
         (keys(viewer))
     };
@@ -125,7 +125,7 @@ fn areas(viewer: &Viewer) -> Vec<(ConsoleArea, &'static str, &'static str, &'sta
 }
 
 fn top(visit: &Visit, viewer: &Viewer, current: ConsoleArea, theme: Option<&str>) -> Markup {
-    const FIND: &str = "Find a topic, group or queue";
+    const FIND: &str = "Find by name";
     let searched = visit
         .query()
         .get("text")
@@ -167,7 +167,7 @@ fn keys(viewer: &Viewer) -> Markup {
         dialog #keys aria-labelledby="keys-title" {
             h2 #keys-title { "Keys" }
             dl {
-                dt { kbd { "/" } } dd { "Find a topic, group or queue" }
+                dt { kbd { "/" } } dd { "Find by name" }
                 dt { kbd { "j" } " " kbd { "k" } } dd { "Next and previous row; " kbd { "Enter" } " opens it" }
                 dt { kbd { "l" } } dd { "Read live, in a topic" }
                 dt { kbd { "Esc" } } dd { "Leave a field or row, so that it is updated again" }

@@ -2,6 +2,8 @@
 
 pub(crate) mod action;
 pub(crate) mod chart;
+pub(crate) mod dependents;
+pub(crate) mod draft;
 pub(crate) mod finding;
 pub(crate) mod frame;
 pub(crate) mod list;

@@ -4,11 +4,13 @@
 //! selection ── which partitions and records an address asks for
 //!   ├─ read ── fetches within a budget ── merge: the order of a page and where the next begins
 //!   └─ follow ── the live stream
+//! visibility ── committed, aborted or undecided     count ── the records in a range of offsets
 //! decode ── framed records as JSON, and the jq filter
 //! row ── one record ── value: text or hex ── json: a tree
 //! draft ── a record as the fields of a form
 //! ```
 
+pub(crate) mod count;
 pub(crate) mod decode;
 pub(crate) mod draft;
 pub(crate) mod follow;
@@ -18,6 +20,7 @@ pub(crate) mod read;
 pub(crate) mod row;
 pub(crate) mod selection;
 pub(crate) mod value;
+pub(crate) mod visibility;
 
 use std::sync::Arc;
 use std::time::Duration;

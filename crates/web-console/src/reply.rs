@@ -1,6 +1,8 @@
 //! What a page answers.
 
-use axum::http::StatusCode;
+use axum::body::{Body, Bytes};
+use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::http::{HeaderValue, StatusCode};
 use axum::response::Response;
 use maud::Markup;
 use rpc::{Reason, v1};
@@ -24,6 +26,20 @@ pub(crate) enum PageReply {
 impl PageReply {
     pub(crate) fn redirect(to: PageAddress) -> Self {
         Self::Redirect { to, notice: None }
+    }
+
+    /// The file `NAME.bin`. The name must need no quoting.
+    pub(crate) fn download(name: &str, content: Bytes) -> Self {
+        let disposition = HeaderValue::try_from(format!("attachment; filename=\"{name}.bin\""));
+        let disposition = disposition.unwrap_or(HeaderValue::from_static("attachment"));
+        let mut response = Response::new(Body::from(content));
+        let headers = response.headers_mut();
+        headers.insert(
+            CONTENT_TYPE,
+            HeaderValue::from_static("application/octet-stream"),
+        );
+        headers.insert(CONTENT_DISPOSITION, disposition);
+        Self::Raw(response)
     }
 
     /// The answer to a POST that has acted. `notice` says what happened, in one or two sentences.

@@ -101,6 +101,8 @@ pub(crate) fn show<'a>(
         ["queue"] => queues::detail::show(visit).boxed(),
         ["create-queue"] => queues::create::show(visit, failure).boxed(),
         ["queue", "messages"] => queues::peek::show(visit).boxed(),
+        ["queue", "message"] => queues::whole_message::show(visit).boxed(),
+        ["queue", "message", "value"] => queues::whole_message::download(visit).boxed(),
         ["queue", "send"] => queues::send::show(visit, failure).boxed(),
         ["queue", "purge"] => queues::purge::show(visit, failure).boxed(),
         ["queue", "delete"] => queues::delete::show(visit, failure).boxed(),

@@ -14,6 +14,7 @@ pub(crate) mod delete_exchange;
 pub(crate) mod detail;
 pub(crate) mod exchange;
 pub(crate) mod exchanges;
+mod length_limit;
 mod letters;
 pub(crate) mod list;
 mod message;
@@ -23,6 +24,7 @@ pub(crate) mod redrive;
 pub(crate) mod send;
 mod settings;
 pub(crate) mod unbind;
+pub(crate) mod whole_message;
 
 use maud::{Markup, html};
 use model::access::AmqpResource;

@@ -33,18 +33,18 @@ pub(crate) async fn list(visit: &Visit) -> PageResult {
     let columns = html! {
         th scope="col" { "Subject" }
         th scope="col" { "Format" }
-        th.late scope="col" { "Compatibility" }
+        th scope="col" { "Compatibility" }
         th.n scope="col" { "Version" }
-        th.n.late scope="col" { "Id" }
+        th.n scope="col" { "Id" }
     };
     let rows = html! {
         @for one in subjects.iter().take(PAGE_SIZE as usize) {
             tr data-row {
                 th.wrap scope="row" { (name_link(links::subject(&one.subject), &one.subject)) }
                 td { (one.r#type) }
-                td.late { (one.compatibility) }
+                td { (one.compatibility) }
                 td.n { @if let Some(version) = one.versions.last() { (version) } }
-                td.n.late { (one.id) }
+                td.n { (one.id) }
             }
         }
     };

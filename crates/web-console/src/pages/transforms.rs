@@ -95,13 +95,13 @@ fn start(text: &str, now: i64) -> Result<v1::TransformStart, PageError> {
     })
 }
 
-/// The same for `strand`, which would read a time without a zone as local.
-fn start_option(start: v1::TransformStart) -> String {
+/// The inverse of [`start`]. A time has its zone, because `strand` would read one without it as local.
+fn start_word(start: v1::TransformStart) -> String {
     let word = if start.earliest { "earliest" } else { "latest" };
-    format!(
-        "--start={}",
-        start
-            .timestamp_ms
-            .map_or(word.to_owned(), readable::format_millis)
-    )
+    let time = start.timestamp_ms.map(readable::format_millis);
+    time.unwrap_or_else(|| word.to_owned())
+}
+
+fn start_option(start: v1::TransformStart) -> String {
+    format!("--start={}", start_word(start))
 }

@@ -71,7 +71,11 @@ pub(crate) fn with_code(text: &str) -> Markup {
 
 /// A user's program or schema, with its lines.
 pub(crate) fn source_text(text: &str) -> Markup {
-    html! { pre.stored { @for line in text.lines() { (readable::visible(&line.replace('\t', "    "))) "\n" } } }
+    html! { pre.stored { @for line in text.lines() { (with_tabs(line)) "\n" } } }
+}
+
+fn with_tabs(line: &str) -> String {
+    line.split('\t').map(visible).collect::<Vec<_>>().join("\t")
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::read::no_result;
 use super::row::record_bytes;
+use super::visibility::RecordVisibility;
 use crate::api::VisitorApi;
 use crate::reply::PageError;
 
@@ -27,6 +28,7 @@ pub(crate) struct ReadableRecord {
     pub(crate) error: Option<String>,
     /// Also without a filter.
     pub(crate) passes_jq: bool,
+    pub(crate) visibility: RecordVisibility,
 }
 
 impl ReadableRecord {
@@ -38,6 +40,7 @@ impl ReadableRecord {
             schema_id: None,
             error: None,
             passes_jq: true,
+            visibility: RecordVisibility::Committed,
         }
     }
 

@@ -1,4 +1,4 @@
-//! Follows partitions and sends their new records as server-sent events.
+//! Follows partitions and sends their new committed records as server-sent events.
 //!
 //! | event | data |
 //! |---|---|
@@ -13,6 +13,7 @@ use std::time::Duration;
 use model::Clock;
 use readable::visible;
 use rpc::v1;
+use rpc::v1::IsolationLevel::ReadCommitted;
 use rpc::v1::offset_query::Position;
 use rpc::v1::subscribe_request::Request;
 use tokio::sync::mpsc;
@@ -162,7 +163,7 @@ impl LiveFollower {
             let is_behind = response
                 .results
                 .iter()
-                .any(|one| one.next_offset < one.high_watermark);
+                .any(|one| one.next_offset < one.last_stable_offset);
             behind_since = is_behind.then(|| behind_since.unwrap_or_else(Instant::now));
             if self.report_failed(response.results).await? {
                 has_failed = true;
@@ -221,6 +222,7 @@ impl LiveFollower {
             partitions,
             credit_bytes: CREDIT_BYTES,
             is_browsing: true,
+            isolation: ReadCommitted.into(),
             ..v1::SubscribeStart::default()
         }
     }
@@ -232,7 +234,14 @@ impl LiveFollower {
         }
         let partitions = self.selection.partitions.clone();
         let latest = Position::Latest(v1::Latest {});
-        let ends = list_offsets(&self.api, &self.context.topic, partitions.clone(), latest).await?;
+        let ends = list_offsets(
+            &self.api,
+            &self.context.topic,
+            partitions.clone(),
+            latest,
+            ReadCommitted,
+        )
+        .await?;
         let (mut passed, mut failure) = (0, None);
         for ((partition, offset), end) in partitions.zip(&mut self.offsets).zip(ends) {
             match end {

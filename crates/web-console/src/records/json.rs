@@ -85,6 +85,33 @@ impl<'a> JsonNode<'a> {
     }
 }
 
+/// The text with JSON's escapes resolved, so that a search finds `ü` in `\u00fc`; `None` if it has none.
+pub(super) fn unescaped(bytes: &[u8]) -> Option<String> {
+    memchr::memchr(b'\\', bytes)?;
+    let (mut letters, mut units) = (str::from_utf8(bytes).ok()?.chars(), Vec::new());
+    while let Some(letter) = letters.next() {
+        let letter = match letter {
+            '\\' => match letters.next()? {
+                'u' => {
+                    let (digits, rest) = letters.as_str().split_at_checked(4)?;
+                    units.push(u16::from_str_radix(digits, 16).ok()?);
+                    letters = rest.chars();
+                    continue;
+                }
+                'b' => '\x08',
+                'f' => '\x0c',
+                'n' => '\n',
+                'r' => '\r',
+                't' => '\t',
+                other => other,
+            },
+            other => other,
+        };
+        units.extend_from_slice(letter.encode_utf16(&mut [0; 2]));
+    }
+    Some(String::from_utf16_lossy(&units))
+}
+
 /// The empty key keeps its quotes.
 fn unquoted(key: &str) -> &str {
     let inner = key.strip_prefix('"').and_then(|key| key.strip_suffix('"'));
@@ -228,6 +255,13 @@ mod tests {
         }
         assert!(JsonNode::parse(b" [ 1 , 2 ]\n", 3).is_some());
         assert!(JsonNode::parse(b" [ 1 , 2 ]\n", 2).is_none());
+    }
+
+    #[test]
+    fn escapes_are_resolved_also_in_pairs() {
+        let plain = unescaped(br#""M\u00fcller a\/b \ud83d\ude00 \\u0041""#);
+        assert_eq!(plain.unwrap(), r#""Müller a/b 😀 \u0041""#);
+        assert_eq!([&b"plain"[..], br"\u00"].map(unescaped), [None, None]);
     }
 
     proptest! {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use readable::count;
+use rpc::v1::IsolationLevel;
 use rpc::v1::offset_query::Position;
 use rpc::{Reason, v1};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -15,6 +16,7 @@ use super::decode::{ReadableRecord, decode};
 use super::merge::{PageMerge, ScannedRange, ScannedRecord};
 use super::row::{ShownRecord, record_bytes};
 use super::selection::RecordFilter;
+use super::visibility::{FetchVisibility, fetch_marked};
 use crate::api::VisitorApi;
 use crate::reply::PageError;
 
@@ -24,7 +26,7 @@ const LOOKUP_TIME_MAX: Duration = Duration::from_secs(2);
 /// The partitions that a page reads at a time.
 const READS_MAX: usize = 4;
 const FETCH_BYTES_MIN: usize = 4 << 10;
-const FETCH_BYTES_MAX: usize = 1 << 20;
+pub(super) const FETCH_BYTES_MAX: usize = 1 << 20;
 /// What a record costs in a response besides its content.
 const RECORD_COST: usize = 64;
 const RECORD_BYTES_GUESS: usize = 512;
@@ -132,7 +134,9 @@ impl RangeScan<'_> {
                 .record_guess
                 .saturating_mul((offsets.end - at) as usize);
             let wanted = wanted.clamp(FETCH_BYTES_MIN, FETCH_BYTES_MAX);
-            let result = fetch(self.api, self.topic, self.partition, at, wanted).await?;
+            let from = reading_from(self.topic, self.partition, at);
+            let (result, visibility) =
+                fetch_marked(self.api, from, wanted, self.filter.isolation()).await?;
             if let Some(error) = result.error {
                 return match log_start_after(&error, at) {
                     Some(log_start) => Ok(ScannedRange::Deleted { log_start }),
@@ -153,7 +157,7 @@ impl RangeScan<'_> {
                 .checked_div(result.records.len())
                 .unwrap_or(self.record_guess);
             if let Some(left) = self
-                .scan_first(result.records, offsets.end, &mut records)
+                .scan_first(result.records, &visibility, offsets.end, &mut records)
                 .await?
             {
                 at = left;
@@ -174,12 +178,16 @@ impl RangeScan<'_> {
     async fn scan_first(
         &mut self,
         fetched: Vec<v1::Record>,
+        visibility: &FetchVisibility,
         end: i64,
         scanned: &mut Vec<ScannedRecord<ShownRecord>>,
     ) -> Result<Option<i64>, PageError> {
         let wanted = fetched.into_iter().filter(|record| record.offset() < end);
         let mut records: Vec<_> = wanted
-            .map(|it| ReadableRecord::as_stored(self.partition, it))
+            .map(|it| ReadableRecord {
+                visibility: visibility.of(it.offset()),
+                ..ReadableRecord::as_stored(self.partition, it)
+            })
             .collect();
         let jq = self.filter.jq.as_deref();
         let done = decode(self.api, self.topic, &mut records, jq).await?;
@@ -212,20 +220,24 @@ fn log_start_after(error: &v1::Error, offset: i64) -> Option<i64> {
     (is_deleted && log_start > offset).then_some(log_start)
 }
 
-async fn fetch(
+pub(super) fn reading_from(topic: &str, partition: i32, offset: i64) -> v1::FetchPartition {
+    v1::FetchPartition {
+        topic: topic.to_owned(),
+        partition,
+        offset,
+        max_bytes: 0,
+    }
+}
+
+pub(super) async fn fetch(
     api: &VisitorApi,
-    topic: &str,
-    partition: i32,
-    offset: i64,
+    wanted: v1::FetchPartition,
     bytes_max: usize,
+    isolation: IsolationLevel,
 ) -> Result<v1::FetchResult, PageError> {
     let request = v1::FetchRequest {
-        partitions: vec![v1::FetchPartition {
-            topic: topic.to_owned(),
-            partition,
-            offset,
-            max_bytes: 0,
-        }],
+        partitions: vec![wanted],
+        isolation: isolation.into(),
         max_bytes: bytes_max as i32,
         is_browsing: true,
         ..v1::FetchRequest::default()
@@ -234,13 +246,15 @@ async fn fetch(
     response.results.pop().ok_or_else(no_result)
 }
 
-/// The record at exactly this offset, and the offsets that its partition keeps. The caller holds a slot.
+/// The record at exactly this offset, committed or not, and the offsets that its partition keeps. The caller holds a slot.
 pub(crate) async fn record_at(
     api: &VisitorApi,
     topic: &str,
     (partition, offset): (i32, i64),
-) -> Result<(v1::Record, Range<i64>), PageError> {
-    let result = fetch(api, topic, partition, offset, 1).await?;
+) -> Result<(ReadableRecord, Range<i64>), PageError> {
+    let wanted = reading_from(topic, partition, offset);
+    let (result, visibility) =
+        fetch_marked(api, wanted, 1, IsolationLevel::ReadUncommitted).await?;
     if let Some(error) = result.error {
         let mut error = PageError::from(error);
         if error.code == Code::OutOfRange {
@@ -257,6 +271,10 @@ pub(crate) async fn record_at(
             "partition {partition} of `{topic}` has no record at offset {offset}; its end offset is {end}"
         ))
     })?;
+    let record = ReadableRecord {
+        visibility: visibility.of(offset),
+        ..ReadableRecord::as_stored(partition, record)
+    };
     Ok((record, kept))
 }
 
@@ -266,15 +284,16 @@ pub(crate) async fn list_offsets(
     topic: &str,
     partitions: Range<i32>,
     position: Position,
+    isolation: IsolationLevel,
 ) -> Result<Vec<Result<Option<i64>, PageError>>, PageError> {
-    let together = list_in_one_call(api, topic, partitions.clone(), position);
+    let together = list_in_one_call(api, topic, partitions.clone(), position, isolation);
     if let Ok(offsets) = timeout(LOOKUP_TIME_MAX, together).await {
         return offsets;
     }
     // One leader that does not answer holds up the whole call.
     let mut calls = Vec::new();
     for partition in partitions {
-        calls.push(list_alone(api, topic, partition, position));
+        calls.push(list_alone(api, topic, partition, position, isolation));
     }
     Ok(join_all(calls).await)
 }
@@ -284,8 +303,15 @@ async fn list_alone(
     topic: &str,
     partition: i32,
     position: Position,
+    isolation: IsolationLevel,
 ) -> Result<Option<i64>, PageError> {
-    let call = list_in_one_call(api, topic, partition..partition.saturating_add(1), position);
+    let call = list_in_one_call(
+        api,
+        topic,
+        partition..partition.saturating_add(1),
+        position,
+        isolation,
+    );
     let Ok(offsets) = timeout(LOOKUP_TIME_MAX, call).await else {
         return Err(PageError::new(
             Code::Unavailable,
@@ -300,6 +326,7 @@ async fn list_in_one_call(
     topic: &str,
     partitions: Range<i32>,
     position: Position,
+    isolation: IsolationLevel,
 ) -> Result<Vec<Result<Option<i64>, PageError>>, PageError> {
     let query = |partition| v1::OffsetQuery {
         topic: topic.to_owned(),
@@ -308,7 +335,7 @@ async fn list_in_one_call(
     };
     let request = v1::ListOffsetsRequest {
         queries: partitions.map(query).collect(),
-        ..v1::ListOffsetsRequest::default()
+        isolation: isolation.into(),
     };
     let response = api.consumer().list_offsets(request).await?.into_inner();
     let offset = |result: v1::OffsetResult| match result.error {
@@ -323,11 +350,18 @@ pub(crate) async fn kept_ranges(
     api: &VisitorApi,
     topic: &str,
     partitions: Range<i32>,
+    isolation: IsolationLevel,
 ) -> Result<Vec<Result<Range<i64>, PageError>>, PageError> {
     let earliest = Position::Earliest(v1::Earliest {});
     let (starts, ends) = tokio::join!(
-        list_offsets(api, topic, partitions.clone(), earliest),
-        list_offsets(api, topic, partitions, Position::Latest(v1::Latest {})),
+        list_offsets(api, topic, partitions.clone(), earliest, isolation),
+        list_offsets(
+            api,
+            topic,
+            partitions,
+            Position::Latest(v1::Latest {}),
+            isolation
+        ),
     );
     let ranges = starts?.into_iter().zip(ends?).map(|(start, end)| {
         let (start, end) = start?.zip(end?).ok_or_else(no_result)?;
@@ -341,7 +375,13 @@ pub(super) async fn kept_offsets(
     topic: &str,
     partition: i32,
 ) -> Result<Range<i64>, PageError> {
-    let mut ranges = kept_ranges(api, topic, partition..partition.saturating_add(1)).await?;
+    let mut ranges = kept_ranges(
+        api,
+        topic,
+        partition..partition.saturating_add(1),
+        IsolationLevel::ReadCommitted,
+    )
+    .await?;
     ranges.pop().ok_or_else(no_result)?
 }
 

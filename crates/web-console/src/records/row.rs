@@ -6,14 +6,18 @@ use rpc::v1;
 
 use super::decode::ReadableRecord;
 use super::value::{self, LIST_LIMITS, ShownLimits, ValuePart, ValueView};
+use super::visibility::RecordVisibility;
+use crate::address::PageAddress;
 use crate::links;
 use crate::parts::action::copy_button;
+use crate::parts::list::chosen;
 use crate::parts::preview::command_with;
 use crate::parts::text::{name, time};
+use crate::reply::PageError;
 use crate::visit::Visit;
 
 /// Each view with its word in an address and its label.
-pub(crate) const VALUE_VIEWS: [(ValueView, &str, &str); 3] = [
+const VALUE_VIEWS: [(ValueView, &str, &str); 3] = [
     (ValueView::Tree, "tree", "Tree"),
     (ValueView::Text, "text", "As stored"),
     (ValueView::Hex, "hex", "Hex"),
@@ -30,6 +34,7 @@ pub(crate) struct ShownRecord {
     headers: Markup,
     schema_id: Option<u32>,
     decode_error: Option<String>,
+    visibility: RecordVisibility,
     limits: &'static ShownLimits,
 }
 
@@ -48,6 +53,7 @@ impl ShownRecord {
             bytes: readable.stored_bytes,
             schema_id: readable.schema_id,
             decode_error: readable.error.clone(),
+            visibility: readable.visibility,
             key: key.map(|key| ValuePart::of(key, limits.key_bytes, needle)),
             value: value.map(|value| ValuePart::of(value, limits.value_bytes, needle)),
             headers: value::headers(&record.headers, limits, needle),
@@ -70,9 +76,15 @@ impl ShownRecord {
         (self.schema_id.map(|_| ValueView::Tree).or(view), body)
     }
 
+    /// The value in one short line.
+    pub(crate) fn line(&self) -> Markup {
+        value::line(self.value.as_ref(), b"", "no value")
+    }
+
     /// Key, size and headers as entries of a `dl.about`.
     pub(crate) fn facts(&self, needle: &[u8]) -> Markup {
         html! {
+            (self.visibility.fact())
             dt { "Key" } dd.mono { (value::inline(self.key.as_ref(), needle, "no key")) }
             dt { "Size" } dd { (size(self.bytes as i64)) }
             dt { "Headers" } dd.mono { (self.headers) }
@@ -129,7 +141,7 @@ impl RowContext {
                     span.n { (record.partition) }
                     span.n { (count(record.offset)) }
                     span { (value::line(record.key.as_ref(), &self.needle, "no key")) }
-                    span { (value::line(record.value.as_ref(), &self.needle, "no value (tombstone)")) }
+                    span { (record.visibility.mark()) (value::line(record.value.as_ref(), &self.needle, "no value (tombstone)")) }
                     span.n.quiet { (size(record.bytes as i64)) }
                 }
                 (self.body(record, None, html! {}))
@@ -152,14 +164,7 @@ impl RowContext {
         html! {
             div.body {
                 div {
-                    @if current.is_some() {
-                        p.views {
-                            @for (view, word, label) in VALUE_VIEWS {
-                                @let is_current = current == Some(view);
-                                a href=(address.clone().with("view", word)) aria-current=[is_current.then_some("true")] { (label) }
-                            }
-                        }
-                    }
+                    (view_links(&address, current))
                     (content)
                 }
                 div {
@@ -172,7 +177,9 @@ impl RowContext {
                 }
                 div.actions {
                     (copy_button("Copy link", &format!("{}{address}", self.site)))
-                    (copy_button("Copy command", &consume_command(topic, partition, offset)))
+                    @if record.visibility == RecordVisibility::Committed {
+                        (copy_button("Copy command", &consume_command(topic, partition, offset)))
+                    }
                     @if record.value.is_some() {
                         a.button href=(links::record_value(topic, partition, offset)) download { "Download" }
                     }
@@ -181,6 +188,27 @@ impl RowContext {
             }
         }
     }
+}
+
+/// Links to each view of the value whose page is `address`; none if there is nothing to view.
+pub(crate) fn view_links(address: &PageAddress, current: Option<ValueView>) -> Markup {
+    html! {
+        @if current.is_some() {
+            p.views {
+                @for (view, word, label) in VALUE_VIEWS {
+                    @let is_current = current == Some(view);
+                    a href=(address.clone().with("view", word)) aria-current=[is_current.then_some("true")] { (label) }
+                }
+            }
+        }
+    }
+}
+
+/// The view that the address asks for.
+pub(crate) fn asked_view(visit: &Visit) -> Result<Option<ValueView>, PageError> {
+    let views = VALUE_VIEWS.map(|(view, word, _)| (word, view));
+    let (_, view) = chosen(visit, "view", &views)?;
+    Ok(visit.query().get("view").map(|_| view))
 }
 
 fn consume_command(topic: &str, partition: i32, offset: i64) -> String {

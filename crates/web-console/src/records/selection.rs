@@ -7,6 +7,7 @@ use memchr::memmem::Finder;
 use rpc::v1;
 
 use super::decode::{self, ReadableRecord};
+use super::json::unescaped;
 use crate::address::FormFields;
 use crate::reply::PageError;
 use crate::visit::Visit;
@@ -20,11 +21,22 @@ pub(crate) struct RecordFilter {
     key: Option<String>,
     text: Option<Finder<'static>>,
     pub(crate) jq: Option<String>,
+    /// The earliest timestamp. Producers set timestamps, so older ones may follow the first record that has it.
+    pub(crate) since_ms: Option<i64>,
+    /// Whether aborted and undecided records are shown too.
+    pub(crate) shows_uncommitted: bool,
 }
 
 impl RecordFilter {
     pub(crate) fn is_search(&self) -> bool {
         self.key.is_some() || self.text.is_some() || self.jq.is_some()
+    }
+
+    pub(crate) fn isolation(&self) -> v1::IsolationLevel {
+        match self.shows_uncommitted {
+            true => v1::IsolationLevel::ReadUncommitted,
+            false => v1::IsolationLevel::ReadCommitted,
+        }
     }
 
     /// Fails unless the jq expression may run.
@@ -49,6 +61,9 @@ impl RecordFilter {
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
         if !readable.passes_jq
             || self
+                .since_ms
+                .is_some_and(|since| record.timestamp_ms() < since)
+            || self
                 .key
                 .as_ref()
                 .is_some_and(|wanted| key != Some(wanted.as_bytes()))
@@ -58,14 +73,18 @@ impl RecordFilter {
         let Some(text) = &self.text else {
             return true;
         };
-        let contains = |bytes: Option<&[u8]>| bytes.is_some_and(|bytes| text.find(bytes).is_some());
+        let has_text = |bytes: &[u8]| {
+            text.find(bytes).is_some()
+                || unescaped(bytes).is_some_and(|plain| text.find(plain.as_bytes()).is_some())
+        };
+        let contains = |bytes: Option<&[u8]>| bytes.is_some_and(has_text);
         let in_header =
             |one: &v1::Header| contains(Some(&one.key[..])) || contains(one.value.as_deref());
         contains(key) || contains(value) || record.headers.iter().any(in_header)
     }
 }
 
-/// The parameters `partition` (a number, a range `256-511`, or `all`), `key`, `text` and `jq`.
+/// The parameters `partition` (a number, a range `256-511`, or `all`), `key`, `text`, `jq` and `uncommitted`.
 pub(crate) struct RecordSelection {
     /// At least one and at most [`MERGED_MAX`].
     pub(crate) partitions: Range<i32>,
@@ -95,6 +114,8 @@ impl RecordSelection {
                     .get("jq")
                     .filter(|it| !it.trim().is_empty())
                     .map(str::to_owned),
+                since_ms: None,
+                shows_uncommitted: query.get("uncommitted").is_some(),
             },
         })
     }

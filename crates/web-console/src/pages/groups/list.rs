@@ -107,11 +107,11 @@ pub(crate) fn group_table(
         (sort_column(visit, sort, ("name", "Group"), ""))
         th scope="col" { "State" }
         (sort_column(visit, sort, ("behind", "Behind"), "n"))
-        (sort_column(visit, sort, ("records", "Records"), "n late"))
-        th.n.later scope="col" { "Since" }
-        th.n.later scope="col" { "Last hour" }
-        (sort_column(visit, sort, ("members", "Members"), "n late"))
-        th.later scope="col" { "Topics" }
+        (sort_column(visit, sort, ("records", "Records"), "n"))
+        th.n scope="col" { "Since" }
+        th.n scope="col" { "Last hour" }
+        (sort_column(visit, sort, ("members", "Members"), "n"))
+        th scope="col" { "Topics" }
     };
     let rows = html! {
         @for group in &found.groups { @if let Some(info) = &group.info { (row(group, info, visit.now)) } }
@@ -130,11 +130,11 @@ fn row(group: &v1::GroupSummary, info: &v1::GroupInfo, now: i64) -> Markup {
             th.wrap scope="row" { (name_link(links::group(&info.group), &info.group)) }
             td { (progress(group)) }
             td.n.bad[is_bad].warn[is_warning] { (known(group.lag_seconds.map(span))) }
-            td.n.late { (known(group.lag_records.map(count))) }
-            td.n.later { (behind_since(group, now)) }
-            td.later { (sparkline(&group.last_hour, tone)) }
-            td.n.late { (count(info.members.into())) }
-            td.wrap.later {
+            td.n { (known(group.lag_records.map(count))) }
+            td.n { (behind_since(group, now)) }
+            td { (sparkline(&group.last_hour, tone)) }
+            td.n { (count(info.members.into())) }
+            td.wrap {
                 @if let Some((first, others)) = group.topics.split_first() {
                     (name_link(links::topic(first), first))
                     @if !others.is_empty() { " and " (counted(others.len() as i64, "other")) }

@@ -4,14 +4,14 @@ mod commit;
 mod plan;
 
 use maud::{Markup, html};
-use readable::{count, counted};
+use readable::{count, counted, date_time};
 use rpc::v1;
 
 use self::plan::{PlannedReset, ResetSelection};
 use super::{action_heading, describe, members_to_stop, topics_of, unless_empty};
-use crate::address::{FormFields, hidden};
-use crate::links;
+use crate::address::hidden;
 use crate::parts::action::{ActionButton, action_failure};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::finding::{missing, refusal};
 use crate::parts::frame::section;
 use crate::parts::list::{page_of, table};
@@ -44,9 +44,10 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
 async fn page(visit: &Visit, notice: Markup, failure: Option<PageError>) -> PageResult {
     let group = visit.query().required("name")?;
     let found = describe(visit, group).await?;
-    let previewed = match visit.query().get("to") {
-        Some(_) => preview(visit, group, &found).await,
-        None => Ok(
+    let is_asked = visit.query().get("to").is_some() && !is_editing(visit.query());
+    let previewed = match is_asked {
+        true => preview(visit, group, &found).await,
+        false => Ok(
             html! { p.quiet { "Choose a position to see what would change." } (members_to_stop(&found)) },
         ),
     };
@@ -54,7 +55,7 @@ async fn page(visit: &Visit, notice: Markup, failure: Option<PageError>) -> Page
         (action_heading(group, "Reset offsets"))
         (notice)
         div.aside {
-            (form(visit.query(), &topics_of(&found)))
+            (form(visit, &topics_of(&found), previewed.as_ref().ok().filter(|_| is_asked)))
             div.stack {
                 @match &previewed {
                     Ok(shown) => { (shown) }
@@ -72,7 +73,8 @@ async fn page(visit: &Visit, notice: Markup, failure: Option<PageError>) -> Page
     Ok(page.refused(error).into())
 }
 
-fn form(query: &FormFields, topics: &[&str]) -> Markup {
+fn form(visit: &Visit, topics: &[&str], preview: Option<&Markup>) -> Markup {
+    let query = visit.query();
     let radio = |word: &str, text: &str| {
         let is_checked = query.text("to") == word;
         html! { label { input type="radio" name="to" value=(word) required checked[is_checked]; (text) } }
@@ -90,33 +92,32 @@ fn form(query: &FormFields, topics: &[&str]) -> Markup {
     if let Some(topic) = current.filter(|topic| !offered.contains(topic)) {
         offered.push(topic);
     }
-    html! {
-        form.panel action=(links::page("group/reset")) {
-            (hidden("name", query.text("name")))
-            fieldset.choices {
-                legend { "Resume reading" }
-                (radio("earliest", "at the oldest record"))
-                (radio("latest", "after the newest record"))
-                (with_field("time", "at a time (UTC)", "Time in UTC", "-1h"))
-                (with_field("offset", "at an offset", "Offset", ""))
-                (with_field("shift", "shifted by", "Records to shift by", "1 or -100"))
-                label {
-                    "Topic"
-                    select name="topic" {
-                        option value="" { "all" }
-                        @for topic in offered {
-                            option value=(topic) selected[current == Some(topic)] { (readable::visible(topic)) }
-                        }
+    let fields = html! {
+        (hidden("name", query.text("name")))
+        fieldset.choices {
+            legend { "Resume reading" }
+            (radio("earliest", "at the oldest record"))
+            (radio("latest", "after the newest record"))
+            (with_field("time", "at a time (UTC)", "Time in UTC", "-1h"))
+            (with_field("offset", "at an offset", "Offset", ""))
+            (with_field("shift", "shifted by", "Records to shift by", "1 or -100"))
+            label {
+                "Topic"
+                select name="topic" {
+                    option value="" { "all" }
+                    @for topic in offered {
+                        option value=(topic) selected[current == Some(topic)] { (readable::visible(topic)) }
                     }
                 }
-                label {
-                    "Partition"
-                    input.short name="partition" inputmode="numeric" placeholder="all" value=(query.text("partition"));
-                }
             }
-            p.confirm { button { "Preview" } }
+            label {
+                "Partition"
+                input.short name="partition" inputmode="numeric" placeholder="all" value=(query.text("partition"));
+            }
         }
-    }
+        p.confirm { button { "Preview" } }
+    };
+    DraftValues::InAddress.form(visit, preview, fields)
 }
 
 /// A dry run also works while the group has members, so the preview is complete and only its button is disabled.
@@ -160,8 +161,11 @@ async fn preview(
     let offsets = html! {
         (table("Offsets before and after", columns, html! { @for one in rows { (row(one)) } })) (foot)
     };
+    let effect = html! {
+        p { @if let Some(millis) = selection.time_ms() { "From " (date_time(millis)) " on. " } (plan::effect(&changes)) }
+    };
     Ok(html! {
-        (section("preview", "Preview", html! { p { (plan::effect(&changes)) } }, offsets))
+        (section("preview", "Preview", effect, offsets))
         (skipped)
         (members_to_stop(found))
         (button.render(visit))
@@ -179,8 +183,8 @@ fn row(one: &PlannedReset) -> Markup {
             } @else {
                 td.n { (count(result.offset)) }
                 td.n.warn[distance > 0] {
-                    @if distance > 0 { "skips " (count(distance)) }
-                    @else if distance < 0 { "reads " (count(-distance)) " again" }
+                    @if distance > 0 { "skips " (plan::bound(&[one])) (count(distance)) }
+                    @else if distance < 0 { "reads " (plan::bound(&[one])) (count(-distance)) " again" }
                     @else { (none()) }
                 }
             }
@@ -203,7 +207,7 @@ async fn skipped_records(visit: &Visit, one: &PlannedReset) -> Markup {
     let beside = html! {
         p {
             @if one.distance() > SKIPPED_SHOWN_MAX as i64 { "The first of " }
-            (counted(one.distance(), "record")) " in partition " (result.partition) " of " (name(&result.topic))
+            (plan::bound(&[one])) (counted(one.distance(), "record")) " in partition " (result.partition) " of " (name(&result.topic))
         }
     };
     section("skipped", "What is skipped", beside, records)

@@ -34,11 +34,11 @@ pub(super) fn partitions(
     let columns = html! {
         th scope="col" { "Partition" }
         th.n scope="col" { "Behind" }
-        th.later scope="col" { span.hidden { "Compared" } }
+        th scope="col" { span.hidden { "Compared" } }
         th.n scope="col" { "Records" }
-        th.n.late scope="col" { "Committed" }
-        th.n.late scope="col" { "End" }
-        th.later scope="col" { "Member" }
+        th.n scope="col" { "Committed" }
+        th.n scope="col" { "End" }
+        th scope="col" { "Member" }
         th scope="col" { span.hidden { "Action" } }
     };
     let full_bar_seconds = longest.max(BEHIND_SECONDS);
@@ -82,13 +82,13 @@ fn partition_row(
                 @if let Some(error) = &one.error { span.note.bad { (sentence(&error.message)) } }
             }
             td.n.warn[is_behind] { (known(one.lag_seconds.map(span))) }
-            td.later {
+            td {
                 @if let Some(seconds) = unread.and(one.lag_seconds) {
                     (bar(seconds / full_bar_seconds, tone, &format!("{} behind", span(seconds))))
                 }
             }
             td.n { (known(one.lag.map(count))) }
-            td.n.late {
+            td.n {
                 @match (one.committed, unread) {
                     (Some(committed), Some(offset)) => {
                         a href=(links::record(&one.topic, one.partition, offset)) { (count(committed)) }
@@ -97,8 +97,8 @@ fn partition_row(
                     (None, _) => { (none()) }
                 }
             }
-            td.n.late { (known(one.end.map(count))) }
-            td.wrap.later {
+            td.n { (known(one.end.map(count))) }
+            td.wrap {
                 @if one.member.is_empty() { (none()) } @else { (name(&member_label(members, &one.member))) }
             }
             td.n {
@@ -113,8 +113,8 @@ fn partition_row(
 pub(super) fn members(members: &[v1::GroupMember]) -> Markup {
     let columns = html! {
         th scope="col" { "Member" }
-        th.later scope="col" { "Client" }
-        th.late scope="col" { "Host" }
+        th scope="col" { "Client" }
+        th scope="col" { "Host" }
         th scope="col" { "Partitions" }
     };
     let rows = html! {
@@ -124,8 +124,8 @@ pub(super) fn members(members: &[v1::GroupMember]) -> Markup {
                     (name(&member.member))
                     @if !member.instance.is_empty() { span.note { "Instance " (name(&member.instance)) } }
                 }
-                td.wrap.later { (name(&member.client_id)) }
-                td.late { (name(&member.client_host)) }
+                td.wrap { (name(&member.client_id)) }
+                td { (name(&member.client_host)) }
                 td.wrap { (assignment(&member.assigned)) }
             }
         }

@@ -35,8 +35,8 @@ pub(super) fn render(page: &v1::ListQueueSummariesResponse) -> Markup {
     };
     let (uncounted, unmeasured) = (without(totals.uncounted), without(totals.unmeasured));
     let columns = html! {
-        th scope="col" { "Queue" } th.n scope="col" { "Ready" } th.n.late scope="col" { "Held" } th.n scope="col" { "Oldest" }
-        th.n.late scope="col" { "Sent/s" } th.n.late scope="col" { "Acked/s" } th.n.later scope="col" { "Last hour" }
+        th scope="col" { "Queue" } th.n scope="col" { "Ready" } th.n scope="col" { "Held" } th.n scope="col" { "Oldest" }
+        th.n scope="col" { "Sent/s" } th.n scope="col" { "Acked/s" } th.n scope="col" { "Last hour" }
     };
     let content = html! {
         div.stack {
@@ -73,11 +73,11 @@ fn row(summary: &v1::QueueSummary) -> Markup {
                 @if queue.vhost != DEFAULT_VHOST { span.note { "in " (name(&queue.vhost)) } }
             }
             td.n { (known(queue.counts.map(|it| count(it.ready)))) }
-            td.n.late { (known(queue.counts.map(|it| count(it.held)))) }
+            td.n { (known(queue.counts.map(|it| count(it.held)))) }
             td.n { (oldest(queue.counts)) }
-            td.n.late { (known(summary.rates.map(|it| rate(it.sent)))) }
-            td.n.late { (known(summary.rates.map(|it| rate(it.acknowledged())))) }
-            td.later { (sparkline(&summary.last_hour, Tone::Good)) }
+            td.n { (known(summary.rates.map(|it| rate(it.sent)))) }
+            td.n { (known(summary.rates.map(|it| rate(it.acknowledged())))) }
+            td { (sparkline(&summary.last_hour, Tone::Good)) }
         }
     }
 }

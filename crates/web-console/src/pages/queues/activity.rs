@@ -5,6 +5,7 @@ use readable::{count, moment, rate};
 use rpc::v1::{self, Operation};
 
 use super::{ShownQueue, vhost};
+use crate::address::PageAddress;
 use crate::links;
 use crate::parts::chart::{ChartLine, ChartUnit, TimeChart, chosen_span};
 use crate::parts::finding::{Tone, gaps, state};
@@ -36,6 +37,16 @@ impl ShownActivity {
             span,
             sees_connections,
         })
+    }
+
+    /// The page of a consumer's AMQP connection, if the visitor may see it.
+    pub(super) fn first_connection(&self) -> Option<PageAddress> {
+        let consumer = self
+            .found
+            .consumers
+            .first()
+            .filter(|_| self.sees_connections)?;
+        Some(links::connection(consumer.broker, consumer.connection?))
     }
 
     /// Children of `main`.
@@ -97,8 +108,8 @@ impl ShownActivity {
         let all = &self.found.consumers;
         let shown = all.get(..PAGE_SIZE as usize).unwrap_or(all);
         let columns = html! {
-            th scope="col" { "Consumer" } th.late scope="col" { "State" } th.n scope="col" { "Holds" } th.n scope="col" { "Prefetch" }
-            th.late scope="col" { "User" } th.later scope="col" { "From" } th.n.later scope="col" { "Since" }
+            th scope="col" { "Consumer" } th scope="col" { "State" } th.n scope="col" { "Holds" } th.n scope="col" { "Prefetch" }
+            th scope="col" { "User" } th scope="col" { "From" } th.n scope="col" { "Since" }
         };
         let content = html! {
             @if all.is_empty() {
@@ -138,14 +149,14 @@ impl ShownActivity {
                         ", broker " (one.broker)
                     }
                 }
-                td.late { (known(condition)) }
+                td { (known(condition)) }
                 td.n { (known(one.held.map(count))) }
                 td.n {
                     @if let Some(limit) = one.prefetch { (count(limit)) } @else if one.acknowledges { "no limit" } @else { "auto-ack" }
                 }
-                td.wrap.late { (known(self.sees_connections.then(|| name(&one.user)))) }
-                td.later { (known(self.sees_connections.then_some(&one.host))) }
-                td.n.later { (time(one.since_ms, &moment(one.since_ms, now))) }
+                td.wrap { (known(self.sees_connections.then(|| name(&one.user)))) }
+                td { (known(self.sees_connections.then_some(&one.host))) }
+                td.n { (time(one.since_ms, &moment(one.since_ms, now))) }
             }
         }
     }

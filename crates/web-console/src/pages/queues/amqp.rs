@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use readable::{format_millis, size};
+use readable::format_millis;
 use rpc::v1::{self, amqp_value::Kind};
 
 use crate::address::FormFields;
@@ -26,7 +26,13 @@ fn value_text(value: &v1::AmqpValue, chars_max: usize) -> String {
         Some(Kind::Integer(number)) => number.to_string(),
         Some(Kind::Number(number)) => number.to_string(),
         Some(Kind::Flag(flag)) => flag.to_string(),
-        Some(Kind::Binary(bytes)) => format!("({})", size(bytes.len() as i64)),
+        Some(Kind::Binary(bytes)) => {
+            let pairs = bytes
+                .iter()
+                .take(chars_max)
+                .map(|byte| format!("{byte:02x}"));
+            format!("0x{}", pairs.collect::<Vec<_>>().concat())
+        }
         Some(Kind::TimestampS(seconds)) => match i64::try_from(seconds.saturating_mul(1_000)) {
             Ok(millis) => format_millis(millis),
             Err(_) => seconds.to_string(),

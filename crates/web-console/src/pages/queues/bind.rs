@@ -10,6 +10,7 @@ use super::{describe_exchange, exchange_preview, on_exchange, vhost, vhost_comma
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, unless_allowed};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::frame::section;
 use crate::parts::list::chosen;
 use crate::parts::preview::{lines_field, text_field, word_field};
@@ -48,12 +49,12 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
     let query = visit.query();
     // A link names only one end, and the form sends both.
     let preview = match query.present("source").and(query.present("to")) {
-        Some(_) => preview(visit).await,
-        None => Ok(html! {}),
+        Some(_) if !is_editing(query) => preview(visit).await,
+        _ => Ok(html! {}),
     };
     let error = error.or(preview.as_ref().err().cloned());
     exchange_preview(visit, "Add a binding", error).around(html! {
-        form.panel.fields action=(visit.address.path()) {
+        (DraftValues::InAddress.form(visit, preview.as_ref().ok(), html! {
             @if let Some(vhost) = query.get("vhost") { (hidden("vhost", vhost)) }
             div.filters {
                 (text_field(query, "source", "From the exchange", ""))
@@ -64,7 +65,7 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
             (lines_field(query, "arguments", "Arguments, one a line, such as x-match: any", 2))
             p.quiet { "3 is a number, true a boolean, and \"3\" text." }
             p.confirm { button { "Preview" } }
-        }
+        }))
         (preview.unwrap_or_default())
     })
 }

@@ -41,7 +41,7 @@ pub(super) async fn binding_list(
     let columns = html! {
         th scope="col" { @if source.is_some() { "To" } @else { "From the exchange" } }
         th scope="col" { "Key" }
-        th.late scope="col" { "Arguments" }
+        th scope="col" { "Arguments" }
         th.n scope="col" { "Action" }
     };
     let rows = html! {
@@ -55,7 +55,7 @@ pub(super) async fn binding_list(
                     }
                 }
                 td.wrap.mono { @if binding.key.is_empty() { (none()) } @else { (name(&binding.key)) } }
-                td.wrap.mono.late { (name(&table_text(&binding.arguments, 200))) }
+                td.wrap.mono { (name(&table_text(&binding.arguments, 200))) }
                 td.n { a href=(unbind::address(vhost(visit), binding)) { "Remove" } }
             }
         }

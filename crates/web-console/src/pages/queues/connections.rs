@@ -35,8 +35,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         ..PageHeading::default()
     };
     let columns = html! {
-        th scope="col" { "From" } th scope="col" { "User" } th.late scope="col" { "Client" }
-        th.n.late scope="col" { "Broker" } th.n.later scope="col" { "Id" }
+        th scope="col" { "From" } th scope="col" { "User" } th scope="col" { "Client" }
+        th.n scope="col" { "Broker" } th.n scope="col" { "Id" }
     };
     let content = html! {
         (heading.render())
@@ -116,9 +116,9 @@ fn row(broker: i32, connection: &v1::ConnectionInfo) -> Markup {
                 span.note { (property("connection_name")) }
             }
             td.wrap { (name(&connection.user)) }
-            td.wrap.late { (property("product")) " " (property("version")) }
-            td.n.late { (broker) }
-            td.n.later { (connection.id) }
+            td.wrap { (property("product")) " " (property("version")) }
+            td.n { (broker) }
+            td.n { (connection.id) }
         }
     }
 }

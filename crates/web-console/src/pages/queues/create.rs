@@ -10,6 +10,7 @@ use crate::address::hidden;
 use crate::links;
 use crate::pages::topics::topic_info;
 use crate::parts::action::{ActionButton, unless_allowed};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::frame::section;
 use crate::parts::list::chosen;
 use crate::parts::preview::{PreviewFrame, text_field, word_field};
@@ -73,7 +74,7 @@ fn requested(visit: &Visit) -> Result<v1::CreateQueueRequest, PageError> {
 
 pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let query = visit.query();
-    let preview = match query.get("name") {
+    let preview = match query.get("name").filter(|_| !is_editing(query)) {
         Some(_) => preview(visit).await,
         None => Ok(html! {}),
     };
@@ -84,7 +85,7 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
         error: error.or(preview.as_ref().err().cloned()),
     };
     frame.around(html! {
-        form.panel.fields action=(visit.address.path()) {
+        (DraftValues::InAddress.form(visit, preview.as_ref().ok(), html! {
             @if let Some(vhost) = query.get("vhost") { (hidden("vhost", vhost)) }
             label { "Name" input.mono name="name" value=(query.text("name")) required autocomplete="off" spellcheck="false"; }
             div.filters {
@@ -93,7 +94,7 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
             }
             div.filters { @for (field, label, hint) in SETTINGS { (text_field(query, field, label, hint)) } }
             p.confirm { button { "Preview" } }
-        }
+        }))
         (preview.unwrap_or_default())
     })
 }
@@ -157,12 +158,21 @@ async fn preview(visit: &Visit) -> Result<Markup, PageError> {
 fn check(request: &v1::CreateQueueRequest) -> Result<(), PageError> {
     let (name, options) = (&request.name, request.options.as_ref());
     let lease_ms = options.and_then(|options| options.lease_ms);
+    let waits = options.map_or([None; 2], |options| {
+        [options.message_ttl_ms, options.backoff_ms]
+    });
     let problem = if name.len() > usize::from(u8::MAX) || name.contains(['\r', '\n']) {
         "a queue's name has at most 255 bytes and no line breaks"
     } else if name.starts_with("amq.") {
         "queue names that start with `amq.` are reserved; choose another"
     } else if lease_ms.is_some_and(|millis| !(100..=12 * 3_600_000).contains(&millis)) {
         "a lease lasts 100 ms to 12 hours"
+    } else if waits
+        .into_iter()
+        .flatten()
+        .any(|millis| millis > 3_650 * 86_400_000)
+    {
+        "a time to live or a backoff lasts at most 3,650 days"
     } else {
         return Ok(());
     };

@@ -12,6 +12,7 @@ use super::{exchange_preview, on_exchange, vhost, vhost_command};
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, unless_allowed};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::frame::section;
 use crate::parts::list::chosen;
 use crate::parts::preview::{lines_field, word_field};
@@ -58,13 +59,13 @@ fn requested(visit: &Visit) -> Result<v1::ExchangeInfo, PageError> {
 
 pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let query = visit.query();
-    let preview = match query.get("name") {
+    let preview = match query.get("name").filter(|_| !is_editing(query)) {
         Some(_) => preview(visit).await,
         None => Ok(html! {}),
     };
     let error = error.or(preview.as_ref().err().cloned());
     exchange_preview(visit, "Create an exchange", error).around(html! {
-        form.panel.fields action=(visit.address.path()) {
+        (DraftValues::InAddress.form(visit, preview.as_ref().ok(), html! {
             @if let Some(vhost) = query.get("vhost") { (hidden("vhost", vhost)) }
             label { "Name" input.mono name="name" value=(query.text("name")) required autocomplete="off" spellcheck="false"; }
             div.filters {
@@ -73,7 +74,7 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
             }
             (lines_field(query, "arguments", "Arguments, one a line, such as alternate-exchange: unrouted", 2))
             p.confirm { button { "Preview" } }
-        }
+        }))
         (preview.unwrap_or_default())
     })
 }

@@ -85,10 +85,11 @@ async fn of_queue(visit: &Visit) -> PageResult {
     };
     let is_all = after.is_none() && letters.len() as i64 == queue.counts.dead;
     let title = after.map_or("No dead letters", |_| "No further dead letters");
+    let list = letter_list(visit, &queue.info, letters, &actions).await;
     let content = html! {
         (heading.render())
         div {
-            @if letters.is_empty() { (empty(title, html! {})) } @else { (letter_list(visit, letters, actions)) }
+            @if letters.is_empty() { (empty(title, html! {})) } @else { (list) }
             @if !is_all { (pager(visit, "", &page.next_page_token)) }
         }
     };

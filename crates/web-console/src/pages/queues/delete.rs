@@ -1,14 +1,16 @@
 //! `/queue/delete`. A queue that was previewed as empty, unused or without dead letters is deleted only if it still is.
 
-use maud::html;
-use readable::{count, counted};
+use maud::{Markup, html};
+use readable::{ClusterPart, count, counted};
 use rpc::v1;
 
+use super::activity::ShownActivity;
 use super::{ShownQueue, queue_command, vhost};
 use crate::address::hidden;
 use crate::links;
 use crate::pages::topics::delete::reading_groups;
 use crate::parts::action::{ActionButton, check_pinned, check_typed, unless_allowed};
+use crate::parts::dependents::dependents;
 use crate::parts::text::{name, name_link};
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
@@ -30,7 +32,7 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     Ok(PageReply::done(address, notice))
 }
 
-/// `if_empty` does not cover dead letters.
+/// `if_empty` is sent only for a queue without any message, so dead letters need a pin of their own.
 fn pin(counts: &v1::MessageCounts) -> String {
     (counts.dead == 0).to_string()
 }
@@ -44,13 +46,23 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
         true => reading_groups(visit, &info.topic).await,
         false => html! {},
     };
+    let mut deleted = vec![ClusterPart::Queue {
+        vhost: &info.vhost,
+        name: &info.name,
+    }];
+    deleted.extend(owns_topic.then_some(ClusterPart::Topic(&info.topic)));
+    let affected = dependents(visit, &deleted).await;
+    let owner = match info.exclusive {
+        true => exclusive_owner(visit).await,
+        false => html! {},
+    };
     let button = ActionButton {
         label: &format!("Delete {}", info.name),
         fields: html! {
             (hidden("pinned", pin(counts)))
             @if !queue.is_stream() {
                 @if counts.consumers == 0 { (hidden("if-unused", "yes")) }
-                @if counts.ready + counts.delayed == 0 { (hidden("if-empty", "yes")) }
+                @if counts.ready + counts.delayed + counts.held + counts.dead == 0 { (hidden("if-empty", "yes")) }
             }
         },
         typed_name: Some(info.name.as_str()),
@@ -70,7 +82,7 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
                 }
                 @if counts.consumers > 0 { li.warn { "It is in use by " (counted(counts.consumers, "consumer")) "." } }
                 @if owns_topic {
-                    li.warn { "The topic " (topic) " is deleted too, with " (counted(counts.ready, "record")) "." }
+                    li.warn { "The topic " (topic) " is deleted too, with up to " (counted(counts.ready, "record")) "." }
                     (readers)
                 } @else if !info.topic.is_empty() {
                     li { "The topic " (topic) " stays, with its records." }
@@ -78,8 +90,23 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
                 @if !info.share_group.is_empty() {
                     li.warn { "The share group " (name(&info.share_group)) " loses its progress in this topic." }
                 }
+                (owner)
+                (affected)
             }
             (button.render(visit))
         }
     })
+}
+
+/// Only its owner consumes from an exclusive queue, so a consumer's connection is the owner.
+async fn exclusive_owner(visit: &Visit) -> Markup {
+    let activity = ShownActivity::load(visit).await.ok();
+    let connection = activity.and_then(|activity| activity.first_connection());
+    html! {
+        li.warn {
+            "It is exclusive to "
+            @if let Some(address) = connection { a href=(address) { "an open AMQP connection" } } @else { "an open AMQP connection" }
+            ", which loses it and the messages that it waits for there."
+        }
+    }
 }

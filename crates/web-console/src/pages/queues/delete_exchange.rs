@@ -1,13 +1,14 @@
 //! `/exchange/delete`.
 
 use maud::html;
-use readable::counted;
+use readable::{ClusterPart, counted};
 use rpc::v1::{self, Operation};
 
 use super::exchange::is_built_in;
 use super::{describe_exchange, exchange_preview, on_exchange, vhost, vhost_command};
 use crate::links;
 use crate::parts::action::{ActionButton, check_typed, unless_allowed};
+use crate::parts::dependents::dependents;
 use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
@@ -41,6 +42,14 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
     let is_delaying = found
         .exchange
         .is_some_and(|it| it.r#type == "x-delayed-message");
+    let affected = dependents(
+        visit,
+        &[ClusterPart::Exchange {
+            vhost: vhost(visit),
+            name,
+        }],
+    )
+    .await;
     exchange_preview(visit, "Delete the exchange", error).around(html! {
         div.panel.fields {
             p {
@@ -52,6 +61,7 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
                 li { "Publishing to it fails from then on. Queues keep their messages." }
                 li { "An auto-delete exchange whose last binding leads here is deleted too, with any messages that it delays." }
                 @if is_delaying { li { "The messages that it delays are lost." } }
+                (affected)
             }
             (button.render(visit))
         }

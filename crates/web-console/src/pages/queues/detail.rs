@@ -196,10 +196,10 @@ fn partitions(queue: &ShownQueue) -> Markup {
         th scope="col" { "Partition" }
         @if has_leases {
             th.n scope="col" { "Ready" }
-            th.n.late scope="col" { "Delayed" }
+            th.n scope="col" { "Delayed" }
             th.n scope="col" { "Held" }
             th.n scope="col" { "Dead" }
-            th.n.late scope="col" { "First unsettled offset" }
+            th.n scope="col" { "First unsettled offset" }
         } @else { th.n scope="col" { "Records" } }
     };
     let rows = html! {
@@ -208,10 +208,10 @@ fn partitions(queue: &ShownQueue) -> Markup {
                 th scope="row" { (one.partition) }
                 td.n { (count(counts.ready)) }
                 @if has_leases {
-                    td.n.late { (count(counts.delayed)) }
+                    td.n { (count(counts.delayed)) }
                     td.n { (count(counts.held)) }
                     td.n { (count(counts.dead)) }
-                    td.n.late {
+                    td.n {
                         @if let Some(start) = one.start_offset {
                             a href=(links::records_from(&queue.info.topic, one.partition, start)) { (count(start)) }
                         } @else { (none()) }

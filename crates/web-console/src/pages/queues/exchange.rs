@@ -193,7 +193,8 @@ fn verdict(hops: &[v1::RouteHop], is_closed: bool) -> Markup {
 }
 
 fn hop_table(vhost: &str, hops: &[v1::RouteHop]) -> Markup {
-    let columns = html! { th scope="col" { "Exchange" } th scope="col" { "To" } th.late scope="col" { "By" } };
+    let columns =
+        html! { th scope="col" { "Exchange" } th scope="col" { "To" } th scope="col" { "By" } };
     let rows = html! {
         @for hop in hops.iter().take(PAGE_SIZE as usize) {
             tr data-row {
@@ -202,7 +203,7 @@ fn hop_table(vhost: &str, hops: &[v1::RouteHop]) -> Markup {
                     (destination_link(vhost, hop.destination.as_ref()))
                     @if let Some(delay) = hop.delay_ms { span.note { "after " (millis_span(delay)) } }
                 }
-                td.wrap.late {
+                td.wrap {
                     @if hop.is_alternate { "no binding: the alternate exchange" }
                     @else if hop.key.is_empty() { "a binding without a key" }
                     @else { code { (name(&hop.key)) } }

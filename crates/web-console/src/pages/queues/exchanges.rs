@@ -29,16 +29,16 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     let columns = html! {
         th scope="col" { "Exchange" }
         th scope="col" { "Type" }
-        th.late scope="col" { "Flags" }
-        th.later scope="col" { "Arguments" }
+        th scope="col" { "Flags" }
+        th scope="col" { "Arguments" }
     };
     let rows = html! {
         @for exchange in &page.exchanges {
             tr data-row {
                 th.wrap scope="row" { (exchange_link(vhost(visit), &exchange.name)) }
                 td { (exchange.r#type) }
-                td.late { (flags(exchange)) }
-                td.wrap.mono.later { (name(&table_text(&exchange.arguments, 200))) }
+                td { (flags(exchange)) }
+                td.wrap.mono { (name(&table_text(&exchange.arguments, 200))) }
             }
         }
     };

@@ -55,17 +55,20 @@ pub(super) fn letter_id(letter: &v1::DeadLetterInfo) -> &str {
 }
 
 /// `actions` makes the buttons of the letter with an id.
-pub(super) fn letter_list(
+pub(super) async fn letter_list(
     visit: &Visit,
+    queue: &v1::QueueInfo,
     letters: &[v1::DeadLetterInfo],
-    actions: impl Fn(&str) -> Markup,
+    actions: &(dyn Fn(&str) -> Markup + Sync),
 ) -> Markup {
-    let rows = html! { @for letter in letters { (row(visit, letter, letters.len() == 1, actions(letter_id(letter)))) } };
-    message_list("Died (UTC)", "Reason", rows)
+    let rows = letters
+        .iter()
+        .map(|letter| row(letter, actions(letter_id(letter))))
+        .collect();
+    message_list(visit, queue, ["Died (UTC)", "Reason"], rows).await
 }
 
-fn row(visit: &Visit, letter: &v1::DeadLetterInfo, is_open: bool, actions: Markup) -> Markup {
-    let message = letter.message.clone().unwrap_or_default();
+pub(super) fn row(letter: &v1::DeadLetterInfo, actions: Markup) -> MessageRow {
     let (reason, explanation) = match letter.reason.as_str() {
         "rejected" => ("Rejected", "A worker rejected it."),
         "expired" => ("Expired", "Its time to live ended."),
@@ -73,16 +76,16 @@ fn row(visit: &Visit, letter: &v1::DeadLetterInfo, is_open: bool, actions: Marku
         "delivery_limit" => ("No attempt left", "Its last attempt failed."),
         other => (other, other),
     };
-    let row = MessageRow {
-        message: &message,
+    MessageRow {
+        message: letter.message.clone().unwrap_or_default(),
+        list: "dead",
         time_ms: Some(letter.died_at_ms),
         attempts: letter.attempts,
-        state: reason,
+        state: reason.to_owned(),
         about: html! {
             dt { "Reason" } dd { (explanation) }
             dt { "Died" } dd { (date_time(letter.died_at_ms)) }
         },
         actions,
-    };
-    row.render(visit, is_open)
+    }
 }

@@ -100,14 +100,14 @@ pub(super) fn queue_table(visit: &Visit, page: &v1::ListQueueSummariesResponse) 
     let columns = html! {
         (sort_column(visit, sort, ("name", "Queue"), ""))
         (sort_column(visit, sort, ("ready", "Ready"), "n"))
-        (sort_column(visit, sort, ("delayed", "Delayed"), "n later"))
-        (sort_column(visit, sort, ("held", "Held"), "n late"))
+        (sort_column(visit, sort, ("delayed", "Delayed"), "n"))
+        (sort_column(visit, sort, ("held", "Held"), "n"))
         (sort_column(visit, sort, ("dead", "Dead"), "n"))
-        (sort_column(visit, sort, ("consumers", "Consumers"), "n late"))
-        (sort_column(visit, sort, ("oldest", "Oldest"), "n late"))
-        (sort_column(visit, sort, ("sent", "Sent/s"), "n late"))
-        (sort_column(visit, sort, ("acknowledged", "Acked/s"), "n later"))
-        th.n.later scope="col" { "Last hour" }
+        (sort_column(visit, sort, ("consumers", "Consumers"), "n"))
+        (sort_column(visit, sort, ("oldest", "Oldest"), "n"))
+        (sort_column(visit, sort, ("sent", "Sent/s"), "n"))
+        (sort_column(visit, sort, ("acknowledged", "Acked/s"), "n"))
+        th.n scope="col" { "Last hour" }
     };
     html! {
         (table("Queues", columns, html! { @for queue in &page.queues { (row(queue)) } }))
@@ -141,17 +141,17 @@ fn row(summary: &v1::QueueSummary) -> Markup {
     };
     let cells = [
         ("n", number(|counts| counts.ready)),
-        ("n later", leased(|counts| counts.delayed)),
-        ("n late", leased(|counts| counts.held)),
+        ("n", leased(|counts| counts.delayed)),
+        ("n", leased(|counts| counts.held)),
         ("n", dead),
-        ("n late", consumers),
-        ("n late", age),
-        ("n late", known(summary.rates.map(|it| rate(it.sent)))),
+        ("n", consumers),
+        ("n", age),
+        ("n", known(summary.rates.map(|it| rate(it.sent)))),
         (
-            "n later",
+            "n",
             known(summary.rates.and_then(|it| it.acknowledged).map(rate)),
         ),
-        ("later", sparkline(&summary.last_hour, Tone::Good)),
+        ("", sparkline(&summary.last_hour, Tone::Good)),
     ];
     html! {
         tr data-row {

@@ -1,6 +1,6 @@
 //! `/queue/messages`: the ready, delayed or held messages. Looking changes nothing.
 
-use maud::{Markup, html};
+use maud::html;
 use readable::date_time;
 use rpc::v1::{self, MessageState};
 
@@ -14,7 +14,7 @@ use crate::visit::Visit;
 
 const MESSAGES_PER_PAGE: i32 = 20;
 
-const STATES: [(&str, MessageState); 3] = [
+pub(super) const STATES: [(&str, MessageState); 3] = [
     ("ready", MessageState::Ready),
     ("delayed", MessageState::Delayed),
     ("held", MessageState::Held),
@@ -60,33 +60,34 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         true => format!("No {shown} messages"),
         false => "No messages on this page".to_owned(),
     };
-    let rows =
-        html! { @for one in &page.messages { (row(visit, one, state, page.messages.len() == 1)) } };
+    let rows = page.messages.iter().map(|one| row(one, shown)).collect();
+    let list = message_list(visit, &queue.info, ["Sent (UTC)", "Priority"], rows).await;
     let content = html! {
         (heading.render())
         @if !queue.is_stream() { (tabs("views", "Which messages", views.map(|(view, number)| filter_tab(visit, shown, view, number)))) }
         div {
-            @if page.messages.is_empty() { (empty(&if_none, html! {})) } @else { (message_list("Sent (UTC)", "Priority", rows)) }
+            @if page.messages.is_empty() { (empty(&if_none, html! {})) } @else { (list) }
             (pager(visit, "", &page.next_page_token))
         }
     };
     Ok(ConsolePage::new(ConsoleArea::Queues, format!("Messages of {name}"), content).into())
 }
 
-fn row(visit: &Visit, peeked: &v1::PeekedMessage, state: MessageState, is_open: bool) -> Markup {
+/// `list` is a word of [`STATES`].
+pub(super) fn row(peeked: &v1::PeekedMessage, list: &'static str) -> MessageRow {
     let message = peeked.message.clone().unwrap_or_default();
-    let row = MessageRow {
-        message: &message,
+    MessageRow {
         time_ms: message.record.as_ref().and_then(|it| it.timestamp_ms),
+        message,
+        list,
         attempts: peeked.attempts,
-        state: &peeked.priority.to_string(),
+        state: peeked.priority.to_string(),
         about: html! {
             dt { "Priority" } dd { (peeked.priority) }
             @if let Some(until) = peeked.until_ms {
-                dt { @if state == MessageState::Held { "Lease ends" } @else { "Due" } } dd { (date_time(until)) }
+                dt { @if list == "held" { "Lease ends" } @else { "Due" } } dd { (date_time(until)) }
             }
         },
         actions: html! {},
-    };
-    row.render(visit, is_open)
+    }
 }

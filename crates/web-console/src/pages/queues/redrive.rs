@@ -10,7 +10,7 @@ use readable::counted;
 use rpc::v1;
 
 use super::letters::{letter_id, letter_list, read_letters};
-use super::{ShownQueue, letters_address, queue_command, vhost};
+use super::{ShownQueue, length_limit, letters_address, queue_command, vhost};
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, check_typed};
@@ -136,6 +136,7 @@ pub(crate) async fn show_redrive(visit: &Visit, error: Option<PageError>) -> Pag
         command,
         ..ActionButton::default()
     };
+    let shown = sample(visit, &queue, &letters, number).await;
     queue.preview("Redrive dead letters", error).around(html! {
         div.panel.fields {
             p {
@@ -147,9 +148,12 @@ pub(crate) async fn show_redrive(visit: &Visit, error: Option<PageError>) -> Pag
                 li { "None passes through an exchange again, so no other queue gets a copy." }
                 li { "The queue has " (counted(queue.counts.consumers, "consumer")) " now." }
             }
+            @if let Some(options) = queue.info.options.as_ref().filter(|_| number > 0) {
+                (length_limit::after_redrive(options, &queue.counts, number))
+            }
             (button.render(visit))
         }
-        (sample(visit, &queue, &letters, number))
+        (shown)
     })
 }
 
@@ -173,6 +177,7 @@ pub(crate) async fn show_delete(visit: &Visit, error: Option<PageError>) -> Page
             .then_some("The queue has no dead letters."),
         command: queue_command(visit, "dead-letters", options, &operands),
     };
+    let shown = sample(visit, &queue, &letters, number).await;
     queue.preview("Delete dead letters", error).around(html! {
         div.panel.fields {
             p {
@@ -187,12 +192,17 @@ pub(crate) async fn show_delete(visit: &Visit, error: Option<PageError>) -> Page
             }
             (button.render(visit))
         }
-        (sample(visit, &queue, &letters, number))
+        (shown)
     })
 }
 
 /// The first of `total` letters.
-fn sample(visit: &Visit, queue: &ShownQueue, letters: &[v1::DeadLetterInfo], total: i64) -> Markup {
+async fn sample(
+    visit: &Visit,
+    queue: &ShownQueue,
+    letters: &[v1::DeadLetterInfo],
+    total: i64,
+) -> Markup {
     let shown = letters.get(..SHOWN_MAX).unwrap_or(letters);
     let (others, list) = (
         total - shown.len() as i64,
@@ -201,7 +211,7 @@ fn sample(visit: &Visit, queue: &ShownQueue, letters: &[v1::DeadLetterInfo], tot
     if shown.is_empty() {
         return html! {};
     }
-    let rows = letter_list(visit, shown, |_| html! {});
+    let rows = letter_list(visit, &queue.info, shown, &|_| html! {}).await;
     html! { div { (rows) @if others > 0 { p.foot { a href=(list) { "and " (counted(others, "other")) } } } } }
 }
 

@@ -4,10 +4,11 @@ use maud::{Markup, html};
 use readable::size;
 use rpc::v1;
 
-use super::{ShownQueue, millis_span, parse_millis, queue_command, vhost};
+use super::{ShownQueue, length_limit, millis_span, parse_millis, queue_command, vhost};
 use crate::address::{FormFields, hidden};
 use crate::links;
 use crate::parts::action::{ActionButton, unless_allowed};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::frame::section;
 use crate::parts::preview::{lines_field, text_field};
 use crate::parts::text::name;
@@ -54,7 +55,7 @@ fn entry(form: &FormFields) -> Result<v1::SendEntry, PageError> {
 
 pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let (queue, form) = (ShownQueue::load(visit, "name").await?, &visit.form);
-    let preview = match form.get("step") {
+    let preview = match form.get("step").filter(|_| !is_editing(form)) {
         Some(_) => entry(form).map(|entry| preview(visit, &queue, entry)),
         None => Ok(html! {}),
     };
@@ -65,9 +66,8 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
         .as_ref()
         .is_some_and(|options| options.max_priority() > 0);
     queue.preview("Send a message", error).around(html! {
-        (preview.unwrap_or_default())
-        form.panel.fields method="post" action=(visit.address) {
-            (hidden("step", "preview"))
+        @if let Ok(preview) = &preview { (preview) }
+        (DraftValues::Posted.form(visit, preview.as_ref().ok(), html! {
             (lines_field(form, "value", "Value", 9))
             (lines_field(form, "headers", "Headers, one a line as name: value", 2))
             div.filters {
@@ -76,7 +76,7 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
                 @if has_priorities { (text_field(form, "priority", "Priority", "0")) }
             }
             p.confirm { button { "Preview" } }
-        }
+        }))
     })
 }
 
@@ -89,6 +89,8 @@ fn preview(visit: &Visit, queue: &ShownQueue, entry: v1::SendEntry) -> Markup {
         ..ActionButton::default()
     };
     let record = entry.record.unwrap_or_default();
+    let options = queue.info.options.clone().unwrap_or_default();
+    let priority = i64::from(entry.priority).min(options.max_priority());
     let content = html! {
         div.panel.fields {
             div { (value_body(record.value.as_deref())) }
@@ -97,8 +99,12 @@ fn preview(visit: &Visit, queue: &ShownQueue, entry: v1::SendEntry) -> Markup {
                 @if record.key.is_some() { dt { "Key" } dd.mono { (value_line(record.key.as_deref())) } }
                 @if !record.headers.is_empty() { dt { "Headers" } dd { (header_list(&record.headers)) } }
                 @if entry.delay_ms > 0 { dt { "Delay" } dd { (millis_span(entry.delay_ms)) } }
-                @if entry.priority > 0 { dt { "Priority" } dd { (entry.priority) } }
+                @if entry.priority > 0 {
+                    dt { "Priority" }
+                    dd { (priority) @if priority < i64::from(entry.priority) { ", the highest of this queue" } }
+                }
             }
+            (length_limit::after_send(&options, &queue.counts, record.value().len() as i64))
             @if !queue.info.topic.is_empty() {
                 p { "It is written to the topic " (name(&queue.info.topic)) ", so all readers of that topic get it." }
             }

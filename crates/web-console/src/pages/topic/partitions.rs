@@ -36,12 +36,12 @@ pub(crate) async fn show(visit: &Visit, topic: &str) -> PageResult {
         th scope="col" { "Partition" }
         th scope="col" { "Leader" }
         th scope="col" { "Replicas" }
-        th.later scope="col" { "In sync" }
-        th.n.late scope="col" { "Log start" }
-        th.n.late scope="col" title="Readers of committed records wait here for an open transaction" { "Last stable" }
+        th scope="col" { "In sync" }
+        th.n scope="col" { "Log start" }
+        th.n scope="col" title="Readers of committed records wait here for an open transaction" { "Last stable" }
         th.n scope="col" { "End" }
-        th.n.late scope="col" { "Size" }
-        th.n.later scope="col" { "Last record" }
+        th.n scope="col" { "Size" }
+        th.n scope="col" { "Last record" }
     };
     let rows = html! { @for (partition, samples) in rows { (row(&shown, partition, samples, visit.now)) } };
     let actions = html! {
@@ -101,17 +101,17 @@ fn row(
                 } @else { (state(Tone::Bad, "No leader")) }
             }
             td.wrap { (broker_ids(&partition.replicas)) (notes(partition, samples)) }
-            td.later { @if partition.in_sync.is_empty() { (none()) } @else { (broker_ids(&partition.in_sync)) } }
-            td.n.late { (known(leader.map(|leader| count(leader.log_start)))) }
-            td.n.late { (known(leader.and_then(last_stable))) }
+            td { @if partition.in_sync.is_empty() { (none()) } @else { (broker_ids(&partition.in_sync)) } }
+            td.n { (known(leader.map(|leader| count(leader.log_start)))) }
+            td.n { (known(leader.and_then(last_stable))) }
             td.n { (known(leader.map(|leader| count(leader.high_watermark)))) }
-            td.n.late {
+            td.n {
                 (known(leader.map(|leader| size(leader.bytes))))
                 @if let Some((from, bytes)) = leader.and_then(|it| it.dirty_from.zip(it.dirty_bytes)) {
                     span.note { (size(bytes)) " to compact, from offset " (count(from)) }
                 }
             }
-            td.n.later { (known(last_record)) }
+            td.n { (known(last_record)) }
         }
     }
 }

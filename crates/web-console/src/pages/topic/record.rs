@@ -2,10 +2,6 @@
 
 use std::ops::Range;
 
-use axum::body::Body;
-use axum::http::HeaderValue;
-use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
-use axum::response::Response;
 use futures_util::future::join_all;
 use maud::{Markup, html};
 use readable::{count, counted};
@@ -15,12 +11,11 @@ use crate::links;
 use crate::pages::groups::is_share_group;
 use crate::pages::overview::is_complete;
 use crate::parts::frame::PageHeading;
-use crate::parts::list::chosen;
 use crate::parts::text::name_link;
-use crate::records::decode::{ReadableRecord, decode};
+use crate::records::decode::decode;
 use crate::records::merge::{PageMerge, ReadDirection};
 use crate::records::read::{fill, record_at};
-use crate::records::row::{RowContext, ShownRecord, VALUE_VIEWS};
+use crate::records::row::{RowContext, ShownRecord, asked_view};
 use crate::records::selection::{RecordFilter, parse_position};
 use crate::records::value::{PAGE_LIMITS, ValueView};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
@@ -31,12 +26,10 @@ const GROUPS_MAX: i32 = 20;
 
 pub(crate) async fn show(visit: &Visit, topic: &str, partition: &str, offset: &str) -> PageResult {
     let (partition, offset) = parse_position(partition, offset)?;
-    let views = VALUE_VIEWS.map(|(view, word, _)| (word, view));
-    let (_, view) = chosen(visit, "view", &views)?;
-    let view = visit.query().get("view").map(|_| view);
+    let view = asked_view(visit)?;
     let slot = visit.slots.page().await?;
     let (stored, kept) = record_at(&visit.api, topic, (partition, offset)).await?;
-    let mut whole = [ReadableRecord::as_stored(partition, stored)];
+    let mut whole = [stored];
     if matches!(view, None | Some(ValueView::Tree)) {
         decode(&visit.api, topic, &mut whole, None).await?;
     }
@@ -79,7 +72,7 @@ pub(crate) async fn show(visit: &Visit, topic: &str, partition: &str, offset: &s
     Ok(ConsolePage::new(ConsoleArea::Topics, title, content).into())
 }
 
-/// The offset of the nearest record in a direction. Offsets may have gaps.
+/// The offset of the nearest committed record in a direction. Offsets may have gaps.
 async fn neighbour(
     visit: &Visit,
     topic: &str,
@@ -99,22 +92,16 @@ pub(crate) async fn download(
 ) -> PageResult {
     let (partition, offset) = parse_position(partition, offset)?;
     let _slot = visit.slots.page().await?;
-    let (record, _) = record_at(&visit.api, topic, (partition, offset)).await?;
-    let value = record
+    let (stored, _) = record_at(&visit.api, topic, (partition, offset)).await?;
+    let value = stored
+        .record
         .value
         .ok_or_else(|| PageError::not_found("this record has no value"))?;
     // The fetch has checked the topic's name, so it needs no quoting.
-    let disposition = format!("attachment; filename=\"{topic}-{partition}-{offset}.bin\"");
-    let disposition =
-        HeaderValue::try_from(disposition).unwrap_or(HeaderValue::from_static("attachment"));
-    let mut response = Response::new(Body::from(value));
-    let headers = response.headers_mut();
-    headers.insert(
-        CONTENT_TYPE,
-        HeaderValue::from_static("application/octet-stream"),
-    );
-    headers.insert(CONTENT_DISPOSITION, disposition);
-    Ok(PageReply::Raw(response))
+    Ok(PageReply::download(
+        &format!("{topic}-{partition}-{offset}"),
+        value,
+    ))
 }
 
 /// The first groups of a topic.

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use maud::{Markup, html};
-use readable::{count, counted, listed, moment, parse_utc_millis};
+use readable::{count, counted, date_time, listed, moment, parse_utc_millis};
+use rpc::v1::IsolationLevel;
 use rpc::v1::offset_query::Position;
 use tonic::Code;
 
@@ -75,12 +76,14 @@ struct RecordsPage {
     ended: String,
     /// Whether there are records on the other side of `began`.
     has_unread_behind: bool,
+    /// The offsets that the page leaves out because a transaction is open.
+    undecided: i64,
 }
 
 impl RecordsPage {
     async fn read(visit: &Visit, topic: &ShownTopic) -> Result<Self, PageError> {
         let name = topic.info.name.as_str();
-        let selection = RecordSelection::parse(visit.query(), &topic.info)?;
+        let mut selection = RecordSelection::parse(visit.query(), &topic.info)?;
         let origin = chosen(visit, "from", &ORIGINS)?.1;
         let is_at_an_end = matches!(origin, PageOrigin::Newest | PageOrigin::Oldest);
         if is_at_an_end && !visit.query().text("at").trim().is_empty() {
@@ -88,12 +91,16 @@ impl RecordsPage {
                 "to start at an offset or a time, choose that under `From`; or clear the field",
             ));
         }
+        if origin == PageOrigin::Time {
+            let time = parse_utc_millis(visit.query().text("at").trim(), visit.now);
+            selection.filter.since_ms = Some(time.map_err(PageError::invalid)?);
+        }
         let _slot = visit.slots.page().await?;
         selection.filter.check(visit).await?;
         let mut failures = BTreeMap::new();
         let (direction, mut offsets) =
             start(visit, name, &selection, origin, &mut failures).await?;
-        let ranges = read::kept_ranges(&visit.api, name, selection.partitions.clone()).await?;
+        let (ranges, undecided) = readable_ranges(visit, name, &selection).await?;
         let (unknown, back) = match direction {
             ReadDirection::Earlier => (i64::MAX, ReadDirection::Later),
             ReadDirection::Later => (0, ReadDirection::Earlier),
@@ -120,13 +127,17 @@ impl RecordsPage {
             report,
             began,
             has_unread_behind,
+            undecided,
         })
     }
 
-    /// New records can only be added to the page of the newest; the others link to it.
+    /// New records can only be added to the page of the newest committed ones; the others link to it.
     fn live_button(&self, visit: &Visit, name: &str) -> Markup {
-        if self.direction == ReadDirection::Later || self.has_unread_behind {
-            let newest = visit.here().without(&["from", "at", "before", "after"]);
+        let is_newest = self.direction == ReadDirection::Earlier && !self.has_unread_behind;
+        if !is_newest || self.selection.filter.shows_uncommitted {
+            let newest = visit
+                .here()
+                .without(&["from", "at", "before", "after", "uncommitted"]);
             return html! { a.button.scripted href={ (newest) "#live" } { "Read live" } };
         }
         let stream = links::topic_part(name, "live")
@@ -177,6 +188,17 @@ impl RecordsPage {
                 @let names = listed(failures.keys(), failures.len() as i64, 8);
                 @let action = html! { @if error.code == Code::Unavailable { a.button href=(visit.address) { "Try again" } } };
                 (finding(Tone::Warning, html! { (noun) " " (names) " could not be read." }, sentence(&error.message), action))
+            }
+            @if let Some(since) = self.selection.filter.since_ms {
+                (finding(Tone::Neutral, html! { "From " (date_time(since)) " on." }, html! { "Older records are left out." }, html! {}))
+            }
+            @if self.undecided > 0 {
+                (finding(
+                    Tone::Neutral,
+                    html! { "A transaction is open." },
+                    html! { "Until it ends, up to " (counted(self.undecided, "later record")) " cannot be read as committed." },
+                    html! { a.button href=(first_page.clone().with("uncommitted", "yes")) { "Show them too" } },
+                ))
             }
             @if let Some(failure) = &self.report.jq_failure {
                 (explained(Tone::Warning, "Records on which the jq filter fails are left out.", failure))
@@ -237,7 +259,10 @@ impl RecordsPage {
         );
         let has_more = self.merge.has_more(self.direction);
         let is_complete = !has_more && !self.has_unread_behind && self.report.failures.is_empty();
-        let is_everything = is_complete && partitions.len() == topic.info.partitions.len();
+        let is_complete = is_complete && self.undecided == 0;
+        let is_everything = is_complete
+            && self.selection.filter.since_ms.is_none()
+            && partitions.len() == topic.info.partitions.len();
         let title = match (is_everything, is_search) {
             (true, true) => "No record matches".to_owned(),
             (true, false) => "This topic has no records".to_owned(),
@@ -275,8 +300,36 @@ impl RecordsPage {
             .here()
             .without(&["before", "after"])
             .with(field, position);
+        let address = match (self.selection.filter.since_ms, direction) {
+            (Some(_), ReadDirection::Earlier) => address.without(&["at"]).with("from", "oldest"),
+            // A time such as `-1h` would move from page to page.
+            (Some(since), ReadDirection::Later) => {
+                address.with("at", readable::format_millis(since))
+            }
+            (None, _) => address,
+        };
         html! { @if exists { a.button href=(address) rel=(if is_next { "next" } else { "prev" }) { (label) } } }
     }
+}
+
+/// The offsets that the page may read in each partition, and how many others wait for an open transaction.
+async fn readable_ranges(
+    visit: &Visit,
+    name: &str,
+    selection: &RecordSelection,
+) -> Result<(Vec<Result<Range<i64>, PageError>>, i64), PageError> {
+    let (partitions, isolation) = (selection.partitions.clone(), selection.filter.isolation());
+    let latest = Position::Latest(rpc::v1::Latest {});
+    // The ends are read first, so that records which arrive in between do not count as waiting.
+    let all = IsolationLevel::ReadUncommitted;
+    let ends = read::list_offsets(&visit.api, name, partitions.clone(), latest, all).await;
+    let ranges = read::kept_ranges(&visit.api, name, partitions, isolation).await?;
+    let waiting = ends?
+        .into_iter()
+        .zip(&ranges)
+        .filter_map(|(end, kept)| Some((end.ok()?? - kept.as_ref().ok()?.end).max(0)));
+    let undecided = waiting.sum();
+    Ok((ranges, undecided))
 }
 
 /// The direction of the page, and where it begins in each partition. `None` is the partition's near end.
@@ -309,10 +362,11 @@ async fn start(
             vec![Some(offset); partitions.len()]
         }
         PageOrigin::Time => {
-            let time =
-                parse_utc_millis(query.text("at").trim(), visit.now).map_err(PageError::invalid)?;
-            let position = Position::TimestampMs(time);
-            let found = read::list_offsets(&visit.api, name, partitions.clone(), position).await?;
+            let position = Position::TimestampMs(selection.filter.since_ms.unwrap_or(0));
+            let isolation = selection.filter.isolation();
+            let found =
+                read::list_offsets(&visit.api, name, partitions.clone(), position, isolation)
+                    .await?;
             let mut offsets = Vec::new();
             for (partition, offset) in partitions.zip(found) {
                 // Without a record that late, the page begins at the partition's end.
@@ -380,6 +434,13 @@ fn filters(visit: &Visit, topic: &ShownTopic) -> Markup {
             label.grow {
                 "jq filter"
                 input.mono name="jq" value=(query.text("jq")) placeholder=".total > 100" autocapitalize="off" spellcheck="false";
+            }
+            label {
+                "Transactions"
+                select name="uncommitted" {
+                    option value="" { "Committed" }
+                    option value="yes" selected[query.get("uncommitted").is_some()] { "Also aborted and open" }
+                }
             }
             button { "Show" }
         }

@@ -53,7 +53,7 @@ fn config_table(shown: &ShownTopic, label: &str, configs: &[&v1::TopicConfig]) -
     let columns = html! {
         th scope="col" { "Config" }
         th scope="col" { "Value" }
-        th.late scope="col" { "Meaning" }
+        th scope="col" { "Meaning" }
         th scope="col" { span.hidden { "Action" } }
     };
     let change = links::topic_action("change-topic", &shown.info.name);
@@ -65,7 +65,7 @@ fn config_table(shown: &ShownTopic, label: &str, configs: &[&v1::TopicConfig]) -
                     span title=(config.value) { (in_units(&config.name, &config.value)) }
                     @if config.is_set { span.note { "Default: " (in_units(&config.name, &config.default_value)) } }
                 }
-                td.wrap.quiet.late {
+                td.wrap.quiet {
                     (with_code(&config.documentation))
                     @if !config.note.is_empty() { span.note.warn[config.is_set] { (sentence(&config.note)) } }
                 }

@@ -12,6 +12,7 @@ use crate::address::hidden;
 use crate::links;
 use crate::pages::topics::topic_info;
 use crate::parts::action::{ActionButton, unless_allowed};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::finding::{Tone, finding, refusal};
 use crate::parts::frame::{PageHeading, section};
 use crate::parts::text::name;
@@ -39,7 +40,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     if let Some(position) = visit.query().get("copy") {
         let (partition, offset) = split_position(position)?;
         let _slot = visit.slots.page().await?;
-        let (record, _) = record_at(&visit.api, topic, (partition, offset)).await?;
+        let (stored, _) = record_at(&visit.api, topic, (partition, offset)).await?;
+        let record = stored.record;
         let draft = check_size(&record).and_then(|()| {
             let draft = RecordFormFields::copy_of(&record);
             draft.ok_or_else(|| {
@@ -51,7 +53,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
             Err(error) => above = refusal("This record cannot be copied here.", &error),
         }
     }
-    Ok(form.page(visit, above).into())
+    Ok(form.page(visit, above, None).into())
 }
 
 pub(crate) async fn act(visit: &Visit) -> PageResult {
@@ -63,11 +65,14 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
         partition: visit.form.text("partition").to_owned(),
         draft: RecordFormFields::of_form(&visit.form),
     };
+    if is_editing(&visit.form) {
+        return Ok(form.page(visit, html! {}, None).into());
+    }
     let plan = match form.plan(visit).await {
         Ok(plan) => plan,
         Err(error) => {
             return Ok(form
-                .page(visit, refusal(NOT_WRITTEN, &error))
+                .page(visit, refusal(NOT_WRITTEN, &error), None)
                 .refused(Some(&error))
                 .into());
         }
@@ -88,9 +93,11 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     let preview = plan.preview(visit, form.topic).await;
     let above = html! {
         @if let Some(error) = &failure { (refusal(failure_headline(error), error)) }
-        (preview)
     };
-    Ok(form.page(visit, above).refused(failure.as_ref()).into())
+    Ok(form
+        .page(visit, above, Some(&preview))
+        .refused(failure.as_ref())
+        .into())
 }
 
 fn failure_headline(error: &PageError) -> &'static str {
@@ -150,7 +157,7 @@ impl WriteForm<'_> {
         })
     }
 
-    fn page(&self, visit: &Visit, above: Markup) -> ConsolePage {
+    fn page(&self, visit: &Visit, above: Markup, preview: Option<&Markup>) -> ConsolePage {
         let (draft, fixed_topic) = (&self.draft, visit.query().get("topic"));
         let mut trail = vec![(links::page("topics"), "Topics")];
         trail.extend(fixed_topic.map(|topic| (links::topic(topic), topic)));
@@ -163,8 +170,8 @@ impl WriteForm<'_> {
         let content = html! {
             (heading.render())
             (above)
-            form.panel.fields method="post" action=(links::page("write").with_optional("topic", fixed_topic)) {
-                (hidden("step", "preview"))
+            @if let Some(preview) = preview { (preview) }
+            (DraftValues::Posted.form(visit, preview, html! {
                 @if fixed_topic.is_none() {
                     label { "Topic" input.mono name="topic" value=(self.topic) required autocapitalize="off"; }
                 }
@@ -188,7 +195,7 @@ impl WriteForm<'_> {
                 }
                 label { "Partition" input name="partition" inputmode="numeric" value=(self.partition) placeholder="By its key"; }
                 p.confirm { button.primary[visit.form.get("step").is_none()] { "Preview" } }
-            }
+            }))
         };
         ConsolePage::new(ConsoleArea::Topics, "Write a record", content)
     }

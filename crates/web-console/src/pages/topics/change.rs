@@ -11,6 +11,7 @@ use super::{action_heading, grow, topic_info, topic_stats};
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, action_failure, check_pinned, unless_allowed};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::finding::{Tone, explained, refusal, remark};
 use crate::parts::frame::{fact, section};
 use crate::parts::preview::command_with;
@@ -86,7 +87,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
             let previewed = preview(visit, &topic, before).await;
             (
                 format!("Change {config}"),
-                form(visit, &topic, before),
+                form(visit, &topic, before, previewed.as_ref().ok()),
                 previewed,
             )
         }
@@ -94,7 +95,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
             let previewed = grow::preview(visit, &topic).await;
             (
                 "Add partitions".to_owned(),
-                grow::form(visit, &topic),
+                grow::form(visit, &topic, previewed.as_ref().ok()),
                 previewed,
             )
         }
@@ -113,7 +114,12 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
     Ok(page.refused(error).into())
 }
 
-fn form(visit: &Visit, topic: &v1::TopicInfo, config: &v1::TopicConfig) -> Markup {
+fn form(
+    visit: &Visit,
+    topic: &v1::TopicInfo,
+    config: &v1::TopicConfig,
+    preview: Option<&Markup>,
+) -> Markup {
     let examples = match config.name.as_str() {
         "retention.ms" => " You may write `12h`, `7 days` or `forever`.",
         "retention.bytes" => " You may write `500 MiB`, `10 GiB` or `unlimited`.",
@@ -121,27 +127,29 @@ fn form(visit: &Visit, topic: &v1::TopicInfo, config: &v1::TopicConfig) -> Marku
         other if other.ends_with(".bytes") => " You may write `64 KiB` or `1 GiB`.",
         _ => "",
     };
-    let value = visit.query().present("value").unwrap_or(&config.value);
+    let value = match is_reset(visit) {
+        true => config.default_value.as_str(),
+        false => visit.query().present("value").unwrap_or(&config.value),
+    };
     let address = links::topic_action("change-topic", &topic.name).with("config", &config.name);
-    html! {
-        form.panel.fields action=(address.path()) {
-            (address.query.hidden_except(&[]))
-            label {
-                (config.name) ", now " (in_units(&config.name, &config.value))
-                input.mono name="value" value=(value) autocomplete="off" autocapitalize="off" spellcheck="false"
-                    aria-describedby="meaning";
-            }
-            p #meaning .quiet { (with_code(&config.documentation)) (with_code(examples)) }
-            p.confirm {
-                button { "Preview" }
-                @if config.is_set {
-                    a href=(address.clone().with("reset", "yes")) {
-                        "Use the default, " (in_units(&config.name, &config.default_value))
-                    }
+    let fields = html! {
+        (address.query.hidden_except(&[]))
+        label {
+            (config.name) ", now " (in_units(&config.name, &config.value))
+            input.mono name="value" value=(value) autocomplete="off" autocapitalize="off" spellcheck="false"
+                aria-describedby="meaning";
+        }
+        p #meaning .quiet { (with_code(&config.documentation)) (with_code(examples)) }
+        p.confirm {
+            button { "Preview" }
+            @if config.is_set {
+                a href=(address.clone().with("reset", "yes")) {
+                    "Use the default, " (in_units(&config.name, &config.default_value))
                 }
             }
         }
-    }
+    };
+    DraftValues::InAddress.form(visit, preview, fields)
 }
 
 async fn preview(
@@ -151,6 +159,7 @@ async fn preview(
 ) -> Result<Markup, PageError> {
     let (config, value) = (before.name.as_str(), visit.query().present("value"));
     let option = match (is_reset(visit), value) {
+        _ if is_editing(visit.query()) => return Ok(html! {}),
         (true, _) => format!("--unset={config}"),
         (false, Some(value)) => format!("--config={config}={}", value.trim()),
         (false, None) => return Ok(html! {}),

@@ -10,6 +10,7 @@ use super::configs::{config_of, in_units};
 use crate::address::{FormFields, hidden};
 use crate::links;
 use crate::parts::action::{ActionButton, action_failure};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::finding::{Tone, finding, refusal, remark};
 use crate::parts::frame::{PageHeading, fact, section};
 use crate::parts::list::{PAGE_SIZE, cut_note, table};
@@ -55,8 +56,8 @@ fn validation(query: &FormFields) -> Result<v1::CreateTopicRequest, PageError> {
 
 pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let previewed = match visit.query().get("name") {
-        Some(_) => preview(visit).await,
-        None => Ok(html! {}),
+        Some(_) if !is_editing(visit.query()) => preview(visit).await,
+        _ => Ok(html! {}),
     };
     let heading = PageHeading {
         trail: vec![(links::page("topics"), "Topics")],
@@ -67,7 +68,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
     let content = html! {
         (heading.render())
         (action_failure("The topic was not created.", failure.as_ref()))
-        (form(visit.query()))
+        (form(visit, previewed.as_ref().ok()))
         @match &previewed {
             Ok(shown) => { (shown) }
             Err(error) => { @if failure.is_none() { (refusal("This topic cannot be created.", error)) } }
@@ -78,36 +79,36 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
     Ok(page.refused(error).into())
 }
 
-fn form(query: &FormFields) -> Markup {
+fn form(visit: &Visit, preview: Option<&Markup>) -> Markup {
+    let query = visit.query();
     let is_page_cache = query.text("durability") == "page-cache";
-    html! {
-        form.panel.fields action=(links::page("create-topic")) {
-            label {
-                "Name"
-                input.mono name="name" value=(query.text("name")) required maxlength="249" autocomplete="off"
-                    autocapitalize="off" spellcheck="false" aria-describedby="name-rule";
-            }
-            p #name-rule .quiet { "Letters, digits and the characters . _ -" }
-            div.filters {
-                label {
-                    "Partitions" input.short name="partitions" inputmode="numeric" value=(query.text("partitions"));
-                }
-                label { "Replicas" input.short name="replicas" inputmode="numeric" value=(query.text("replicas")); }
-                label {
-                    "Retention"
-                    input.short name="retention" value=(query.text("retention")) placeholder="7 days, forever";
-                }
-                label {
-                    "Durability"
-                    select name="durability" {
-                        option value="" { "fsync" }
-                        option value="page-cache" selected[is_page_cache] { "page-cache" }
-                    }
-                }
-            }
-            p.confirm { button { "Preview" } }
+    let fields = html! {
+        label {
+            "Name"
+            input.mono name="name" value=(query.text("name")) required maxlength="249" autocomplete="off"
+                autocapitalize="off" spellcheck="false" aria-describedby="name-rule";
         }
-    }
+        p #name-rule .quiet { "Letters, digits and the characters . _ -" }
+        div.filters {
+            label {
+                "Partitions" input.short name="partitions" inputmode="numeric" value=(query.text("partitions"));
+            }
+            label { "Replicas" input.short name="replicas" inputmode="numeric" value=(query.text("replicas")); }
+            label {
+                "Retention"
+                input.short name="retention" value=(query.text("retention")) placeholder="7 days, forever";
+            }
+            label {
+                "Durability"
+                select name="durability" {
+                    option value="" { "fsync" }
+                    option value="page-cache" selected[is_page_cache] { "page-cache" }
+                }
+            }
+        }
+        p.confirm { button { "Preview" } }
+    };
+    DraftValues::InAddress.form(visit, preview, fields)
 }
 
 async fn preview(visit: &Visit) -> Result<Markup, PageError> {

@@ -1,7 +1,7 @@
 //! `/delete-topic`: shows who uses a topic, and deletes it once its name is typed.
 
 use maud::{Markup, html};
-use readable::{age, counted, rate, size};
+use readable::{ClusterPart, age, counted, rate, size};
 use rpc::v1::{self, Operation};
 
 use super::{action_heading, topic_info, topic_stats};
@@ -11,6 +11,7 @@ use crate::pages::overview::is_complete;
 use crate::parts::action::{
     ActionButton, action_failure, check_pinned, check_typed, unless_allowed,
 };
+use crate::parts::dependents::dependents;
 use crate::parts::finding::{Tone, remark};
 use crate::parts::frame::section;
 use crate::parts::preview::command_with;
@@ -18,10 +19,8 @@ use crate::parts::text::name_link;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::{Visit, on_topic};
 
-/// The groups, and the queues, that the page names.
+/// The groups that the page names.
 const NAMED_MAX: usize = 10;
-/// The queues that are searched for windows. ListQueues asks the leader of each for its counts.
-const SEARCHED_QUEUES_MAX: i32 = 200;
 
 pub(crate) async fn act(visit: &Visit) -> PageResult {
     let topic = topic_info(visit, visit.query().required("topic")?).await?;
@@ -35,18 +34,19 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
 
 pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResult {
     let topic = visit.query().required("topic")?;
-    let (info, stats, groups, queues, [is_allowed]) = tokio::join!(
+    let deleted = [ClusterPart::Topic(topic)];
+    let (info, stats, groups, affected, [is_allowed]) = tokio::join!(
         topic_info(visit, topic),
         topic_stats(visit, topic),
         reading_groups(visit, topic),
-        windows(visit, topic),
+        dependents(visit, &deleted),
         visit.may([on_topic(Operation::Delete, topic)]),
     );
     let info = info?;
     let summary = stats.and_then(|stats| stats.topic).unwrap_or_default();
     let loss = match summary.records.zip(summary.bytes) {
         Some((records, bytes)) => format!(
-            "This deletes {} ({}).",
+            "This deletes up to {} ({}).",
             counted(records, "record"),
             size(bytes)
         ),
@@ -60,7 +60,7 @@ pub(crate) async fn show(visit: &Visit, failure: Option<PageError>) -> PageResul
         obstacle: unless_allowed(is_allowed),
         command: command_with(&["topic", "delete"], &[], &[topic]),
     };
-    let uses = html! { div.panel { ul.bullets { li { (writes(&summary, visit.now)) } (groups) (queues) } } };
+    let uses = html! { div.panel { ul.bullets { li { (writes(&summary, visit.now)) } (groups) (affected) } } };
     let content = html! {
         (action_heading(topic, &title))
         (action_failure("The topic was not deleted.", failure.as_ref()))
@@ -112,40 +112,6 @@ pub(crate) async fn reading_groups(visit: &Visit, topic: &str) -> Markup {
             li { "Some coordinators did not respond, so groups may be missing here." }
         } @else if found.groups.is_empty() {
             li { "No group " @if visit.is_cluster_closed { "that you may describe " } "reads it." }
-        }
-    }
-}
-
-/// The queues of the default vhost that take their messages from the topic.
-async fn windows(visit: &Visit, topic: &str) -> Markup {
-    let request = v1::ListQueuesRequest {
-        vhost: links::DEFAULT_VHOST.to_owned(),
-        page_size: SEARCHED_QUEUES_MAX,
-        ..v1::ListQueuesRequest::default()
-    };
-    let Ok(found) = visit.api.queue().list_queues(request).await else {
-        return html! { li { "The queues that read it could not be listed." } };
-    };
-    let found = found.into_inner();
-    let queues: Vec<_> = found
-        .queues
-        .iter()
-        .filter(|queue| queue.topic == topic)
-        .collect();
-    html! {
-        @for queue in queues.iter().take(NAMED_MAX) {
-            li {
-                "The queue " (name_link(links::queue(&queue.vhost, &queue.name), &queue.name))
-                " takes its messages from it."
-            }
-        }
-        @if queues.len() > NAMED_MAX { li { (counted((queues.len() - NAMED_MAX) as i64, "more queue")) } }
-        @if !found.next_page_token.is_empty() {
-            li { "Only the first " (counted(found.queues.len() as i64, "queue")) " of the default vhost were checked." }
-        } @else if queues.is_empty() {
-            li {
-                "No queue of the default vhost " @if visit.is_cluster_closed { "that you may describe " } "reads it."
-            }
         }
     }
 }

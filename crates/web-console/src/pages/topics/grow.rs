@@ -7,6 +7,7 @@ use rpc::v1::{self, Operation};
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, check_pinned, unless_allowed};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::finding::{Tone, remark};
 use crate::parts::frame::{fact, section};
 use crate::parts::preview::command_with;
@@ -34,21 +35,21 @@ fn pin(topic: &v1::TopicInfo) -> String {
     format!("{} {}", topic.id, topic.partitions.len())
 }
 
-pub(super) fn form(visit: &Visit, topic: &v1::TopicInfo) -> Markup {
-    html! {
-        form.panel.fields action=(links::page("change-topic")) {
-            (hidden("topic", &topic.name))
-            label {
-                "Partitions in total, now " (count(topic.partitions.len() as i64))
-                input name="partitions" inputmode="numeric" required value=(visit.query().text("partitions"));
-            }
-            p.confirm { button { "Preview" } }
+pub(super) fn form(visit: &Visit, topic: &v1::TopicInfo, preview: Option<&Markup>) -> Markup {
+    let fields = html! {
+        (hidden("topic", &topic.name))
+        label {
+            "Partitions in total, now " (count(topic.partitions.len() as i64))
+            input name="partitions" inputmode="numeric" required value=(visit.query().text("partitions"));
         }
-    }
+        p.confirm { button { "Preview" } }
+    };
+    DraftValues::InAddress.form(visit, preview, fields)
 }
 
 pub(super) async fn preview(visit: &Visit, topic: &v1::TopicInfo) -> Result<Markup, PageError> {
-    let Some(total) = visit.query().number::<i32>("partitions")? else {
+    let total = visit.query().number::<i32>("partitions")?;
+    let Some(total) = total.filter(|_| !is_editing(visit.query())) else {
         return Ok(html! {});
     };
     let (before, after) = (topic.partitions.len() as i64, i64::from(total));

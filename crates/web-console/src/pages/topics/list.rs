@@ -123,13 +123,13 @@ fn no_topics(visit: &Visit) -> Markup {
 fn topic_table(visit: &Visit, sort: &str, topics: &[v1::TopicSummary]) -> Markup {
     let columns = html! {
         (sort_column(visit, sort, ("name", "Topic"), ""))
-        (sort_column(visit, sort, ("partitions", "Partitions"), "n late"))
-        (sort_column(visit, sort, ("records", "Records"), "n late"))
+        (sort_column(visit, sort, ("partitions", "Partitions"), "n"))
+        (sort_column(visit, sort, ("records", "Records, at most"), "n"))
         (sort_column(visit, sort, ("size", "Size"), "n"))
         (sort_column(visit, sort, ("rate", "Records/s"), "n"))
-        th.n.later scope="col" { "Last hour" }
-        (sort_column(visit, sort, ("last-record", "Last record"), "n late"))
-        (sort_column(visit, sort, ("groups", "Groups"), "n later"))
+        th.n scope="col" { "Last hour" }
+        (sort_column(visit, sort, ("last-record", "Last record"), "n"))
+        (sort_column(visit, sort, ("groups", "Groups"), "n"))
     };
     table(
         "Topics",
@@ -149,13 +149,13 @@ fn row(topic: &v1::TopicSummary, now: i64) -> Markup {
                 (name_link(links::topic(&topic.name), &topic.name))
                 @if !topic.trouble.is_empty() { span.note.bad { (topic.trouble) } }
             }
-            td.n.late { (count(topic.partitions.into())) }
-            td.n.late { (known(topic.records.map(count))) }
+            td.n { (count(topic.partitions.into())) }
+            td.n { (known(topic.records.map(count))) }
             td.n { (known(topic.bytes.map(size))) }
             td.n { (known(topic.rates.map(|rates| rate(rates.written_records)))) }
-            td.later { (sparkline(&topic.last_hour, Tone::Good)) }
-            td.n.late { (last_record) }
-            td.n.later { (known(topic.groups.map(|groups| count(groups.into())))) }
+            td { (sparkline(&topic.last_hour, Tone::Good)) }
+            td.n { (last_record) }
+            td.n { (known(topic.groups.map(|groups| count(groups.into())))) }
         }
     }
 }

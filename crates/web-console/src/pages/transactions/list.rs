@@ -38,8 +38,8 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         th scope="col" { "Transactional id" }
         th scope="col" { "State" }
         th.n scope="col" { "Open for" }
-        th.n.late scope="col" { "Timeout" }
-        th.n.later scope="col" { "Since" }
+        th.n scope="col" { "Timeout" }
+        th.n scope="col" { "Since" }
     };
     let content = html! {
         (heading.render())
@@ -68,8 +68,8 @@ fn row(info: &v1::TransactionInfo, now: i64) -> Markup {
             th.wrap scope="row" { (name_link(links::transaction(&info.transactional_id), &info.transactional_id)) }
             td { (state_of(info)) }
             td.n { @if let Some(open_ms) = info.open_ms { (span_of(open_ms)) } @else { (none()) } }
-            td.n.late { (span_of(info.timeout_ms)) }
-            td.n.later { (time(info.since_ms, &moment(info.since_ms, now))) }
+            td.n { (span_of(info.timeout_ms)) }
+            td.n { (time(info.since_ms, &moment(info.since_ms, now))) }
         }
     }
 }

@@ -1,13 +1,16 @@
 //! `/transform/pause`, `resume`, `reset`, `retry` and `delete`.
 
 use maud::html;
+use readable::ClusterPart;
 use rpc::v1::TransformAction::{self, Delete, Pause, Reset, Resume, Retry};
 use rpc::v1::{self, Operation};
 
-use super::{named, on_transform, start, start_option, trail};
+use super::{named, on_transform, start, start_option, start_word, trail};
 use crate::address::hidden;
 use crate::links;
 use crate::parts::action::{ActionButton, check_typed, unless_allowed};
+use crate::parts::dependents::dependents;
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::finding::{Tone, remark};
 use crate::parts::preview::{PreviewFrame, command_with, text_field};
 use crate::reply::{ConsoleArea, PageError, PageReply, PageResult};
@@ -54,7 +57,7 @@ pub(crate) async fn act(visit: &Visit, verb: &str) -> PageResult {
         name: name.to_owned(),
         action: action.into(),
         start: (action == Reset)
-            .then(|| start(visit.query().required("start")?, visit.now))
+            .then(|| start(visit.form.required("previewed")?, visit.now))
             .transpose()?,
     };
     visit.api.transform().control_transform(request).await?;
@@ -75,13 +78,19 @@ pub(crate) async fn show(visit: &Visit, verb: &str, error: Option<PageError>) ->
     };
     let [is_allowed] = visit.may([on_transform(operation, &name)]).await;
     let (title, is_final) = (format!("{label} {name}"), matches!(action, Reset | Delete));
-    let asked = visit.query().get("start").filter(|_| action == Reset);
+    let asked = visit
+        .query()
+        .get("start")
+        .filter(|_| action == Reset && !is_editing(visit.query()));
     let (start, error) = match asked.map(|text| start(text, visit.now)).transpose() {
         Ok(start) => (start, error),
         Err(error) => (None, Some(error)),
     };
     let button = ActionButton {
-        label: &asked.map_or(title.clone(), |start| format!("{title} to {start}")),
+        label: &start.map_or(title.clone(), |start| {
+            format!("{title} to {}", start_word(start))
+        }),
+        fields: html! { @if let Some(start) = start { (hidden("previewed", start_word(start))) } },
         typed_name: is_final.then_some(&name),
         obstacle: unless_allowed(is_allowed),
         command: command_with(
@@ -89,7 +98,11 @@ pub(crate) async fn show(visit: &Visit, verb: &str, error: Option<PageError>) ->
             start.map(start_option).as_slice(),
             &[&name],
         ),
-        ..ActionButton::default()
+    };
+    let button = html! { @if action != Reset || start.is_some() { (button.render(visit)) } };
+    let affected = match action {
+        Delete => dependents(visit, &[ClusterPart::Transform(&name)]).await,
+        _ => html! {},
     };
     let frame = PreviewFrame {
         area: ConsoleArea::Topics,
@@ -100,12 +113,13 @@ pub(crate) async fn show(visit: &Visit, verb: &str, error: Option<PageError>) ->
     frame.around(html! {
         div.findings { (remark(if is_final { Tone::Warning } else { Tone::Neutral }, effect, "")) }
         @if action == Reset {
-            form.filters action=(visit.address.path()) {
+            (DraftValues::InAddress.form(visit, Some(&button), html! {
                 (hidden("name", &name))
                 (text_field(visit.query(), "start", "To earliest, latest or a time (UTC)", "-1h"))
-                button { "Preview" }
-            }
+                p.confirm { button { "Preview" } }
+            }))
         }
-        @if action != Reset || start.is_some() { (button.render(visit)) }
+        @if !affected.0.is_empty() { div.panel { ul.bullets { (affected) } } }
+        (button)
     })
 }

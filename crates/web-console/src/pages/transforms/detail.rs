@@ -45,7 +45,11 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
                 (finding(
                     Tone::Warning,
                     html! { "Some records have failed." },
-                    html! { @if info.is_retrying { "They are being retried." } @else { "Each has its reason in a header." } },
+                    html! {
+                        @if !info.is_retrying { "Each has its reason in a header." }
+                        @else if info.state == "running" { "They are being retried." }
+                        @else { "They will be retried once it runs again." }
+                    },
                     html! { a.button href=(links::topic(&info.error_topic)) { "See the errors" } @if may_alter { (button("Retry")) } },
                 ))
             }

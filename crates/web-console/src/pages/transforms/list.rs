@@ -25,24 +25,24 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
     let columns = html! {
         th scope="col" { "Transform" }
         th scope="col" { "State" }
-        th.late scope="col" { "From" }
-        th.late scope="col" { "To" }
+        th scope="col" { "From" }
+        th scope="col" { "To" }
         th.n scope="col" { "Lag" }
-        th.n.later scope="col" { "Inputs" }
-        th.n.later scope="col" { "Outputs" }
-        th.n.late scope="col" { "Errors" }
+        th.n scope="col" { "Inputs" }
+        th.n scope="col" { "Outputs" }
+        th.n scope="col" { "Errors" }
     };
     let rows = html! {
         @for (spec, info) in &found {
             tr data-row {
                 th.wrap scope="row" { (name_link(links::transform(&spec.name), &spec.name)) }
                 td { (state_of(info)) }
-                td.wrap.late { (name_link(links::topic(&info.source_topic), &spec.source)) }
-                td.wrap.late { (destinations(spec)) }
+                td.wrap { (name_link(links::topic(&info.source_topic), &spec.source)) }
+                td.wrap { (destinations(spec)) }
                 td.n { (number(info.lag)) }
-                td.n.later { (number(info.totals.map(|it| it.inputs))) }
-                td.n.later { (number(info.totals.map(|it| it.outputs))) }
-                td.n.late { (number(info.totals.map(|it| it.errors))) }
+                td.n { (number(info.totals.map(|it| it.inputs))) }
+                td.n { (number(info.totals.map(|it| it.outputs))) }
+                td.n { (number(info.totals.map(|it| it.errors))) }
             }
         }
     };

@@ -4,14 +4,15 @@ use maud::{Markup, html};
 use readable::counted;
 use rpc::v1;
 
-use super::{named, start, start_option, trail};
+use super::{named, start, start_option, start_word, trail};
 use crate::address::{FormFields, hidden};
 use crate::links;
 use crate::parts::action::ActionButton;
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::frame::section;
 use crate::parts::list::table;
 use crate::parts::preview::{PreviewFrame, command_with, lines_field, text_field, word_field};
-use crate::parts::text::{name, with_code};
+use crate::parts::text::{name, source_text, with_code};
 use crate::reply::{ConsoleArea, PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
@@ -50,6 +51,9 @@ pub(crate) async fn show_update(visit: &Visit) -> PageResult {
 }
 
 pub(crate) async fn act(visit: &Visit) -> PageResult {
+    if is_editing(&visit.form) {
+        return page(visit, &visit.form, Ok(html! {}));
+    }
     put(visit)
         .await
         .or_else(|error| page(visit, &visit.form, Err(error)))
@@ -57,14 +61,15 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
 
 async fn put(visit: &Visit) -> PageResult {
     let spec = spec_of(&visit.form)?;
+    if spec.topics.is_empty() && spec.queues.is_empty() {
+        return Err(PageError::invalid("name a topic or a queue to write to"));
+    }
+    // The preview has pinned the time, because one such as `-1h` moves.
+    let start_text = visit.form.get("previewed").or(visit.form.get("start"));
     let request = v1::PutTransformRequest {
         spec: Some(spec.clone()),
         replaces_version: visit.form.number("version")?.unwrap_or(0),
-        start: visit
-            .form
-            .get("start")
-            .map(|text| start(text, visit.now))
-            .transpose()?,
+        start: start_text.map(|text| start(text, visit.now)).transpose()?,
         dry_run: visit.form.text("step") != "confirm",
         ..Default::default()
     };
@@ -74,7 +79,7 @@ async fn put(visit: &Visit) -> PageResult {
         return page(
             visit,
             &visit.form,
-            Ok(preview(visit, command(&spec, &request), &result)),
+            Ok(preview(visit, &spec, &request, &result)),
         );
     }
     let notice = match result.version {
@@ -119,9 +124,8 @@ fn page(visit: &Visit, form: &FormFields, preview: Result<Markup, PageError>) ->
     let help = "`.` is the value; `$key`, `$headers`, `$timestamp`, `$partition` and `$offset` describe the record. Each output \
         becomes a record. Beyond jq there are `hash`, `mask(n)` and `emit({to, key, headers})`.";
     frame.around(html! {
-        (preview.unwrap_or_default())
-        form.panel.fields method="post" action=(visit.address) {
-            (hidden("step", "preview"))
+        @if let Ok(preview) = &preview { (preview) }
+        (DraftValues::Posted.form(visit, preview.as_ref().ok(), html! {
             @if updated.is_some() {
                 @for field in ["version", "name", "from", "kind", "vhost"] { (hidden(field, form.text(field))) }
             } @else {
@@ -145,19 +149,28 @@ fn page(visit: &Visit, form: &FormFields, preview: Result<Markup, PageError>) ->
                 (word_field(form, "on-error", "On error", &["topic", "pause"]))
             }
             p.confirm { button { "Preview" } }
-        }
+        }))
     })
 }
 
-fn preview(visit: &Visit, command: String, tried: &v1::PutTransformResponse) -> Markup {
+fn preview(
+    visit: &Visit,
+    spec: &v1::TransformSpec,
+    request: &v1::PutTransformRequest,
+    tried: &v1::PutTransformResponse,
+) -> Markup {
     let button = ActionButton {
         label: if tried.version == 1 {
             "Create the transform"
         } else {
             "Update the transform"
         },
-        fields: html! { (hidden("step", "confirm")) (visit.form.hidden_except(&["step"])) },
-        command,
+        fields: html! {
+            (hidden("step", "confirm"))
+            (visit.form.hidden_except(&["step", "previewed"]))
+            @if let Some(start) = request.start { (hidden("previewed", start_word(start))) }
+        },
+        command: command(spec, request),
         ..ActionButton::default()
     };
     let records = &tried.preview;
@@ -169,9 +182,18 @@ fn preview(visit: &Visit, command: String, tried: &v1::PutTransformResponse) -> 
             @else { (counted(records.len() as i64, "record")) ": " (counted(outputs, "output")) ", " (counted(errors as i64, "error")) }
         }
     };
-    let columns = html! { th.late scope="col" { "Record" } th scope="col" { "Before" } th scope="col" { "After" } };
+    let columns = html! { th scope="col" { "Record" } th scope="col" { "Before" } th scope="col" { "After" } };
     let content = html! {
         div.stack {
+            div.panel.fields {
+                dl.about {
+                    dt { "Transform" } dd { (name(&spec.name)) }
+                    dt { "From" } dd { (name(&spec.source)) }
+                    @if request.replaces_version == 0 { dt { "Start" } dd { (start_word(request.start.unwrap_or_default())) } }
+                    dt { "To" } dd { (name(&[&spec.topics[..], &spec.queues[..]].concat().join(", "))) }
+                }
+                (source_text(&spec.program))
+            }
             @if !records.is_empty() { (table("Records before and after", columns, html! { @for one in records { (row(one)) } })) }
             @for (kind, names) in [("topics", &tried.created_topics), ("queues", &tried.created_queues)] {
                 @if !names.is_empty() { p { "New " (kind) ": " (name(&names.join(", "))) } }
@@ -192,7 +214,7 @@ fn row(record: &v1::PreviewedRecord) -> Markup {
     let more = (record.output_count as usize).saturating_sub(record.outputs.len());
     html! {
         tr data-row {
-            th.late scope="row" { (record.partition) "/" (record.offset) }
+            th scope="row" { (record.partition) "/" (record.offset) }
             td.wrap { (shown(&record.key, &record.value)) }
             td.wrap {
                 @for output in &record.outputs { p { strong { (name(&output.destination)) } " " (shown(&output.key, &output.value)) } }

@@ -8,6 +8,7 @@ use rpc::v1;
 use super::{all_users, may_manage};
 use crate::links;
 use crate::parts::action::{ActionButton, unless_allowed};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::frame::section;
 use crate::parts::preview::{command_with, text_field};
 use crate::parts::text::name;
@@ -35,17 +36,17 @@ fn roles(visit: &Visit) -> Vec<String> {
 
 pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let query = visit.query();
-    let preview = match query.get("name") {
+    let preview = match query.get("name").filter(|_| !is_editing(query)) {
         Some(user) => preview(visit, user).await,
         None => Ok(html! {}),
     };
     let error = error.or(preview.as_ref().err().cloned());
     super::preview(None, "Create a user", error).around(html! {
-        form.panel.fields action=(visit.address.path()) {
+        (DraftValues::InAddress.form(visit, preview.as_ref().ok(), html! {
             label { "Name" input.mono name="name" value=(query.text("name")) required autocomplete="off" autocapitalize="off" spellcheck="false"; }
             (text_field(query, "roles", "Roles, separated by commas", "none"))
             p.confirm { button { "Preview" } }
-        }
+        }))
         (preview.unwrap_or_default())
     })
 }
@@ -62,6 +63,8 @@ async fn preview(visit: &Visit, user: &str) -> Result<Markup, PageError> {
     let button = ActionButton {
         label: &format!("Create {user}"),
         fields: html! {
+            // A password manager files the password under this name.
+            input hidden autocomplete="username" aria-label="User" value=(user);
             label {
                 "Password; leave it empty for a user that logs in only by token, JWT or certificate"
                 input type="password" name="password" autocomplete="new-password";

@@ -191,14 +191,14 @@ async fn tokens(visit: &Visit, user: &str) -> Result<Markup, PageError> {
     let when = |millis: i64| time(millis, &moment(millis, visit.now));
     let columns = html! {
         th scope="col" { "Id" }
-        th.late scope="col" { "Created" }
+        th scope="col" { "Created" }
         th scope="col" { "Expires" }
     };
     let rows = html! {
         @for token in tokens.iter().take(SHOWN_MAX) {
             tr data-row {
                 th scope="row" { code { (token.id) } span.note { @if token.is_session { "session" } @else { "token" } } }
-                td.late { (when(token.created_ms)) }
+                td { (when(token.created_ms)) }
                 td {
                     @if let Some(end) = token.expires_ms {
                         (when(end)) @if end <= visit.now { span.note.warn { "expired" } }

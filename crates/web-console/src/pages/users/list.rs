@@ -84,7 +84,7 @@ fn user_table(users: &[v1::User], tokens: Option<&[v1::Token]>) -> Markup {
     let columns = html! {
         th scope="col" { "User" }
         th scope="col" { "Roles" }
-        th.late scope="col" { "Logs in with" }
+        th scope="col" { "Logs in with" }
     };
     let rows = html! {
         @for user in users {
@@ -94,7 +94,7 @@ fn user_table(users: &[v1::User], tokens: Option<&[v1::Token]>) -> Markup {
                     @if user.roles.is_empty() { (none()) }
                     @else { (name(&listed(&user.roles, user.roles.len() as i64, 3))) }
                 }
-                td.late { (logins(user, tokens)) }
+                td { (logins(user, tokens)) }
             }
         }
     };
@@ -122,8 +122,8 @@ fn observations(mut report: v1::GetReportResponse, now: i64) -> Markup {
     let columns = html! {
         th scope="col" { "Client" }
         th scope="col" { "Observation" }
-        th.n.late scope="col" { "Times" }
-        th.n.late scope="col" { "Last" }
+        th.n scope="col" { "Times" }
+        th.n scope="col" { "Last" }
     };
     let rows = html! { @for one in findings.iter().take(OBSERVATIONS_MAX) { (observation(one, report.closed, now)) } };
     let obstacles = report.obstacles.iter().filter(|_| !report.closed).take(5);
@@ -164,8 +164,8 @@ fn observation(one: &v1::Finding, is_closed: bool, now: i64) -> Markup {
                     span.note { code { (name(&one.remedy)) } " " (copy_button("Copy", &one.remedy)) }
                 }
             }
-            td.n.late { (count(one.count)) }
-            td.n.late { (time(one.last_ms, &age(one.last_ms, now))) }
+            td.n { (count(one.count)) }
+            td.n { (time(one.last_ms, &age(one.last_ms, now))) }
         }
     }
 }

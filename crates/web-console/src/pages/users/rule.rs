@@ -9,6 +9,7 @@ use super::{is_visitor, may_manage, named_user, principal};
 use crate::address::{FormFields, PageAddress, hidden};
 use crate::links;
 use crate::parts::action::{ActionButton, unless_allowed};
+use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::finding::{Tone, remark};
 use crate::parts::frame::section;
 use crate::parts::preview::{command_with, word_field};
@@ -93,7 +94,8 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
 
 pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {
     let (user, query) = (named_user(visit).await?.name, visit.query());
-    let preview = match is_removal(visit) || query.get("operation").is_some() {
+    let is_filled = query.get("operation").is_some() && !is_editing(query);
+    let preview = match is_removal(visit) || is_filled {
         true => preview(visit, &user).await,
         false => Ok(html! {}),
     };
@@ -105,11 +107,11 @@ pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult 
     };
     super::preview(Some(user.as_str()), title, error).around(html! {
         @if !is_removal(visit) {
-            form.panel.fields action=(visit.address.path()) {
+            (DraftValues::InAddress.form(visit, preview.as_ref().ok(), html! {
                 (hidden("name", &user))
                 div.filters { (word_field(query, "effect", "Effect", &["allow", "deny"])) (access_fields(query, true)) }
                 p.confirm { button { "Preview" } }
-            }
+            }))
         }
         (preview.unwrap_or_default())
     })

@@ -263,6 +263,7 @@ mod tests {
                 error: None,
             },
             resumes_at: 0,
+            records: None,
         });
         let pinned = offsets.map(|(partition, before, after)| PinnedOffset {
             topic: "a.b".to_owned(),

@@ -7,13 +7,14 @@ use rpc::v1::reset_offsets_request::To;
 use rpc::{Reason, v1};
 
 use crate::address::FormFields;
+use crate::records::count::RecordCounter;
 use crate::reply::PageError;
 use crate::visit::Visit;
 
 /// The partitions to reset, and where to.
 pub(super) struct ResetSelection {
     to: To,
-    /// `None` selects all partitions with a committed offset.
+    /// `None` selects all partitions of the topics in which the group has a committed offset.
     topic: Option<v1::TopicPartitions>,
 }
 
@@ -22,6 +23,8 @@ pub(super) struct PlannedReset {
     pub(super) result: v1::ResetResult,
     /// Where the group would resume without the reset: its committed offset, or the log start if that is higher.
     pub(super) resumes_at: i64,
+    /// The committed records between the two offsets, if they could be counted.
+    pub(super) records: Option<i64>,
 }
 
 impl ResetSelection {
@@ -74,6 +77,14 @@ impl ResetSelection {
         Ok(Self { to, topic })
     }
 
+    /// The time as it was understood, if the position is one.
+    pub(super) fn time_ms(&self) -> Option<i64> {
+        match self.to {
+            To::TimestampMs(millis) => Some(millis),
+            _ => None,
+        }
+    }
+
     /// The options of `strand group reset-offsets`.
     pub(super) fn options(&self) -> Vec<String> {
         let topic = self.topic.iter().map(|one| match one.partitions.first() {
@@ -111,9 +122,25 @@ impl ResetSelection {
                 .get(&(result.topic.clone(), result.partition))
                 .copied();
             let resumes_at = result.before.max(start).unwrap_or(0);
-            PlannedReset { result, resumes_at }
+            PlannedReset {
+                result,
+                resumes_at,
+                records: None,
+            }
         });
-        Ok(planned.collect())
+        let mut planned: Vec<_> = planned.collect();
+        let _slot = visit.slots.page().await?;
+        let mut counter = RecordCounter::new(&visit.api);
+        for one in &mut planned {
+            if one.is_change() {
+                let (result, from) = (&one.result, one.resumes_at);
+                let between = from.min(result.offset)..from.max(result.offset);
+                one.records = counter
+                    .count(&result.topic, result.partition, between)
+                    .await;
+            }
+        }
+        Ok(planned)
     }
 
     async fn resolve(
@@ -145,9 +172,19 @@ impl PlannedReset {
         self.result.error.is_none() && self.result.before != Some(self.result.offset)
     }
 
-    /// The records skipped; negative for those read again.
+    /// The records skipped; negative for those read again. Unless they were counted, the offsets stand in as a bound.
     pub(super) fn distance(&self) -> i64 {
-        self.result.offset - self.resumes_at
+        let offsets = self.result.offset - self.resumes_at;
+        self.records
+            .map_or(offsets, |records| records * offsets.signum())
+    }
+}
+
+/// Precedes a number of records that is only a bound.
+pub(super) fn bound(changes: &[&PlannedReset]) -> &'static str {
+    match changes.iter().all(|one| one.records.is_some()) {
+        true => "",
+        false => "up to ",
     }
 }
 
@@ -167,21 +204,25 @@ fn totals(changes: &[&PlannedReset]) -> (i64, i64) {
 pub(super) fn label(changes: &[&PlannedReset]) -> String {
     match totals(changes) {
         (0, 0) => "Reset offsets".to_owned(),
-        (skipped, 0) => format!("Skip {}", counted(skipped, "record")),
-        (0, repeated) => format!("Read {} again", counted(repeated, "record")),
+        (skipped, 0) => format!("Skip {}{}", bound(changes), counted(skipped, "record")),
+        (0, repeated) => format!(
+            "Read {}{} again",
+            bound(changes),
+            counted(repeated, "record")
+        ),
         _ => format!("Reset {}", counted(changes.len() as i64, "offset")),
     }
 }
 
 /// The consequence in one sentence.
 pub(super) fn effect(changes: &[&PlannedReset]) -> String {
-    let records = |number| counted(number, "record");
+    let records = |number| format!("{}{}", bound(changes), counted(number, "record"));
     match totals(changes) {
         (0, 0) => "No record is skipped or read again.".to_owned(),
-        (skipped, 0) => format!("{} will not be read by this group.", records(skipped)),
-        (0, repeated) => format!("{} will be read again.", records(repeated)),
+        (skipped, 0) => format!("This group will not read {}.", records(skipped)),
+        (0, repeated) => format!("This group will read {} again.", records(repeated)),
         (skipped, repeated) => format!(
-            "{} will be skipped, and {} read again.",
+            "This group will skip {}, and read {} again.",
             records(skipped),
             records(repeated)
         ),
@@ -194,14 +235,16 @@ mod tests {
 
     #[test]
     fn the_button_says_what_happens_to_the_records() {
-        let planned = |resumes_at, offset| PlannedReset {
+        let planned = |resumes_at, offset, records| PlannedReset {
             result: v1::ResetResult {
                 offset,
                 ..v1::ResetResult::default()
             },
             resumes_at,
+            records,
         };
-        let (skip, repeat) = (planned(7, 8), planned(5, 2));
+        let (skip, repeat) = (planned(2, 8, Some(1)), planned(5, 2, Some(3)));
+        assert_eq!(label(&[&planned(2, 8, None)]), "Skip up to 6 records");
         assert_eq!(label(&[&skip]), "Skip 1 record");
         assert_eq!(label(&[&repeat]), "Read 3 records again");
         assert_eq!(label(&[&skip, &repeat]), "Reset 2 offsets");
