@@ -126,6 +126,27 @@ tests:
           - exp_labels: {severity: critical, namespace: n, job: strandline-brokers}
             exp_annotations: {summary: "Brokers of n that are down: 2"}
 
+  - name: outside Kubernetes the job names the cluster
+    interval: 1m
+    input_series:
+      - series: up{job="payments", instance="broker-0"}
+        values: 1x70
+      - series: strandline_brokers{job="payments", instance="broker-0"}
+        values: 2x70
+      - series: strandline_cluster_closed{job="payments", instance="broker-0"}
+        values: 0x70
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: StrandlineBrokerDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: payments}
+            exp_annotations: {summary: "Brokers of payments that are down: 1"}
+      - eval_time: 70m
+        alertname: StrandlineClusterOpen
+        exp_alerts:
+          - exp_labels: {severity: warning, job: payments}
+            exp_annotations: {summary: The cluster in payments is open}
+
   - name: no broker lives any more
     interval: 1m
     input_series:

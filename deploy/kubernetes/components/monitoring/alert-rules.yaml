@@ -22,7 +22,7 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: "Brokers of {{ $labels.namespace }} that are down: {{ $value }}"
+            summary: "Brokers of {{ or $labels.namespace $labels.job }} that are down: {{ $value }}"
             description: >-
               They have not responded for 2 minutes. Partitions stay available while a quorum of their replicas is up;
               losing another broker may stop them. `strand cluster brokers` lists them as unreachable, and
@@ -254,7 +254,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "The cluster in {{ $labels.namespace }} is open"
+            summary: "The cluster in {{ or $labels.namespace $labels.job }} is open"
             description: >-
               Any client that connects can read and delete everything. `strand security report` lists what closing would
               refuse, and `strand security close` closes the cluster.
