@@ -100,6 +100,29 @@ class Chart(unittest.TestCase):
         self.assertEqual(variables & {"STRAND_CORES", "STRAND_RACK", "STRAND_AMQP"}, {"STRAND_AMQP"})
         self.assertNotEqual(pod_of(objects)["metadata"]["annotations"], pod_of(rendered())["metadata"]["annotations"])
 
+    def test_a_value_that_is_left_empty_gives_the_defaults_or_is_refused_by_name(self):
+        needed = {"image", "replicas", "initialBrokers", "minReadySeconds", "storage", "resources", "requireTls"}
+        optional = dict.fromkeys(yaml.safe_load((CHART / "values.yaml").read_text()).keys() - needed)
+        self.assertEqual(rendered(optional | {"image": {"tag": None}, "storage": {"className": None}}), rendered())
+        self.assertEqual(rendered({"monitoring": {"enabled": True, "labels": None}}), rendered({"monitoring": {"enabled": True}}))
+        refusal = helm("template", "strandline", CHART, values=dict.fromkeys(needed)).stderr
+        self.assertEqual({name for name in needed if name not in refusal}, set())
+
+    def test_off_without_quotes_turns_a_setting_off(self):
+        page = (manifests.DEPLOY / "SETTINGS.md").read_text()
+        settings = {name: False for name in re.findall(r"^\| `(\w+)`.*\boff\b", page, re.MULTILINE)}
+        self.assertIn("console", settings)
+        found = tomllib.loads(rendered({"settings": settings})["ConfigMap", "strandline"]["data"]["strand.toml"])
+        self.assertEqual({found[name] for name in settings}, {"off"})
+
+    @manifests.needs(manifests.builder(), "neither kustomize nor kubectl is here")
+    def test_openshift_chooses_the_user(self):
+        ran = helm("template", "strandline", CHART, "--api-versions=security.openshift.io/v1")
+        (ours,) = (thing for thing in yaml.safe_load_all(ran.stdout) if thing and thing["kind"] == "StatefulSet")
+        for stateful_set in (ours, manifests.stateful_set("../check/on-openshift")):
+            context = stateful_set["spec"]["template"]["spec"]["securityContext"]
+            self.assertEqual(context.keys(), {"runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"})
+
     def test_scaling_restarts_no_pod(self):
         self.assertEqual(pod_of(rendered({"replicas": 5})), pod_of(rendered()))
 

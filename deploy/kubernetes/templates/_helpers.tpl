@@ -41,7 +41,11 @@ keep theirs. Takes (list $ PATH).
 {{/* base/strand.toml, with the values' settings in place of its own. */}}
 {{- define "strandline.settings" -}}
 {{- $text := include "strandline.file" (list . "base/strand.toml") }}
-{{- range $key, $value := merge (dict "initial_brokers" .Values.initialBrokers) .Values.settings }}
+{{- range $key, $value := merge (dict "initial_brokers" .Values.initialBrokers) (.Values.settings | default dict) }}
+{{- /* YAML reads `off` as false. */}}
+{{- if and (has $key (list "amqp" "console" "log_level" "management" "registry")) (eq (toJson $value) "false") }}
+{{- $value = "off" }}
+{{- end }}
 {{- $line := printf "%s = %s\n" $key (toRawJson $value) }}
 {{- $old := printf "(?m)^%s = .*\n" $key }}
 {{- $text = regexMatch $old $text | ternary (regexReplaceAllLiteral $old $text $line) (print $text $line) }}

@@ -1,3 +1,4 @@
+{{- /* Helm removes a value that is left empty, its default too. values.schema.json requires those that need one. */}}
 {{- if and .Release.IsInstall (lt (int .Values.replicas) (int .Values.initialBrokers)) }}
 {{- fail (printf "the cluster forms only once %d brokers run, but replicas is %d: set initialBrokers=%[2]d" (int .Values.initialBrokers) (int .Values.replicas)) }}
 {{- end }}
@@ -23,9 +24,13 @@
 
 {{- /* The checksum makes a change of a setting a rolling restart. */}}
 {{- $annotations := dict "checksum/settings" (include "strandline.settings" . | sha256sum) }}
-{{- $_ = merge $statefulSet.spec.template.metadata (dict "annotations" (merge $annotations .Values.podAnnotations) "labels" .Values.podLabels) }}
+{{- $_ = merge $statefulSet.spec.template.metadata (dict "annotations" (merge $annotations (.Values.podAnnotations | default dict)) "labels" (.Values.podLabels | default dict)) }}
 
 {{- $pod := $statefulSet.spec.template.spec }}
+{{- /* OpenShift gives each namespace a range of users and groups, and refuses a pod that names others. */}}
+{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+{{- $_ = set $pod "securityContext" (omit $pod.securityContext "runAsUser" "runAsGroup" "fsGroup") }}
+{{- end }}
 {{- if .Values.separateNodes }}
 {{- $preferred := first $pod.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution }}
 {{- $_ = set $pod.affinity "podAntiAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $preferred.podAffinityTerm)) }}
@@ -43,7 +48,7 @@
 {{- $_ = set . "secretName" (include "strandline.keySecret" $) }}
 {{- end }}
 {{- end }}
-{{- $_ = set $pod "volumes" (concat $pod.volumes .Values.extraVolumes) }}
+{{- $_ = set $pod "volumes" (concat $pod.volumes (.Values.extraVolumes | default list)) }}
 
 {{- $container := first $pod.containers }}
 {{- $_ = set $container "image" (print .Values.image.repository ":" (.Values.image.tag | default .Chart.AppVersion)) }}
@@ -54,10 +59,10 @@
 {{- $flag := "--cluster-name=$(POD_NAMESPACE)" }}
 {{- $_ = set $container "args" (append (without $container.args $flag) (print $flag "." $name)) }}
 {{- end }}
-{{- range $component, $isEnabled := dict "outside" .Values.outside.enabled "require-tls" .Values.requireTls }}
+{{- range $component, $isEnabled := dict "outside" (.Values.outside).enabled "require-tls" .Values.requireTls }}
 {{- if $isEnabled }}
 {{- $patch := $.Files.Get (printf "components/%s/stateful-set.yaml" $component) }}
-{{- $patch = replace ":3009{id}" (printf ":%d{id}" (div $.Values.outside.firstNodePort 10)) $patch | fromYaml }}
+{{- $patch = replace ":3009{id}" (printf ":%d{id}" (div ($.Values.outside).firstNodePort 10)) $patch | fromYaml }}
 {{- range $key, $items := omit (first $patch.spec.template.spec.containers) "name" }}
 {{- $_ = set $container $key (concat (get $container $key) $items) }}
 {{- end }}
@@ -65,14 +70,14 @@
 {{- end }}
 {{- range $container.env }}
 {{- if eq .name "STRAND_TLS_NAMES" }}
-{{- $_ = set . "value" (prepend $.Values.tlsNames .value | join ", ") }}
+{{- $_ = set . "value" (prepend ($.Values.tlsNames | default list) .value | join ", ") }}
 {{- end }}
 {{- /* A variable would override the config file. */}}
-{{- if hasKey $.Values.settings (trimPrefix "STRAND_" .name | lower) }}
+{{- if hasKey ($.Values.settings | default dict) (trimPrefix "STRAND_" .name | lower) }}
 {{- $_ = set $container "env" (without $container.env .) }}
 {{- end }}
 {{- end }}
-{{- $_ = set $container "env" (concat $container.env .Values.extraEnv) }}
-{{- $_ = set $container "volumeMounts" (concat $container.volumeMounts .Values.extraVolumeMounts) }}
+{{- $_ = set $container "env" (concat $container.env (.Values.extraEnv | default list)) }}
+{{- $_ = set $container "volumeMounts" (concat $container.volumeMounts (.Values.extraVolumeMounts | default list)) }}
 
 {{- include "strandline.print" (list . $statefulSet) }}
