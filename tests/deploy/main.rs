@@ -25,6 +25,9 @@ fn the_static_binary_serves_from_an_empty_read_only_root_as_a_user_without_right
     };
     let names = vec![("brokers.test".to_owned(), vec![Ipv4Addr::LOCALHOST])];
     name_server::serve(NAME_SERVER, names).expect("root may bind port 53");
+    // A lookup that tried the module would end there, because this root lacks it.
+    let with_module = "hosts: files myhostname [UNAVAIL=return] dns\n";
+    fs::write(root.path().join("etc/nsswitch.conf"), with_module).unwrap();
     let mut broker = Broker::start_as(root.plan());
     assert_is_unprivileged(broker.pid());
 

@@ -17,7 +17,10 @@ use serde_json::Value;
 /// The crates that do no I/O, or only the blocking kind.
 const WITHOUT_RUNTIME: &str = "model metadata credentials segment-log queues topology kafka-wire amqp-wire readable \
                                definitions salvage";
-const ONLY_UNSAFE_FILE: &str = "crates/segment-log/src/disk/mapping.rs";
+const UNSAFE_FILES: [&str; 2] = [
+    "crates/cli/src/name_lookup.rs",
+    "crates/segment-log/src/disk/mapping.rs",
+];
 /// The one of the tests: it takes the place of a function of the C library, so that simulations repeat themselves.
 const ONLY_UNSAFE_TEST: &str = "tests/simulation/entropy.rs";
 /// Larger than any file should be, in lines; most are under 400.
@@ -91,7 +94,7 @@ fn crates_without_input_and_output_name_neither_an_async_runtime_nor_sockets() {
 }
 
 #[test]
-fn unsafe_code_is_allowed_in_one_file() {
+fn unsafe_code_is_allowed_only_in_the_listed_files() {
     let allowing: Vec<_> = sources()
         .into_iter()
         .filter(|(_, text)| text.contains("unsafe_code") || text.contains("unsafe {"))
@@ -99,7 +102,8 @@ fn unsafe_code_is_allowed_in_one_file() {
         // Which names what it looks for.
         .filter(|path| !path.starts_with("tests/layering"))
         .collect();
-    let only = [Path::new(ONLY_UNSAFE_FILE), Path::new(ONLY_UNSAFE_TEST)];
+    let only = UNSAFE_FILES.into_iter().chain([ONLY_UNSAFE_TEST]);
+    let only: Vec<_> = only.map(Path::new).collect();
     assert_eq!(allowing, only);
 }
 

@@ -8,6 +8,8 @@ mod arguments;
 mod commands;
 mod confirm;
 mod failure;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod name_lookup;
 mod output;
 mod progress;
 mod queue_rights;
@@ -16,6 +18,7 @@ mod session;
 mod signals;
 mod stats;
 mod target;
+mod timer;
 mod waiting;
 
 use std::process::ExitCode;
@@ -31,6 +34,8 @@ pub fn run() -> ExitCode {
             .map(|it| it.to_string_lossy().into_owned());
         return server::serve_as_worker(&Vec::from_iter(limits));
     }
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    name_lookup::avoid_modules_if_static();
     match arguments::parse() {
         Ok(cli) => {
             let format = cli.global.format();

@@ -1,6 +1,6 @@
 //! Read-only file mappings, slices of them, and the SIGBUS handler.
 //!
-//! All of Strandline's `unsafe` code is here. A mapping is sound as long as the bytes under a slice are neither
+//! All of this crate's `unsafe` code is here. A mapping is sound as long as the bytes under a slice are neither
 //! truncated nor changed; the log slices only committed bytes, which guarantees both. The kernel reports an unreadable
 //! page (a bad sector, a truncated file) with SIGBUS. Ranges are read in before they are returned, which turns that
 //! into an error except in a small window. For that window, [`install_bus_error_handler`] names the file before the
