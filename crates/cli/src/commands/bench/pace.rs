@@ -66,6 +66,8 @@ impl Quota {
 pub(super) struct SendSchedule {
     next: Instant,
     interval: Duration,
+    /// When the stream last woke from waiting for its schedule.
+    woke: Instant,
 }
 
 impl SendSchedule {
@@ -75,7 +77,11 @@ impl SendSchedule {
             Duration::from_secs_f64(f64::from(records) * f64::from(streams) / rate.max(1) as f64);
         // Stagger the streams.
         let next = Instant::now() + interval.mul_f64(f64::from(stream) / f64::from(streams.max(1)));
-        Self { next, interval }
+        Self {
+            next,
+            interval,
+            woke: next,
+        }
     }
 
     /// When the next batch is due.
@@ -83,8 +89,17 @@ impl SendSchedule {
         self.next
     }
 
-    pub(super) fn advance(&mut self) {
+    /// Notes the end of a wait for the schedule. The timer ends it up to a millisecond late, which is not the broker's
+    /// latency.
+    pub(super) fn note_waking(&mut self, now: Instant) {
+        self.woke = now;
+    }
+
+    /// Moves on to the next batch, and returns the time from which this batch's latency counts.
+    pub(super) fn advance(&mut self) -> Instant {
+        let start = self.next.max(self.woke);
         self.next += self.interval;
+        start
     }
 }
 
@@ -107,5 +122,14 @@ mod tests {
         pace.advance();
         pace.advance();
         assert_eq!(pace.due() - first, Duration::from_millis(40));
+    }
+
+    #[test]
+    fn a_late_timer_adds_no_latency_and_does_not_shift_the_schedule() {
+        let mut pace = SendSchedule::new(2000, 1, 0, 1);
+        let first = pace.due();
+        pace.note_waking(first + Duration::from_micros(900));
+        let starts = [(); 3].map(|()| (pace.advance() - first).as_micros());
+        assert_eq!(starts, [900, 900, 1000]);
     }
 }

@@ -13,7 +13,7 @@ use strandline_client::{
     BatchDelivery, BatchProducer, BatchProducerSettings, CallError, Client, Delivered, NewTopic,
     OutgoingBatch, ProduceError, Reason,
 };
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
 use super::latency::BenchResult;
 use super::load::BatchShape;
@@ -25,6 +25,7 @@ use crate::failure::CliError;
 use crate::output::notice;
 use crate::progress;
 use crate::session::CliSession;
+use crate::timer::reached;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -173,25 +174,35 @@ async fn stream(
     while more || !sent.is_empty() {
         let due = pace.as_ref().map_or_else(Instant::now, SendSchedule::due);
         let due = plan.quota.until().map_or(due, |until| due.min(until));
-        tokio::select! {
+        let is_early = due > Instant::now();
+        let result = tokio::select! {
             biased;
-            result = async { Some((&mut sent.front_mut()?.delivery).await) }, if !sent.is_empty() => {
-                let first = sent.pop_front();
-                if let (Some(result), Some(first)) = (result, first) {
-                    settle(&plan, result, &first, &mut measured)?;
-                }
+            result = async { Some((&mut sent.front_mut()?.delivery).await) }, if !sent.is_empty() => result,
+            () = reached(due), if more => None,
+        };
+        if is_early && let Some(pace) = &mut pace {
+            pace.note_waking(Instant::now());
+        }
+        if let Some(result) = result {
+            if let Some(first) = sent.pop_front() {
+                settle(&plan, result, &first, &mut measured)?;
             }
-            () = sleep_until(due), if more => {
-                let records = plan.quota.take(plan.shape.records.into());
-                more = records > 0;
-                if more {
-                    let (bytes, delivery) = send(&plan, &producer, partition, records).await?;
-                    let at = pace.as_ref().map_or_else(Instant::now, SendSchedule::due);
-                    sent.push_back(PendingBenchBatch { at, records, bytes, delivery });
-                    partition = PartitionIndex::new((partition.get() + 1) % plan.partitions);
-                    pace.as_mut().map(SendSchedule::advance).unwrap_or_default();
-                }
-            }
+            continue;
+        }
+        let records = plan.quota.take(plan.shape.records.into());
+        more = records > 0;
+        if more {
+            let (bytes, delivery) = send(&plan, &producer, partition, records).await?;
+            let at = pace
+                .as_mut()
+                .map_or_else(Instant::now, SendSchedule::advance);
+            sent.push_back(PendingBenchBatch {
+                at,
+                records,
+                bytes,
+                delivery,
+            });
+            partition = PartitionIndex::new((partition.get() + 1) % plan.partitions);
         }
     }
     producer.close().await?;
