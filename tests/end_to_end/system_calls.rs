@@ -65,6 +65,22 @@ fn the_trace_would_show_an_acknowledgement_that_leaves_too_early() {
     );
 }
 
+#[test]
+fn a_broker_runs_on_a_kernel_without_statx() {
+    if !command_exists("strace") {
+        return skip("a kernel without statx", "there is no `strace`");
+    }
+    let strace = "strace -D -f -o /dev/null -e trace=statx -e inject=statx:error=ENOSYS";
+    let mut broker = Broker::start_as(Plan {
+        under: strace.split(' ').map(str::to_owned).collect(),
+        ..Plan::default()
+    });
+    broker.piped("produce old", b"one\n").ok();
+    broker.terminate();
+    broker.restart();
+    assert_eq!(broker.read("old"), "one\n");
+}
+
 /// The writes and syncs of a broker that is produced to.
 fn traced(durability: &str) -> Option<Vec<Call>> {
     let names = "pwritev,pwritev2,pwrite64,fdatasync,fsync,writev,sendto,sendmsg";

@@ -116,7 +116,7 @@ pub(super) fn copies_on_write(_root: &Path) -> bool {
 /// new id at each start although the page cache survived, which costs time but no data.
 #[cfg(target_os = "linux")]
 pub(super) fn cache_id(root: &Path) -> io::Result<Option<CacheId>> {
-    use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
+    use rustix::fs::{AtFlags, CWD, StatxFlags, major, minor, stat, statx};
     /// `STATX_MNT_ID_UNIQUE`, which rustix does not name: an id that no other mount gets (from Linux 6.8 on).
     const MOUNT_ID_UNIQUE: StatxFlags = StatxFlags::from_bits_retain(0x4000);
     /// Never set in a mount id, so the two kinds of id cannot collide.
@@ -128,10 +128,15 @@ pub(super) fn cache_id(root: &Path) -> io::Result<Option<CacheId>> {
     let Ok(boot) = u128::from_str_radix(&boot, 16) else {
         return Ok(None);
     };
-    let found = statx(CWD, root, AtFlags::empty(), MOUNT_ID_UNIQUE)?;
-    if let Some(filesystem) = filesystem_id(found.stx_dev_major, found.stx_dev_minor) {
+    let device = stat(root)?.st_dev;
+    if let Some(filesystem) = filesystem_id(major(device), minor(device)) {
         return Ok(Some(CacheId::new(boot, filesystem | IS_FILESYSTEM)));
     }
+    let found = match statx(CWD, root, AtFlags::empty(), MOUNT_ID_UNIQUE) {
+        // Linux before 4.11 lacks the call, and old container runtimes forbid it.
+        Err(rustix::io::Errno::NOSYS | rustix::io::Errno::PERM) => return Ok(None),
+        found => found?,
+    };
     // The plain mount id of older kernels is not enough: a remounted volume often gets its old id (`mnt_alloc_id` in
     // fs/namespace.c takes the lowest free one).
     let says_mount = found.stx_mask & MOUNT_ID_UNIQUE.bits() != 0;
