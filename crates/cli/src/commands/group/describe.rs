@@ -126,7 +126,7 @@ fn row(one: &GroupPartition) -> [String; 7] {
         or_dash(one.committed),
         known_number(one.end.map(|offset| offset.get())),
         known_number(one.lag),
-        known(one.lag_seconds, |seconds| format!("{seconds:.1} s")),
+        known(one.lag_seconds, readable::span),
         one.member.clone(),
     ]
 }
@@ -169,4 +169,29 @@ fn json(group: &GroupDescription) -> GroupJson<'_> {
 /// Maps an empty string to `None`.
 fn non_empty(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use model::PartitionIndex;
+    use strandline_client::TopicPartition;
+
+    use super::*;
+
+    #[test]
+    fn a_long_lag_is_shown_in_large_units() {
+        let behind = GroupPartition {
+            partition: TopicPartition {
+                topic: crate::arguments::topic_name("orders").unwrap(),
+                partition: PartitionIndex::new(0),
+            },
+            committed: None,
+            end: None,
+            lag: Some(1),
+            lag_seconds: Some(200_000.5),
+            member: String::new(),
+            problem: None,
+        };
+        assert!(row(&behind).contains(&"2 days 7 h".to_owned()));
+    }
 }
