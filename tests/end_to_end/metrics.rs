@@ -54,7 +54,7 @@ fn alert_rules_use_only_existing_metrics() {
 }
 
 #[test]
-fn every_metric_is_documented_and_every_documented_one_is_there() {
+fn every_metric_has_help_and_is_documented_and_every_documented_one_is_there() {
     let SecuredBroker {
         broker,
         files: _key,
@@ -67,6 +67,14 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     let there = &metrics(&whole) | &metrics(&single);
     let documented = file("deploy/METRICS.md");
     assert_eq!(named(&documented), there);
+
+    let both = format!("{whole}{single}");
+    let lacks_help = |name: &&str| !both.contains(&format!("# HELP {name} "));
+    let lacking: Vec<_> = there.into_iter().filter(lacks_help).collect();
+    assert!(
+        lacking.is_empty(),
+        "add to crates/server/src/metrics/help.rs: {lacking:?}"
+    );
 }
 
 #[test]

@@ -4,6 +4,7 @@
 mod broker;
 mod disk;
 mod groups;
+mod help;
 mod histograms;
 mod peers;
 mod process;
@@ -103,6 +104,7 @@ fn install() -> Result<Metrics, String> {
         others: recorder,
     };
     metrics::set_global_recorder(recording).map_err(|error| error.to_string())?;
+    help::describe_all();
     // Export rarely incremented counters as 0 from the start.
     metrics::counter!("strandline_connections_refused_total").increment(0);
     metrics::counter!("strandline_connections_evicted_total").increment(0);

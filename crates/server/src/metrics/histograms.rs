@@ -70,6 +70,9 @@ impl Histograms {
     pub(super) fn render(&self, text: &mut String) {
         for (name, by_labels) in &*self.0.lock() {
             // Writing to a string does not fail.
+            if let Some(help) = super::help::of(name) {
+                let _ = writeln!(text, "# HELP {name} {help}");
+            }
             let _ = writeln!(text, "# TYPE {name} histogram");
             for (labels, buckets) in by_labels {
                 buckets.render(text, name, labels);
