@@ -1,4 +1,4 @@
-//! Real-looking files go in line by line and come out byte for byte.
+//! Real-looking files go in line by line with `--raw`, and come out byte for byte.
 
 use strandline_tests::chance::Chance;
 use strandline_tests::harness::{Broker, LogFile, log_files};
@@ -19,6 +19,7 @@ fn produce(broker: &Broker, file: &LogFile, codec: &str) {
     let arguments = [
         "produce",
         &topic,
+        "--raw",
         "--file",
         path.to_str().unwrap(),
         "--compression",

@@ -97,7 +97,7 @@ fn logs_are_parsed_masked_and_routed_as_by_jq() {
         .chunks(1_000)
     {
         broker
-            .feed("produce logs --compression zstd", some.concat())
+            .feed("produce logs --raw --compression zstd", some.concat())
             .ok();
         for name in ["parse", "sort"] {
             broker.drained(name);

@@ -69,8 +69,8 @@ impl JwtVerifier {
     /// # Errors
     /// The file is damaged, or has no usable key or too many.
     pub fn new(keys: &[u8], settings: JwtSettings) -> Result<Self, JwtKeysError> {
-        let text = String::from_utf8_lossy(keys);
-        let text = text.trim_start_matches('\u{feff}').trim_start();
+        let text = model::text::decode_lossy(keys);
+        let text = text.trim_start();
         let keys = match text.starts_with('{') {
             true => jwks::read(text)?,
             false => pem::read(text)?,

@@ -38,13 +38,8 @@ pub(crate) async fn run(call: &ManagementCall, file: &[u8], vhost: Option<&str>)
     if vhost.is_some_and(|vhost| !(1..=VHOST_BYTES_MAX).contains(&vhost.len())) {
         return Err(ManagementError::not_found());
     }
-    let text = str::from_utf8(file).map_err(|error| error.to_string());
-    let plan = text.and_then(|text| {
-        ImportPlan::of(
-            definitions::parse(text.trim_start_matches('\u{feff}'))?,
-            vhost,
-        )
-    });
+    let text = model::text::decode(file).map_err(|error| error.to_string());
+    let plan = text.and_then(|text| ImportPlan::of(definitions::parse(&text)?, vhost));
     let mut plan = plan.map_err(|fault| {
         ManagementError::invalid(format!(
             "the body is no JSON of definitions: {fault}; nothing was imported"

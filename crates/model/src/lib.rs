@@ -21,6 +21,7 @@ pub mod position;
 mod service_topic;
 pub mod space;
 pub mod spelling;
+pub mod text;
 pub mod timestamp;
 pub mod transaction;
 pub mod vocabulary;

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use model::text::decode_lossy;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -22,7 +23,11 @@ pub(crate) struct PemBlocks {
 impl PemBlocks {
     /// Ignores other blocks and any text between blocks.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, TlsError> {
-        let text = normalize(bytes);
+        let text = normalize(&decode_lossy(bytes));
+        // The parser would skip a block that PowerShell's `>>` has appended in another encoding.
+        if text.contains("-----BEGIN ") && text.contains('\0') {
+            return Err(TlsError::MalformedPem);
+        }
         if text.contains("-----BEGIN ENCRYPTED ") || text.contains("Proc-Type: 4,ENCRYPTED") {
             return Err(TlsError::EncryptedKey);
         }
@@ -38,11 +43,9 @@ impl PemBlocks {
     }
 }
 
-/// Removes what editors and shells add: byte order marks, the zeros of UTF-16, indentation, CR. Separates the blocks of
-/// files that were concatenated without a final newline.
-fn normalize(bytes: &[u8]) -> String {
-    let ascii = bytes.iter().filter(|byte| byte.is_ascii() && **byte != 0);
-    let text: String = ascii.map(|byte| char::from(*byte)).collect();
+/// Removes the indentation and CR that editors add. Separates the blocks of files that were concatenated without a final
+/// newline.
+fn normalize(text: &str) -> String {
     let text = text.replace("-----BEGIN ", "\n-----BEGIN ");
     let lines: Vec<_> = text.lines().map(str::trim).collect();
     lines.join("\n")

@@ -74,54 +74,65 @@ pub(crate) fn check_request(
     request: &v1::PutTransformRequest,
 ) -> TransformResult<()> {
     let count = spec.topics.len() + spec.queues.len();
-    let (field, value, expected) =
-        if TopicName::new(&spec.name).is_err() || spec.name.len() > NAME_BYTES_MAX {
-            (
-                "name",
-                format!("`{:.50}`", spec.name),
-                format!("1 to {NAME_BYTES_MAX} of a-z A-Z 0-9 . _ -"),
-            )
-        } else if !(1..=DESTINATIONS_MAX).contains(&count)
-            || BTreeSet::from_iter(spec.topics.iter().chain(&spec.queues)).len() < count
-        {
-            (
-                "topics",
-                format!("{count} names"),
-                format!("1 to {DESTINATIONS_MAX} topics and queues, all with different names"),
-            )
-        } else if spec.program.len() > PROGRAM_BYTES_MAX {
-            (
-                "program",
-                format!("{} bytes long", spec.program.len()),
-                format!("at most {PROGRAM_BYTES_MAX} bytes"),
-            )
-        } else if spec.vhost.len() > usize::from(u8::MAX) {
-            (
-                "vhost",
-                format!("{} bytes long", spec.vhost.len()),
-                "at most 255 bytes".to_owned(),
-            )
-        } else if request.lanes > LANES_MAX {
-            (
-                "lanes",
-                request.lanes.to_string(),
-                format!("at most {LANES_MAX}"),
-            )
-        } else if !matches!(request.hash_key.len(), 0 | 16..=1024) {
-            (
-                "hash_key",
-                format!("{} bytes long", request.hash_key.len()),
-                "16 to 1,024 bytes".to_owned(),
-            )
-        } else if request.replaces_version > 0 && (request.lanes > 0 || request.start.is_some()) {
-            (
-                "replaces_version",
-                request.replaces_version.to_string(),
-                "0 with `lanes` or `start`; a reset moves a transform".to_owned(),
-            )
-        } else {
-            return TransformChoices::of(spec, 0).map(drop);
-        };
+    let (field, value, expected) = if TopicName::new(&spec.name).is_err()
+        || spec.name.len() > NAME_BYTES_MAX
+    {
+        (
+            "name",
+            format!("`{:.50}`", spec.name),
+            format!("1 to {NAME_BYTES_MAX} of a-z A-Z 0-9 . _ -"),
+        )
+    } else if !(1..=DESTINATIONS_MAX).contains(&count)
+        || BTreeSet::from_iter(spec.topics.iter().chain(&spec.queues)).len() < count
+    {
+        (
+            "topics",
+            format!("{count} names"),
+            format!("1 to {DESTINATIONS_MAX} topics and queues, all with different names"),
+        )
+    } else if spec.program.len() > PROGRAM_BYTES_MAX {
+        (
+            "program",
+            format!("{} bytes long", spec.program.len()),
+            format!("at most {PROGRAM_BYTES_MAX} bytes"),
+        )
+    } else if spec.program.lines().any(|line| {
+        // jq ends a comment only at a line feed.
+        let comment = line.split_once('#').unwrap_or_default().1;
+        comment.trim_end().contains('\r')
+    }) {
+        (
+            "program",
+            "text in which a comment ends in CR alone, and so hides the lines after it".to_owned(),
+            "lines that end in LF or CRLF".to_owned(),
+        )
+    } else if spec.vhost.len() > usize::from(u8::MAX) {
+        (
+            "vhost",
+            format!("{} bytes long", spec.vhost.len()),
+            "at most 255 bytes".to_owned(),
+        )
+    } else if request.lanes > LANES_MAX {
+        (
+            "lanes",
+            request.lanes.to_string(),
+            format!("at most {LANES_MAX}"),
+        )
+    } else if !matches!(request.hash_key.len(), 0 | 16..=1024) {
+        (
+            "hash_key",
+            format!("{} bytes long", request.hash_key.len()),
+            "16 to 1,024 bytes".to_owned(),
+        )
+    } else if request.replaces_version > 0 && (request.lanes > 0 || request.start.is_some()) {
+        (
+            "replaces_version",
+            request.replaces_version.to_string(),
+            "0 with `lanes` or `start`; a reset moves a transform".to_owned(),
+        )
+    } else {
+        return TransformChoices::of(spec, 0).map(drop);
+    };
     Err(InvalidField::new(field, value, expected).into())
 }
 

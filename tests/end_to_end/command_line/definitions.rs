@@ -119,10 +119,6 @@ fn a_file_reads_the_same_however_it_was_saved() {
         windows.clone().into_bytes(),
         windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         windows.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        DEFINITIONS
-            .encode_utf16()
-            .flat_map(u16::to_le_bytes)
-            .collect(),
     ] {
         std::fs::write(&path, bytes).unwrap();
         let arguments = [

@@ -1,4 +1,4 @@
-//! `strand produce`: one record per line, bytes untouched.
+//! `strand produce`: one record per line.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::Stdio;
@@ -31,7 +31,7 @@ fn assert_values(broker: &Broker, topic: &str, input: &[u8], expected: &[&[u8]])
 }
 
 #[test]
-fn a_line_feed_ends_a_record_and_nothing_else_does() {
+fn lf_or_crlf_ends_a_record_and_nothing_else_does() {
     let broker = Broker::start();
     assert_values(&broker, "plain", b"one\ntwo\n", &[b"one", b"two"]);
     assert_values(&broker, "unended", b"one\ntwo", &[b"one", b"two"]);
@@ -45,7 +45,7 @@ fn a_line_feed_ends_a_record_and_nothing_else_does() {
         &broker,
         "crlf",
         b"one\r\ntwo\r\n\r\n",
-        &[b"one\r", b"two\r", b"\r"],
+        &[b"one", b"two", b""],
     );
     assert_values(
         &broker,

@@ -3,23 +3,89 @@
 use serde_json::json;
 use strandline_tests::harness::{Broker, TIMEOUT, run};
 
+/// The text as Notepad and PowerShell save it.
+fn from_windows(text: &str) -> [Vec<u8>; 3] {
+    let file = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    [
+        file.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        file.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        file.into_bytes(),
+    ]
+}
+
 #[test]
-fn a_file_from_windows_is_kept_with_a_warning_or_converted_on_request() {
+fn a_file_from_windows_gives_the_records_of_the_clean_file_unless_it_is_raw() {
     let broker = Broker::start();
-    let file = "\u{feff}a;1\r\nb;2\r\n";
-    let utf16: Vec<u8> = file.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let read = |topic| broker.read(topic);
-    let warned = broker.piped("produce kept", file.as_bytes()).ok().stderr;
-    assert!(
-        warned.contains("--strip-bom") && warned.contains("--crlf"),
-        "{warned}"
-    );
-    assert_eq!(read("kept"), file);
-    for (option, input) in [("--strip-bom", file.as_bytes()), ("--utf16", &utf16)] {
-        let ran = broker.strand_in(&["produce", "converted", "--crlf", option], input);
-        assert_eq!(ran.ok().stderr, "");
+    let files = from_windows("änn:NULL\nbob:2\n");
+    for file in &files {
+        let produce = "produce clean -p 0 --key-separator : --null-marker NULL";
+        assert_eq!(broker.piped(produce, file).ok().stderr, "");
     }
-    assert_eq!(read("converted"), "a;1\nb;2\n".repeat(2));
+    let read = broker.typed("consume clean --from-beginning --until-end --json");
+    let records = read.ok().json_lines();
+    assert_eq!(records.len(), 2 * files.len());
+    for pair in records.chunks(2) {
+        let found = pair.iter().map(|one| json!([one["key"], one["value"]]));
+        assert!(
+            found.eq([json!(["änn", null]), json!(["bob", "2"])]),
+            "{pair:?}"
+        );
+    }
+
+    let file = "\u{feff}a\r\nb\r\n";
+    broker.piped("produce kept --raw", file.as_bytes()).ok();
+    assert_eq!(broker.read("kept"), file);
+}
+
+#[test]
+fn a_file_from_windows_gives_the_messages_of_the_clean_file() {
+    let broker = Broker::start();
+    broker.typed("queue create mail").ok();
+    broker.typed("exchange bind amq.fanout --queue mail").ok();
+    for command in ["queue send mail", "exchange publish amq.fanout"] {
+        for file in from_windows("änn\nbob\n") {
+            assert_eq!(broker.piped(command, &file).ok().stderr, "");
+        }
+    }
+    let received = broker.typed("queue receive mail --max 12 --ack").ok();
+    assert_eq!(received.text(), "änn\nbob\n".repeat(6));
+}
+
+#[test]
+fn with_a_schema_blank_lines_are_skipped_and_counted() {
+    let broker = Broker::start();
+    let add = "schema add numbers-value - --type=avro";
+    broker.piped(add, br#""int""#).ok();
+    let produce = "produce numbers -p 0 --schema";
+    let written = broker.piped(produce, b"\n1\n \t\n2\r\n\r\n\n").ok().text();
+    assert!(written.starts_with("2 records acknowledged"), "{written}");
+    let refused = broker.piped(produce, b"\n3\n\n\nfour\n").exits(4);
+    assert!(refused.stderr.contains("1 record; line 5 is"), "{refused}");
+}
+
+#[test]
+fn no_comment_hides_the_lines_of_a_program_that_end_in_cr() {
+    let broker = Broker::start();
+    broker.piped("produce numbers", b"21\n").ok();
+    let create = [
+        "transform",
+        "create",
+        "double",
+        "--from=numbers",
+        "--to=doubled",
+        "--start=earliest",
+        "--yes",
+    ];
+    let program = ". # twice\r| . * 2\r";
+    let refused = broker.strand(&[&create[..], &[program]].concat());
+    assert!(
+        refused.code != 0 && refused.stderr.contains("CR alone"),
+        "{refused}"
+    );
+    let from_file = [&create[..], &["--file=-"]].concat();
+    broker.strand_in(&from_file, program.as_bytes()).ok();
+    let read = broker.typed("consume doubled --from-beginning --max=1");
+    assert_eq!(read.ok().text(), "42\n");
 }
 
 #[test]

@@ -122,10 +122,10 @@ fn an_invalid_broker_id_is_reported() {
 #[test]
 fn a_value_that_would_be_ignored_is_refused() {
     parse_words("strand topic list --json --output json");
-    parse_words("strand queue send mail --crlf");
+    parse_words("strand queue send mail --raw");
     for words in [
         "strand topic list --json --output table",
-        "strand queue send mail hello --crlf",
+        "strand queue send mail hello --raw",
         "strand bench produce --streams 0",
         "strand bench produce --in-flight 0",
         "strand bench produce --batch-records 0",

@@ -42,13 +42,13 @@ use crate::retry::retry_transient;
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
-Each line is a record, its bytes untouched; the line feed is not part of it. An empty line is an empty record.
+Each line is a record, without its \\n or \\r\\n. An empty line is an empty record; with --schema it is skipped. Input that \
+begins with a byte order mark is read as UTF-8 or UTF-16, and written as UTF-8. No other byte changes.
 
 Examples:
   echo hello | strand produce greetings
   strand produce access-log --file access.log --compression zstd
   strand produce orders --key-separator : --header source=shop < orders.txt
-  strand produce orders --file export.csv --strip-bom --crlf       a file from Windows
   echo k1:NULL | strand produce state --key-separator : --null-marker NULL      a tombstone
   strand produce orders --schema < orders.jsonl       JSON, encoded by the subject orders-value
   tail -F app.log | strand produce app --json        one line for each acknowledged batch
@@ -154,7 +154,7 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
         None => None,
     };
     let codec = Codec::from(args.compression);
-    let splitter = LineSplitter::new(line_bytes_max(codec, limits));
+    let splitter = LineSplitter::new(line_bytes_max(codec, limits), args.text);
     let batch_bytes_max = args.batch_bytes.min(limits.topic).min(limits.message);
     if topic.as_ref().is_some_and(|topic| topic.configs.is_empty()) {
         // Without DescribeConfigs the limit is unknown: lines are batched for the default, and the broker judges longer

@@ -64,6 +64,15 @@ fn with_claim(claim: &str, value: Value) -> Result<VerifiedJwt, JwtError> {
 }
 
 #[test]
+fn keys_in_utf_16_are_read() {
+    for keys in [JWKS, PEM] {
+        let marked = format!("\u{feff}{keys}");
+        let file: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert!(JwtVerifier::new(&file, own_verifier().settings).is_ok());
+    }
+}
+
+#[test]
 fn every_algorithm_verifies_with_a_jwks_and_with_pem_as_people_save_it() {
     let windows = format!("\u{feff}{}", PEM.replace('\n', "\r\n"));
     let pasted = format!("The keys:\n  {} Regards", PEM.replace('\n', "\n  "));

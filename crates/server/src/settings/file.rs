@@ -5,6 +5,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use model::spelling::closest;
+use model::text::decode;
 
 use super::error::SettingsError;
 use super::sources::{SettingSource, SourcedText};
@@ -85,17 +86,6 @@ pub(crate) fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
     Ok(content)
 }
 
-/// Reads UTF-8, or UTF-16 with a byte order mark as PowerShell and Notepad write it.
 fn read_text(path: &Path) -> io::Result<String> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16(&units).map_err(io::Error::other)
-    };
-    match read_bounded(path)?.as_slice() {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
-            String::from_utf8(rest.to_vec()).map_err(io::Error::other)
-        }
-    }
+    decode(&read_bounded(path)?).map_err(io::Error::other)
 }

@@ -32,7 +32,9 @@ fn a_file_from_windows_is_read_and_its_paths_are_relative_to_it() {
     let path = directory.path().join("app.toml");
     let content = "\u{feff}server = 'a:1, b:2'\r\nuser = 'app'\r\npassword_file = 'secret'\r\n";
     fs::write(&path, content).unwrap();
-    fs::write(directory.path().join("secret"), "\u{feff} x \r\n").unwrap();
+    let units = "\u{feff} x \r\n".encode_utf16();
+    let secret: Vec<u8> = units.flat_map(u16::to_le_bytes).collect();
+    fs::write(directory.path().join("secret"), secret).unwrap();
     let profile = Profile::read(&path).unwrap();
     assert_eq!(profile.server, ["a:1", "b:2"]);
     assert_eq!(profile.password.unwrap().read().unwrap().expose(), " x ");

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use model::access::Secret;
+use model::text::decode;
 
 use super::ConnectError;
 
@@ -24,7 +25,7 @@ impl SecretSource {
     /// Returns the text. A file's byte order mark and final line breaks are not part of it.
     ///
     /// # Errors
-    /// Fails if the file is unreadable, empty, not UTF-8 or larger than 4 MiB.
+    /// Fails if the file is unreadable, empty, not text or larger than 4 MiB.
     pub fn read(&self) -> Result<Secret, ConnectError> {
         match self {
             Self::Text(text) => Ok(text.clone()),
@@ -83,13 +84,12 @@ fn read_secret(path: &Path) -> Result<Secret, ConnectError> {
     }
 }
 
-/// Reads a small text file, without its byte order mark.
+/// Reads a small text file.
 pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     let mut file = File::open(path)?.take(FILE_BYTES_MAX + 1);
     if file.read_to_end(&mut bytes)? as u64 > FILE_BYTES_MAX {
         return Err(io::Error::other("it is larger than 4 MiB"));
     }
-    let text = str::from_utf8(&bytes).map_err(|_| io::Error::other("it is not UTF-8 text"))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    decode(&bytes).map_err(io::Error::other)
 }

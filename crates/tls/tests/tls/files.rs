@@ -78,6 +78,19 @@ async fn files_are_read_as_editors_and_shells_save_them() {
 }
 
 #[test]
+fn a_block_in_a_second_encoding_is_not_skipped() {
+    let (files, ca) = (Files::new(), OperatorCa::new("operator"));
+    let (certificate, key) = ca.server();
+    let mut contents = format!("{key}{certificate}").into_bytes();
+    contents.extend(ca.pem.encode_utf16().flat_map(u16::to_le_bytes));
+    let settings = TlsSettings {
+        certificate: files.write("both.pem", contents),
+        ..TlsSettings::default()
+    };
+    assert!(BrokerTls::load(settings, now()).is_err());
+}
+
+#[test]
 fn an_error_names_the_file_and_the_problem_but_no_secret() {
     let (files, ca) = (Files::new(), OperatorCa::new("operator"));
     let (certificate, key) = ca.server();

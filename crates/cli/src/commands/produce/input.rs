@@ -5,11 +5,11 @@ use std::io::{self, ErrorKind, IsTerminal, Read};
 use std::path::Path;
 
 use bytes::Bytes;
+use model::text::{decode, decoding};
 use tokio::sync::mpsc;
 
-use super::text::{Recoder, TextArgs};
+use super::text::TextArgs;
 use crate::failure::{CliError, ExitKind};
-use crate::output::notice;
 
 const CHUNK_BYTES: usize = 256 << 10;
 /// Chunks read ahead.
@@ -28,15 +28,6 @@ pub(crate) struct InputReader {
 impl InputReader {
     /// Starts reading `file`, or stdin.
     pub(crate) fn open(file: Option<&Path>, text: TextArgs) -> Result<Self, CliError> {
-        Self::open_with(file, Some(text))
-    }
-
-    /// Like [`Self::open`], without conversions or warnings.
-    pub(crate) fn open_raw(file: Option<&Path>) -> Result<Self, CliError> {
-        Self::open_with(file, None)
-    }
-
-    fn open_with(file: Option<&Path>, text: Option<TextArgs>) -> Result<Self, CliError> {
         let Some(path) = file else {
             let stdin = io::stdin();
             let is_typed = stdin.is_terminal();
@@ -60,13 +51,20 @@ impl InputReader {
 
     fn read(
         source: impl Read + Send + 'static,
-        text: Option<TextArgs>,
+        text: TextArgs,
         length: Option<u64>,
         is_typed: bool,
     ) -> Self {
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
         // Not a runtime thread, because a terminal read can block indefinitely.
-        std::thread::spawn(move || read_all(source, text.map(Recoder::new), &sender));
+        std::thread::spawn(move || {
+            // A terminal sends no byte order mark, and waiting for one would hold back a short first line.
+            if text.raw || is_typed {
+                read_all(source, &sender);
+            } else {
+                read_all(decoding(source), &sender);
+            }
+        });
         Self {
             chunks,
             length,
@@ -80,12 +78,12 @@ impl InputReader {
     }
 }
 
-/// A small file, or stdin for `-`. Fails if it is empty.
+/// A small file, or stdin for `-`. Text gives the same bytes whatever its encoding and line ends, and other content is
+/// unchanged. Fails if the file is empty.
 pub(crate) async fn read_all_of(path: &Path) -> Result<Vec<u8>, CliError> {
-    let (mut input, mut bytes) = (
-        InputReader::open_raw(Some(path).filter(|it| *it != "-"))?,
-        Vec::new(),
-    );
+    let file = Some(path).filter(|it| *it != "-");
+    let mut input = InputReader::open(file, TextArgs::default())?;
+    let mut bytes = Vec::new();
     while let Some(chunk) = input.next().await {
         bytes.extend(chunk.map_err(|error| unusable(path, &error.to_string()))?);
         if bytes.len() > SMALL_BYTES_MAX {
@@ -95,16 +93,17 @@ pub(crate) async fn read_all_of(path: &Path) -> Result<Vec<u8>, CliError> {
             ));
         }
     }
-    Some(bytes)
-        .filter(|it| !it.is_empty())
-        .ok_or_else(|| unusable(path, "it is empty"))
+    match str::from_utf8(&bytes) {
+        Ok("") => Err(unusable(path, "it is empty")),
+        // The comments of jq and Protobuf end only at a line feed.
+        Ok(text) => Ok(text.replace("\r\n", "\n").replace('\r', "\n").into()),
+        Err(_) => Ok(bytes),
+    }
 }
 
-/// Like [`read_all_of`], for text. It drops a byte order mark.
+/// Like [`read_all_of`], for a file that must be text.
 pub(crate) async fn read_text(path: &Path) -> Result<String, CliError> {
-    let text = String::from_utf8(read_all_of(path).await?)
-        .map_err(|_| unusable(path, "it is not UTF-8"))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    decode(&read_all_of(path).await?).map_err(|error| unusable(path, &error.to_string()))
 }
 
 fn unusable(path: &Path, reason: &str) -> CliError {
@@ -115,28 +114,50 @@ fn unusable(path: &Path, reason: &str) -> CliError {
     )
 }
 
-fn read_all(
-    mut source: impl Read,
-    mut recoder: Option<Recoder>,
-    chunks: &mpsc::Sender<io::Result<Bytes>>,
-) {
+fn read_all(mut source: impl Read, chunks: &mpsc::Sender<io::Result<Bytes>>) {
     let mut buffer = vec![0; CHUNK_BYTES];
     loop {
-        let read = match source.read(&mut buffer) {
+        let chunk = match source.read(&mut buffer) {
+            Ok(0) => return,
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
             read => read.map(|length| buffer.get(..length).unwrap_or_default()),
         };
-        let is_end = read.as_ref().is_ok_and(|read| read.is_empty());
-        let chunk = read.and_then(|read| match &mut recoder {
-            Some(recoder) => recoder.recode(read, is_end),
-            None => Ok(read.to_vec()),
-        });
-        for warning in recoder.iter_mut().flat_map(Recoder::take_warnings) {
-            notice(&format!("warning: {warning}"));
-        }
-        let is_last = is_end || chunk.is_err();
-        if chunks.blocking_send(chunk.map(Bytes::from)).is_err() || is_last {
+        let has_failed = chunk.is_err();
+        let sent = chunks.blocking_send(chunk.map(Bytes::copy_from_slice));
+        if sent.is_err() || has_failed {
             return;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn read_back(bytes: &[u8]) -> Vec<u8> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), bytes).unwrap();
+        read_all_of(file.path()).await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_program_or_a_key_is_the_same_however_it_was_saved() {
+        let clean = "# no cards\ndel(.card)\n";
+        let windows = format!("\u{feff}{}", clean.replace('\n', "\r\n"));
+        let files: [Vec<u8>; 4] = [
+            clean.into(),
+            clean.replace('\n', "\r").into(),
+            windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            windows.into(),
+        ];
+        for file in files {
+            assert_eq!(read_back(&file).await, clean.as_bytes(), "{file:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_binary_key_is_unchanged() {
+        let key = b"\x80\r\n\0\r";
+        assert_eq!(read_back(key).await, key);
     }
 }

@@ -1,5 +1,6 @@
 //! Writes lines as records: splits the input, fills and sends batches, and collects the results.
 
+use std::collections::VecDeque;
 use std::io;
 use std::num::NonZeroU32;
 use std::pin::{Pin, pin};
@@ -22,6 +23,7 @@ use super::tally::Tally;
 use crate::failure::{CliError, ExitKind};
 use crate::output::notice;
 use crate::session::CliSession;
+use crate::timer::reached;
 
 /// Batch size limits, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -109,12 +111,12 @@ impl LineProducer<'_> {
                     }
                     None => {
                         if let Some(line) = splitter.finish() {
-                            self.take_lines(vec![self.shape.take_apart(line)]).await?;
+                            self.take_lines(vec![line]).await?;
                         }
                         break;
                     }
                 },
-                () = sleep_until(flush_at), if !self.batches.is_empty() => self.flush().await?,
+                () = reached(flush_at), if !self.batches.is_empty() => self.flush().await?,
             }
         }
         self.flush().await
@@ -152,14 +154,14 @@ impl LineProducer<'_> {
         mut chunk: Bytes,
         splitter: &mut LineSplitter,
     ) -> Result<(), CliError> {
-        let mut records = Vec::new();
+        let mut lines = Vec::new();
         let too_long = loop {
             match splitter.next(&mut chunk) {
-                Ok(Some(line)) => records.push(self.shape.take_apart(line)),
+                Ok(Some(line)) => lines.push(line),
                 end => break end.err(),
             }
         };
-        self.take_lines(records).await?;
+        self.take_lines(lines).await?;
         if let Some(too_long) = too_long.filter(|_| !self.tally.has_failed()) {
             self.flush().await?;
             self.give_up(line_failure(self.line, &too_long));
@@ -167,24 +169,42 @@ impl LineProducer<'_> {
         Ok(())
     }
 
-    /// Lines before one that does not fit the schema are still sent.
-    async fn take_lines(&mut self, mut records: Vec<LineRecord>) -> Result<(), CliError> {
+    /// Lines before one that does not fit the schema are still sent. With a schema, blank lines are counted and skipped.
+    async fn take_lines(&mut self, lines: Vec<Bytes>) -> Result<(), CliError> {
+        let (mut records, mut blank_lines) = (Vec::with_capacity(lines.len()), VecDeque::new());
+        for (number, line) in (self.line..).zip(lines) {
+            if self.encoder.is_some() && line.trim_ascii().is_empty() {
+                blank_lines.push_back(number);
+            } else {
+                records.push(self.shape.take_apart(line));
+            }
+        }
         let mut encoded = Ok(());
         for encoder in self.key_encoder.iter().chain(&self.encoder) {
             // A later failure concerns an earlier line.
             encoded = encoder.encode(&mut records, &self.shape).await.and(encoded);
         }
         for record in records {
+            self.skip(&mut blank_lines);
             self.take_line(record).await?;
             if self.tally.has_failed() {
                 return Ok(());
             }
         }
+        self.skip(&mut blank_lines);
         if let Err(failure) = encoded {
             self.flush().await?;
             self.give_up(failure);
         }
         Ok(())
+    }
+
+    /// Advances the line number past the blank lines that come next.
+    fn skip(&mut self, blank_lines: &mut VecDeque<u64>) {
+        while blank_lines.front() == Some(&self.line) {
+            blank_lines.pop_front();
+            self.line += 1;
+        }
     }
 
     async fn take_line(&mut self, record: LineRecord) -> Result<(), CliError> {

@@ -131,7 +131,7 @@ pub(super) async fn run(
     session: &CliSession,
 ) -> Result<(), CliError> {
     let queue = admin.queue(&args.queue);
-    let mut batches = LineBatches::open(args.leases, None, TextArgs::for_text(b""))?;
+    let mut batches = LineBatches::open(args.leases, None, TextArgs::default())?;
     let (mut done, mut first_refusal) = (0, None);
     while let Some(lines) = batches.next().await? {
         let leases: Vec<_> = lines.iter().filter_map(|line| lease_in(line)).collect();

@@ -18,7 +18,7 @@ const LINES_PER_BATCH_MAX: usize = 2_000;
 #[derive(Debug, Args)]
 pub(crate) struct BodiesArgs {
     /// One message each [default: each line of the input]
-    #[arg(value_name = "MESSAGE", conflicts_with_all = ["file", "strip_bom", "crlf", "utf16"])]
+    #[arg(value_name = "MESSAGE", conflicts_with_all = ["file", "raw"])]
     messages: Vec<String>,
     /// The input file [default: stdin]
     #[arg(long, short, value_name = "FILE")]
@@ -53,7 +53,7 @@ impl LineBatches {
             if reader.is_typed {
                 notice("reading lines from the terminal; Ctrl-D ends");
             }
-            input = Some((reader, LineSplitter::new(BATCH_BYTES_LIMIT as usize)));
+            input = Some((reader, LineSplitter::new(BATCH_BYTES_LIMIT as usize, text)));
         }
         let lines: Vec<_> = words.into_iter().map(Bytes::from).collect();
         Ok(Self {

@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal, Read};
 use std::path::PathBuf;
 
 use clap::Args;
+use model::text::decoding;
 use ring::rand::{SecureRandom, SystemRandom};
 use strandline_client::{Secret, SecretSource};
 
@@ -68,8 +69,7 @@ fn asked() -> io::Result<Secret> {
 }
 
 fn piped() -> io::Result<Secret> {
-    let text = io::read_to_string(io::stdin().take(STDIN_BYTES_MAX))?;
-    let text = text.trim_start_matches('\u{feff}');
+    let text = io::read_to_string(decoding(io::stdin().take(STDIN_BYTES_MAX)))?;
     Ok(Secret::new(text.trim_end_matches(['\r', '\n'])))
 }
 
@@ -79,6 +79,10 @@ fn one_line(password: Secret) -> io::Result<Secret> {
     }
     if password.expose().contains(['\r', '\n', '\0']) {
         return Err(io::Error::other("it must be one line of text"));
+    }
+    if password.expose().trim() != password.expose() {
+        let reason = "it begins or ends with a blank, which is easily missed; remove the blank";
+        return Err(io::Error::other(reason));
     }
     Ok(password)
 }
@@ -107,5 +111,6 @@ mod tests {
         };
         assert_eq!(read("a b\r\n"), Some(Secret::new("a b")));
         assert_eq!((read("\n"), read("a\nb\n")), (None, None));
+        assert_eq!((read("a \n"), read("\ta\n")), (None, None));
     }
 }

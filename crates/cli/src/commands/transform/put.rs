@@ -88,7 +88,7 @@ pub(super) struct TransformSpecArgs {
     #[arg(long, value_parser = ["topic", "pause"])]
     on_error: Option<String>,
 
-    /// The secret of `hash`, so that several transforms agree: all 16 to 1,024 bytes of this file [default: random]
+    /// The secret of `hash`, so that several transforms agree: all 16 to 1,024 bytes of this file; text counts as UTF-8 with LF [default: random]
     #[arg(long, value_name = "FILE")]
     hash_key_file: Option<PathBuf>,
 

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use definitions::DefinitionsFile;
+use model::text::decode;
 
 use crate::commands::produce::input::InputReader;
-use crate::commands::produce::text::{Recoder, TextArgs};
+use crate::commands::produce::text::TextArgs;
 use crate::failure::{CliError, ExitKind};
 
 const FILE_BYTES_MAX: usize = 256 << 20;
@@ -14,7 +15,7 @@ const FILE_BYTES_MAX: usize = 256 << 20;
 pub(super) async fn read(path: &Path) -> Result<DefinitionsFile, CliError> {
     let file = Some(path).filter(|path| path.as_os_str() != "-");
     let name = file.map_or_else(|| "stdin".to_owned(), |path| path.display().to_string());
-    let (mut input, mut bytes) = (InputReader::open_raw(file)?, Vec::new());
+    let (mut input, mut bytes) = (InputReader::open(file, TextArgs::RAW)?, Vec::new());
     while let Some(chunk) = input.next().await {
         let unreadable = |error| CliError::failed("INPUT", format!("cannot read {name}: {error}"));
         bytes.extend_from_slice(&chunk.map_err(unreadable)?);
@@ -39,18 +40,7 @@ pub(super) async fn read(path: &Path) -> Result<DefinitionsFile, CliError> {
 }
 
 fn parse(bytes: &[u8]) -> Result<DefinitionsFile, String> {
-    let text = Recoder::new(TextArgs::for_text(bytes)).recode(bytes, true);
-    let text = text.map_err(|_| "it starts as UTF-16 but is not; save it as UTF-8")?;
-    let text = str::from_utf8(&text).map_err(|error| {
-        let line = text
-            .iter()
-            .take(error.valid_up_to())
-            .filter(|byte| **byte == b'\n')
-            .count()
-            + 1;
-        format!("line {line} is not UTF-8; save it as UTF-8")
-    })?;
-    definitions::parse(text)
+    definitions::parse(&decode(bytes).map_err(|error| error.to_string())?)
 }
 
 #[cfg(test)]
@@ -70,7 +60,7 @@ mod tests {
                 b"{\"queues\": [\n{\"name\": \"\xfc\"}]}",
                 "line 2 is not UTF-8",
             ),
-            (b"\xff\xfe{\0}", "UTF-16"),
+            (b"\xff\xfe{\0}", "line 1"),
         ] {
             let found = parse(bytes).err().unwrap();
             assert!(found.contains(problem), "{found}");
