@@ -13,7 +13,7 @@ mod transactions;
 
 use std::collections::BTreeSet;
 
-use rpc::{ExtendedReason, Reason};
+use rpc::Reason;
 
 use stage::{Seen, Stage};
 use table::{Row, rows};
@@ -71,7 +71,6 @@ fn differs(row: &Row, seen: &Seen) -> Option<String> {
         } => {
             let known = Reason::of_name(reason)
                 .map(Reason::exit_class)
-                .or(ExtendedReason::of_name(reason).map(ExtendedReason::exit_class))
                 .map(|class| i32::from(class.exit_code()));
             code.as_ref() == Some(seen_code) && reason == seen_reason && known == Some(*exit)
         }

@@ -13,7 +13,7 @@ use broker::{
     PartitionError, ProduceBatchError, ProduceRefusal, TransferLeadershipError,
 };
 use model::{BrokerId, GroupName, PartitionIndex, TopicName};
-use rpc::{ExtendedReason, Reason, v1};
+use rpc::{Reason, v1};
 
 use crate::forward::ForwardTarget;
 pub use metadata_refusal::access;
@@ -76,7 +76,6 @@ pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
             .with("topic", &failed.topic)
             .with("partition", failed.partition)
     };
-    let extended = |reason| caused(v1::Error::extended(reason, ""));
     match &failed.error {
         ProduceBatchError::Partition(error) => not_serving(failed, error),
         ProduceBatchError::Invalid { reason } => caused(v1::Error::from(reason)),
@@ -107,18 +106,14 @@ pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
             ProduceRefusal::LogMovedOn { expected, actual } => said(Reason::LogMovedOn)
                 .with("expected", expected)
                 .with("actual", actual),
-            ProduceRefusal::TransactionEnded { .. } => {
-                extended(ExtendedReason::InvalidTransactionState)
-            }
+            ProduceRefusal::TransactionEnded { .. } => said(Reason::InvalidTransactionState),
             ProduceRefusal::TransactionOpen { .. } => said(Reason::TransactionalBatch),
-            ProduceRefusal::TooManyTransactions { .. } => {
-                extended(ExtendedReason::TooManyTransactions)
-            }
+            ProduceRefusal::TooManyTransactions { .. } => said(Reason::TooManyTransactions),
         },
         // Whatever became of the question to the coordinator, the batch was not written.
         ProduceBatchError::Transaction(error) if error.is_transient() => said(Reason::NotReady),
         ProduceBatchError::Transaction(error) => caused(transaction(error)),
-        ProduceBatchError::Unfit { .. } => extended(ExtendedReason::InvalidRecord),
+        ProduceBatchError::Unfit { .. } => said(Reason::InvalidRecord),
         ProduceBatchError::NotValidated { .. } => said(Reason::NotReady),
         ProduceBatchError::InternalTopic => said(Reason::InvalidTopicName),
         ProduceBatchError::NoSpace { needed, free } => said(Reason::NoSpace)

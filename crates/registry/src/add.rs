@@ -10,7 +10,7 @@ use broker::Caller;
 use formats::SchemaKind;
 use model::access::Operation;
 use ring::digest::{SHA256, digest};
-use rpc::{ExtendedReason, v1};
+use rpc::{Reason, v1};
 use serde_json::{Value, json};
 use uuid::Uuid;
 use workers::WorkerError;
@@ -133,7 +133,7 @@ impl SchemaRegistry {
                 schema.text.to_string()
             }
             Err(WorkerError::Invalid(reason)) => return Err(invalid_schema(reason)),
-            Err(error) => return Err(of_worker(error, ExtendedReason::InvalidSchema)),
+            Err(error) => return Err(of_worker(error, Reason::InvalidSchema)),
         };
         let mut references = schema.references.clone();
         references.sort_unstable();

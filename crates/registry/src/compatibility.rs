@@ -1,7 +1,7 @@
 //! Checks a new schema against a subject's versions.
 
 use broker::Caller;
-use rpc::ExtendedReason;
+use rpc::Reason;
 use workers::WorkerError;
 
 use crate::error::RegistryResult;
@@ -71,7 +71,7 @@ impl SchemaRegistry {
                     Err(WorkerError::Invalid(reason)) => messages.push(format!(
                         "it cannot be compared with {name}: {reason} (UNDECIDED)"
                     )),
-                    Err(error) => return Err(of_worker(error, ExtendedReason::InvalidSchema)),
+                    Err(error) => return Err(of_worker(error, Reason::InvalidSchema)),
                 }
             }
             if !messages.is_empty() {

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use rpc::{ExtendedReason, Reason, v1};
+use rpc::{Reason, v1};
 use workers::WorkerError;
 
 pub(crate) type RegistryResult<T> = Result<T, v1::Error>;
@@ -39,17 +39,17 @@ impl RegistryFault {
         use RegistryFault::*;
         let reason = match self {
             NoSubject | NoVersion | NoSchema | SubjectDeleted | VersionDeleted | NoLevel
-            | NoMode => ExtendedReason::UnknownSchema,
-            Incompatible => ExtendedReason::IncompatibleSchema,
-            InvalidSchema | TooLarge => ExtendedReason::InvalidSchema,
+            | NoMode => Reason::UnknownSchema,
+            Incompatible => Reason::IncompatibleSchema,
+            InvalidSchema | TooLarge => Reason::InvalidSchema,
             SubjectNotDeleted | VersionNotDeleted | NotPermitted | Referenced | OtherId => {
-                ExtendedReason::SchemaChangeRefused
+                Reason::SchemaChangeRefused
             }
             InvalidVersion | InvalidLevel | InvalidMode | InvalidSubject => {
                 return v1::Error::new(Reason::InvalidField, message).with(CODE, self as u32);
             }
         };
-        v1::Error::extended(reason, message).with(CODE, self as u32)
+        v1::Error::new(reason, message).with(CODE, self as u32)
     }
 }
 
@@ -70,9 +70,9 @@ pub(crate) fn invalid_schema(reason: impl Display) -> v1::Error {
 }
 
 /// Converts a worker's error. `invalid` is the reason if the client's input is at fault.
-pub fn of_worker(error: WorkerError, invalid: ExtendedReason) -> v1::Error {
+pub fn of_worker(error: WorkerError, invalid: Reason) -> v1::Error {
     match error {
-        WorkerError::Invalid(misfit) => v1::Error::extended(invalid, misfit.to_string()),
+        WorkerError::Invalid(misfit) => v1::Error::new(invalid, misfit.to_string()),
         WorkerError::Unavailable(reason) => v1::Error::new(Reason::Overloaded, reason),
     }
 }

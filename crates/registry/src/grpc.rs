@@ -10,7 +10,7 @@ use grpc_api::served;
 use model::access::Operation;
 use model::{Offset, Timestamp};
 use rpc::v1::schema_server::Schema;
-use rpc::{ExtendedReason, InvalidField, v1};
+use rpc::{InvalidField, Reason, v1};
 use workers::PlainRecord;
 
 use crate::add::{SchemaDraft, contract_text, guid_of, kind_named};
@@ -226,7 +226,7 @@ impl SchemaService {
             .decode(&tenant, records, key_ids, filter, schemas)
             .await;
         let records = views
-            .map_err(|error| of_worker(error, ExtendedReason::InvalidProgram))?
+            .map_err(|error| of_worker(error, Reason::InvalidProgram))?
             .into_iter()
             .map(|view| {
                 let (id, value) = view.value.unzip();
@@ -257,8 +257,7 @@ impl SchemaService {
         let encoded = workers
             .encode(&tenant, id, message, request.values, schemas)
             .await;
-        let (values, misfit) =
-            encoded.map_err(|error| of_worker(error, ExtendedReason::InvalidSchema))?;
+        let (values, misfit) = encoded.map_err(|error| of_worker(error, Reason::InvalidSchema))?;
         Ok(v1::EncodeValuesResponse {
             values,
             error: misfit.map(|it| it.to_string()).unwrap_or_default(),

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use model::batch::{Batch, KeyedBatch};
 use model::{Offset, PartitionIndex, TopicName};
 use replication::process::blocking;
-use rpc::{ExtendedReason, InvalidField, Reason, v1};
+use rpc::{InvalidField, Reason, v1};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use workers::{PlainRecord, RecordPart};
@@ -193,7 +193,7 @@ impl SchemaRegistry {
                 .decode(tenant, some, key.key_ids.clone(), None, schemas);
             let views = views
                 .await
-                .map_err(|error| of_worker(error, ExtendedReason::InvalidSchema))?;
+                .map_err(|error| of_worker(error, Reason::InvalidSchema))?;
             let (decoded, rest) = left.split_at(views.len().clamp(1, left.len()));
             for (record, view) in decoded.iter().zip(views) {
                 if view.key.is_some_and(|printed| key.is_printed_as(&printed)) {

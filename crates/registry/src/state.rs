@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use model::Offset;
-use rpc::{ExtendedReason, v1};
+use rpc::{Reason, v1};
 use uuid::Uuid;
 
 use crate::error::RegistryResult;
@@ -276,8 +276,8 @@ fn hash_of(text: &str) -> u64 {
 }
 
 fn full(limit: &str) -> v1::Error {
-    v1::Error::extended(
-        ExtendedReason::CatalogFull,
+    v1::Error::new(
+        Reason::CatalogFull,
         format!("the registry holds at most {limit}; delete some versions permanently"),
     )
 }

@@ -8,7 +8,7 @@ use model::{PartitionIndex, TopicName};
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt};
 
-use crate::reason::{ExitClass, ExtendedReason, Reason, Retry};
+use crate::reason::{ExitClass, Reason, Retry};
 use crate::v1;
 
 /// The domain of our reasons in `google.rpc.ErrorInfo`.
@@ -17,16 +17,6 @@ pub const DOMAIN: &str = "strandline";
 impl v1::Error {
     /// Creates an error without metadata. The message should say what happened, the limit, and what to do.
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
-        Self {
-            code: reason.code() as i32,
-            reason: reason.as_str().to_owned(),
-            message: message.into(),
-            metadata: Default::default(),
-        }
-    }
-
-    /// Like [`Self::new`].
-    pub fn extended(reason: ExtendedReason, message: impl Into<String>) -> Self {
         Self {
             code: reason.code() as i32,
             reason: reason.as_str().to_owned(),
@@ -89,9 +79,8 @@ impl v1::Error {
 
     /// The class that determines the CLI's exit code.
     pub fn exit_class(&self) -> ExitClass {
-        (self.known_reason().map(Reason::exit_class))
-            .or_else(|| ExtendedReason::of_name(&self.reason).map(ExtendedReason::exit_class))
-            .unwrap_or_else(|| ExitClass::of_code(self.grpc_code()))
+        let of_code = || ExitClass::of_code(self.grpc_code());
+        self.known_reason().map_or_else(of_code, Reason::exit_class)
     }
 
     /// Whether to retry. Without a known reason, an unavailable, aborted or timed-out call may have taken effect.
@@ -101,9 +90,7 @@ impl v1::Error {
             (None, Code::Unavailable | Code::Aborted | Code::DeadlineExceeded) => {
                 Retry::OnlyIfIdempotent
             }
-            (None, _) => {
-                ExtendedReason::of_name(&self.reason).map_or(Retry::Never, ExtendedReason::retry)
-            }
+            (None, _) => Retry::Never,
         }
     }
 }

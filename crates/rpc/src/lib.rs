@@ -16,7 +16,7 @@ mod records;
 pub use error::DOMAIN;
 pub use fields::{InvalidField, bytes, millis, offset, partition, producer_stamp, timestamp};
 pub use positions::{by_topic, wire_offset, wire_partition, wire_producer};
-pub use reason::{ExitClass, ExtendedReason, Reason, Retry};
+pub use reason::{ExitClass, Reason, Retry};
 pub use records::{encode, may_be_framed};
 
 /// The public API, package `strandline.v1`: messages, clients, servers.

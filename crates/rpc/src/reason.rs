@@ -1,7 +1,6 @@
 //! Every error reason, with its wire name, gRPC code, exit class and retry policy.
 //!
-//! Names are part of the API and never change. Released programs match on all of [`Reason`], so new ones go into
-//! [`ExtendedReason`].
+//! Names are part of the API and never change.
 
 use tonic::Code;
 
@@ -109,7 +108,8 @@ macro_rules! reasons {
 }
 
 reasons! {
-    /// Why a request failed.
+    /// Why a request failed. A client that does not know a reason goes by its gRPC code.
+    #[non_exhaustive]
     pub enum Reason;
 
     /// The cluster is closed and the call has no credentials, or wrong, expired or revoked ones.
@@ -221,7 +221,7 @@ reasons! {
     PartitionNotOwned = "PARTITION_NOT_OWNED": FailedPrecondition, Refused, Never;
     /// The metadata of a committed offset is too long.
     CommitMetadataTooLarge = "COMMIT_METADATA_TOO_LARGE": InvalidArgument, OverLimit, Never;
-    /// The group's members use another protocol and are not consumers, or a broker is too old for a mixed group.
+    /// The group's members use another protocol and are not consumers.
     OtherGroupProtocol = "OTHER_GROUP_PROTOCOL": FailedPrecondition, Refused, Never;
     /// The request requires a group without members.
     GroupHasMembers = "GROUP_HAS_MEMBERS": FailedPrecondition, Refused, Never;
@@ -299,12 +299,6 @@ reasons! {
     StillInUse = "STILL_IN_USE": FailedPrecondition, Refused, Never;
     /// The cluster has reached its limit of vhosts, queues, exchanges, bindings or policies.
     TopologyLimit = "TOPOLOGY_LIMIT": ResourceExhausted, OverLimit, Never;
-}
-
-reasons! {
-    /// The reasons that [`Reason`] lacks. A client that does not know one goes by its gRPC code.
-    #[non_exhaustive]
-    pub enum ExtendedReason;
 
     /// No producer has this transactional id, or it has expired.
     UnknownTransactionalId = "UNKNOWN_TRANSACTIONAL_ID": NotFound, NotFound, Never;

@@ -100,7 +100,7 @@ pub use queue::{
 };
 pub use queue_consumer::{HandlerError, QueueConsumer, QueueConsumerSettings};
 pub use refusal::Refusal;
-pub use rpc::{ExitClass, ExtendedReason, Reason, Retry};
+pub use rpc::{ExitClass, Reason, Retry};
 pub use security::{ClientSecurity, ConnectError, SecretSource};
 pub use settings::ClientSettings;
 pub use tonic::Code;

@@ -8,7 +8,7 @@ use model::group::TRANSFORM_PREFIX;
 use model::{GroupName, PartitionIndex, TopicId, TopicName};
 use prost::Message;
 use registry::{CatalogChange, CatalogState};
-use rpc::{ExtendedReason, Reason, v1};
+use rpc::{Reason, v1};
 
 use crate::TransformResult;
 
@@ -85,8 +85,8 @@ pub(crate) struct TransformFailure {
 impl StoredTransform {
     pub(crate) fn find(state: &CatalogState, name: &str) -> TransformResult<Self> {
         let missing = || {
-            v1::Error::extended(
-                ExtendedReason::UnknownTransform,
+            v1::Error::new(
+                Reason::UnknownTransform,
                 format!("there is no transform `{name:.200}`; see `strand transform list`"),
             )
         };

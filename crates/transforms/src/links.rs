@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use prost::Message;
 use queue_service::{DEFAULT_VHOST, Topology};
 use registry::CatalogState;
-use rpc::{ExtendedReason, v1};
+use rpc::{Reason, v1};
 
 use crate::definition::{InputTopic, StoredTransform};
 use crate::{TransformResult, TransformService};
@@ -80,7 +80,7 @@ impl TransformService {
             "dead letters lead from its destinations back to `{}`, so records would go round for ever; change the queue's dead-letter exchange, or that exchange's bindings",
             transform.spec.source
         );
-        Err(v1::Error::extended(ExtendedReason::TransformCycle, message))
+        Err(v1::Error::new(Reason::TransformCycle, message))
     }
 }
 

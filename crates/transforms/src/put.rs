@@ -11,7 +11,7 @@ use model::access::Operation;
 use model::{ServiceTopic, TopicName};
 use queue_service::{FieldTable, QueueDeclaration, QueueRights};
 use registry::CatalogState;
-use rpc::{ExtendedReason, InvalidField, Reason, v1};
+use rpc::{InvalidField, Reason, v1};
 
 use crate::control::bound_of;
 use crate::definition::{InputTopic, StoredTransform, TransformOwner, check_topic, resource_name};
@@ -243,10 +243,7 @@ fn replaced(
         ),
         (_, found) => return found.map(Some),
     };
-    Err(v1::Error::extended(
-        ExtendedReason::TransformExists,
-        message,
-    ))
+    Err(v1::Error::new(Reason::TransformExists, message))
 }
 
 /// Lists what must be created, and checks that the caller may do so.

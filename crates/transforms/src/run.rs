@@ -8,7 +8,7 @@ use broker::Caller;
 use model::TopicName;
 use parking_lot::Mutex;
 use registry::{ReadableSchemas, of_worker};
-use rpc::{ExtendedReason, Reason, Retry};
+use rpc::{Reason, Retry};
 use workers::{
     KnownSchema, RecordPart, SchemaDirectory, SchemaSource, SchemaTag, TransformInput,
     TransformJob, TransformObstacle, TransformOutcome,
@@ -71,8 +71,7 @@ impl TransformService {
                 is_preview,
             };
             let outcome = workers.transform(&tenant, job, schemas.clone()).await;
-            let outcome =
-                outcome.map_err(|error| of_worker(error, ExtendedReason::InvalidProgram))?;
+            let outcome = outcome.map_err(|error| of_worker(error, Reason::InvalidProgram))?;
             let Some(TransformObstacle::Unregistered(to, part, id)) = outcome
                 .obstacle
                 .filter(|_| schemas.verdicts.lock().len() < ADOPTIONS_MAX)

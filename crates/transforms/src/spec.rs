@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::TopicName;
-use rpc::{ExtendedReason, InvalidField, v1};
+use rpc::{InvalidField, Reason, v1};
 use workers::{PROGRAM_BYTES_MAX, TombstoneRule, ValueInput, ValueOutput};
 
 use crate::TransformResult;
@@ -143,8 +143,8 @@ pub(crate) fn check_among(
 ) -> TransformResult<()> {
     others.retain(|it| it.spec.name != new.spec.name);
     if others.len() >= TRANSFORMS_MAX {
-        return Err(v1::Error::extended(
-            ExtendedReason::CatalogFull,
+        return Err(v1::Error::new(
+            Reason::CatalogFull,
             format!(
                 "a cluster has at most {TRANSFORMS_MAX} transforms; delete one, or combine some with `emit`"
             ),
@@ -171,5 +171,5 @@ pub(crate) fn check_among(
             "other transforms lead from `{first}` back to `{source}`, so records would go round for ever; see `strand transform list`"
         ),
     };
-    Err(v1::Error::extended(ExtendedReason::TransformCycle, message))
+    Err(v1::Error::new(Reason::TransformCycle, message))
 }

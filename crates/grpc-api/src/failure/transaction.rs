@@ -1,12 +1,11 @@
 //! Maps the errors of transactions.
 
-use rpc::{ExtendedReason, Reason, v1};
+use rpc::{Reason, v1};
 use transaction_service::TransactionError;
 
 pub(crate) fn transaction(error: &TransactionError) -> v1::Error {
     let said = |reason, id| v1::Error::new(reason, error.to_string()).with("transactional_id", id);
-    let extended =
-        |reason, id| v1::Error::extended(reason, error.to_string()).with("transactional_id", id);
+    let of_id = |reason, id| v1::Error::new(reason, error.to_string()).with("transactional_id", id);
     match error {
         TransactionError::NotCoordinator(id) => said(Reason::NotCoordinator, id),
         TransactionError::Unavailable(id, _) => said(Reason::OutcomeUnknown, id),
@@ -18,11 +17,11 @@ pub(crate) fn transaction(error: &TransactionError) -> v1::Error {
             said(Reason::ProducerFenced, id)
         }
         TransactionError::NotOngoing(id) | TransactionError::NotAdded(id) => {
-            extended(ExtendedReason::InvalidTransactionState, id)
+            of_id(Reason::InvalidTransactionState, id)
         }
         TransactionError::TooManyIds { id, limit }
         | TransactionError::TooManyParticipants { id, limit } => {
-            extended(ExtendedReason::TooManyTransactions, id).with("limit", limit)
+            of_id(Reason::TooManyTransactions, id).with("limit", limit)
         }
         TransactionError::Timeout { wanted_ms } => {
             v1::Error::new(Reason::InvalidField, error.to_string())

@@ -5,7 +5,7 @@ use std::time::Duration;
 use broker::At;
 use model::access::{Operation, Resource};
 use model::{PartitionIndex, TopicName, TransactionNumber};
-use rpc::{ExtendedReason, InvalidField, Reason, v1};
+use rpc::{InvalidField, Reason, v1};
 use transaction_service::{
     TransactionAction, TransactionError, abort_in_partition, coordinate, hanging_among,
 };
@@ -105,9 +105,6 @@ impl TransactionRpcService {
         let message = format!(
             "producer {producer} has no hanging transaction there; abort one that `strand transaction list` shows by its id"
         );
-        Err(
-            v1::Error::extended(ExtendedReason::InvalidTransactionState, message)
-                .in_partition(topic, partition),
-        )
+        Err(v1::Error::new(Reason::InvalidTransactionState, message).in_partition(topic, partition))
     }
 }

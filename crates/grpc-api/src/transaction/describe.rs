@@ -8,7 +8,7 @@ use broker::Broker;
 use model::TransactionOutcome::{Abort, Commit};
 use model::access::{Operation, Resource};
 use model::{Timestamp, TransactionalId};
-use rpc::{ExtendedReason, v1};
+use rpc::{Reason, v1};
 use transaction_service::{Participant, TransactionPhase, TransactionRecord, is_enabled};
 
 use super::{TransactionRpcService, allowed_id};
@@ -196,6 +196,5 @@ fn info(id: &TransactionalId, record: &TransactionRecord, now: Timestamp) -> v1:
 pub(super) fn unknown_id(id: &TransactionalId) -> v1::Error {
     let message =
         format!("there is no transactional id `{id}`; see `strand transaction list --all`");
-    v1::Error::extended(ExtendedReason::UnknownTransactionalId, message)
-        .with("transactional_id", id)
+    v1::Error::new(Reason::UnknownTransactionalId, message).with("transactional_id", id)
 }

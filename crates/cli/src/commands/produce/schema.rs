@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::Args;
 use rpc::v1;
-use strandline_client::{Admin, CallError, Code, ExtendedReason, Reason};
+use strandline_client::{Admin, CallError, Code, Reason};
 
 use super::record::{LineRecord, RecordShape};
 use crate::failure::{CliError, ExitKind};
@@ -110,11 +110,7 @@ impl LineEncoder {
             ),
             false => format!("a line does not fit the schema {}: {reason}", self.id),
         };
-        CliError::new(
-            ExitKind::Refused,
-            ExtendedReason::InvalidRecord.as_str(),
-            message,
-        )
+        CliError::new(ExitKind::Refused, Reason::InvalidRecord.as_str(), message)
     }
 
     /// After an error, only the records before the failed one are left.

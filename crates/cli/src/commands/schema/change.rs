@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, value_parser};
 use rpc::v1;
 use serde_json::json;
-use strandline_client::{CallError, ExtendedReason};
+use strandline_client::{CallError, Reason};
 
 use crate::commands::produce::input::read_text;
 use crate::confirm::require_confirmation;
@@ -168,9 +168,7 @@ pub(super) async fn delete(args: DeleteSchemaArgs, session: &CliSession) -> Resu
     };
     let deleted = match delete(false).await {
         Ok(_) if args.permanent => delete(true).await,
-        Err(CallError::Refused(refusal))
-            if args.permanent && refusal.reason == ExtendedReason::UnknownSchema.as_str() =>
-        {
+        Err(CallError::Refused(refusal)) if args.permanent && refusal.is(Reason::UnknownSchema) => {
             delete(true).await
         }
         other => other,

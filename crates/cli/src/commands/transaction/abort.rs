@@ -3,7 +3,7 @@
 use clap::Args;
 use model::PartitionIndex;
 use serde_json::json;
-use strandline_client::{ExtendedReason, TopicPartition};
+use strandline_client::{Reason, TopicPartition};
 
 use crate::arguments::topic_name;
 use crate::confirm::require_confirmation;
@@ -65,7 +65,7 @@ pub(crate) async fn run(args: AbortTransactionArgs, session: &CliSession) -> Res
         let state = escaped(&found.listing.state);
         return Err(CliError::new(
             ExitKind::Refused,
-            ExtendedReason::InvalidTransactionState.as_str(),
+            Reason::InvalidTransactionState.as_str(),
             format!("{what} is {state}; only an ongoing one can be aborted"),
         ));
     }

@@ -1,6 +1,6 @@
 //! Errors of transactions.
 
-use rpc::{ExtendedReason, Reason};
+use rpc::Reason;
 use thiserror::Error;
 
 use crate::batch_producer::{ProduceError, ProducerClosed};
@@ -67,7 +67,7 @@ impl TransactionFailure {
                 refusal.is_transient()
                     || refusal.outcome_is_unknown()
                     || ending_one.into_iter().any(|reason| refusal.is(reason))
-                    || refusal.reason == ExtendedReason::InvalidTransactionState.as_str()
+                    || refusal.is(Reason::InvalidTransactionState)
             }
             Self::Call(error) => error.is_transient(),
             Self::Record(_) | Self::PartitionLost => true,
