@@ -34,7 +34,6 @@ mod client;
 mod close_guard;
 mod connector;
 mod consumer;
-mod measured_topic;
 mod producer;
 mod profile;
 mod queue;
@@ -81,7 +80,6 @@ pub use batch_producer::{
 pub use call_error::CallError;
 pub use client::{AddressError, Client};
 pub use consumer::{Assignor, ConsumedRecord, Consumer, ConsumerSettings, StartAt, Subscription};
-pub use measured_topic::MeasuredTopic;
 pub use model::access::{
     AccessRule, CLUSTER_RESOURCE, Finding, FindingKind, Grantee, Operation, PatternType,
     Permission, Principal, PrincipalError, QuotaChange, QuotaEntity, QuotaKey, QuotaName,

@@ -1,5 +1,7 @@
 //! Topic and partition descriptions.
 
+use std::collections::BTreeSet;
+
 use model::{BrokerId, Offset, PartitionIndex};
 use rpc::v1;
 
@@ -8,6 +10,7 @@ use crate::wire::{self, Problem};
 
 /// A topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct TopicDescription {
     /// The topic name.
     pub name: String,
@@ -19,6 +22,9 @@ pub struct TopicDescription {
     pub partitions: Vec<PartitionDescription>,
     /// All configs, including defaults; empty in listings, and for a caller without DescribeConfigs on the topic.
     pub configs: Vec<ConfigDescription>,
+    /// The partitions whose leader did not report. Their offsets and bytes are 0, or those of a replica that may be
+    /// behind.
+    pub unknown: BTreeSet<PartitionIndex>,
 }
 
 /// A partition.
@@ -32,7 +38,7 @@ pub struct PartitionDescription {
     pub replicas: Vec<BrokerId>,
     /// The in-sync replicas.
     pub in_sync: Vec<BrokerId>,
-    /// The first available offset. [`crate::MeasuredTopic`] says whether the offsets and `bytes` are known.
+    /// The first available offset. [`TopicDescription::unknown`] says whether the offsets and `bytes` are known.
     pub log_start: Offset,
     /// End offset of the readable records (exclusive).
     pub high_watermark: Offset,
@@ -106,7 +112,10 @@ impl TopicDescription {
             is_set: config.is_set,
             note: config.note,
         });
+        let unknown = info.partitions.iter().filter(|one| one.lacks_statistics);
+        let unknown = unknown.map(|one| wire::partition(one.partition));
         Ok(Self {
+            unknown: unknown.collect::<Result<_, _>>()?,
             name: info.name,
             id: info.id,
             replication_factor: u32::try_from(info.replication_factor)

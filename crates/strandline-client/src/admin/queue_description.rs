@@ -1,5 +1,6 @@
 //! A queue, its settings and its counts.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::{Offset, PartitionIndex};
@@ -64,6 +65,7 @@ pub enum DeadLetterAction {
 
 /// A queue.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct QueueDescription {
     /// Its vhost.
     pub vhost: String,
@@ -91,6 +93,9 @@ pub struct QueueDescription {
     pub policy: Option<String>,
     /// `None` after a creation, and in a list if a leader did not answer.
     pub counts: Option<MessageCounts>,
+    /// How many messages its rules have dropped, by reason. Only [`Admin::describe_queue`](crate::Admin::describe_queue)
+    /// is sure to fill it.
+    pub dropped: Option<BTreeMap<String, u64>>,
     /// The partitions of a window or stream. Only [`Admin::describe_queue`](crate::Admin::describe_queue) fills it.
     pub partitions: Vec<QueuePartitionDescription>,
 }
@@ -141,7 +146,15 @@ impl QueueDescription {
         let info = info.ok_or("the queue is missing")?;
         let given = |text: String| Some(text).filter(|text| !text.is_empty());
         let partitions = partitions.into_iter().map(QueuePartitionDescription::read);
+        let counted = |(reason, count)| Ok((reason, wire::count("by_reason", count)?));
+        let dropped = info.dropped.map(|all| {
+            all.by_reason
+                .into_iter()
+                .map(counted)
+                .collect::<Result<_, Problem>>()
+        });
         Ok(Self {
+            dropped: dropped.transpose()?,
             vhost: info.vhost,
             name: info.name,
             kind: info.kind,

@@ -1,6 +1,5 @@
 //! Creates, describes, purges and deletes queues.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::Timestamp;
@@ -78,28 +77,12 @@ impl Admin {
 
     /// Returns a queue with its settings, counts and partitions.
     pub async fn describe_queue(&self, name: &str) -> Result<QueueDescription, CallError> {
-        Ok(self.describe_queue_with_drops(name).await?.0)
-    }
-
-    /// Also returns how many messages its rules have dropped, by reason. That is `None` if a broker does not count them.
-    pub async fn describe_queue_with_drops(
-        &self,
-        name: &str,
-    ) -> Result<(QueueDescription, Option<BTreeMap<String, u64>>), CallError> {
         let request = v1::DescribeQueueRequest {
             vhost: self.vhost.clone(),
             queue: name.to_owned(),
         };
         let answer = self.idempotent(request, Queues::describe_queue).await?;
-        let dropped = answer.queue.as_ref().and_then(|it| it.dropped.clone());
-        let dropped = dropped.map(|dropped| -> Result<_, wire::Problem> {
-            let counts = dropped.by_reason.into_iter();
-            counts
-                .map(|(reason, count)| Ok((reason, wire::count("by_reason", count)?)))
-                .collect()
-        });
-        let queue = QueueDescription::read(answer.queue, answer.partitions);
-        (self.client).checked(queue.and_then(|queue| Ok((queue, dropped.transpose()?))))
+        (self.client).checked(QueueDescription::read(answer.queue, answer.partitions))
     }
 
     /// Lists the queues whose names start with `prefix`, sorted by name.

@@ -10,7 +10,7 @@ use super::description::TopicDescription;
 use crate::call_error::CallError;
 use crate::refusal::Refusal;
 use crate::unary::Topics;
-use crate::{MeasuredTopic, wire};
+use crate::wire;
 
 /// A topic to create. The broker validates the fields.
 #[derive(Clone, Debug, Default)]
@@ -84,27 +84,16 @@ impl Admin {
 
     /// Returns a topic with its partitions and configs.
     pub async fn get_topic(&self, name: &str) -> Result<TopicDescription, CallError> {
-        Ok(self.measure_topic(name).await?.topic)
-    }
-
-    /// Like [`Self::get_topic`], and says which partitions' offsets and sizes are unknown.
-    pub async fn measure_topic(&self, name: &str) -> Result<MeasuredTopic, CallError> {
         let request = v1::GetTopicRequest {
             name: name.to_owned(),
         };
         let answer = self.idempotent(request, Topics::get_topic).await?;
         let info = self.checked(answer.topic.ok_or("the topic is missing"))?;
-        self.checked(MeasuredTopic::read(info))
+        self.checked(TopicDescription::read(info))
     }
 
     /// Lists the topics whose names start with `prefix`, sorted by name, without configs.
     pub async fn list_topics(&self, prefix: &str) -> Result<Vec<TopicDescription>, CallError> {
-        let topics = self.measure_topics(prefix).await?.into_iter();
-        Ok(topics.map(|measured| measured.topic).collect())
-    }
-
-    /// Like [`Self::list_topics`], and says which partitions' offsets and sizes are unknown.
-    pub async fn measure_topics(&self, prefix: &str) -> Result<Vec<MeasuredTopic>, CallError> {
         let page = |page_token| async move {
             let request = v1::ListTopicsRequest {
                 page_size: 0,
@@ -115,7 +104,7 @@ impl Admin {
             Ok((page.topics, page.next_page_token))
         };
         let topics = self.client.all_pages(page).await?.into_iter();
-        self.checked(topics.map(MeasuredTopic::read).collect::<Result<_, _>>())
+        self.checked(topics.map(TopicDescription::read).collect::<Result<_, _>>())
     }
 
     /// Sets configs and resets others to their defaults.

@@ -200,16 +200,8 @@ impl Admin {
         Ok(call.await?.policies.into_iter().map(read).collect())
     }
 
-    /// Lists the AMQP connections of the broker at [`Client::address`](crate::Client::address): of one vhost, or of all.
+    /// Lists the AMQP connections of one vhost, or of all. Without a `broker`, they are those of the responding one.
     pub async fn list_connections(
-        &self,
-        vhost: Option<&str>,
-    ) -> Result<Vec<ConnectionDescription>, CallError> {
-        self.list_connections_at(None, vhost).await
-    }
-
-    /// The same of any broker; with `None`, of the responding one.
-    pub async fn list_connections_at(
         &self,
         broker: Option<model::BrokerId>,
         vhost: Option<&str>,
@@ -242,13 +234,8 @@ impl Admin {
         self.client.checked(all.into_iter().map(read).collect())
     }
 
-    /// Closes an AMQP connection of that broker. Its client gets `reason`.
-    pub async fn close_connection(&self, id: u64, reason: &str) -> Result<(), CallError> {
-        self.close_connection_at(None, id, reason).await
-    }
-
-    /// The same at any broker; with `None`, at the responding one.
-    pub async fn close_connection_at(
+    /// Closes an AMQP connection, whose client gets `reason`. Without a `broker`, it is one of the responding one.
+    pub async fn close_connection(
         &self,
         broker: Option<model::BrokerId>,
         id: u64,

@@ -65,7 +65,7 @@ pub(super) async fn run(
     if let Some(ConnectionsAction::Close { id, on, reason }) = command.action {
         let on = on.map(BrokerId::new);
         if let Some(name) = vhost {
-            let connections = answered(admin.list_connections_at(on, vhost)).await?;
+            let connections = answered(admin.list_connections(on, vhost)).await?;
             if connections.iter().all(|connection| connection.id != id) {
                 let message = format!("vhost '{name}' has no connection {id} at this broker");
                 return Err(CliError::new(
@@ -75,10 +75,10 @@ pub(super) async fn run(
                 ));
             }
         }
-        admin.close_connection_at(on, id, &reason).await?;
+        admin.close_connection(on, id, &reason).await?;
         return session.write(&json!({"id": id}), &format!("connection {id} closed"));
     }
-    let connections = answered(admin.list_connections(vhost)).await?;
+    let connections = answered(admin.list_connections(None, vhost)).await?;
     if session.json() {
         return write_json_lines(connections.iter().map(connection_json));
     }
@@ -100,7 +100,7 @@ async fn list_all(vhost: Option<&str>, session: &CliSession) -> Result<(), CliEr
         let listed = match broker.state {
             BrokerState::Decommissioned => continue,
             BrokerState::Unreachable => None,
-            _ => match answered(admin.list_connections_at(Some(broker.id), vhost)).await {
+            _ => match answered(admin.list_connections(Some(broker.id), vhost)).await {
                 Err(CallError::Refused(it)) if it.exit_class == ExitClass::Unavailable => None,
                 listed => Some(listed?),
             },

@@ -88,7 +88,7 @@ pub(super) async fn describe(
     admin: &Admin,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    let (queue, dropped) = answered(admin.describe_queue_with_drops(&args.name)).await?;
+    let queue = answered(admin.describe_queue(&args.name)).await?;
     if session.json() {
         let mut shown = queue_json(&queue);
         shown["partitions"] = Value::Array(
@@ -98,7 +98,7 @@ pub(super) async fn describe(
                 .map(|one| partition_json(&queue, one))
                 .collect(),
         );
-        shown["dropped"] = json!(dropped);
+        shown["dropped"] = json!(queue.dropped);
         return write_json(&shown);
     }
     write_table(HEADINGS, [queue_row(&queue)])?;
@@ -110,7 +110,10 @@ pub(super) async fn describe(
             counts.acknowledged_total,
             counts.dead_total
         ))?;
-        write_line(&format!("dropped: {}", known(dropped.as_ref(), drop_list)))?;
+        write_line(&format!(
+            "dropped: {}",
+            known(queue.dropped.as_ref(), drop_list)
+        ))?;
     }
     if !queue.partitions.is_empty() {
         write_line("")?;

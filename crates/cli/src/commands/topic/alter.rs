@@ -65,11 +65,11 @@ pub(crate) async fn run(args: AlterArgs, session: &CliSession) -> Result<(), Cli
             false => error.into(),
         })?;
     }
-    let measured = admin.measure_topic(&args.name).await?;
+    let topic = admin.get_topic(&args.name).await?;
     if session.json() {
-        return show::measured_json(&measured);
+        return show::one_json(&topic);
     }
-    write_line(&format!("{} altered", measured.topic.name))
+    write_line(&format!("{} altered", topic.name))
 }
 
 /// Compaction works within a partition, so a key that moves keeps its old value beside the new one.

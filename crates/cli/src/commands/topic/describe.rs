@@ -31,13 +31,12 @@ pub(crate) struct DescribeTopicArgs {
 }
 
 pub(crate) async fn run(args: DescribeTopicArgs, session: &CliSession) -> Result<(), CliError> {
-    let topic = answered(session.admin().measure_topic(&args.name)).await?;
+    let topic = answered(session.admin().get_topic(&args.name)).await?;
     let usage = match args.wide {
         true => Some(answered(session.admin().topic_usage(&args.name)).await?),
         false => None,
     };
     let is_compacted = topic
-        .topic
         .configs
         .iter()
         .any(|it| it.name == "cleanup.policy" && it.value.contains("compact"));

@@ -76,7 +76,7 @@ struct TopicSearchArgs {
 
 pub(crate) async fn run(args: ListTopicsArgs, session: &CliSession) -> Result<(), CliError> {
     let Some(search) = args.search else {
-        let topics = answered(session.admin().measure_topics(&args.prefix)).await?;
+        let topics = answered(session.admin().list_topics(&args.prefix)).await?;
         return show::topics(&topics, session);
     };
     if let Some(broker) = search.on {

@@ -6,8 +6,8 @@ use model::BrokerId;
 use serde::Serialize;
 use serde_json::Value;
 use strandline_client::{
-    CompactedReplica, DoubtState, LogStart, MeasuredTopic, PartitionDescription, PartitionIndex,
-    ReplicaDoubt, TopicDescription, TopicUsage,
+    CompactedReplica, DoubtState, LogStart, PartitionDescription, PartitionIndex, ReplicaDoubt,
+    TopicDescription, TopicUsage,
 };
 
 use super::compaction;
@@ -88,12 +88,11 @@ pub(super) fn created_json(topic: &TopicDescription) -> Result<(), CliError> {
     write_json(&topic_json(topic, &BTreeSet::new(), true))
 }
 
-pub(super) fn measured_json(measured: &MeasuredTopic) -> Result<(), CliError> {
-    write_json(&topic_json(&measured.topic, &measured.unknown, true))
+pub(super) fn one_json(topic: &TopicDescription) -> Result<(), CliError> {
+    write_json(&topic_json(topic, &topic.unknown, true))
 }
 
-fn topic(measured: &MeasuredTopic, all_configs: bool) -> Result<(), CliError> {
-    let MeasuredTopic { topic, unknown, .. } = measured;
+fn topic(topic: &TopicDescription, all_configs: bool) -> Result<(), CliError> {
     write_line(&format!(
         "{}  id {}  replication factor {}",
         topic.name, topic.id, topic.replication_factor
@@ -115,7 +114,7 @@ fn topic(measured: &MeasuredTopic, all_configs: bool) -> Result<(), CliError> {
         topic
             .partitions
             .iter()
-            .map(|one| partition_row(one, unknown)),
+            .map(|one| partition_row(one, &topic.unknown)),
     )?;
     write_line("")?;
     if topic.configs.is_empty() {
@@ -163,7 +162,7 @@ pub(super) fn warn_of_configs(topic: &TopicDescription, typed: &BTreeMap<String,
 
 /// Shows one topic with its partitions and configs, and with `usage` its cluster-wide size and rates.
 pub(super) fn topic_with_usage(
-    described: &MeasuredTopic,
+    described: &TopicDescription,
     (usage, replicas): (Option<&TopicUsage>, Option<&[CompactedReplica]>),
     all_configs: bool,
     session: &CliSession,
@@ -171,7 +170,7 @@ pub(super) fn topic_with_usage(
     warn_of_unknown(described.unknown.len());
     if session.json() {
         return write_json(&DescribedTopicJson {
-            topic: topic_json(&described.topic, &described.unknown, true),
+            topic: topic_json(described, &described.unknown, true),
             usage: usage.map(usage_json),
             compaction: replicas.map(compaction::json),
         });
@@ -185,14 +184,15 @@ pub(super) fn topic_with_usage(
 }
 
 /// Lists topics; in JSON, one per line.
-pub(super) fn topics(topics: &[MeasuredTopic], session: &CliSession) -> Result<(), CliError> {
+pub(super) fn topics(topics: &[TopicDescription], session: &CliSession) -> Result<(), CliError> {
     warn_of_unknown(topics.iter().map(|one| one.unknown.len()).sum());
     if session.json() {
         return topics
             .iter()
-            .try_for_each(|one| write_json(&topic_json(&one.topic, &one.unknown, false)));
+            .try_for_each(|one| write_json(&topic_json(one, &one.unknown, false)));
     }
-    let rows = topics.iter().map(|MeasuredTopic { topic, unknown, .. }| {
+    let rows = topics.iter().map(|topic| {
+        let unknown = &topic.unknown;
         let sum = |of: fn(&PartitionDescription) -> u64| {
             known_number(
                 unknown
