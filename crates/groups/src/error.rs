@@ -40,7 +40,7 @@ pub enum GroupError {
         current: u32,
         protocol: GroupProtocol,
     },
-    /// The group's members use the other protocol, and some are no plain consumers or a broker is too old to mix them.
+    /// The group's members use the other protocol, and some are no plain consumers.
     #[error(
         "the members of group `{group}` speak the {} protocol, and cannot share it with this member; have all of them leave, or use another group", spoken.as_str()
     )]

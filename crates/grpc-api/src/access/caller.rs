@@ -22,7 +22,7 @@ pub(super) enum CallRoute {
     FromBroker,
     /// An anonymous sender claims to forward for a client, as brokers without the cluster key do.
     FromUnverifiedBroker,
-    /// Any other sender set the forwarded header: a broker of the first release, or a client.
+    /// Any other sender set the forwarded header: a broker without the cluster key, or a client.
     MarkedForwarded,
 }
 

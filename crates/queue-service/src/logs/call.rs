@@ -209,14 +209,6 @@ pub(super) async fn ask(
             .await
             .await
         {
-            Err(fault)
-                if matches!(request, LeaderRequest::Peek(_) | LeaderRequest::Loads(..))
-                    && fault == LeaderFault::malformed() =>
-            {
-                let reason =
-                    "the queue's leader runs a version that cannot show this; finish the upgrade";
-                return Err(LeaderFault::Refused(reason.to_owned()));
-            }
             Err(LeaderFault::Unavailable(reason) | LeaderFault::Unknown(reason)) => {
                 if began.elapsed() >= answer_wait_max(service, log) || service.broker.is_stopping()
                 {

@@ -1,10 +1,10 @@
 //! Requests to a log's leader, and their form between brokers. A request to this broker is not encoded.
 //!
 //! ```text
-//! call    head: u8 version | postcard QueueCall | u8 priority of its writes, which earlier versions omit and ignore
+//! call    head: u8 version | postcard QueueCall | u8 priority of its writes
 //!         bodies: a batch's header and records, or a direct reply's exchange, routing key, properties and body
 //! answer  head: u8 version | postcard Result<(LeaderReply, the records' offsets), LeaderFault>
-//!               | after `Counts`, [index of the queue, reason, dropped messages], which earlier versions omit and ignore
+//!               | after `Counts`, [index of the queue, reason, dropped messages]
 //!         bodies: the records as one uncompressed batch: header and records
 //! ```
 //! Variants are encoded by position: add new ones at the end.
@@ -77,7 +77,6 @@ pub(super) enum LeaderRequest {
     Offset(LogPoint),
     /// Produces the batch.
     Append,
-    /// Version 0.1.0 takes this and the later ones for malformed.
     Peek(PeekQuery),
     Loads(QueueNumber, Vec<(QueueSessionId, ConsumerNumber)>),
 }

@@ -177,7 +177,7 @@ impl QueueService {
         Ok(deaths.into_iter().zip(answer.records).map(letter).collect())
     }
 
-    /// The id after `count` runs of dead messages. `None` if no more follow, or the leader is of an earlier version.
+    /// The id after `count` runs of dead messages. `None` if no more follow.
     pub(crate) async fn after_dead_runs(
         self: &Arc<Self>,
         log: &QueueLogId,

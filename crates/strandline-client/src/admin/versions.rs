@@ -36,10 +36,6 @@ pub struct BrokerVersion {
 
 impl Admin {
     /// Returns each broker's version and the formats in force.
-    ///
-    /// # Errors
-    /// A responding broker before 0.2.0 refuses with [`Code::Unimplemented`](crate::Code::Unimplemented). The other
-    /// brokers may have any version.
     pub async fn describe_versions(&self) -> Result<ClusterVersions, CallError> {
         let request = v1::DescribeVersionsRequest {};
         let answer = self

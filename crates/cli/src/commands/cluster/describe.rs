@@ -13,7 +13,7 @@ use crate::waiting::answered;
 
 const AFTER_HELP: &str = "\
 `formats` are those in force: a broker must read that metadata format to take part. READS has the newest formats that \
-each broker reads. An unknown value is ?, or null in JSON: its broker is down, or the one that answers is too old.
+each broker reads. An unknown value is ?, or null in JSON: its broker is down.
 
 Examples:
   strand cluster describe

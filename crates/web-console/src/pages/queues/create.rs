@@ -146,7 +146,6 @@ async fn preview(visit: &Visit) -> Result<Markup, PageError> {
                 @if let Some(ttl) = options.message_ttl_ms { li { "A message dies when it has been ready for " (millis_span(ttl)) "." } }
                 @if let Some(length) = options.max_length { li { "Beyond " (counted(length, "message")) ", the oldest dies." } }
                 li { "Other settings have their defaults, unless a policy sets them." }
-                li { "After its first queue, a cluster cannot go back to a version without queues." }
             }
             (button.render(visit))
         }

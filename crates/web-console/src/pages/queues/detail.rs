@@ -169,11 +169,7 @@ fn facts(queue: &ShownQueue) -> Markup {
 
 fn dropped(dropped: Option<&v1::DroppedMessages>) -> Markup {
     let Some(dropped) = dropped else {
-        return fact(
-            "Dropped",
-            html! { "?" },
-            "a broker of 0.1.0 does not count them",
-        );
+        return fact("Dropped", html! { "?" }, "a leader has not reported them");
     };
     let mut reasons: Vec<_> = dropped.by_reason.iter().collect();
     reasons.sort_by_key(|(reason, messages)| (Reverse(**messages), *reason));

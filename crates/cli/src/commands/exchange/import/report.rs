@@ -126,9 +126,7 @@ impl ImportReport {
             write_line(&format!(" {}", more_than_shown(self.refused.len())))?;
         }
         if let Some(advice) = self.advice {
-            write_line(&format!(
-                "\n{advice}\nwith imported users, a cluster cannot go back to an earlier version of Strandline"
-            ))?;
+            write_line(&format!("\n{advice}"))?;
         }
         match is_dry_run {
             true => write_line("\ndry run: nothing was changed"),
