@@ -82,9 +82,6 @@ async fn preview(visit: &Visit, user: &str) -> Result<Markup, PageError> {
                 @else { ", with the rules of " (name(&listed(&roles, roles.len() as i64, 32))) "." }
                 " In a closed cluster it may do only what rules allow."
             }
-            @if users.is_empty() {
-                p.warn { "After its first user, a cluster cannot go back to a version without security." }
-            }
             (button.render(visit))
         }
     };
