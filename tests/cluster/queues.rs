@@ -2,10 +2,9 @@
 
 mod amqp;
 
-use serde_json::json;
 use strandline_client::{CallError, QueueOptions, Reason};
 use strandline_tests::harness::{
-    Broker, Cluster, Plan, QUEUE_LOGS, QueueCalls, TIMEOUT, eventually, numbered, partition_of,
+    Cluster, QUEUE_LOGS, QueueCalls, TIMEOUT, eventually, numbered, partition_of,
 };
 
 use crate::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, start_with_last_as};

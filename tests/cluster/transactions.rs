@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::init_producer_id::InitProducerIdRequest;
-use rpc::v1;
 use strandline_client::{
     CallError, Client, Consumer, ConsumerSettings, OutgoingRecord, Producer, ProducerSettings,
     Reason, Subscription, TopicName, TransactionFailure, TransactionSettings,
 };
-use strandline_tests::harness::{Api, Cluster, eventually, kafka};
+use strandline_tests::harness::{Cluster, eventually, kafka};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::Topology;
 use super::plan::TopologyPlan;
-use super::{Topology, VirtualHost};
 use crate::format::{after_version, expect_end, put, start, take};
 use crate::policy::CompiledPolicy;
 use crate::{
