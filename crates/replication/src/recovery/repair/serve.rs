@@ -96,14 +96,20 @@ async fn leader_summary(group: &RaftGroup) -> Result<PeerReply, String> {
     let term = group.serving_term().map_err(|error| error.to_string())?;
     group.confirm().await.map_err(|error| error.to_string())?;
     let shared = &group.shared;
+    let covered = shared.last_in_snapshot();
+    let snapshot = stored(group).await?;
     let summary = ReplicaLogSummary {
         // Read first, so that the fields below cover every applied entry.
         applied: shared.applied.read().position.next(),
         terms: shared.log.terms(),
         first: shared.log.ends().first_index,
         end: shared.log.ends().end_index,
-        snapshot: stored(group).await?,
+        snapshot,
     };
+    // The log may have been purged beyond the snapshot that was read.
+    if shared.last_in_snapshot() != covered {
+        return Err("the snapshot has moved meanwhile".to_owned());
+    }
     // Another leader may have changed the log during these reads.
     let last = summary.terms.last().map(|(last, ..)| last.get());
     if group.serving_term().ok() != Some(term) || last != Some(term) {
