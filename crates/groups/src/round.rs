@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use metadata::ClusterState;
-use model::{BrokerId, GroupName, MemberId, PartitionIndex, Timestamp, TopicName};
+use model::{GroupName, MemberId, PartitionIndex, Timestamp, TopicName};
 use tokio::time::Instant;
 
 use super::PartitionId;

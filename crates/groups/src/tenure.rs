@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use metadata::{ChangeError, ClusterState};
-use model::{BrokerId, GroupName, Timestamp};
+use model::{GroupName, Timestamp};
 use tokio::time::Instant;
 
 use crate::delete::expire_offsets;

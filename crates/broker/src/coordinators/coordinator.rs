@@ -8,8 +8,6 @@ use std::time::Duration;
 use groups::{
     CoordinatorTenure, CoordinatorWork, DecidedRound, ROUND_REQUESTS_MAX, RoundInputs, TICK,
 };
-use metadata::ClusterState;
-use model::BrokerId;
 use replication::{GroupStatus, ReadIndexError, StateGroup};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;

@@ -296,7 +296,7 @@ fn many_rebalances_are_visited_at_each_tick_and_not_in_each_round() {
     sessions.adopt(&state, stage.now);
     let round_at = |millis| {
         let clocks = (stage.now + Duration::from_millis(millis), stage.time);
-        CoordinatorRound::new(&state, &stage.cluster, clocks, &|_| false, u64::MAX)
+        CoordinatorRound::new(&state, &stage.cluster, clocks, u64::MAX)
     };
     for name in state.groups.keys() {
         sessions.advance_rebalance(name, &mut round_at(0));
