@@ -48,6 +48,8 @@ fn reading_errors_needs_read_on_the_source_also_after_the_transform() {
         closed.strand_as("analyst", other_source, b""),
         "former transform",
     );
+    let check = "security check analyst read topic public.errors --json";
+    assert_eq!(closed.feed(check, "").json()["allowed"], false);
     closed.admin("security allow analyst read topic orders");
     assert_eq!(
         closed.strand_as("analyst", read, b"").ok().text(),

@@ -9,6 +9,7 @@ use model::access::{
     ResourceType, RuleFilter, UserName,
 };
 
+use super::question::AccessQuestion;
 use crate::Broker;
 
 impl Broker {
@@ -78,6 +79,8 @@ impl Broker {
         resource: Resource<'_>,
     ) -> Option<AccessRule> {
         let host = host.map(|host| host.to_canonical());
+        let source = self.unreadable_source(user, host, operation, resource);
+        let resource = source.as_deref().map_or(resource, Resource::topic);
         self.security.applied.read(|view| {
             let decide = |resource| view.state.decide(user, host, operation, resource);
             let (own, of_cluster) = (decide(resource), decide(Resource::CLUSTER));
@@ -106,6 +109,8 @@ impl Broker {
         operation: Operation,
         resource: Resource<'_>,
     ) -> bool {
+        let source = self.unreadable_source(user, host, operation, resource);
+        let resource = source.as_deref().map_or(resource, Resource::topic);
         let is_of_metrics =
             (operation, resource) == (Operation::Describe, Resource::topic(METRICS_RESOURCE));
         let resource = if is_of_metrics {
@@ -117,6 +122,25 @@ impl Broker {
             view.state
                 .decide(user, host, operation, resource)
                 .is_allowed()
+        })
+    }
+
+    /// The source that keeps a user from reading an error topic, and so decides that request.
+    fn unreadable_source(
+        &self,
+        user: Option<&UserName>,
+        host: Option<IpAddr>,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Option<String> {
+        let question = AccessQuestion::of(operation, resource);
+        let sources = self.security.error_topics.of(question)?;
+        self.security.applied.read(|view| {
+            let decide = |name: &str| {
+                view.state
+                    .decide(user, host, operation, Resource::topic(name))
+            };
+            sources.into_iter().find(|it| !decide(it).is_allowed())
         })
     }
 
