@@ -157,8 +157,10 @@ impl TransformService {
         log: &LogAddress,
     ) -> TransformResult<()> {
         let broker = &self.broker;
-        let found = broker.find_partition(&log.topic, log.partition);
-        let start = found.map_err(unavailable)?.partition.group.ends().log_start;
+        let Ok(found) = broker.find_partition(&log.topic, log.partition) else {
+            return Ok(());
+        };
+        let start = found.partition.group.ends().log_start;
         if transform.retry_end <= start.get() {
             return Ok(());
         }
