@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use grpc_api::access::GrpcCaller;
 use grpc_api::page;
-use grpc_api::queue::describe;
 use grpc_api::queue::listing::queues_after;
 use model::access::Operation;
 use parking_lot::Mutex;
@@ -22,9 +21,9 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::transport::Channel;
 
+use super::MonitorService;
 use super::cache::SampleCache;
 use super::series::history_span;
-use super::{MonitorService, PEER_TIMEOUT};
 
 #[derive(Default)]
 pub(super) struct QueueFlowSamples {

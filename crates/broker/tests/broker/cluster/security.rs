@@ -1,4 +1,4 @@
-use broker::{AccessChange, AccessChangeError, AccessChanged, ChangeError, LoginError};
+use broker::{AccessChange, AccessChangeError, AccessChanged, LoginError};
 use broker_fixture::{Stage, eventually};
 use metadata::format::FORMAT_VERSION;
 use model::BrokerId;
