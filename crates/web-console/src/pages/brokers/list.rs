@@ -102,13 +102,13 @@ fn columns() -> Markup {
     html! {
         th scope="col" { "Broker" }
         th scope="col" { "State" }
-        th.n.late scope="col" { "Leaders" }
-        th.n.later scope="col" { "Replicas" }
-        th.late scope="col" { "Disk" }
-        th.n.later scope="col" { "Written" }
-        th.n.later scope="col" { "Read" }
+        th.n scope="col" { "Leaders" }
+        th.n scope="col" { "Replicas" }
+        th scope="col" { "Disk" }
+        th.n scope="col" { "Written" }
+        th.n scope="col" { "Read" }
         th scope="col" { "Safe to stop" }
-        th.late scope="col" { span.hidden { "Actions" } }
+        th scope="col" { span.hidden { "Actions" } }
     }
 }
 
@@ -131,26 +131,26 @@ fn row(
         tr id={ "broker-" (id) } data-row {
             th scope="row" {
                 a href=(links::topics_of_broker(id)) { "Broker " (id) }
-                span.note.later {
+                span.note {
                     (name(&broker.grpc_address))
                     @if !broker.rack.is_empty() { ", rack " (name(&broker.rack)) }
                 }
-                span.note.later { "version " (name(version.unwrap_or("unknown"))) }
+                span.note { "version " (name(version.unwrap_or("unknown"))) }
                 @if may_alter { div.narrow { (actions(broker)) } }
             }
             td { (broker_state(broker)) div.narrow { (disk_bar(disk.as_ref())) } }
-            td.n.late { (count(broker.leaders)) }
-            td.n.later { (count(broker.replicas)) }
-            td.wrap.late {
+            td.n { (count(broker.leaders)) }
+            td.n { (count(broker.replicas)) }
+            td.wrap {
                 (disk_bar(disk.as_ref()))
                 @if let Some(full_at) = disk.and_then(|disk| disk.full_at_ms) {
                     span.note { "Full in about " (span(full_at.saturating_sub(now).max(0) as f64 / 1e3)) }
                 }
             }
-            td.n.later { (known(rates.map(|rates| byte_rate(rates.written_bytes)))) }
-            td.n.later { (known(rates.map(|rates| byte_rate(rates.read_bytes)))) }
+            td.n { (known(rates.map(|rates| byte_rate(rates.written_bytes)))) }
+            td.n { (known(rates.map(|rates| byte_rate(rates.read_bytes)))) }
             td.wrap { (verdict(broker, is_small, stats.map(|one| one.always_needed_by))) }
-            td.n.late { @if may_alter { (actions(broker)) } }
+            td.n { @if may_alter { (actions(broker)) } }
         }
     }
 }

@@ -60,8 +60,8 @@ pub(super) fn replica_moves(moves: &[v1::Move], total: i64) -> Markup {
         th scope="col" { "Partition" }
         th scope="col" { "Brokers" }
         th scope="col" { "State" }
-        th.n.late scope="col" { "Size" }
-        th.n.late scope="col" { "Batches behind" }
+        th.n scope="col" { "Size" }
+        th.n scope="col" { "Batches behind" }
     };
     let rows = html! {
         @for one in moves.iter().take(ROWS_MAX) {
@@ -72,8 +72,8 @@ pub(super) fn replica_moves(moves: &[v1::Move], total: i64) -> Markup {
                 }
                 td { (broker_ids(&one.from)) " → " (broker_ids(&one.to)) }
                 td { (move_state(one)) }
-                td.n.late { (known(one.bytes.map(size))) }
-                td.n.late {
+                td.n { (known(one.bytes.map(size))) }
+                td.n {
                     @if one.state() == MoveState::CatchingUp { (known(one.lag.map(count))) } @else { (none()) }
                 }
             }

@@ -208,7 +208,7 @@ fn groups_behind(page: &v1::ListGroupSummariesResponse, visit: &Visit) -> Markup
     const TITLE: &str = "Groups furthest behind";
     let now = visit.now;
     let columns = html! {
-        th scope="col" { "Group" } th scope="col" { "State" } th.n scope="col" { "Behind" } th.n.later scope="col" { "Since" }
+        th scope="col" { "Group" } th scope="col" { "State" } th.n scope="col" { "Behind" } th.n scope="col" { "Since" }
     };
     let rows = html! {
         @for group in &page.groups {
@@ -217,7 +217,7 @@ fn groups_behind(page: &v1::ListGroupSummariesResponse, visit: &Visit) -> Markup
                 th.wrap scope="row" { (name_link(links::group(name), name)) }
                 td { (progress(group)) }
                 td.n { (known(group.lag_seconds.map(span))) }
-                td.n.later { (behind_since(group, now)) }
+                td.n { (behind_since(group, now)) }
             }
         }
     };
@@ -244,7 +244,7 @@ fn groups_behind(page: &v1::ListGroupSummariesResponse, visit: &Visit) -> Markup
 
 fn brokers(brokers: &[v1::BrokerSummary]) -> Markup {
     let columns = html! {
-        th scope="col" { "Broker" } th scope="col" { "State" } th.n.late scope="col" { "Leaders" } th scope="col" { "Disk" }
+        th scope="col" { "Broker" } th scope="col" { "State" } th.n scope="col" { "Leaders" } th scope="col" { "Disk" }
     };
     let rows = html! {
         @for broker in brokers.iter().take(BROKERS_SHOWN) {
@@ -252,7 +252,7 @@ fn brokers(brokers: &[v1::BrokerSummary]) -> Markup {
                 tr data-row {
                     th scope="row" { a href=(links::broker(info.id)) { "Broker " (info.id) } }
                     td { (broker_state(info)) }
-                    td.n.late { (count(info.leaders)) }
+                    td.n { (count(info.leaders)) }
                     td { (disk_bar(broker.disk.as_ref())) }
                 }
             }
