@@ -49,6 +49,7 @@ class PreviewTest(BrowserTest):
         run("queue create packing --vhost shop --topic cards")
         run("transform create copy --from cards --to-queue mail --start earliest --yes error")
         run("security user add --no-password ada")
+        wait_until("the transform has an error", lambda: b"1 failed record" in ask(cls.brokers.console(), "/transform?name=copy").body)
 
     def text(self, address: str, form: dict[str, str] | None = None, status: int = 200) -> str:
         reply = ask(self.brokers.console(), address, {"Sec-Fetch-Site": "same-origin"}, form)
@@ -114,11 +115,27 @@ class PreviewTest(BrowserTest):
         self.brokers.run("queue create short --max-length 2 --max-priority 5")
         for body in "ab":
             self.brokers.add_dead_letter("short", body)
-        self.brokers.run("queue send short c d")
-        redrive = self.text("/dead-letters/redrive?queue=short")
-        self.assertRegex(redrive, "then has 4 messages, above its limit of 2.*up to 3 ready messages die")
+        self.brokers.run("queue send short c")
+        visitor = self.visitor(f"{self.brokers.console()}/dead-letters/redrive?queue=short")
+        self.assertIn("leaves room for 1 message", visitor.tab.text())
+        visitor.follow(element("button", "Redrive all"))
+        self.assertIn("redrove 1 of the dead letters", visitor.tab.text())
         send = self.text("/queue/send?name=short", {"step": "preview", "value": "e", "priority": "9"})
         self.assertRegex(send, "Priority5, the highest.*at its length limit")
+
+    def test_an_open_error_counts_once_and_an_update_is_tried_on_it(self) -> None:
+        self.brokers.run("transform create failing --from cards --to failing --start earliest --yes error")
+        self.addCleanup(self.brokers.run, "transform delete failing --yes")
+        page = "/transform?name=failing"
+        wait_until("it has failed", lambda: "Open errors1Failed attempts1" in self.text(page))
+        self.brokers.run("transform retry failing")
+        wait_until("it has failed again", lambda: "Open errors1Failed attempts2" in self.text(page))
+        self.brokers.run("transform pause failing")
+        self.brokers.run("transform retry failing")
+        self.assertIn("A retry waits until", self.text(page))
+        visitor = self.visitor(f"{self.brokers.console()}/transform/update?name=failing")
+        visitor.follow(element("button", "Preview"))
+        self.assertIn("Has failed before", visitor.tab.text("#preview"))
 
     def test_a_refusal_is_a_sentence(self) -> None:
         self.assertIn("at most 3,650 days", self.text("/create-queue?name=q&ttl=8000d", status=400))
@@ -126,7 +143,6 @@ class PreviewTest(BrowserTest):
         self.assertIn("Name a topic or a queue", self.text("/create-transform", form, status=400))
 
     def test_a_deletion_names_what_depends_on_it_here_and_on_a_terminal(self) -> None:
-        wait_until("the transform has an error", lambda: "have failed" in self.text("/transform?name=copy"))
         for address, command, sentences in (
             ("/delete-topic?topic=cards", "topic delete cards", ["transform copy reads it", "queue packing takes"]),
             ("/queue/delete?name=mail", "queue delete mail", ["transform copy writes to it"]),
@@ -136,6 +152,15 @@ class PreviewTest(BrowserTest):
             for shown in (self.text(address), self.declined(command)):
                 for sentence in sentences:
                     self.assertIn(sentence, shown)
+
+    def test_the_deletion_of_an_exclusive_queue_leads_to_its_connection(self) -> None:
+        self.brokers.run("queue create idle")
+        owner = self.brokers.consume(0, "idle", "the-owner", 1)
+        owner.call("queue.declare", queue="replies", exclusive=True)
+        owner.call("basic.consume", queue="replies", consumer="replies")
+        visitor = self.visitor(f"{self.brokers.console()}/queue/delete?name=replies")
+        visitor.follow(element("main a", "an open AMQP connection"))
+        self.assertIn("the-owner", visitor.tab.text())
 
     def declined(self, line: str) -> str:
         """What a command says on a terminal that answers no."""

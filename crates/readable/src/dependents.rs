@@ -133,7 +133,7 @@ impl fmt::Display for DependentPart<'_> {
 impl ClusterLinks {
     /// What depends on any of the parts that are deleted together, such as a stream and its own topic.
     pub fn dependents(&self, deleted: &[ClusterPart<'_>]) -> Vec<DependentPart<'_>> {
-        let is_deleted = |part: ClusterPart<'_>| deleted.iter().any(|one| *one == part);
+        let is_deleted = |part: ClusterPart<'_>| deleted.contains(&part);
         let mut found = Vec::new();
         for transform in &self.transforms {
             let part = ClusterPart::Transform(&transform.name);

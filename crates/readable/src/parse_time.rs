@@ -70,7 +70,9 @@ fn since_1970(text: &str) -> Option<Result<i64, String>> {
         _ if looks_like_date => {
             return Some(Err(format!("can be a date or milliseconds: {EXAMPLES}")));
         }
-        ..0 | 1..1_000_000_000 => return Some(Err(format!("is not a valid time: {EXAMPLES}"))),
+        ..1_000_000_000 if number != 0 => {
+            return Some(Err(format!("is not a valid time: {EXAMPLES}")));
+        }
         1_000_000_000_000_000..5_000_000_000_000_000 => number / 1000,
         1_000_000_000_000_000_000..5_000_000_000_000_000_000 => number / 1_000_000,
         _ => number,

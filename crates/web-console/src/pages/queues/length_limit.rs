@@ -1,49 +1,40 @@
 //! What a list's length limits do to messages that a preview adds. They count the ready and the delayed messages.
 
 use maud::{Markup, html};
-use readable::{count, counted, size};
+use readable::{counted, size};
 use rpc::v1::{self, Overflow};
 
 use crate::parts::finding::{Tone, remark};
 
-/// A redrive ignores the limits, and the next message then enforces them all at once.
+/// A redrive stops at the limits, so that it makes no other message die.
 pub(super) fn after_redrive(
     options: &v1::QueueOptions,
     counts: &v1::MessageCounts,
     letters: i64,
 ) -> Markup {
-    let length = counts.ready + counts.delayed + letters;
-    let drops = matches!(
-        options.overflow(),
-        Overflow::Unspecified | Overflow::DropHead
-    );
-    let refusal = "It refuses new messages until it is below the limit again.";
-    if let Some(limit) = options.max_length.filter(|limit| length > *limit) {
+    let room = options
+        .max_length
+        .map(|limit| (limit - counts.ready - counts.delayed).max(0));
+    if let Some(room) = room.filter(|room| *room < letters) {
         let headline = format!(
-            "The queue then has {}, above its limit of {}.",
-            counted(length, "message"),
-            count(limit)
+            "The queue's length limit leaves room for {}.",
+            counted(room, "message")
         );
-        let dying = counted(length + 1 - limit, "ready message");
-        let loss = format!(
-            "The next message that is sent or returned makes up to {dying} die, the oldest first."
-        );
-        return remark(
-            Tone::Warning,
-            &headline,
-            if drops { &loss } else { refusal },
-        );
+        return remark(Tone::Warning, &headline, "The other letters stay dead.");
     }
     let Some(limit) = options.max_bytes else {
         return html! {};
     };
     let headline = format!(
-        "The queue has {} of at most {}, and the letters may pass that.",
+        "The queue holds {} of at most {}.",
         size(counts.bytes),
         size(limit)
     );
-    let loss = "The next message that is sent or returned then makes the oldest die.";
-    remark(Tone::Neutral, &headline, if drops { loss } else { refusal })
+    remark(
+        Tone::Neutral,
+        &headline,
+        "Letters that do not fit stay dead.",
+    )
 }
 
 /// Says what sending a value of `bytes` to a full queue does.

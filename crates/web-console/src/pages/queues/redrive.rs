@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 use readable::counted;
-use rpc::v1;
+use rpc::{Reason, v1};
 
 use super::letters::{letter_id, letter_list, read_letters};
 use super::{ShownQueue, length_limit, letters_address, queue_command, vhost};
-use crate::address::hidden;
+use crate::address::{PageAddress, hidden};
 use crate::links;
 use crate::parts::action::{ActionButton, check_typed};
 use crate::parts::text::name_link;
@@ -37,8 +37,21 @@ pub(crate) async fn redrive(visit: &Visit) -> PageResult {
         ids,
         all,
     };
-    let redriven = visit.api.queue().redrive(request).await?.into_inner();
-    Ok(done(visit, "Redrove", redriven.messages))
+    match visit
+        .api
+        .queue()
+        .redrive(request)
+        .await
+        .map_err(PageError::from)
+    {
+        Ok(redriven) => Ok(done(visit, "Redrove", redriven.get_ref().messages)),
+        // The preview has said so, and the message counts the letters that did fit.
+        Err(error) if error.reason == Some(Reason::QueueFull) => Ok(PageReply::done(
+            letter_page(visit),
+            format!("The queue is full: {}.", error.message),
+        )),
+        Err(error) => Err(error),
+    }
 }
 
 pub(crate) async fn delete(visit: &Visit) -> PageResult {
@@ -59,9 +72,12 @@ pub(crate) async fn delete(visit: &Visit) -> PageResult {
 }
 
 fn done(visit: &Visit, verb: &str, letters: i64) -> PageReply {
-    let list = links::in_vhost("dead-letters", vhost(visit));
     let notice = format!("{verb} {}.", counted(letters, "dead letter"));
-    PageReply::done(list.with("queue", visit.query().text("queue")), notice)
+    PageReply::done(letter_page(visit), notice)
+}
+
+fn letter_page(visit: &Visit) -> PageAddress {
+    links::in_vhost("dead-letters", vhost(visit)).with("queue", visit.query().text("queue"))
 }
 
 /// The letter that the address names, or else the first ones.
@@ -137,10 +153,13 @@ pub(crate) async fn show_redrive(visit: &Visit, error: Option<PageError>) -> Pag
         ..ActionButton::default()
     };
     let shown = sample(visit, &queue, &letters, number).await;
+    let options = queue.info.options.clone().unwrap_or_default();
+    let limit = length_limit::after_redrive(&options, &queue.counts, number);
+    let is_limited = !limit.0.is_empty();
     queue.preview("Redrive dead letters", error).around(html! {
         div.panel.fields {
             p {
-                "This makes " (counted(number, "dead letter")) " ready again in " (name_link(queue.address(), name))
+                "This makes " @if is_limited { "up to " } (counted(number, "dead letter")) " ready again in " (name_link(queue.address(), name))
                 @if id.is_none() { ", and any that die before you confirm" } "."
             }
             ul.bullets {
@@ -148,9 +167,7 @@ pub(crate) async fn show_redrive(visit: &Visit, error: Option<PageError>) -> Pag
                 li { "None passes through an exchange again, so no other queue gets a copy." }
                 li { "The queue has " (counted(queue.counts.consumers, "consumer")) " now." }
             }
-            @if let Some(options) = queue.info.options.as_ref().filter(|_| number > 0) {
-                (length_limit::after_redrive(options, &queue.counts, number))
-            }
+            (limit)
             (button.render(visit))
         }
         (shown)

@@ -1,7 +1,7 @@
 //! `/transform`: one transform's program and progress.
 
 use maud::{Markup, html};
-use readable::count;
+use readable::{count, counted};
 use rpc::v1::{self, Operation};
 
 use super::{destinations, named, number, on_transform, state_of, trail};
@@ -35,6 +35,10 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
             @if may_delete { (button("Delete")) }
         },
     };
+    let errors = match info.open_errors_offset {
+        Some(offset) => links::records_from(&info.error_topic, 0, offset),
+        None => links::topic(&info.error_topic),
+    };
     let content = html! {
         (heading.render())
         div #findings .findings {
@@ -44,13 +48,16 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
             @if info.has_errors() {
                 (finding(
                     Tone::Warning,
-                    html! { "Some records have failed." },
                     html! {
-                        @if !info.is_retrying { "Each has its reason in a header." }
-                        @else if info.state == "running" { "They are being retried." }
-                        @else { "They will be retried once it runs again." }
+                        @if let Some(open) = info.open_errors { (counted(open as i64, "failed record")) " to retry." }
+                        @else { "Some records have failed." }
                     },
-                    html! { a.button href=(links::topic(&info.error_topic)) { "See the errors" } @if may_alter { (button("Retry")) } },
+                    html! {
+                        @if info.is_retrying { "A retry is under way." }
+                        @else if info.is_retry_waiting { "A retry waits until the transform is resumed." }
+                        @else { "Each has its reason in a header." }
+                    },
+                    html! { a.button href=(errors) { "See the errors" } @if may_alter { (button("Retry")) } },
                 ))
             }
         }
@@ -70,7 +77,8 @@ fn totals(info: &v1::TransformInfo) -> Markup {
             (fact("Inputs", of(|it| it.inputs), ""))
             (fact("Outputs", of(|it| it.outputs), ""))
             (fact("Filtered", of(|it| it.filtered), ""))
-            (fact("Errors", of(|it| it.errors), ""))
+            (fact("Open errors", number(info.open_errors), ""))
+            (fact("Failed attempts", of(|it| it.errors), ""))
             (fact("Retried", of(|it| it.retried), ""))
             (fact("Skipped by retention", of(|it| it.skipped), ""))
         }

@@ -30,7 +30,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         th.n scope="col" { "Lag" }
         th.n scope="col" { "Inputs" }
         th.n scope="col" { "Outputs" }
-        th.n scope="col" { "Errors" }
+        th.n scope="col" { "Open errors" }
     };
     let rows = html! {
         @for (spec, info) in &found {
@@ -42,7 +42,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
                 td.n { (number(info.lag)) }
                 td.n { (number(info.totals.map(|it| it.inputs))) }
                 td.n { (number(info.totals.map(|it| it.outputs))) }
-                td.n { (number(info.totals.map(|it| it.errors))) }
+                td.n { (number(info.open_errors)) }
             }
         }
     };

@@ -214,7 +214,7 @@ fn row(record: &v1::PreviewedRecord) -> Markup {
     let more = (record.output_count as usize).saturating_sub(record.outputs.len());
     html! {
         tr data-row {
-            th scope="row" { (record.partition) "/" (record.offset) }
+            th scope="row" { (record.partition) "/" (record.offset) @if record.is_open_error { span.note { "Has failed before" } } }
             td.wrap { (shown(&record.key, &record.value)) }
             td.wrap {
                 @for output in &record.outputs { p { strong { (name(&output.destination)) } " " (shown(&output.key, &output.value)) } }
