@@ -32,7 +32,7 @@ pub type ServiceTask = BoxFuture<'static, ()>;
 pub type LeaveHook = Box<dyn Fn(Instant) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Names the ordinary topics that a service has created for its own use. The broker calls it every second.
-pub type ServiceTopicList = Box<dyn Fn() -> Vec<TopicName> + Send + Sync>;
+pub(crate) type ServiceTopicList = Box<dyn Fn() -> Vec<TopicName> + Send + Sync>;
 
 /// A broker whose metadata is open, but no partition yet. Services register here, before [`StartingBroker::start`].
 pub struct StartingBroker {
