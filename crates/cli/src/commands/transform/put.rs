@@ -191,7 +191,7 @@ async fn put(
         (false, _) => format!("updated the transform {name} to version {}", done.version),
     }];
     lines.extend(created(&done).map(|what| format!("created {what}")));
-    lines.extend((is_new && has_topics).then(|| "read its outputs with isolation.level=read_committed or --read-committed: other readers may see aborted ones".to_owned()));
+    lines.extend((is_new && has_topics).then(|| "read its outputs with isolation.level=read_committed, as `strand consume` does: other readers may see aborted ones".to_owned()));
     session.write(&result_json(&name, &done), &lines.join("\n"))
 }
 
