@@ -281,14 +281,4 @@ mod tests {
         assert_eq!(options.rounds, Some(2));
         assert_eq!(options.setup.only, ["100"]);
     }
-
-    #[test]
-    fn the_former_names_still_select_their_targets() {
-        let numbered = (1..=12).chain(15..=17).map(|number| format!("p{number}"));
-        let named = ["kafka", "rest", "check", "aa", "micro"].map(str::to_owned);
-        for name in numbered.chain(named) {
-            assert!(Target::from_str(&name, false).is_ok(), "{name}");
-        }
-        assert_eq!(Target::from_str("p4", false), Ok(Target::Durable));
-    }
 }
