@@ -137,8 +137,7 @@ fn open_errors_never_expire_even_in_a_topic_of_an_earlier_release() {
         let described = broker
             .ok(&format!("topic describe {name}.errors --json"))
             .json();
-        let mut configs = described["configs"].as_array().unwrap().iter();
-        configs.any(|it| it["name"] == "retention.ms" && it["value"] == "-1")
+        described["configs"]["retention.ms"] == "-1"
     };
     for name in ["own", "new", "old"] {
         broker
