@@ -43,7 +43,7 @@ pub(crate) async fn publish(service: &TransformService, mut changes: watch::Rece
     }
 }
 
-fn sources_in(state: &CatalogState) -> BTreeMap<String, String> {
+pub(crate) fn sources_in(state: &CatalogState) -> BTreeMap<String, String> {
     let present = StoredLinks::of_others(state, "").into_iter();
     let present = present.filter(|it| it.written.contains(&it.errors.name));
     former(state)

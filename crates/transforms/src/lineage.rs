@@ -9,13 +9,14 @@ use tokio::time::{sleep, timeout};
 
 use crate::TransformService;
 use crate::definition::StoredTransform;
+use crate::guard::sources_in;
 
 const PROGRESS_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What one transform writes the records of its source to.
 #[derive(Clone, Debug)]
 pub struct TransformCopies {
-    /// The transform's name.
+    /// The transform's name; empty if it is deleted, and only its error topic is known.
     pub transform: String,
     /// The names of its error topic and its destinations. They may not exist.
     pub places: Vec<(String, CopyKind)>,
@@ -39,7 +40,8 @@ pub enum CopyKind {
 impl TransformService {
     /// The transforms that read a topic. The catalog must be current.
     pub fn copies_of(&self, source: &TopicName) -> Result<Vec<TransformCopies>, v1::Error> {
-        let all = StoredTransform::all(&self.registry.catalog.state())?;
+        let state = self.registry.catalog.state();
+        let all = StoredTransform::all(&state)?;
         let readers = all.iter().filter(|it| it.source.name == source.as_str());
         let copies = readers.map(|transform| {
             let spec = &transform.spec;
@@ -61,7 +63,17 @@ impl TransformService {
                 places,
             }
         });
-        Ok(copies.collect())
+        let mut former = sources_in(&state);
+        former.retain(|errors, of| {
+            let is_listed =
+                |it: &StoredTransform| it.errors.name == *errors && it.source.name == *of;
+            of == source.as_str() && !all.iter().any(is_listed)
+        });
+        let former = former.into_keys().map(|errors| TransformCopies {
+            transform: String::new(),
+            places: vec![(errors, CopyKind::Errors)],
+        });
+        Ok(copies.chain(former).collect())
     }
 
     /// Waits until a transform can write no more of the source's records below `ends`, nor of its errors: it has passed
@@ -121,7 +133,10 @@ fn sets_no_key(call: &str) -> Option<()> {
         .strip_prefix('{')?;
     loop {
         let (name, value) = rest.split_once(':')?;
-        if !matches!(name.trim().trim_matches('"'), "to" | "headers") {
+        if !matches!(
+            name.trim().trim_matches('"'),
+            "to" | "headers" | "tombstone"
+        ) {
             return None;
         }
         let end = end_of_value(value)?;

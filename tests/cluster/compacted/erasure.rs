@@ -1,9 +1,11 @@
 //! What `strand topic erase` finds, and how far it follows a key.
 
 use std::fs;
+use std::io::{Write, read_to_string};
+use std::net::TcpStream;
 
 use serde_json::json;
-use strandline_tests::harness::{Cluster, eventually};
+use strandline_tests::harness::{Cluster, TIMEOUT, eventually};
 use strandline_tests::transforms::Stage;
 
 use super::{CREATE, has_on_disk};
@@ -101,6 +103,18 @@ fn an_erasure_follows_the_key_through_transforms_and_names_what_it_cannot_reach(
 }
 
 #[test]
+fn an_erasure_reaches_the_error_topic_of_a_deleted_transform() {
+    let cluster = Cluster::start(1);
+    cluster.ok(CREATE);
+    cluster.feed("produce t --key-separator =", "eve=hush").ok();
+    cluster.create("one --from t --to copy", ".").ok();
+    assert_eq!(cluster.drained("one")["errors"], 1);
+    cluster.ok("transform delete one --yes");
+    cluster.ok("topic erase t --key eve --wait");
+    assert!(!has_on_disk(&cluster, 0, "hush"));
+}
+
+#[test]
 fn an_erasure_ends_when_former_replicas_have_no_value_either() {
     let mut cluster = Cluster::start(3);
     cluster.ok(&format!("{CREATE} --partitions 8"));
@@ -129,4 +143,32 @@ fn an_erasure_ends_when_former_replicas_have_no_value_either() {
             .contains("broker 2 may have a former replica")
             .then_some(())
     });
+}
+
+/// Posts the console's form for a record of `t`, and returns the whole response.
+fn write_in_console(cluster: &Cluster, form: &str) -> String {
+    let (host, length) = (cluster.http(0), form.len());
+    let mut socket = TcpStream::connect(&host).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let request = format!(
+        "POST /write?topic=t HTTP/1.1\r\nHost: {host}\r\nOrigin: http://{host}\r\nConnection: close\r\n\
+         Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {length}\r\n\r\n{form}"
+    );
+    socket.write_all(request.as_bytes()).unwrap();
+    read_to_string(socket).unwrap()
+}
+
+#[test]
+fn the_console_writes_a_key_by_its_schema() {
+    let cluster = Cluster::start(1);
+    cluster.ok(&format!("{CREATE} --partitions 1"));
+    cluster.feed("schema add t-key - --type avro", KEY_V1).ok();
+    let misfit = write_in_console(&cluster, "step=preview&key=ann&value=v");
+    assert!(misfit.contains("does not fit the subject"), "{misfit}");
+    let topic = cluster.json("topic describe t");
+    let id = topic["id"].as_str().unwrap();
+    let form = format!(r#"step=confirm&previewed={id}/0&key={{"id":7}}&value=v"#);
+    let page = write_in_console(&cluster, &form);
+    let raw = cluster.ok("consume t --from-beginning --until-end --raw --format key-value");
+    assert_eq!(raw.text(), "\0\0\0\0\x01\x0e\tv\n", "{page}");
 }

@@ -150,8 +150,10 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
     let encoder =
         schema::LineEncoder::of(args.schema, &args.topic, session.admin(), args.timeout).await?;
     let key_encoder = match args.key_separator {
-        Some(_) => schema::LineEncoder::of_keys(&args.topic, session.admin(), args.timeout).await?,
-        None => None,
+        Some(_) if !args.text.raw => {
+            schema::LineEncoder::of_keys(&args.topic, session.admin(), args.timeout).await?
+        }
+        _ => None,
     };
     let codec = Codec::from(args.compression);
     let splitter = LineSplitter::new(line_bytes_max(codec, limits), args.text);

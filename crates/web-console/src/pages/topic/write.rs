@@ -1,5 +1,6 @@
 //! `/write`: a form for one record, its preview, and the offset that it got.
 
+use bytes::Bytes;
 use maud::{Markup, html};
 use readable::{count, counted, size};
 use rpc::Reason;
@@ -16,7 +17,7 @@ use crate::parts::draft::{DraftValues, is_editing};
 use crate::parts::finding::{Tone, finding, refusal};
 use crate::parts::frame::{PageHeading, section};
 use crate::parts::text::name;
-use crate::records::decode::ReadableRecord;
+use crate::records::decode::{ReadableRecord, decode};
 use crate::records::draft::RecordFormFields;
 use crate::records::json::JsonNode;
 use crate::records::read::{no_result, record_at};
@@ -122,8 +123,11 @@ struct WriteForm<'a> {
 
 impl WriteForm<'_> {
     async fn plan(&self, visit: &Visit) -> Result<WritePlan, PageError> {
-        let record = self.draft.record()?;
+        let mut record = self.draft.record()?;
         check_size(&record)?;
+        if let Some(text) = record.key.as_mut().filter(|_| !self.draft.is_base64) {
+            *text = stored_key(visit, self.topic, text.clone()).await?;
+        }
         let asked = visit.form.number::<i32>("partition")?;
         let topic = match topic_info(visit, self.topic).await {
             Ok(topic) => topic,
@@ -226,7 +230,10 @@ impl WritePlan {
     async fn preview(&self, visit: &Visit, topic: &str) -> Markup {
         let rights = [on_topic(Operation::Write, topic)];
         let ([may_write], groups) = tokio::join!(visit.may(rights), groups_of(visit, topic));
-        let shown = ShownRecord::listed(&ReadableRecord::as_stored(0, self.record.clone()), b"");
+        let mut records = [ReadableRecord::as_stored(0, self.record.clone())];
+        // If that fails, the preview has the bytes as they will be stored.
+        let _ = decode(&visit.api, topic, &mut records, None).await;
+        let shown = ShownRecord::listed(&records[0], b"");
         let value = self.record.value.as_deref().unwrap_or_default();
         let is_json = JsonNode::parse(value, RECORD_BYTES_MAX).is_some();
         let button = ActionButton {
@@ -326,6 +333,33 @@ fn written(visit: &Visit, topic: &str) -> Result<Markup, PageError> {
     };
     let action = html! { a.button href=(links::topic(topic)) { "Show the records" } };
     Ok(html! { div role="status" { (finding(Tone::Good, html! { "Written." }, detail, action)) } })
+}
+
+/// Encodes a key by the subject `TOPIC-key`, if that exists. Otherwise a tombstone would miss the key's values.
+async fn stored_key(visit: &Visit, topic: &str, text: Bytes) -> Result<Bytes, PageError> {
+    let request = v1::GetSchemaRequest {
+        subject: format!("{topic}-key"),
+        ..v1::GetSchemaRequest::default()
+    };
+    let schema = match visit.api.schema().get_schema(request).await {
+        // A topic's writers may read its subjects, so the preview reports the missing right.
+        Err(status) if matches!(status.code(), Code::NotFound | Code::PermissionDenied) => {
+            return Ok(text);
+        }
+        found => found?.into_inner().schema.unwrap_or_default(),
+    };
+    let request = v1::EncodeValuesRequest {
+        id: schema.id,
+        values: vec![text],
+        ..v1::EncodeValuesRequest::default()
+    };
+    let encoded = visit.api.schema().encode_values(request).await?;
+    let v1::EncodeValuesResponse { mut values, error } = encoded.into_inner();
+    values.pop().ok_or_else(|| {
+        PageError::invalid(format!(
+            "the key does not fit the subject `{topic}-key`: {error}; give it as JSON, or its bytes in Base64"
+        ))
+    })
 }
 
 fn split_position(position: &str) -> Result<(i32, i64), PageError> {
