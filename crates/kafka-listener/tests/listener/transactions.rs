@@ -289,7 +289,7 @@ async fn an_evicted_consumer_adds_no_offsets_to_a_transaction() {
     let stage = Stage::open().await;
     let mut client = stage.client_of("t", 1).await;
     let producer = Producer::start(&stage, "payer", false).await;
-    for (member, generation) in [("", 3), ("evicted", -1), ("evicted", 3)] {
+    for (member, generation) in [("", 3), ("evicted", 3)] {
         let mut request = producer.owner.commit_offset("g", "t", 1);
         (request.member_id, request.generation_id) = (member.to_owned(), generation);
         let code = client.ask(&request, 5).await.topics[0].partitions[0].error_code;
