@@ -1,13 +1,21 @@
 //! Determines a data directory's cluster and replica id before its Raft groups open.
 
+use std::time::Duration;
+
+use broker::Broker;
 use model::{ClusterId, ReplicaId};
 use thiserror::Error;
+use tokio::time::{Instant, sleep};
 
 use crate::data_directory::{ClusterBinding, DataDirectory, DirectoryError};
 use crate::settings::Settings;
 
 /// Number of initial brokers of a standalone broker's cluster.
 const STANDALONE_BROKERS: u32 = 1;
+
+/// A Raft group reports its stored voters a moment after it is open, unless it has none or has stopped.
+const VOTERS_WAIT_MAX: Duration = Duration::from_secs(5);
+const VOTERS_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The settings conflict with the data directory's membership.
 #[allow(missing_docs)]
@@ -29,9 +37,18 @@ pub enum MembershipError {
 }
 
 /// Rejects the settings with which broker 0 founds a cluster by itself, once other brokers vote on its metadata.
-pub(crate) fn check_founder(settings: &Settings, voters: usize) -> Result<(), MembershipError> {
-    let founds_alone = settings.id == 0 && settings.initial_brokers == STANDALONE_BROKERS;
-    match founds_alone && voters > 1 {
+pub(crate) async fn check_founder(
+    settings: &Settings,
+    broker: &Broker,
+) -> Result<(), MembershipError> {
+    if settings.id != 0 || settings.initial_brokers != STANDALONE_BROKERS {
+        return Ok(());
+    }
+    let deadline = Instant::now() + VOTERS_WAIT_MAX;
+    while broker.metadata_voter_count() == 0 && Instant::now() < deadline {
+        sleep(VOTERS_POLL_INTERVAL).await;
+    }
+    match broker.metadata_voter_count() > 1 {
         true => Err(MembershipError::SoleFounder),
         false => Ok(()),
     }

@@ -245,7 +245,7 @@ async fn start_broker(
         }),
     };
     let mut starting = StartingBroker::open(replication, gossip, clock, settings).await?;
-    membership::check_founder(&process.settings, starting.broker().metadata_voter_count())?;
+    membership::check_founder(&process.settings, starting.broker()).await?;
     let queues = QueueService::register(&mut starting);
     transaction_service::register(&mut starting);
     compaction::register(&mut starting);
