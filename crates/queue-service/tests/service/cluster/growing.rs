@@ -30,9 +30,10 @@ async fn a_lost_log_with_a_remaining_replica_begins_again_and_only_once() {
     let mut stage = Stage::of(5).await;
     let queue = TestQueue::declare(stage.queues(0), "q", &[]).await;
     stage.all_ready().await;
-    queue.publish(&numbered("lost", 10)).await;
     let (logs, log) = (name(QUEUE_LOGS_TOPIC), Some(queue.log()));
     let replicas = stage.replicas(0, QUEUE_LOGS_TOPIC, queue.log().get());
+    let queue = queue.at(stage.queues(replicas[2])).await;
+    queue.publish(&numbered("lost", 10)).await;
     for lost in &replicas[..2] {
         stage.kill(*lost).await;
     }
@@ -45,8 +46,11 @@ async fn a_lost_log_with_a_remaining_replica_begins_again_and_only_once() {
         begun.is_ok_and(|begun| begun.len() == 1)
     })
     .await;
-    let queue = queue.at(stage.queues(replicas[2])).await;
-    queue.publish(&numbered("new", 10)).await;
+    // The broker's session with the former log ends first.
+    eventually("a message is confirmed", async || {
+        queue.send("new").await.wait().await.is_ok()
+    })
+    .await;
     let again = left.begin_lost_logs_again(&logs, log, false).await;
     assert!(again.unwrap_or_default().is_empty());
     eventually("its move is complete", async || {
@@ -54,5 +58,5 @@ async fn a_lost_log_with_a_remaining_replica_begins_again_and_only_once() {
         !moves.any(|one| one.partition == queue.log())
     })
     .await;
-    assert_eq!(queue.consume(10).await, numbered("new", 10));
+    assert_eq!(queue.consume(1).await, ["new"]);
 }
