@@ -137,7 +137,7 @@ fn a_count_is_not_believed() {
             })
         );
     }
-    let bytes = b"SMC\x01l\x40\x42\x0f\0n\x04\0\0\0\0\0\0\0";
+    let bytes = b"SMC\x06l\x40\x42\x0f\0n\x04\0\0\0\0\0\0\0";
     assert_eq!(
         Command::decode(bytes),
         Err(DecodeError::Truncated {
@@ -150,7 +150,7 @@ fn a_count_is_not_believed() {
 #[test]
 fn a_map_out_of_order_or_with_a_key_twice_is_refused() {
     let update = |names: [&str; 2]| {
-        let mut bytes = b"SMC\x01l\x02\0\0\0n\x06\0\0\0\0\0\0\0l\x03\0\0\0".to_vec();
+        let mut bytes = b"SMC\x06l\x02\0\0\0n\x06\0\0\0\0\0\0\0l\x03\0\0\0".to_vec();
         bytes.extend([&b"b\x10\0\0\0"[..], &[7; 16], b"l\x02\0\0\0"].concat());
         for name in names {
             bytes.extend([b"l\x02\0\0\0t\x01\0\0\0", name.as_bytes(), b"t\0\0\0\0"].concat());

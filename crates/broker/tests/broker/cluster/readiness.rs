@@ -1,5 +1,8 @@
 //! A broker reports ready neither too early nor too rarely.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
 use broker::{NotReadyReason, ReassignmentRequest};
 use broker_fixture::{Stage, eventually, name, numbered, partition};
 use model::{BrokerId, GroupId, ReplicaId, Term};
@@ -212,16 +215,20 @@ async fn a_voter_of_half_the_metadata_is_unready_until_a_new_leader_finishes_the
     };
     eventually("it has joined", async || is_to_vote(&stage)).await;
     let old = stage.replica(1 - leader);
+    let spoiled = Arc::new(AtomicU32::new(0));
+    let counter = spoiled.clone();
     stage.network.alter(move |_, to, request| {
         let is_append = request.kind == RequestKind::Append && !request.entries.is_empty();
         if is_append && request.group == GroupId::METADATA && to.get() == old {
             request.head = bytes::Bytes::new();
+            counter.fetch_add(1, Ordering::Relaxed);
         }
     });
-    // A broker of unknown version may be an old leader, which never finishes: an upgrade must not wait for it.
-    hide_only(Some(1 - leader));
-    eventually("it votes in the new half", async || !is_to_vote(&stage)).await;
     hide_only(None);
+    eventually("the leader repeats the joint configuration", async || {
+        spoiled.load(Ordering::Relaxed) >= 3
+    })
+    .await;
     assert!(is_to_vote(&stage));
 
     stage.kill(leader).await;
