@@ -49,7 +49,9 @@ class PreviewTest(BrowserTest):
         run("queue create packing --vhost shop --topic cards")
         run("transform create copy --from cards --to-queue mail --start earliest --yes error")
         run("security user add --no-password ada")
-        wait_until("the transform has an error", lambda: b"1 failed record" in ask(cls.brokers.console(), "/transform?name=copy").body)
+        wait_until(
+            "the transform has an error", lambda: b"1 failed record" in ask(cls.brokers.console(), "/transform?name=copy").body
+        )
 
     def text(self, address: str, form: dict[str, str] | None = None, status: int = 200) -> str:
         reply = ask(self.brokers.console(), address, {"Sec-Fetch-Site": "same-origin"}, form)

@@ -6,7 +6,7 @@ from brokers import Cluster, cluster
 from plain_http import ask, query
 from processes import wait_until
 from shared import BrowserTest
-from tab import PHONE_WIDTH, element
+from tab import PHONE_WIDTH, element, field
 from transactions import open_transaction, write, write_aborted
 
 HOUR_MS = 3_600_000
@@ -67,7 +67,7 @@ class ValueTest(BrowserTest):
         self.brokers.run("queue send long", f"--header=trace={header}", body)
         for address in ("/dead-letters?queue=long", "/queue/messages?name=long"):
             visitor = self.visitor(self.brokers.console() + address, "phone")
-            visitor.follow(element(".about a", "0-"))
+            visitor.follow(element(".about a"))
             self.assertRegex(visitor.tab.text(), f"(?s){body}.*{header}")
             download = visitor.tab.evaluate(f"{element('a', 'Download')}.getAttribute('href')")
             self.assertEqual(ask(self.brokers.console(), download).body.decode(), body)
@@ -78,6 +78,16 @@ class ValueTest(BrowserTest):
         self.brokers.run("produce framed --schema", stdin='{"total": 50}')
         self.brokers.run("queue create window --topic framed")
         wait_until("the window has the record", lambda: '{"total":50}' in self.text("/queue/messages?name=window"))
+
+    def test_a_key_with_a_schema_is_previewed_and_written_as_it_is_read(self) -> None:
+        self.brokers.run("schema add keyed-key - --type avro", stdin='"long"')
+        self.brokers.run("topic create keyed --partitions 1")
+        visitor = self.visitor(f"{self.brokers.console()}/write?topic=keyed")
+        visitor.fill(field("Key"), "4711")
+        visitor.follow(element("button", "Preview"))
+        self.assertIn("4711", visitor.tab.text("#preview"))
+        visitor.follow(element("button", "Write the record"))
+        self.assertIn("Key4711Size7 B", self.text("/topics/keyed/0/0"))
 
     def test_a_search_finds_text_that_json_has_escaped(self) -> None:
         self.brokers.run("produce people", stdin='"M\\u00fcller"\n"Meier"')
