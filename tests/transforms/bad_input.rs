@@ -45,10 +45,9 @@ fn a_bad_definition_is_refused_and_creates_nothing() {
         assert_refused(broker.create(&format!("t {options}"), program), words);
     }
     assert_eq!(broker.ok("topic list").text().lines().count(), 2);
-    assert_eq!(
-        broker.ok("cluster describe --json").json()["formats"]["metadata"],
-        6
-    );
+    broker
+        .feed("topic describe __strandline_catalog", "")
+        .exits(3);
 }
 
 #[tokio::test]
