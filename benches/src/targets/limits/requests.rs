@@ -121,8 +121,8 @@ impl Addition {
             // One after the other, as a script does: concurrent changes of the metadata would share their work.
             Self::Topic => 1,
             Self::Group { .. } | Self::TransactionalId => 64,
-            // A group's first join waits for further members.
-            Self::Member { metadata_bytes } => ((16 << 20) / metadata_bytes).clamp(1, 512),
+            // A group's first join waits for further members, and the port bounds the bytes of waiting requests.
+            Self::Member { metadata_bytes } => ((1 << 20) / metadata_bytes).clamp(1, 512),
         }
     }
 
