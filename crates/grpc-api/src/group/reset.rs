@@ -30,7 +30,12 @@ impl GroupService {
             )
         })?;
         let committed = self.committed(&group, &call).await?;
-        let partitions = self.partitions_to_reset(caller, &call.message.partitions, &committed)?;
+        let mut partitions =
+            self.partitions_to_reset(caller, &call.message.partitions, &committed)?;
+        // Shifting a partition without a commit would skip its first records.
+        if matches!(to, To::Shift(_)) && call.message.partitions.is_empty() {
+            partitions.retain(|it| committed.contains_key(it));
+        }
         caller.check_still_admitted()?;
         // Otherwise the commit finds it.
         let obstacle = match call.message.dry_run || partitions.is_empty() {
