@@ -12,8 +12,6 @@ use rpc::v1;
 
 use crate::links;
 use crate::parts::frame::preview_heading;
-use crate::records::count::RecordCounter;
-use crate::records::read::kept_ranges;
 use crate::reply::PageError;
 use crate::visit::Visit;
 
@@ -33,26 +31,6 @@ pub(crate) async fn topic_stats(visit: &Visit, topic: &str) -> Option<v1::GetTop
     };
     let found = visit.api.monitor().get_topic_summary(request).await;
     found.ok().map(tonic::Response::into_inner)
-}
-
-/// The committed records of a small topic. Its statistics count offsets, and so markers and compaction's gaps too.
-pub(crate) async fn count_records(
-    visit: &Visit,
-    stats: &v1::GetTopicSummaryResponse,
-) -> Option<i64> {
-    const BYTES_MAX: i64 = 256 << 10;
-    const PARTITIONS_MAX: i32 = 32;
-    let topic = stats.topic.as_ref()?;
-    if topic.bytes? > BYTES_MAX || topic.partitions > PARTITIONS_MAX {
-        return None;
-    }
-    let (mut counter, mut records) = (RecordCounter::new(&visit.api), 0);
-    let isolation = v1::IsolationLevel::ReadCommitted;
-    let ranges = kept_ranges(&visit.api, &topic.name, 0..topic.partitions, isolation);
-    for (partition, kept) in (0..topic.partitions).zip(ranges.await.ok()?) {
-        records += counter.count(&topic.name, partition, kept.ok()?).await?;
-    }
-    Some(records)
 }
 
 /// The heading of an action on a topic.

@@ -44,7 +44,11 @@ impl RecordCounts {
                     continue;
                 };
                 if self.0.contains_key(&key) || has_gaps(&local) {
-                    self.0.entry(key).or_default().advance(&local, &mut budget);
+                    let counted = self.0.entry(key).or_default();
+                    // Retention and the cleaner would restart the count of a larger one before it ends.
+                    if replica.bytes <= SAMPLE_BYTES as u64 {
+                        counted.advance(&local, &mut budget);
+                    }
                 }
             }
         }

@@ -19,7 +19,7 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     let queue = visit.query().required("name")?;
     check_typed(visit, queue)?;
     let counts = ShownQueue::load(visit, "name").await?.counts;
-    check_pinned(visit, &pin(&counts), "the number of dead letters")?;
+    check_pinned(visit, &pin(&counts), "the number of messages")?;
     let request = v1::DeleteQueueRequest {
         vhost: vhost(visit).to_owned(),
         queue: queue.to_owned(),
@@ -32,9 +32,13 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     Ok(PageReply::done(address, notice))
 }
 
-/// `if_empty` is sent only for a queue without any message, so dead letters need a pin of their own.
+/// `if_empty` is sent only for a queue without any message, so waiting messages and dead letters need a pin.
 fn pin(counts: &v1::MessageCounts) -> String {
-    (counts.dead == 0).to_string()
+    format!(
+        "{} {}",
+        counts.ready + counts.delayed == 0,
+        counts.dead == 0
+    )
 }
 
 pub(crate) async fn show(visit: &Visit, error: Option<PageError>) -> PageResult {

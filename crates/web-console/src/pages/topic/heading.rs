@@ -6,7 +6,7 @@ use rpc::v1::{self, Operation};
 
 use crate::links;
 use crate::pages::topics::configs::{config_of, in_units};
-use crate::pages::topics::{count_records, topic_info, topic_stats};
+use crate::pages::topics::{topic_info, topic_stats};
 use crate::parts::finding::{Tone, finding};
 use crate::parts::frame::{PageHeading, ViewTab, tabs};
 use crate::reply::PageError;
@@ -26,8 +26,6 @@ pub(crate) struct ShownTopic {
     pub(crate) info: v1::TopicInfo,
     /// `None` if the statistics could not be had.
     pub(crate) summary: Option<v1::GetTopicSummaryResponse>,
-    /// `None` unless the topic is small enough to count its records.
-    counted_records: Option<i64>,
     pub(crate) may_read: bool,
     pub(crate) may_write: bool,
     pub(crate) may_configure: bool,
@@ -56,12 +54,7 @@ impl ShownTopic {
         if let Some(coverage) = summary.as_ref().and_then(|found| found.coverage.as_ref()) {
             forget_silent_leaders(&mut info, &coverage.missing_brokers);
         }
-        let counted_records = match summary.as_ref().filter(|_| may_read) {
-            Some(summary) => count_records(visit, summary).await,
-            None => None,
-        };
         Ok(Self {
-            counted_records,
             info,
             summary,
             may_read,
@@ -125,8 +118,8 @@ impl ShownTopic {
             config_of(&self.info, "cleanup.policy").map_or("delete", |it| it.value.as_str());
         html! {
             @if let Some((records, bytes)) = sums.and_then(|sums| sums.records.zip(sums.bytes)) {
-                @if self.counted_records.is_none() && records > 0 { "Up to " }
-                (counted(self.counted_records.unwrap_or(records), "record")) " (" (size(bytes)) ") in "
+                @if sums.is_some_and(|it| it.is_records_bound) { "Up to " }
+                (counted(records, "record")) " (" (size(bytes)) ") in "
             }
             (counted(self.info.partitions.len() as i64, "partition"))
             " with " (counted(self.info.replication_factor.into(), "replica")) "."

@@ -79,7 +79,11 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     let (rule, mut request) = (requested(visit.query())?, v1::UpdateRulesRequest::default());
     match is_removal(visit) {
         true => request.remove.push(rule),
-        false => request.add.push(rule),
+        // The broker narrows a new rule by itself. Asking for that would also narrow a stored one.
+        false => request.add.push(v1::Rule {
+            topics_only: false,
+            ..rule
+        }),
     }
     let mut client = visit.api.security();
     let changed = client.update_rules(request).await?.into_inner();
