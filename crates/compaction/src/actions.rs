@@ -133,6 +133,23 @@ pub async fn erase(
         .await
 }
 
+/// The high watermark of each partition. An erasure covers open transactions too.
+#[boxed]
+pub async fn high_watermarks(
+    broker: &Broker,
+    name: &TopicName,
+) -> Result<Vec<Offset>, CompactionError> {
+    let topic = broker.state(|state| state.require_topic(name).cloned());
+    let topic = topic.map_err(ChangeError::from)?;
+    let mut ends = Vec::new();
+    for partition in partitions(&topic) {
+        let asked = CompactionCall::Search(topic.id(), partition, Vec::new(), Offset::ZERO);
+        let found: KeySearch = call_leader(broker, &topic, partition, asked).await?;
+        ends.push(found.high_watermark);
+    }
+    Ok(ends)
+}
+
 /// Fails if the topic's configs do not allow [`erase`].
 pub fn check_erasable(broker: &Broker, name: &TopicName) -> Result<(), CompactionError> {
     erasable(broker, name).map(drop)

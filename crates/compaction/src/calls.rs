@@ -253,6 +253,14 @@ fn search_from(group: &LogGroup, key: &[u8], from: Offset) -> Result<KeySearch, 
             search.undecodable = Some(end);
             break;
         };
+        // A transform's error for a whole batch holds all its records, whose keys cannot be seen.
+        if keyed
+            .records()
+            .any(|it| it.key.is_none() && it.header(b"transform.stage") == Some(b"batch"))
+        {
+            search.undecodable = Some(end);
+            break;
+        }
         search.is_found |= keyed
             .records()
             .any(|it| it.key == Some(key) && it.offset >= from && !it.is_tombstone);

@@ -26,7 +26,7 @@ use broker::StartingBroker;
 
 pub use actions::{
     CompactionError, OrderedCleaning, ReplicaCleaning, ReplicaProgress, check_erasable, compact,
-    describe, erase, erase_errors,
+    describe, erase, erase_errors, high_watermarks,
 };
 pub use leftovers::{ReplicaLeftovers, leftovers};
 

@@ -99,12 +99,14 @@ impl SchemaRegistry {
         key.json.is_some() && self.catalog.exists()
     }
 
-    /// Reads a topic's committed records, and adds the forms of the key that they have. The catalog must be current.
+    /// Reads a topic's committed records, and adds the forms of the key that they have. It waits for the transactions that
+    /// are open below `ends`, which has an offset for each partition. The catalog must be current.
     #[boxed]
     pub async fn find_key(
         &self,
         tenant: &str,
         name: &TopicName,
+        ends: &[Offset],
         key: &mut WantedKey,
     ) -> Result<(), v1::Error> {
         let Some(topic) = self.broker.state(|state| state.topic_named(name).cloned()) else {
@@ -112,13 +114,13 @@ impl SchemaRegistry {
         };
         key.key_ids
             .extend(self.catalog.state().key_ids(name.as_str()));
-        for partition in (0..topic.partition_count()).map(PartitionIndex::new) {
+        for (partition, end) in (0..).map(PartitionIndex::new).zip(ends) {
             let log = LogAddress {
                 topic: name.clone(),
                 id: topic.id(),
                 partition,
             };
-            self.search_partition(tenant, &log, key).await?;
+            self.search_partition(tenant, &log, *end, key).await?;
         }
         Ok(())
     }
@@ -127,13 +129,13 @@ impl SchemaRegistry {
         &self,
         tenant: &str,
         log: &LogAddress,
+        end: Offset,
         key: &mut WantedKey,
     ) -> RegistryResult<()> {
-        // Up to the first end that is seen: producers may be faster than the search.
-        let (mut from, mut end, mut answered) = (Offset::ZERO, None, Instant::now());
-        while end.is_none_or(|end| from < end) {
+        let (mut from, mut answered) = (Offset::ZERO, Instant::now());
+        while from < end {
             let excerpt = match self.broker.read_log(log, from, READ_BYTES).await {
-                Ok(excerpt) if excerpt.next > from || excerpt.end <= from => excerpt,
+                Ok(excerpt) if excerpt.next > from => excerpt,
                 Err(LogCallError::BelowStart(start)) => {
                     from = start;
                     continue;
@@ -143,15 +145,18 @@ impl SchemaRegistry {
                     continue;
                 }
                 failed => {
-                    let reason = failed.err().map(|it| format!(": {it}")).unwrap_or_default();
+                    let reason = failed
+                        .err()
+                        .map_or("a transaction is open in it".to_owned(), |it| {
+                            it.to_string()
+                        });
                     let message = format!(
-                        "partition {} of topic `{}` cannot be searched now{reason}",
+                        "partition {} of topic `{}` cannot be searched now: {reason}",
                         log.partition, log.topic
                     );
                     return Err(v1::Error::new(Reason::NotReady, message));
                 }
             };
-            end = Some(end.unwrap_or(excerpt.end).min(excerpt.end));
             from = excerpt.next;
             let mut batches =
                 VecDeque::from_iter(excerpt.batches.into_iter().flat_map(Batch::split_all));

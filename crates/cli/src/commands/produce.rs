@@ -151,7 +151,13 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
         schema::LineEncoder::of(args.schema, &args.topic, session.admin(), args.timeout).await?;
     let key_encoder = match args.key_separator {
         Some(_) if !args.text.raw => {
-            schema::LineEncoder::of_keys(&args.topic, session.admin(), args.timeout).await?
+            schema::LineEncoder::of_keys(
+                &args.topic,
+                args.null_marker.is_some(),
+                session.admin(),
+                args.timeout,
+            )
+            .await?
         }
         _ => None,
     };

@@ -47,7 +47,7 @@ impl TopicService {
         caller.check_still_admitted()?;
         if request.allows_partial {
             Ok(response)
-        } else if !response.unreached.is_empty() {
+        } else if !response.unreached.is_empty() && !response.is_unknown_key {
             let message = format!(
                 "the key is erased from topic `{name}`, but copies may remain: {}",
                 response.unreached.join("; ")

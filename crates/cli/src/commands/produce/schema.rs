@@ -67,6 +67,7 @@ impl LineEncoder {
     /// no subject for keys.
     pub(super) async fn of_keys(
         topic: &str,
+        has_tombstones: bool,
         admin: Admin,
         retry_for: Duration,
     ) -> Result<Option<Self>, CliError> {
@@ -77,14 +78,23 @@ impl LineEncoder {
         let ask = async || match admin.get_schema(request.clone()).await {
             // A topic's writers may read its subjects, so the write itself reports the missing right.
             Err(CallError::Refused(refusal))
-                if matches!(refusal.code, Code::NotFound | Code::Unimplemented)
-                    || refusal.is(Reason::NotAllowed) =>
+                if refusal.code == Code::NotFound || refusal.is(Reason::NotAllowed) =>
             {
                 Ok(None)
             }
             found => found.map(|it| it.schema),
         };
         let schema = retry_transient(retry_for, CallError::is_transient, ask).await?;
+        if has_tombstones && schema.as_ref().is_some_and(|it| it.version > 1) {
+            let message = format!(
+                "{topic}-key has several versions, and a tombstone would miss a key that was written with an earlier one; use `strand topic erase`, or give the key's bytes with --raw"
+            );
+            return Err(CliError::new(
+                ExitKind::Refused,
+                Reason::InvalidRecord.as_str(),
+                message,
+            ));
+        }
         Ok(schema.map(|schema| Self {
             admin,
             id: schema.id,

@@ -104,10 +104,13 @@ pub(crate) async fn erase(args: EraseArgs, session: &CliSession) -> Result<(), C
     let erasure = wait
         .limited(admin.erase_key_where_possible(name, key.unwrap_or_default()))
         .await?;
-    if erasure.is_unknown_key && erasure.unreached.is_empty() {
-        let message = format!(
+    if erasure.is_unknown_key {
+        let mut message = format!(
             "no record of {name} has this key, so nothing was erased; give it as `strand consume {name} --json` prints it"
         );
+        if !erasure.unreached.is_empty() {
+            message += &format!("; not searched: {}", erasure.unreached.join("; "));
+        }
         return Err(CliError::new(ExitKind::NotFound, "UNKNOWN_KEY", message));
     }
     for erased in &erasure.topics {

@@ -67,7 +67,9 @@ impl<'a> TopicErasure<'a> {
     async fn find_key(&mut self, name: &TopicName) -> Result<(), v1::Error> {
         let tenant = self.caller.identity.principal().to_string();
         let registry = &self.service.transforms.registry;
-        registry.find_key(&tenant, name, &mut self.key).await
+        let ends = compaction::high_watermarks(&self.service.broker, name).await;
+        let ends = ends.map_err(|error| refusal(&error).in_topic(name.as_str()))?;
+        registry.find_key(&tenant, name, &ends, &mut self.key).await
     }
 
     /// Erases every stored form of the key from one topic.

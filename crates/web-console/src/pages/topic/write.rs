@@ -125,8 +125,9 @@ impl WriteForm<'_> {
     async fn plan(&self, visit: &Visit) -> Result<WritePlan, PageError> {
         let mut record = self.draft.record()?;
         check_size(&record)?;
+        let is_tombstone = record.value.is_none();
         if let Some(text) = record.key.as_mut().filter(|_| !self.draft.is_base64) {
-            *text = stored_key(visit, self.topic, text.clone()).await?;
+            *text = stored_key(visit, self.topic, text.clone(), is_tombstone).await?;
         }
         let asked = visit.form.number::<i32>("partition")?;
         let topic = match topic_info(visit, self.topic).await {
@@ -336,7 +337,12 @@ fn written(visit: &Visit, topic: &str) -> Result<Markup, PageError> {
 }
 
 /// Encodes a key by the subject `TOPIC-key`, if that exists. Otherwise a tombstone would miss the key's values.
-async fn stored_key(visit: &Visit, topic: &str, text: Bytes) -> Result<Bytes, PageError> {
+async fn stored_key(
+    visit: &Visit,
+    topic: &str,
+    text: Bytes,
+    is_tombstone: bool,
+) -> Result<Bytes, PageError> {
     let request = v1::GetSchemaRequest {
         subject: format!("{topic}-key"),
         ..v1::GetSchemaRequest::default()
@@ -348,6 +354,11 @@ async fn stored_key(visit: &Visit, topic: &str, text: Bytes) -> Result<Bytes, Pa
         }
         found => found?.into_inner().schema.unwrap_or_default(),
     };
+    if is_tombstone && schema.version > 1 {
+        return Err(PageError::invalid(format!(
+            "`{topic}-key` has several versions, and a tombstone would miss a key that was written with an earlier one; use `strand topic erase`, or give the key's bytes in Base64"
+        )));
+    }
     let request = v1::EncodeValuesRequest {
         id: schema.id,
         values: vec![text],
