@@ -137,7 +137,6 @@ impl ManagementApi {
                 .await
                 .map_err(busy)?;
             let file = read(body, DEFINITIONS_BYTES_MAX, "use `strand exchange import`").await?;
-            parsed_size::check_definitions(&file)?;
             return import::run(&call, &file, vhost.first().copied()).await;
         }
         if head.method.is_safe() && routes::is_long_list(&path) {

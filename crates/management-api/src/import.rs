@@ -39,6 +39,8 @@ pub(crate) async fn run(call: &ManagementCall, file: &[u8], vhost: Option<&str>)
         return Err(ManagementError::not_found());
     }
     let text = model::text::decode(file).map_err(|error| error.to_string());
+    // After decoding, because the check would misread the quotes of UTF-16.
+    crate::parsed_size::check_definitions(text.as_deref().unwrap_or_default().as_bytes())?;
     let plan = text.and_then(|text| ImportPlan::of(definitions::parse(&text)?, vhost));
     let mut plan = plan.map_err(|fault| {
         ManagementError::invalid(format!(

@@ -24,8 +24,9 @@ impl PemBlocks {
     /// Ignores other blocks and any text between blocks.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, TlsError> {
         let text = normalize(&decode_lossy(bytes));
-        // The parser would skip a block that PowerShell's `>>` has appended in another encoding.
-        if text.contains("-----BEGIN ") && text.contains('\0') {
+        // The parser would skip a block that was appended in another encoding.
+        const BEGIN: &[u8] = b"-----BEGIN ";
+        if bytes.contains(&0) && bytes.windows(BEGIN.len()).any(|it| it == BEGIN) {
             return Err(TlsError::MalformedPem);
         }
         if text.contains("-----BEGIN ENCRYPTED ") || text.contains("Proc-Type: 4,ENCRYPTED") {

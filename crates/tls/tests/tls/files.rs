@@ -81,13 +81,18 @@ async fn files_are_read_as_editors_and_shells_save_them() {
 fn a_block_in_a_second_encoding_is_not_skipped() {
     let (files, ca) = (Files::new(), OperatorCa::new("operator"));
     let (certificate, key) = ca.server();
-    let mut contents = format!("{key}{certificate}").into_bytes();
-    contents.extend(ca.pem.encode_utf16().flat_map(u16::to_le_bytes));
-    let settings = TlsSettings {
-        certificate: files.write("both.pem", contents),
-        ..TlsSettings::default()
-    };
-    assert!(BrokerTls::load(settings, now()).is_err());
+    let own = format!("{key}{certificate}");
+    let wide = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    for contents in [
+        [own.clone().into_bytes(), wide(&ca.pem)],
+        [wide(&format!("\u{feff}{own}")), ca.pem.clone().into_bytes()],
+    ] {
+        let settings = TlsSettings {
+            certificate: files.write("both.pem", contents.concat()),
+            ..TlsSettings::default()
+        };
+        assert!(BrokerTls::load(settings, now()).is_err());
+    }
 }
 
 #[test]
