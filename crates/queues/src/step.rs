@@ -187,12 +187,23 @@ impl QueueStep<'_> {
 
     fn redrive_within_limits(&mut self, which: Option<&[MessageRun]>) -> OperationReply {
         let mut is_full = false;
-        let count = for_dead(which, |ids| {
+        let count = for_dead(which, |mut ids| {
             let mut count = 0;
-            loop {
+            while !ids.is_empty() {
                 let Some(run) = self.queue.dead.within(ids.clone()).next() else {
                     return count;
                 };
+                // A letter that would not fit the empty queue must not hold up the later ones.
+                let size = u64::from(run.state.message.size);
+                if self
+                    .queue
+                    .settings
+                    .bytes_max
+                    .is_some_and(|most| size > most)
+                {
+                    (ids.start, is_full) = (run.end(), true);
+                    continue;
+                }
                 let fitting = run.head(self.capacity_for(run.state.message.size));
                 if fitting.count == 0 {
                     is_full = true;
@@ -200,6 +211,7 @@ impl QueueStep<'_> {
                 }
                 count += self.redrive(fitting.ids());
             }
+            count
         });
         OperationReply::Redriven { count, is_full }
     }

@@ -57,7 +57,10 @@ impl TransformService {
         check_among(StoredTransform::all(&catalog.state())?, &transform)?;
         self.check_dead_letters(&transform)?;
         let mut response = missing(&transform, &route, caller)?;
-        self.check_former_errors(&transform).await?;
+        // Otherwise the errors are its own.
+        if !before.keeps_errors() {
+            self.check_former_errors(&transform).await?;
+        }
         self.run_job(&transform, &route, caller, Vec::new(), true)
             .await?;
         if request.dry_run {

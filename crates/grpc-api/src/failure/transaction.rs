@@ -5,7 +5,6 @@ use transaction_service::TransactionError;
 
 pub(crate) fn transaction(error: &TransactionError) -> v1::Error {
     let said = |reason, id| v1::Error::new(reason, error.to_string()).with("transactional_id", id);
-    let of_id = |reason, id| v1::Error::new(reason, error.to_string()).with("transactional_id", id);
     match error {
         TransactionError::NotCoordinator(id) => said(Reason::NotCoordinator, id),
         TransactionError::Unavailable(id, _) => said(Reason::OutcomeUnknown, id),
@@ -17,11 +16,11 @@ pub(crate) fn transaction(error: &TransactionError) -> v1::Error {
             said(Reason::ProducerFenced, id)
         }
         TransactionError::NotOngoing(id) | TransactionError::NotAdded(id) => {
-            of_id(Reason::InvalidTransactionState, id)
+            said(Reason::InvalidTransactionState, id)
         }
         TransactionError::TooManyIds { id, limit }
         | TransactionError::TooManyParticipants { id, limit } => {
-            of_id(Reason::TooManyTransactions, id).with("limit", limit)
+            said(Reason::TooManyTransactions, id).with("limit", limit)
         }
         TransactionError::Timeout { wanted_ms } => {
             v1::Error::new(Reason::InvalidField, error.to_string())

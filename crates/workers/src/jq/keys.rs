@@ -11,8 +11,8 @@ pub(super) fn may_hide(term: &mut Term<&str>) -> bool {
         Term::Call("emit", options) => !options.iter().all(keeps_key),
         Term::Call("select", tests) => tests.iter_mut().any(reads_key),
         Term::IfThenElse(cases, _) => cases.iter_mut().any(|(test, _)| reads_key(test)),
-        // A condition may use the key under another name.
-        Term::BinOp(bound, BinaryOp::Pipe(Some(_)), _) => reads_key(bound),
+        // A condition may use the key under another name, or as its input.
+        Term::BinOp(bound, BinaryOp::Pipe(_), _) => reads_key(bound),
         Term::Def(definitions, _) => definitions.iter_mut().any(|it| reads_key(&mut it.body)),
         _ => false,
     };
@@ -50,6 +50,7 @@ mod tests {
             ("emit({(.name): 1})", true),
             ("def send: emit(.options); send", true),
             (r#"select($key | startswith("public"))"#, true),
+            (r#".id = $key | select(.id == "a")"#, true),
             (r#"if $key == "a" then . else empty end"#, true),
             (r#"$key as $id | select($id == "a")"#, true),
         ] {

@@ -90,13 +90,16 @@ async fn confirm_moving_keys(
         topic.config(POLICY),
         change.set.get(POLICY).map(String::as_str),
     ];
-    let is_compacted = policies.iter().flatten().any(|it| it.contains("compact"));
+    // A caller without DescribeConfigs gets no configs.
+    let is_unknown = topic.configs.is_empty();
+    let is_compacted = is_unknown || policies.iter().flatten().any(|it| it.contains("compact"));
+    let is = if is_unknown { "may be" } else { "is" };
     let before = topic.partitions.len();
     if !is_compacted || usize::try_from(total).unwrap_or(0) <= before {
         return Ok(());
     }
     notice(&format!(
-        "warning: {name} is compacted, and with {total} partitions instead of {before} keys move to other partitions. A key's old \
+        "warning: {name} {is} compacted, and with {total} partitions instead of {before} keys move to other partitions. A key's old \
          value then stays where it is: neither a new value nor a tombstone replaces it. Partitions cannot be removed again."
     ));
     require_confirmation(
