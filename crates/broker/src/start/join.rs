@@ -143,7 +143,15 @@ impl Broker {
             Formation::Joined { cluster } => (cluster, None),
         };
         match self.state(|state| state.cluster()) {
-            Some(known) if known == cluster => return Ok(()),
+            Some(known) if known == cluster => {
+                // The leader that formed the cluster may have stopped before it raised the format.
+                let is_new = self.state(|state| state.brokers().next().is_none());
+                if is_new && self.metadata.status().serves {
+                    let raised = self.begin_at_newest_format().await;
+                    raised.map_err(|error| not_yet(error, StartError::Form))?;
+                }
+                return Ok(());
+            }
             Some(known) => {
                 return Err(StartError::OtherCluster {
                     ours: cluster,

@@ -73,8 +73,12 @@ impl Broker {
         if self.is_stopping() {
             return Err(ChangeError::ShuttingDown);
         }
-        let is_formed = self.state(|state| state.cluster().is_some());
-        if is_formed && command.least_version() > self.metadata_version() {
+        let is_first = matches!(command, Command::FormClosedCluster(_));
+        if !is_first && command.least_version() > self.metadata_version() {
+            // Before that, the local metadata may lack brokers, or the format that the cluster has.
+            if !self.is_registered() {
+                return Err(ChangeError::NoQuorum);
+            }
             self.check_all_read(command.least_version())?;
             // Only a command that has an effect ends the way back to the last release.
             let trial = || self.state(Clone::clone).apply(command).map(drop);
