@@ -142,7 +142,10 @@ impl JoinClassicGroup {
         let group = round.group(&self.group);
         let id = self.member.as_ref().unwrap_or(&self.new_member).clone();
         let own_bytes = self.as_member(None).joined_bytes(&id) + self.protocol_type.len();
-        round.check_capacity(&self.group, own_bytes)?;
+        // A member that rejoins unchanged takes no more memory, so its group can still rebalance.
+        let known = group.and_then(|it| it.classic.members.get(&id));
+        let held = known.map_or(0, |it| it.joined_bytes(&id) + self.protocol_type.len());
+        round.check_capacity(&self.group, own_bytes.saturating_sub(held))?;
         let subscription = self.mixed_subscription(group, own_bytes)?;
         let no_group = ClassicGroup::default();
         let classic = group.map_or(&no_group, |group| &group.classic);

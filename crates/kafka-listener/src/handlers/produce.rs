@@ -335,7 +335,12 @@ impl PendingProduceResponse {
 }
 
 fn report(error: &At<ProduceBatchError>, answer: &mut PartitionProduceResponse) {
-    answer.error_code = failure::produce(error).into();
+    let code = failure::produce(error);
+    answer.error_code = code.into();
+    if code == ErrorCode::UnknownProducerId {
+        // With an unknown log start, Java's producer would retry instead of aborting.
+        answer.log_start_offset = 0;
+    }
     let is_usual = matches!(
         error.error,
         ProduceBatchError::Partition(PartitionError::NotLeader { .. })
