@@ -176,7 +176,7 @@ pub(crate) static WORKERS: Setting<Count> = Setting {
         shown: "one for every two CPUs and every 2 GiB of memory",
         text: by_machine::workers,
     },
-    help: "How many processes may run transforms and read schemas. One more validates records. They start on demand.",
+    help: "How many processes may run transforms and decode records. One more validates records, and one reads new schemas. They start on demand.",
 };
 
 pub(crate) static WORKER_MEMORY: Setting<Bytes> = Setting {
