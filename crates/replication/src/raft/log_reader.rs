@@ -41,6 +41,8 @@ pub(crate) struct LogReader {
     opened_at: LogIndex,
     /// A header cache: at startup openraft scans the log in small steps, in both directions.
     near: Option<HeaderCache>,
+    /// Whether a read also caches its neighbours. A state group's would hold a whole segment of commands.
+    reads_around: bool,
     stopping: Arc<AtomicBool>,
     pace: Arc<CatchUpLimiter>,
     moves_in_term: Arc<AtomicU64>,
@@ -62,6 +64,7 @@ impl LogReader {
             votes: shared.votes.clone(),
             opened_at: *shared.opened_at.lock(),
             near: None,
+            reads_around: !shared.is_state_group(),
             stopping: shared.stopping.clone(),
             pace: shared.pace.clone(),
             moves_in_term: shared.moves_in_term.clone(),
@@ -83,7 +86,10 @@ impl LogReader {
         {
             return Ok(found.to_vec());
         }
-        let wide = around(&range);
+        let wide = match self.reads_around {
+            true => around(&range),
+            false => range.clone(),
+        };
         let wide = wide.start.max(self.opened_at.min(range.start))..wide.end;
         let read = move |log: &Log| read_all(log, wide.clone());
         let headers = read_with_retry(&self.log, &self.stopping, read)

@@ -13,6 +13,9 @@ use super::{HeaderAt, Log, LogInner};
 use crate::error::ReadLogError;
 use crate::segment::scan::{ScanDepth, ScanOutcome, ScannedBatch, checked};
 
+/// A read of headers ends once it has this many bytes of internal entries, whose payloads come with their headers.
+const PAYLOAD_BYTES_MAX: usize = 4 << 20;
+
 impl Log {
     /// Reads up to `max` contiguous headers from `range.start`, at least one if that entry exists. A concurrent
     /// truncation or purge may yield fewer or none. Batches not yet verified are read in full and verified.
@@ -146,14 +149,16 @@ impl LogInner {
             return Ok(Vec::new());
         };
         let mut found = Vec::new();
-        let mut controls = Vec::new();
+        let (mut controls, mut payload_bytes) = (Vec::new(), 0);
         let depth = ScanDepth::Checked(&at.segment.verified);
         let walked = at.walk(&opened, depth, |visited: ScannedBatch| {
-            if visited.index >= range.end || found.len() >= max {
+            let is_enough = found.len() >= max || payload_bytes >= PAYLOAD_BYTES_MAX;
+            if visited.index >= range.end || is_enough {
                 return ControlFlow::Break(());
             }
             if visited.index >= range.start {
                 if visited.header.is_control() {
+                    payload_bytes += visited.header.total_bytes();
                     controls.push((found.len(), visited.position));
                 }
                 found.push(HeaderAt {
