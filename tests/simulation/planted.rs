@@ -189,17 +189,17 @@ macro_rules! found_in_transactions {
 }
 
 found_in_transactions! {
-    a_transaction_torn_by_a_repeated_marker_is_found: AppendRepeatedMarkers in 1 by 1,
-    a_transaction_torn_by_a_delayed_end_is_found: TrustOldConnections in 4 by 1,
-    a_transaction_whose_batch_passes_for_a_retry_is_found: RetryAcrossMarker in 1 by 1,
+    a_transaction_torn_by_a_repeated_marker_is_found: AppendRepeatedMarkers in 2 by 1,
+    a_transaction_torn_by_a_delayed_end_is_found: TrustOldConnections in 22 by 1,
+    a_transaction_whose_batch_passes_for_a_retry_is_found: RetryAcrossMarker in 4 by 1,
     a_read_into_an_open_transaction_is_found: StableOffByOne in 1 by 2,
     a_stable_offset_that_goes_back_to_an_older_transaction_is_found: StableAtNewest in 1 by 3,
-    a_committed_transaction_reported_as_failed_is_found: RefuseWhenInDoubt in 3 by 4,
+    a_committed_transaction_reported_as_failed_is_found: RefuseWhenInDoubt in 2 by 4,
     offsets_of_an_aborted_transaction_are_found: CommitAbortedOffsets in 1 by 5,
     a_last_value_lost_to_an_aborted_record_is_found: SupersedeByAborted in 1 by 6,
     a_tombstone_that_goes_too_early_is_found: DropTombstonesEarly in 1 by 7,
     a_key_revived_by_a_replica_that_was_away_is_found: CopyOnlyNewOffsets in 4 by 7,
-    a_hanging_transaction_is_found: OpenAfterMarker in 4 by 8,
+    a_hanging_transaction_is_found: OpenAfterMarker in 6 by 8,
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn bugs_show_in_whole_brokers_too() {
     for (bug, seed) in [
         (Bug::AppendDuplicates, 1),
         (Bug::RestoreLeader, 7),
-        (Bug::StaleLatest, 12),
+        (Bug::StaleLatest, 10),
     ] {
         is_found_in(bug, seed, By::Checker, Wanted::of(Subject::Brokers));
     }
