@@ -448,3 +448,23 @@ fn a_group_that_began_at_the_end_resumes_there_without_a_commit() {
         assert_eq!(next(&mut join()).await, (0, "3".to_owned()));
     });
 }
+
+#[test]
+fn a_shift_of_all_partitions_leaves_out_those_without_a_commit() {
+    let broker = Broker::start();
+    broker.typed("topic create shared --partitions 2").ok();
+    for partition in 0..2 {
+        broker
+            .piped(
+                &format!("produce shared --partition {partition}"),
+                b"a\nb\n",
+            )
+            .ok();
+    }
+    broker
+        .typed("group reset-offsets readers --topic shared:0 --to-earliest")
+        .ok();
+    let shifted = broker.json("group reset-offsets readers --shift 1");
+    assert_eq!(shifted.as_array().unwrap().len(), 1, "{shifted}");
+    assert_eq!(shifted[0]["offset"], 1);
+}

@@ -222,3 +222,17 @@ fn a_transform_begins_no_transaction_while_its_destination_has_no_room() {
     drop(ballast);
     assert_eq!(broker.drained("t")["outputs"], json!(1));
 }
+
+#[test]
+fn a_transform_with_the_name_of_a_former_one_is_updated_beside_its_own_errors() {
+    let broker = broker();
+    for source in ["first", "second"] {
+        broker.ok(&format!("topic create {source}"));
+    }
+    broker.create("t --from first --to out", ".").ok();
+    broker.ok("transform delete t --yes");
+    broker.feed("produce second", "1").ok();
+    broker.create("t --from second --to out", "error").ok();
+    assert_eq!(broker.drained("t")["errors"], 1);
+    broker.ok("transform update t . --yes");
+}

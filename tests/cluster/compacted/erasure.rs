@@ -19,20 +19,19 @@ fn a_key_with_a_schema_is_written_and_erased_as_it_is_printed_and_an_unknown_key
     let cluster = Cluster::start(1);
     cluster.ok(&format!("{CREATE} --partitions 2"));
     let produce = "produce t --key-separator = --null-marker NULL";
-    for (schema, lines) in [
-        (KEY_V1, "{\"id\":7}=hush-1\n{\"id\":8}=kept"),
-        (
-            KEY_V2,
-            "{\"id\": 7}=hush-2\n{\"id\":9}=gone\n{\"id\": 9}=NULL",
-        ),
-    ] {
-        cluster.feed("schema add t-key - --type avro", schema).ok();
-        cluster.feed(produce, lines).ok();
-    }
-    let raw = cluster.ok("consume t --from-beginning --until-end --raw --format key-value");
-    assert!(!raw.text().contains("id"), "{raw}");
+    cluster.feed("schema add t-key - --type avro", KEY_V1).ok();
+    let lines = "{\"id\":7}=hush-1\n{\"id\":8}=kept\n{\"id\":9}=gone\n{\"id\": 9}=NULL";
+    cluster.feed(produce, lines).ok();
     let misfit = cluster.feed(produce, "ann=1").exits(4);
     assert!(misfit.stderr.contains("a key does not fit"), "{misfit}");
+    cluster.feed("schema add t-key - --type avro", KEY_V2).ok();
+    let missing = cluster.feed(produce, "{\"id\":7}=NULL").exits(4);
+    assert!(missing.stderr.contains("several versions"), "{missing}");
+    cluster
+        .feed("produce t --key-separator =", "{\"id\": 7}=hush-2")
+        .ok();
+    let raw = cluster.ok("consume t --from-beginning --until-end --raw --format key-value");
+    assert!(!raw.text().contains("id"), "{raw}");
 
     // The second run finds only tombstones.
     for _ in 0..2 {
@@ -100,6 +99,8 @@ fn an_erasure_follows_the_key_through_transforms_and_names_what_it_cannot_reach(
         assert!(refused.stderr.contains(place), "{refused}");
     }
     assert!(cluster.values("t").iter().all(|it| it == "NULL"));
+    let mistyped = cluster.typed("topic erase t --key bop --wait").exits(3);
+    assert!(mistyped.stderr.contains("nothing was erased"), "{mistyped}");
 }
 
 #[test]

@@ -328,3 +328,23 @@ fn a_redrive_stops_at_each_length_limit() {
         }
     }
 }
+
+#[test]
+fn a_dead_letter_larger_than_the_queue_holds_up_no_later_one() {
+    let mut log = TestLog::list(|it| it.bytes_max = Some(25));
+    log.enqueue(EnqueueRun {
+        bytes: 30,
+        ..plain(1)
+    });
+    log.enqueue(plain(3));
+    log.take(2);
+    assert_eq!(log.states(), [0, 0, 2, 2]);
+    let reply = log.op(Op::RedriveWithinLimits(None));
+    assert_eq!(
+        reply,
+        Reply::Redriven {
+            count: 1,
+            is_full: true
+        }
+    );
+}
