@@ -159,6 +159,21 @@ async fn a_body_of_many_small_objects_is_refused_before_it_is_parsed() {
 }
 
 #[tokio::test]
+async fn definitions_in_utf_16_are_measured_as_their_text() {
+    let objects = r#"{"":0},"#.repeat(100_000);
+    let text = format!(
+        "\u{feff}{{\"queues\":[{{\"name\":\"\\\"\",\"arguments\":{{\"a\":[{objects}0]}}}}]}}"
+    );
+    let body = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    let request = Request::post("/api/definitions").header("host", "localhost");
+    let request = request.body(Body::from(body)).unwrap();
+    let response = api(Vec::new())
+        .respond(Extensions::new(), false, request)
+        .await;
+    assert_eq!(response.status(), StatusCode::PAYLOAD_TOO_LARGE);
+}
+
+#[tokio::test]
 async fn few_lists_are_built_at_once_and_other_requests_pass_them() {
     let (stalled, mut begun) = unbounded_channel();
     let api = api_with_stalled(Vec::new(), Some(stalled));
