@@ -8,7 +8,7 @@ use std::process::Command;
 use serde_json::json;
 use strandline_tests::harness::{Cluster, TIMEOUT, eventually, get, run};
 
-use crate::released::{LAST_RELEASE, METADATA_FORMAT, await_shown, refusal, start_with_last_as};
+use crate::released::{LAST_RELEASE, await_shown, start_with_last_as};
 
 const CREATE: &str = "topic create t --config cleanup.policy=compact";
 const CONSUME: &str = "consume t --from-beginning --until-end";
@@ -149,7 +149,7 @@ fn an_operator_sees_how_far_a_topic_is_compacted_and_verifies_its_files() {
 }
 
 #[test]
-fn compaction_waits_until_the_last_broker_is_upgraded_and_old_clients_read_its_gaps() {
+fn compaction_runs_beside_an_old_broker_and_an_erasure_waits_for_its_upgrade() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let Some(released) = LAST_RELEASE.binary(&home, "compaction beside an older broker") else {
         return;
@@ -164,16 +164,7 @@ fn compaction_waits_until_the_last_broker_is_upgraded_and_old_clients_read_its_g
             .piped(&produce, b"a:old\nb:new\nc:old\na:new\nc:-\n")
             .ok();
     }
-    eventually("a leader names the old broker", || {
-        (0..2).find(|id| cluster.log(*id).contains(&refusal(2)))
-    });
-    cluster.strand_at(0, &["topic", "compact", "t"]).exits(4);
-    assert_eq!(cluster.typed(CONSUME).ok().text().lines().count(), 15);
-    await_shown(&cluster, &[2], 6);
-
-    cluster.terminate(2);
-    cluster.run_as(2, None);
-    cluster.restart(2);
+    // The old broker leads a partition, and so raises the format as far as compaction needs.
     let compacted = "new\n".repeat(6);
     eventually("the topic is compacted", || {
         (cluster.typed(CONSUME).ok().text() == compacted).then_some(())
@@ -182,7 +173,19 @@ fn compaction_waits_until_the_last_broker_is_upgraded_and_old_clients_read_its_g
     old.args(CONSUME.split(' '))
         .args(["--server", &cluster.servers()]);
     assert_eq!(run(old, b"", TIMEOUT).ok().text(), compacted);
-    await_shown(&cluster, &[], METADATA_FORMAT);
+
+    // It cannot say whether its journal has a former replica's records.
+    let late = cluster.typed_at(0, "topic erase t --key a --wait --timeout 10s");
+    let late = late.exits(5).stderr;
+    assert!(
+        late.contains("broker 2 may have a former replica"),
+        "{late}"
+    );
+    cluster.terminate(2);
+    cluster.run_as(2, None);
+    cluster.restart(2);
+    cluster.typed("topic erase t --key b --wait").ok();
+    await_shown(&cluster, &[], 12);
 }
 
 #[test]
