@@ -1,6 +1,6 @@
 //! The empty file `loopback`: the last start listened only on loopback, without `--insecure`.
 //!
-//! Nobody has then agreed to let other machines into an open cluster.
+//! While it exists, the operator has not agreed to let other machines into an open cluster.
 
 use std::io;
 use std::path::Path;

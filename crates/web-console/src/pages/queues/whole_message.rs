@@ -13,7 +13,7 @@ use crate::records::value::PAGE_LIMITS;
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
-/// The search begins where the list's page did, and leaves room for messages that have come before it since.
+/// The most messages that a search reads. It begins where the list's page did, and others may have been inserted since.
 const SEARCHED_MAX: usize = 200;
 const CALLS_MAX: usize = 8;
 
