@@ -15,25 +15,48 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 const BROKERS_NEEDED: usize = REPLICATION_FACTOR_DEFAULT as usize;
 
+/// The topics that have had their replicas. An operator who lowers them prepares a decommission or an offline repair,
+/// which growth would undo. Every broker keeps this, since any may lead next.
+#[derive(Default)]
+struct GrownTopics {
+    whole: BTreeSet<TopicId>,
+    /// These stay as they are until a broker joins.
+    lowered: BTreeSet<TopicId>,
+    brokers: usize,
+}
+
+impl GrownTopics {
+    /// Notes what a check sees, and returns the topics that must grow.
+    fn check(
+        &mut self,
+        brokers: usize,
+        whole: BTreeSet<TopicId>,
+        few: BTreeSet<TopicId>,
+    ) -> BTreeSet<TopicId> {
+        // A topic that was whole at the last check may have been lowered after the broker joined.
+        if brokers > std::mem::replace(&mut self.brokers, brokers) {
+            self.lowered.clear();
+        }
+        let has_grown = |id: &TopicId| self.whole.contains(id) || self.lowered.contains(id);
+        let (lowered, due) = few.into_iter().partition(has_grown);
+        (self.whole, self.lowered) = (whole, lowered);
+        due
+    }
+}
+
 /// Runs until shutdown.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    // The topics that have had their replicas since the last broker joined. An operator who lowers them prepares a
-    // decommission or an offline repair, which growth would undo. Every broker keeps this, since any may lead next.
-    let mut grown = BTreeSet::<TopicId>::new();
-    let (mut known_brokers, mut last_error) = (0, None);
+    let (mut grown, mut last_error) = (GrownTopics::default(), None);
     while broker.pause(CHECK_INTERVAL).await {
         let brokers = broker.state(|state| state.staying_broker_count());
-        if brokers > std::mem::replace(&mut known_brokers, brokers) {
-            grown.clear();
-        }
+        let topics = growing_topics(&broker).into_iter();
+        let (mut due, whole): (Vec<_>, Vec<_>) = topics.partition(|topic| topic.has_few_replicas());
+        let ids = |topics: &[Arc<Topic>]| topics.iter().map(|topic| topic.id()).collect();
+        let must_grow = grown.check(brokers, ids(&whole), ids(&due));
         if brokers < BROKERS_NEEDED || !broker.is_registered() {
             continue;
         }
-        let (done, mut due): (Vec<_>, Vec<_>) = growing_topics(&broker)
-            .into_iter()
-            .partition(|topic| !topic.has_few_replicas() || grown.contains(&topic.id()));
-        grown = done.iter().map(|topic| topic.id()).collect();
-        due.retain(|topic| can_move(&broker, topic));
+        due.retain(|topic| must_grow.contains(&topic.id()) && can_move(&broker, topic));
         if due.is_empty() || !broker.metadata.status().serves {
             continue;
         }
@@ -77,4 +100,40 @@ async fn grow(broker: &Broker, topics: &[Arc<Topic>]) -> Result<(), ChangeError>
         tracing::info!(topics = topics.len(), "internal topics get three replicas");
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TOPIC: TopicId = TopicId::from_bytes([1; 16]);
+
+    fn must_grow(grown: &mut GrownTopics, brokers: usize, replicas: usize) -> bool {
+        let (one, none) = (BTreeSet::from([TOPIC]), BTreeSet::new());
+        let due = if replicas < BROKERS_NEEDED {
+            grown.check(brokers, none, one)
+        } else {
+            grown.check(brokers, one, none)
+        };
+        due.contains(&TOPIC)
+    }
+
+    #[test]
+    fn a_lowered_topic_grows_again_only_after_a_broker_has_joined() {
+        let grown = &mut GrownTopics::default();
+        assert!(must_grow(grown, 3, 1));
+        assert!(!must_grow(grown, 3, 3));
+        assert!(!must_grow(grown, 3, 2));
+        assert!(!must_grow(grown, 2, 2));
+        assert!(must_grow(grown, 3, 2));
+        assert!(must_grow(grown, 3, 2));
+    }
+
+    #[test]
+    fn a_topic_that_is_lowered_just_after_a_broker_has_joined_stays_so() {
+        let grown = &mut GrownTopics::default();
+        assert!(!must_grow(grown, 3, 3));
+        assert!(!must_grow(grown, 4, 1));
+        assert!(!must_grow(grown, 4, 1));
+    }
 }
