@@ -79,7 +79,7 @@ impl ConsumerService {
     ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
         let mut reader = self.broker.partition_reader().browsing(request.is_browsing);
         reader.set_rack(&request.client_rack);
-        reader.set_isolation(request.isolation().into());
+        reader.set_isolation(request::isolation(request.isolation)?.into());
         let mut wanted = request::fetch(request, self.settings.message_bytes_max)?;
         wanted.fetch.wait_max = deadline.cap(wanted.fetch.wait_max);
         let (asked, format) = (wanted.asked, wanted.format);

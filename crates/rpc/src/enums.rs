@@ -52,6 +52,13 @@ impl From<v1::IsolationLevel> for Isolation {
     }
 }
 
+/// The value of a request's field `isolation`, which is optional because its default is not the enum's zero.
+impl From<v1::IsolationLevel> for Option<i32> {
+    fn from(level: v1::IsolationLevel) -> Self {
+        Some(i32::from(level))
+    }
+}
+
 impl v1::Durability {
     /// The model's durability; `None` if unspecified.
     pub fn to_model(self) -> Option<Durability> {

@@ -457,7 +457,7 @@ fn negative_numbers(stage: &Stage) -> Vec<Seen> {
         stage.call(|mut api| async move {
             let request = ListOffsetsRequest {
                 queries: vec![query],
-                isolation: 0,
+                isolation: None,
             };
             let answer = api.consumer.list_offsets(request).await?.into_inner();
             as_status(answer.results.into_iter().find_map(|result| result.error))

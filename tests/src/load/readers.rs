@@ -163,7 +163,7 @@ async fn ask(stage: &Stage, api: &mut Api, process: u32, partition: u32, end: En
     };
     let request = ListOffsetsRequest {
         queries: vec![query],
-        isolation: 0,
+        isolation: None,
     };
     let answer = timeout(ANSWER_WAIT_MAX, api.consumer.list_offsets(request)).await;
     let offset = answer

@@ -50,6 +50,7 @@ impl ConsumerService {
     ) -> Result<(v1::FetchResponse, ResponsePermit), v1::Error> {
         // Validate the whole request before forwarding any of it.
         let wanted = request::fetch(request.clone(), self.settings.message_bytes_max)?;
+        request.isolation = request::isolation(request.isolation)?.into();
         let partitions = std::mem::take(&mut request.partitions);
         let asked = partitions.into_iter().zip(wanted.asked).collect();
         let mut groups = groups(asked, |(_, asked): &(_, RequestedPosition)| {

@@ -20,7 +20,7 @@ impl ConsumerService {
         deadline: Deadline,
     ) -> Result<v1::ListOffsetsResponse, v1::Error> {
         let queries = request::list_offsets(&request)?;
-        let isolation = request.isolation;
+        let isolation = request::isolation(request.isolation)?;
         let asked = request.queries.into_iter().zip(queries).collect();
         let groups = groups(asked, |(_, query): &(_, OffsetQuery)| {
             forward
@@ -81,14 +81,14 @@ pub(crate) fn failed_query(query: v1::OffsetQuery, error: v1::Error) -> v1::Offs
 async fn find_there(
     group: &Queries,
     target: &ForwardTarget,
-    isolation: i32,
+    isolation: v1::IsolationLevel,
     forward: &Forwarder,
     deadline: Deadline,
 ) -> Vec<v1::OffsetResult> {
     let (asked, _): (Vec<_>, Vec<_>) = group.cloned_parts().into_iter().unzip();
     let request = v1::ListOffsetsRequest {
         queries: asked.clone(),
-        isolation,
+        isolation: isolation.into(),
     };
     let answer = async {
         let mut api = forward.consumer(target)?;

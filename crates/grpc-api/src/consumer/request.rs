@@ -26,7 +26,7 @@ pub(crate) fn fetch(
 ) -> Result<ValidatedFetch, v1::Error> {
     let (partitions, asked) = partitions(&request.partitions)?;
     let format = v1::RecordFormat::read("format", request.format)?;
-    v1::IsolationLevel::read("isolation", request.isolation)?;
+    isolation(request.isolation)?;
     let bytes_asked = rpc::bytes("max_bytes", request.max_bytes)?;
     let bytes_max = bytes_max(bytes_asked, partitions.len(), message_bytes_max)?;
     let fetch = FetchParams {
@@ -40,6 +40,14 @@ pub(crate) fn fetch(
         asked,
         format,
         bytes_max,
+    })
+}
+
+/// A request that names no level reads committed records. A forwarded request must name the result, because a broker of
+/// 0.3.0 takes a missing level for the other one.
+pub(super) fn isolation(number: Option<i32>) -> Result<v1::IsolationLevel, InvalidField> {
+    number.map_or(Ok(v1::IsolationLevel::ReadCommitted), |number| {
+        v1::IsolationLevel::read("isolation", number)
     })
 }
 
@@ -98,7 +106,7 @@ pub(super) fn bytes_max(
 pub(crate) fn list_offsets(
     request: &v1::ListOffsetsRequest,
 ) -> Result<Vec<OffsetQuery>, v1::Error> {
-    let isolation = v1::IsolationLevel::read("isolation", request.isolation)?.into();
+    let isolation = isolation(request.isolation)?.into();
     if request.queries.is_empty() {
         return Err(InvalidField::missing("queries", "at least one query").into());
     }
@@ -160,7 +168,7 @@ mod tests {
         assert_eq!(with(|r| r.min_bytes = -1), invalid("min_bytes"));
         assert_eq!(with(|r| r.max_wait_ms = -1), invalid("max_wait_ms"));
         assert_eq!(with(|r| r.format = 7), invalid("format"));
-        assert_eq!(with(|r| r.isolation = 2), invalid("isolation"));
+        assert_eq!(with(|r| r.isolation = Some(2)), invalid("isolation"));
         assert_eq!(with(|r| r.partitions.clear()), invalid("partitions"));
         assert_eq!(
             with(|r| r.partitions[0].offset = -1),

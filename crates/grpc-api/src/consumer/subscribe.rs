@@ -26,7 +26,7 @@ use tonic::Status;
 
 use super::RequestedPosition;
 use super::gather::failed_fetch;
-use super::request::{BYTES_MAX_DEFAULT, bytes_max, partitions};
+use super::request::{BYTES_MAX_DEFAULT, bytes_max, isolation, partitions};
 use super::respond::{FetchResults, Responder, failed};
 use crate::access::GrpcCaller;
 use crate::broken_message::explained;
@@ -214,15 +214,15 @@ impl SubscriptionTask {
             first = requests.next() => first.transpose().map_err(|status| SubscriptionEnd::Failed(explained(status)))?,
             () = self.stop.stopped() => return Err(shutting_down().into()),
         };
-        let Some(Wish::Start(start)) = first.and_then(|first| first.request) else {
+        let Some(Wish::Start(mut start)) = first.and_then(|first| first.request) else {
             let expected = "the first message of the stream, which selects the partitions";
             return Err(InvalidField::missing("start", expected).into());
         };
         let (partitions, _) = partitions(&start.partitions)?;
         // Check that a response with this many partitions fits a message.
         bytes_max(0, partitions.len(), self.message_bytes_max)?;
-        v1::IsolationLevel::read("isolation", start.isolation)
-            .map_err(|error| error.within("start"))?;
+        let level = isolation(start.isolation).map_err(|error| error.within("start"))?;
+        start.isolation = level.into();
         let format = v1::RecordFormat::read("format", start.format);
         let reading = SubscriptionCursor {
             partitions,

@@ -168,7 +168,7 @@ async fn offsets_are_found_by_name_and_by_time_to_the_record() {
             query(Some(Position::TimestampMs(1_001))),
             query(Some(Position::TimestampMs(3_001))),
         ],
-        isolation: 0,
+        isolation: None,
     };
     let results = stage
         .consumer()
@@ -219,7 +219,7 @@ async fn malformed_requests_are_refused_as_a_whole() {
     );
     let request = v1::ListOffsetsRequest {
         queries: vec![query(None)],
-        isolation: 0,
+        isolation: None,
     };
     assert_eq!(
         reason(stage.consumer().list_offsets(request).await),

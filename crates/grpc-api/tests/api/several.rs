@@ -303,7 +303,7 @@ async fn fetches_offsets_and_deletions_reach_the_leaders_of_all_partitions() {
         };
         let request = v1::ListOffsetsRequest {
             queries: (0..3).map(query).collect(),
-            isolation: 0,
+            isolation: None,
         };
         let results = api
             .list_offsets(request)

@@ -59,7 +59,7 @@ fn start(partitions: Vec<v1::FetchPartition>, credit_bytes: i64, format: v1::Rec
         partitions,
         credit_bytes,
         format: format.into(),
-        isolation: 0,
+        isolation: None,
         is_browsing: false,
         client_rack: String::new(),
     })
