@@ -52,6 +52,27 @@ fn a_file_from_windows_gives_the_messages_of_the_clean_file() {
 }
 
 #[test]
+fn a_file_whose_lines_end_in_cr_alone_is_refused_unless_it_is_raw() {
+    let broker = Broker::start();
+    broker.typed("queue create mail").ok();
+    broker.typed("exchange bind amq.fanout --queue mail").ok();
+    for command in [
+        "produce t",
+        "queue send mail",
+        "exchange publish amq.fanout",
+    ] {
+        for file in ["ann\rbob\r", "ann\rbob"] {
+            let refused = broker.piped(command, file.as_bytes()).exits(4);
+            assert!(refused.stderr.contains("end in CR alone"), "{refused}");
+        }
+        broker.piped(&format!("{command} --raw"), b"a\rb").ok();
+    }
+    assert_eq!(broker.read("t"), "a\rb\n");
+    let received = broker.typed("queue receive mail --max 6 --ack").ok();
+    assert_eq!(received.text(), "a\rb\n".repeat(2));
+}
+
+#[test]
 fn with_a_schema_blank_lines_are_skipped_and_counted() {
     let broker = Broker::start();
     let add = "schema add numbers-value - --type=avro";

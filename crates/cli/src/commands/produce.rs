@@ -43,7 +43,7 @@ use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Each line is a record, without its \\n or \\r\\n. An empty line is an empty record; with --schema it is skipped. Input that \
-begins with a byte order mark is read as UTF-8 or UTF-16, and written as UTF-8. No other byte changes.
+begins with a byte order mark is read as UTF-8 or UTF-16, and written as UTF-8. No other byte changes. Input whose lines end in \\r alone is refused.
 
 Examples:
   echo hello | strand produce greetings

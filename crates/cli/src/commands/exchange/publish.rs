@@ -19,7 +19,7 @@ use crate::output::{notice, quantity};
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
-Each argument is a message. Without any, each line of the input is one, its bytes untouched.
+Each argument is a message. Without any, each line of the input is one, without its \\n or \\r\\n.
 A message that reaches no queue is dropped with a warning.
 
 Examples:

@@ -4,12 +4,35 @@ use bytes::{Buf, Bytes, BytesMut};
 use thiserror::Error;
 
 use super::text::TextArgs;
+use crate::failure::{CliError, ExitKind};
 
-/// A line that is longer than a record may be.
+/// Why the input cannot be split into records.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
-#[error("the line has more than {limit} bytes, which is the limit of a record")]
-pub(crate) struct LineTooLong {
-    pub(crate) limit: usize,
+pub(crate) enum LineError {
+    #[error(
+        "the line has more than {limit} bytes, which is the limit of a record; split it, or send it with a client library"
+    )]
+    TooLong { limit: usize },
+    #[error(
+        "the input's lines end in CR alone, not in LF or CRLF; convert it with `tr '\\r' '\\n'`, or send it as one record with --raw"
+    )]
+    ReturnAlone,
+}
+
+impl LineError {
+    /// The command's failure; `line` is the number of the line, if the command counts lines.
+    pub(crate) fn into_failure(self, line: Option<u64>) -> CliError {
+        let Self::TooLong { limit } = self else {
+            return CliError::new(ExitKind::Refused, "INPUT", self.to_string());
+        };
+        let too_large = |message: String| {
+            CliError::new(ExitKind::OverLimit, "MESSAGE_TOO_LARGE", message).with("limit", limit)
+        };
+        match line {
+            Some(line) => too_large(format!("line {line}: {self}")).with("line", line),
+            None => too_large(self.to_string()),
+        }
+    }
 }
 
 /// Buffers at most one incomplete line.
@@ -19,6 +42,7 @@ pub(crate) struct LineSplitter {
     line_bytes_max: usize,
     /// Whether `\r` before `\n` belongs to the line.
     keeps_return: bool,
+    has_line_feed: bool,
 }
 
 impl LineSplitter {
@@ -27,17 +51,20 @@ impl LineSplitter {
             unended: BytesMut::new(),
             line_bytes_max,
             keeps_return: text.raw,
+            has_line_feed: false,
         }
     }
 
     /// Splits the next complete line, possibly empty, off `chunk`; `None` if the chunk ends inside a line.
-    pub(crate) fn next(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, LineTooLong> {
+    pub(crate) fn next(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, LineError> {
         let end = chunk.iter().position(|byte| *byte == b'\n');
+        self.has_line_feed |= end.is_some();
         let mut part = chunk.split_to(end.unwrap_or(chunk.len()));
         let has_return = !self.keeps_return && part.last().or(self.unended.last()) == Some(&b'\r');
         let length = self.unended.len() + part.len() - usize::from(has_return);
         if length > self.line_bytes_max {
-            return Err(LineTooLong {
+            self.check_line_ends(&part)?;
+            return Err(LineError::TooLong {
                 limit: self.line_bytes_max,
             });
         }
@@ -55,8 +82,19 @@ impl LineSplitter {
     }
 
     /// Returns the last line if it has no line feed.
-    pub(crate) fn finish(self) -> Option<Bytes> {
-        (!self.unended.is_empty()).then(|| self.unended.freeze())
+    pub(crate) fn finish(self) -> Result<Option<Bytes>, LineError> {
+        self.check_line_ends(&[])?;
+        Ok((!self.unended.is_empty()).then(|| self.unended.freeze()))
+    }
+
+    /// Refuses input that has a `\r` and no `\n` up to the end of `rest`, because all its lines would become one record.
+    /// No line of such input has been returned, so the converted input can be sent whole.
+    fn check_line_ends(&self, rest: &[u8]) -> Result<(), LineError> {
+        let is_data = self.keeps_return || self.has_line_feed;
+        if !is_data && (self.unended.contains(&b'\r') || rest.contains(&b'\r')) {
+            return Err(LineError::ReturnAlone);
+        }
+        Ok(())
     }
 }
 
@@ -80,7 +118,7 @@ mod tests {
                 lines.push(line.to_vec());
             }
         }
-        lines.extend(splitter.finish().map(|line| line.to_vec()));
+        lines.extend(splitter.finish().unwrap().map(|line| line.to_vec()));
         lines
     }
 
@@ -101,7 +139,17 @@ mod tests {
         );
         assert_eq!(splitter.next(&mut chunk), Ok(None));
         let mut chunk = Bytes::from_static(b"cd\n");
-        assert_eq!(splitter.next(&mut chunk), Err(LineTooLong { limit: 3 }));
+        assert_eq!(
+            splitter.next(&mut chunk),
+            Err(LineError::TooLong { limit: 3 })
+        );
+    }
+
+    #[test]
+    fn lines_that_end_in_cr_alone_are_named_also_beyond_the_limit() {
+        let mut splitter = LineSplitter::new(3, TextArgs::default());
+        let mut chunk = Bytes::from_static(b"a\rb\r\r");
+        assert_eq!(splitter.next(&mut chunk), Err(LineError::ReturnAlone));
     }
 
     proptest! {
@@ -111,6 +159,8 @@ mod tests {
             cuts in prop::collection::vec(1_usize..50, 1..20),
             raw: bool,
         ) {
+            // Text with returns and no line feed is refused.
+            let raw = raw || !input.contains(&b'\n');
             let mut expected: Vec<Vec<u8>> = input.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect();
             let unended = expected.pop();
             for line in &mut expected {

@@ -5,7 +5,7 @@ use clap::Args;
 /// By default, input is read as editors save it: see [`model::text`]. Lines end at `\n` or `\r\n`.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct TextArgs {
-    /// Keep the input's bytes: a byte order mark is data, and so is \r before \n
+    /// Keep the input's bytes: a byte order mark is data, and so is every \r
     #[arg(long)]
     pub(super) raw: bool,
 }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::batches::OpenBatches;
 use super::input::InputReader;
-use super::lines::{LineSplitter, LineTooLong};
+use super::lines::LineSplitter;
 use super::placement::LinePartitioner;
 use super::record::{LineRecord, RecordShape};
 use super::tally::Tally;
@@ -110,8 +110,10 @@ impl LineProducer<'_> {
                         self.give_up(CliError::failed("INPUT", message));
                     }
                     None => {
-                        if let Some(line) = splitter.finish() {
-                            self.take_lines(vec![line]).await?;
+                        match splitter.finish() {
+                            Ok(Some(line)) => self.take_lines(vec![line]).await?,
+                            Ok(None) => {}
+                            Err(error) => self.give_up(error.into_failure(Some(self.line))),
                         }
                         break;
                     }
@@ -155,16 +157,16 @@ impl LineProducer<'_> {
         splitter: &mut LineSplitter,
     ) -> Result<(), CliError> {
         let mut lines = Vec::new();
-        let too_long = loop {
+        let error = loop {
             match splitter.next(&mut chunk) {
                 Ok(Some(line)) => lines.push(line),
                 end => break end.err(),
             }
         };
         self.take_lines(lines).await?;
-        if let Some(too_long) = too_long.filter(|_| !self.tally.has_failed()) {
+        if let Some(error) = error.filter(|_| !self.tally.has_failed()) {
             self.flush().await?;
-            self.give_up(line_failure(self.line, &too_long));
+            self.give_up(error.into_failure(Some(self.line)));
         }
         Ok(())
     }
@@ -352,11 +354,4 @@ impl BatchLimits {
             CliError::new(ExitKind::OverLimit, "MESSAGE_TOO_LARGE", message).with("limit", limit)
         })
     }
-}
-
-fn line_failure(line: u64, too_long: &LineTooLong) -> CliError {
-    let message = format!("line {line}: {too_long}; split it, or send it with a client library");
-    CliError::new(ExitKind::OverLimit, "MESSAGE_TOO_LARGE", message)
-        .with("line", line)
-        .with("limit", too_long.limit)
 }

@@ -14,7 +14,7 @@ use crate::output::quantity;
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
-Each argument is a message. Without any, each line of the input is one, its bytes untouched.
+Each argument is a message. Without any, each line of the input is one, without its \\n or \\r\\n.
 
 Examples:
   strand queue send mail hello

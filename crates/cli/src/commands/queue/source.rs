@@ -7,9 +7,9 @@ use clap::Args;
 use model::limits::BATCH_BYTES_LIMIT;
 
 use crate::commands::produce::input::InputReader;
-use crate::commands::produce::lines::LineSplitter;
+use crate::commands::produce::lines::{LineError, LineSplitter};
 use crate::commands::produce::text::TextArgs;
-use crate::failure::{CliError, ExitKind};
+use crate::failure::CliError;
 use crate::output::notice;
 
 const LINES_PER_BATCH_MAX: usize = 2_000;
@@ -64,6 +64,7 @@ impl LineBatches {
 
     /// Returns the lines that have arrived, at least one; `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<Bytes>>, CliError> {
+        let failure = |error: LineError| error.into_failure(None);
         while self.lines.as_slice().is_empty() {
             let Some((reader, splitter)) = &mut self.input else {
                 return Ok(None);
@@ -75,17 +76,15 @@ impl LineBatches {
                     let mut chunk = chunk.map_err(|error| {
                         CliError::failed("INPUT", format!("cannot read the input: {error}"))
                     })?;
-                    while let Some(line) = splitter.next(&mut chunk).map_err(|error| {
-                        CliError::new(ExitKind::OverLimit, "MESSAGE_TOO_LARGE", error.to_string())
-                    })? {
+                    while let Some(line) = splitter.next(&mut chunk).map_err(failure)? {
                         lines.push(line);
                     }
                 }
-                None => lines.extend(
-                    self.input
-                        .take()
-                        .and_then(|(_, splitter)| splitter.finish()),
-                ),
+                None => {
+                    if let Some((_, splitter)) = self.input.take() {
+                        lines.extend(splitter.finish().map_err(failure)?);
+                    }
+                }
             }
             self.lines = lines.into_iter();
         }
