@@ -94,7 +94,7 @@ fn the_first_record_of_a_topic_that_did_not_exist_is_numbered_like_all_others() 
     let cluster = Cluster::start(1);
     let produce = ["produce", "fresh", "--key-separator", ":"];
     cluster
-        .strand_in(&produce, b"k:first\nk:second\nthird\n")
+        .strand_in(&produce, b"k:first\nk:second\nother:third\n")
         .ok();
     let mut records = 0;
     for file in segment_files(cluster.data(0)) {

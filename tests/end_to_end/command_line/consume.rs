@@ -202,9 +202,8 @@ fn json_shows_every_field_and_distinguishes_null_from_empty() {
 #[test]
 fn formats_are_value_key_value_and_json_also_without_the_global_option() {
     let broker = Broker::start();
-    broker
-        .piped("produce ten --key-separator :", b"k:v\nnone\n")
-        .ok();
+    broker.piped("produce ten --key-separator :", b"k:v\n").ok();
+    broker.piped("produce ten", b"none\n").ok();
     let formatted = |format: &str| {
         read(
             &broker,

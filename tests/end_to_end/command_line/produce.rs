@@ -120,11 +120,16 @@ fn an_acknowledgement_is_shown_while_the_input_is_still_open() {
 }
 
 #[test]
-fn a_key_separator_splits_at_its_first_occurrence_and_a_line_without_one_has_no_key() {
+fn a_key_separator_splits_at_its_first_occurrence_and_a_line_without_one_is_refused() {
     let broker = Broker::start();
-    let input = b"k1:v1\nk2:a:b\n:empty key\nno key\nk3:\n";
+    let input = b"k1:v1\nk2:a:b\n:empty key\n\nk3:\n \nno key\nk4:later\n";
     let produce = words("produce keyed --partition 0 --key-separator :");
-    broker.strand_in(&produce, input).ok();
+    let refused = broker.strand_in(&produce, input).exits(4);
+    assert!(
+        refused.stderr.contains("line 7 has no key separator")
+            && refused.stderr.contains("4 records; line 7 is"),
+        "{refused}"
+    );
     let read = broker.read_json("keyed");
     let pairs: Vec<_> = read
         .iter()
@@ -137,7 +142,6 @@ fn a_key_separator_splits_at_its_first_occurrence_and_a_line_without_one_has_no_
             pair(json!("k1"), "v1"),
             pair(json!("k2"), "a:b"),
             pair(json!(""), "empty key"),
-            pair(Value::Null, "no key"),
             pair(json!("k3"), ""),
         ]
     );

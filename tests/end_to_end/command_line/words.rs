@@ -127,12 +127,9 @@ fn a_compacted_topic_takes_a_tombstone_and_no_record_without_a_key() {
             codec,
         ];
         broker.strand_in(&produce, b"k:v\nk:\n").ok();
-        let refused = broker.strand_in(&produce, b"no key\n").exits(4).stderr;
-        assert!(
-            refused.contains("line 1 has no key separator")
-                && refused.contains("cleanup.policy=compact"),
-            "{refused}"
-        );
+        let keyless = ["produce", "state", "--compression", codec];
+        let refused = broker.strand_in(&keyless, b"no key\n").exits(4).stderr;
+        assert!(refused.contains("cleanup.policy=compact"), "{refused}");
     }
     let read = broker.typed("consume state --from-beginning --until-end --output JSON");
     let values: Vec<_> = read

@@ -42,7 +42,7 @@ use crate::retry::retry_transient;
 use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
-Each line is a record, without its \\n or \\r\\n. An empty line is an empty record; with --schema it is skipped. Input that \
+Each line is a record, without its \\n or \\r\\n. An empty line is an empty record; with --schema or --key-separator it is skipped. Input that \
 begins with a byte order mark is read as UTF-8 or UTF-16, and written as UTF-8. No other byte changes. Input whose lines end in \\r alone is refused.
 
 Examples:
@@ -71,7 +71,7 @@ pub(crate) struct ProduceArgs {
     /// The partition for all records [default: by key, or any partition for records without one]
     #[arg(long, short, value_name = "N")]
     partition: Option<u32>,
-    /// The separator between key and value in each line (supports \t, \0 and \xHH)
+    /// The separator between key and value, which each line must have (supports \t, \0 and \xHH)
     #[arg(long, value_name = "S", value_parser = separator)]
     key_separator: Option<Separator>,
     /// A value that is exactly this text is written as null: with a key, a tombstone
@@ -204,7 +204,6 @@ pub(crate) async fn run(args: ProduceArgs, session: &CliSession) -> Result<(), C
         waiting: None,
         expected: args.expect_offset.map(Offset::new),
         is_interrupted: false,
-        is_warned_of_key: false,
     };
     writer.write(input, splitter, &progress).await?;
     let (tally, is_interrupted) = (writer.tally, writer.is_interrupted);

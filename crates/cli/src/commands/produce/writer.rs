@@ -21,7 +21,6 @@ use super::placement::LinePartitioner;
 use super::record::{LineRecord, RecordShape};
 use super::tally::Tally;
 use crate::failure::{CliError, ExitKind};
-use crate::output::notice;
 use crate::session::CliSession;
 use crate::timer::reached;
 
@@ -55,7 +54,6 @@ pub(super) struct LineProducer<'a> {
     /// The offset that the next batch must get.
     pub(super) expected: Option<Offset>,
     pub(super) is_interrupted: bool,
-    pub(super) is_warned_of_key: bool,
 }
 
 /// How long to wait for in-flight batches after an interrupt.
@@ -171,20 +169,27 @@ impl LineProducer<'_> {
         Ok(())
     }
 
-    /// Lines before one that does not fit the schema are still sent. With a schema, blank lines are counted and skipped.
+    /// Lines before one that lacks its key or does not fit the schema are still sent. A blank line that cannot be a
+    /// record, for either reason, is counted and skipped.
     async fn take_lines(&mut self, lines: Vec<Bytes>) -> Result<(), CliError> {
         let (mut records, mut blank_lines) = (Vec::with_capacity(lines.len()), VecDeque::new());
+        let mut verdict = Ok(());
         for (number, line) in (self.line..).zip(lines) {
-            if self.encoder.is_some() && line.trim_ascii().is_empty() {
+            let is_blank = line.trim_ascii().is_empty();
+            let record = self.shape.take_apart(line);
+            let lacks_key = self.shape.lacks_key(&record);
+            if is_blank && (lacks_key || self.encoder.is_some()) {
                 blank_lines.push_back(number);
+            } else if lacks_key {
+                verdict = Err(missing_separator(number));
+                break;
             } else {
-                records.push(self.shape.take_apart(line));
+                records.push(record);
             }
         }
-        let mut encoded = Ok(());
         for encoder in self.key_encoder.iter().chain(&self.encoder) {
             // A later failure concerns an earlier line.
-            encoded = encoder.encode(&mut records, &self.shape).await.and(encoded);
+            verdict = encoder.encode(&mut records, &self.shape).await.and(verdict);
         }
         for record in records {
             self.skip(&mut blank_lines);
@@ -194,7 +199,7 @@ impl LineProducer<'_> {
             }
         }
         self.skip(&mut blank_lines);
-        if let Err(failure) = encoded {
+        if let Err(failure) = verdict {
             self.flush().await?;
             self.give_up(failure);
         }
@@ -210,12 +215,6 @@ impl LineProducer<'_> {
     }
 
     async fn take_line(&mut self, record: LineRecord) -> Result<(), CliError> {
-        if self.shape.lacks_key(&record) && !std::mem::replace(&mut self.is_warned_of_key, true) {
-            let line = self.line;
-            notice(&format!(
-                "warning: line {line} has no key separator; such lines are written without a key"
-            ));
-        }
         let key = record.key.as_deref();
         // Sending a batch moves records without a key to another partition, hence the loop.
         while let Some(partition) = self.placement.of(key)
@@ -354,4 +353,11 @@ impl BatchLimits {
             CliError::new(ExitKind::OverLimit, "MESSAGE_TOO_LARGE", message).with("limit", limit)
         })
     }
+}
+
+fn missing_separator(line: u64) -> CliError {
+    let message = format!(
+        "line {line} has no key separator; correct the line or --key-separator, or write records without a key without that option"
+    );
+    CliError::new(ExitKind::Refused, "INPUT", message).with("line", line)
 }
