@@ -105,14 +105,11 @@ fn a_published_message_reaches_the_bound_queues_with_its_properties() {
         .typed("exchange publish '' later --key a --delay 1h")
         .ok();
     assert_eq!(counts(&broker, "a"), [2, 1, 0, 0]);
-    let dropped = broker.typed("exchange publish amq.topic lost").ok();
+    let dropped = broker
+        .typed("exchange publish amq.topic lost --drop-unrouted")
+        .ok();
     assert!(dropped.stderr.contains("1 message dropped"), "{dropped}");
-    assert_fails(
-        &broker,
-        "exchange publish amq.topic lost --mandatory",
-        3,
-        "NO_ROUTE",
-    );
+    assert_fails(&broker, "exchange publish amq.topic lost", 3, "NO_ROUTE");
     assert_fails(
         &broker,
         "exchange publish missing hello",

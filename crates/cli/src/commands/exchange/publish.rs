@@ -20,11 +20,11 @@ use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 Each argument is a message. Without any, each line of the input is one, without its \\n or \\r\\n.
-A message that reaches no queue is dropped with a warning.
+The command fails with NO_ROUTE if a message reaches no queue.
 
 Examples:
   strand exchange publish events --key user.created '{\"id\":7}' --content-type application/json
-  strand exchange publish amq.headers --header format=pdf --file jobs.txt --mandatory";
+  strand exchange publish amq.headers --header format=pdf --file jobs.txt";
 
 const NO_ROUTE: &str =
     "no queue is bound for this key and these headers (`strand exchange route` shows why)";
@@ -40,9 +40,9 @@ pub(super) struct PublishArgs {
     routing: RoutingArgs,
     #[command(flatten)]
     bodies: BodiesArgs,
-    /// Fail if a message reaches no queue
+    /// Drop the messages that reach no queue, and go on
     #[arg(long)]
-    mandatory: bool,
+    drop_unrouted: bool,
     #[command(flatten)]
     properties: PropertyArgs,
 }
@@ -121,7 +121,7 @@ pub(super) async fn run(
         for outcome in outcomes {
             count.note(match outcome {
                 Err(refusal) => Err(refusal.into()),
-                Ok(routed) if routed.routed == 0 && args.mandatory => {
+                Ok(routed) if routed.routed == 0 && !args.drop_unrouted => {
                     Err(CliError::new(ExitKind::NotFound, "NO_ROUTE", NO_ROUTE))
                 }
                 Ok(routed) => {
