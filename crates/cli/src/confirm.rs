@@ -16,6 +16,15 @@ pub(crate) fn require_confirmation(
     Ok(())
 }
 
+/// Like [`require_confirmation`], for harm that the command's words do not ask for: a script needs `--yes`.
+pub(crate) fn require_consent(yes: bool, question: &str, otherwise: &str) -> Result<(), CliError> {
+    if !yes && !io::stdin().is_terminal() {
+        let message = format!("{otherwise}; add --yes to go on without a terminal");
+        return Err(CliError::failed("NOT_CONFIRMED", message));
+    }
+    require_confirmation(yes, question, otherwise)
+}
+
 /// Prompts on the terminal and returns whether the answer is yes.
 pub(crate) fn is_confirmed(question: &str) -> Result<bool, CliError> {
     eprint!("{} [y/N] ", readable::visible_lines(question));

@@ -5,7 +5,7 @@ use strandline_client::{Admin, CallError, TopicChange};
 
 use super::show;
 use crate::arguments::{KeyValueArg, assignment, distinct_keys};
-use crate::confirm::require_confirmation;
+use crate::confirm::require_consent;
 use crate::failure::CliError;
 use crate::output::{notice, write_line};
 use crate::session::CliSession;
@@ -31,7 +31,7 @@ pub(crate) struct AlterArgs {
     /// The new partition count; must exceed the current one
     #[arg(long, value_name = "N", group = "change")]
     partitions: Option<i32>,
-    /// Do not ask before adding partitions to a compacted topic
+    /// Add partitions to a compacted topic without asking; a script needs this
     #[arg(long, short)]
     yes: bool,
 }
@@ -102,7 +102,7 @@ async fn confirm_moving_keys(
         "warning: {name} {is} compacted, and with {total} partitions instead of {before} keys move to other partitions. A key's old \
          value then stays where it is: neither a new value nor a tombstone replaces it. Partitions cannot be removed again."
     ));
-    require_confirmation(
+    require_consent(
         yes,
         &format!("Add partitions to {name}?"),
         "nothing was changed",
