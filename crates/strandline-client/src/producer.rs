@@ -158,7 +158,7 @@ impl Producer {
     }
 
     /// Queues a record, waiting until memory is available. The [`Delivery`] resolves to its result and need not be
-    /// awaited. If this call is cancelled, the record is not sent.
+    /// awaited, because [`Producer::close`] then reports a failure. If this call is cancelled, the record is not sent.
     pub async fn send(&self, record: OutgoingRecord) -> Result<Delivery, ProducerClosed> {
         let room = self.memory.reserve(record.bytes_max()).await;
         let (undelivered, delivery) = Undelivered::new(room);
@@ -187,8 +187,8 @@ impl Producer {
     /// Closes the producer and all its clones, and waits until every record has a result and no transaction is open.
     ///
     /// # Errors
-    /// Fails if the broker may not have received all records sent without acknowledgement, or if the runtime shut down
-    /// first. Each record's own error comes from its delivery.
+    /// Returns the first error of a record whose [`Delivery`] was dropped before it returned that error. Also fails if the
+    /// broker may not have received all records sent without acknowledgement, or if the runtime shut down first.
     pub async fn close(self) -> Result<(), ProduceError> {
         // A clone may already have closed the queue.
         let _ = self.queue.send(ProducerInput::Close);

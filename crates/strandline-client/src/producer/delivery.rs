@@ -1,6 +1,7 @@
 //! The result of writing a record.
 
 use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use model::{Durability, Offset};
@@ -23,10 +24,11 @@ pub struct RecordMetadata {
     pub duplicate: bool,
 }
 
-/// A future that resolves to one record's result. Dropping it does not cancel the record.
+/// A future that resolves to one record's result. Dropping it does not cancel the record; if the record fails,
+/// [`Producer::close`](super::Producer::close) then returns its error.
 #[derive(Debug)]
 pub struct Delivery {
-    result: oneshot::Receiver<Result<RecordMetadata, ProduceError>>,
+    result: oneshot::Receiver<Result<RecordMetadata, ErrorInTransit>>,
 }
 
 impl Future for Delivery {
@@ -35,7 +37,10 @@ impl Future for Delivery {
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         Pin::new(&mut self.result)
             .poll(context)
-            .map(|result| result.unwrap_or(Err(ProduceError::Abandoned)))
+            .map(|result| match result {
+                Ok(result) => result.map_err(ErrorInTransit::read),
+                Err(_) => Err(ProduceError::Abandoned),
+            })
     }
 }
 
@@ -60,7 +65,7 @@ impl RecordMetadata {
 pub(super) struct Undelivered {
     /// The interval between flushes in which the record was sent.
     pub(super) span: u64,
-    result: oneshot::Sender<Result<RecordMetadata, ProduceError>>,
+    result: oneshot::Sender<Result<RecordMetadata, ErrorInTransit>>,
     _room: RecordMemoryPermit,
 }
 
@@ -75,8 +80,40 @@ impl Undelivered {
         (undelivered, Delivery { result: receiver })
     }
 
-    /// Delivers the result, unless the delivery was dropped, and releases the permit.
-    pub(super) fn complete(self, result: Result<RecordMetadata, ProduceError>) {
-        let _ = self.result.send(result);
+    /// Delivers the result and releases the permit. An error that the delivery never returns goes to `unread`.
+    pub(super) fn complete(
+        self,
+        result: Result<RecordMetadata, ProduceError>,
+        unread: &FirstUnreadError,
+    ) {
+        let _ = self.result.send(result.map_err(|error| ErrorInTransit {
+            error: Some(error),
+            unread: Arc::clone(unread),
+        }));
+    }
+}
+
+/// The first error of a producer's records whose delivery was dropped.
+pub(super) type FirstUnreadError = Arc<OnceLock<ProduceError>>;
+
+/// An error on its way to a delivery. The delivery may be dropped before or after the error arrives, so the error
+/// reports itself when it is dropped unread.
+#[derive(Debug)]
+struct ErrorInTransit {
+    error: Option<ProduceError>,
+    unread: FirstUnreadError,
+}
+
+impl ErrorInTransit {
+    fn read(mut self) -> ProduceError {
+        self.error.take().unwrap_or(ProduceError::Abandoned)
+    }
+}
+
+impl Drop for ErrorInTransit {
+    fn drop(&mut self) {
+        if let Some(error) = self.error.take() {
+            self.unread.get_or_init(|| error);
+        }
     }
 }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::ProducerSettings;
 use super::accumulator::{AcceptedRecord, Accumulated, Accumulator};
-use super::delivery::{RecordMetadata, Undelivered};
+use super::delivery::{FirstUnreadError, RecordMetadata, Undelivered};
 use super::flushes::Flushes;
 use super::topic::{CachedTopic, TopicShape};
 use super::transaction::TransactionScope;
@@ -53,6 +53,7 @@ pub(super) struct ProducerDriver {
     topics: HashMap<TopicName, CachedTopic>,
     accumulator: Accumulator,
     flushes: Flushes,
+    unread: FirstUnreadError,
     transaction: Option<Arc<TransactionScope>>,
     batches: BatchProducer,
     under_way: BoxedFutures<SentBatch>,
@@ -81,6 +82,7 @@ impl ProducerDriver {
             has_ended: false,
             topics: HashMap::new(),
             flushes: Flushes::default(),
+            unread: FirstUnreadError::default(),
             transaction: None,
             under_way: FuturesUnordered::new(),
             asked: FuturesUnordered::new(),
@@ -93,7 +95,8 @@ impl ProducerDriver {
         loop {
             self.send_ready().await;
             if self.has_ended && self.flushes.is_finished() {
-                return self.batches.close().await;
+                let closed = self.batches.close().await;
+                return self.unread.get().cloned().map_or(closed, Err);
             }
             let wakes_at = self.wakes_at();
             select! {
@@ -261,7 +264,7 @@ impl ProducerDriver {
             transaction.failure.get_or_init(|| error.clone());
         }
         let span = record.span;
-        record.complete(result);
+        record.complete(result, &self.unread);
         self.flushes.finish(span);
     }
 

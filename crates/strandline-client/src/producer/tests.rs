@@ -51,6 +51,29 @@ async fn records_end_in_time_and_no_more_are_taken_than_memory_holds() {
 }
 
 #[tokio::test]
+async fn closing_reports_a_failure_that_no_delivery_has_returned() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let client = Client::connect(&silent.local_addr().unwrap().to_string()).unwrap();
+    for has_failed_before_the_drop in [false, true] {
+        let settings = ProducerSettings {
+            delivery_timeout: TIME,
+            ..ProducerSettings::default()
+        };
+        let producer = Producer::open(&client, settings);
+        let delivery = producer.send(record()).await.unwrap();
+        if has_failed_before_the_drop {
+            producer.flush().await;
+        }
+        drop(delivery);
+        let closed = producer.close().await;
+        assert!(
+            matches!(closed, Err(ProduceError::NotSent { .. })),
+            "{closed:?}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn the_longest_duration_is_a_valid_setting() {
     let directory = tempfile::tempdir().unwrap();
     let absent = directory.path().join("admin.sock");
