@@ -41,7 +41,7 @@ pub(crate) struct ResetOffsetsArgs {
     /// milliseconds since 1970
     #[arg(long, group = "to", value_name = "T", value_parser = parse_millis, allow_hyphen_values = true)]
     to_time: Option<i64>,
-    /// Move forward by N records, or backward if N is negative
+    /// Move forward by N offsets, or backward if N is negative; markers and aborted or compacted records count too
     #[arg(long, group = "to", value_name = "N", allow_negative_numbers = true)]
     shift: Option<i64>,
     /// Only show what would be changed
