@@ -15,6 +15,7 @@ mod idempotent;
 mod in_flight;
 mod ledger;
 mod stream;
+mod unread;
 mod window;
 
 use std::time::Duration;
@@ -29,6 +30,7 @@ pub use batch::OutgoingBatch;
 pub(crate) use batch::TransactionEpoch;
 pub use delivery::{Acknowledgement, BatchDelivery, Delivered};
 pub use error::ProduceError;
+pub(crate) use unread::{ErrorInTransit, FirstUnreadError};
 
 use crate::client::Client;
 use driver::NonIdempotentDriver;
@@ -82,6 +84,7 @@ pub struct BatchProducer {
     window: InFlightWindow,
     settings: BatchProducerSettings,
     drivers: Vec<JoinHandle<Result<(), ProduceError>>>,
+    unread: FirstUnreadError,
 }
 
 impl BatchProducer {
@@ -106,6 +109,7 @@ impl BatchProducer {
             window,
             settings,
             drivers,
+            unread: FirstUnreadError::default(),
         }
     }
 
@@ -130,7 +134,7 @@ impl BatchProducer {
     ) -> Result<BatchDelivery, ProducerClosed> {
         let room = self.window.acquire(batch.bytes()).await;
         let timeout = self.settings.delivery_timeout;
-        let (mut in_flight, delivery) = InFlight::new(batch, room, timeout);
+        let (mut in_flight, delivery) = InFlight::new(batch, room, timeout, self.unread.clone());
         in_flight.deadline = deadline.unwrap_or(in_flight.deadline);
         let queue = self.numbered.as_ref().unwrap_or(&self.queue);
         queue.send(in_flight).map_err(|_| ProducerClosed)?;
@@ -140,13 +144,14 @@ impl BatchProducer {
     /// Waits until every batch has a result and the broker has received everything sent.
     ///
     /// # Errors
-    /// Fails if the broker may not have received everything. Each batch's own error comes from its delivery.
+    /// Fails if the broker may not have received everything, and with the first error of a batch whose
+    /// [`BatchDelivery`] was dropped before it returned that error.
     pub async fn close(self) -> Result<(), ProduceError> {
         drop(self.queue);
         drop(self.numbered);
         for driver in self.drivers {
             driver.await.unwrap_or(Err(ProduceError::Abandoned))?;
         }
-        Ok(())
+        self.unread.check()
     }
 }

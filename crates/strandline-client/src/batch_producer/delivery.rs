@@ -8,6 +8,7 @@ use rpc::v1;
 use tokio::sync::oneshot;
 
 use super::error::ProduceError;
+use super::unread::ErrorInTransit;
 use crate::refusal::Refusal;
 use crate::wire::{self, Problem};
 
@@ -38,11 +39,11 @@ pub struct Acknowledgement {
 /// A future that resolves to one batch's result.
 #[derive(Debug)]
 pub struct BatchDelivery {
-    result: oneshot::Receiver<Result<Delivered, ProduceError>>,
+    result: oneshot::Receiver<Result<Delivered, ErrorInTransit>>,
 }
 
 impl BatchDelivery {
-    pub(super) fn new(result: oneshot::Receiver<Result<Delivered, ProduceError>>) -> Self {
+    pub(super) fn new(result: oneshot::Receiver<Result<Delivered, ErrorInTransit>>) -> Self {
         Self { result }
     }
 }
@@ -53,7 +54,10 @@ impl Future for BatchDelivery {
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         Pin::new(&mut self.result)
             .poll(context)
-            .map(|result| result.unwrap_or(Err(ProduceError::Abandoned)))
+            .map(|result| match result {
+                Ok(result) => result.map_err(ErrorInTransit::read),
+                Err(_) => Err(ProduceError::Abandoned),
+            })
     }
 }
 

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::batch::OutgoingBatch;
 use super::delivery::{BatchDelivery, Delivered};
 use super::error::ProduceError;
+use super::unread::{ErrorInTransit, FirstUnreadError};
 use super::window::WindowPermit;
 use crate::call_error::CallError;
 use crate::settings::capped;
@@ -20,7 +21,8 @@ pub(super) struct InFlight {
     /// The error of the last attempt.
     pub(super) last_error: Option<CallError>,
     timeout: Duration,
-    result: oneshot::Sender<Result<Delivered, ProduceError>>,
+    result: oneshot::Sender<Result<Delivered, ErrorInTransit>>,
+    unread: FirstUnreadError,
     _room: WindowPermit,
 }
 
@@ -29,6 +31,7 @@ impl InFlight {
         batch: OutgoingBatch,
         room: WindowPermit,
         timeout: Duration,
+        unread: FirstUnreadError,
     ) -> (Self, BatchDelivery) {
         let (result, receiver) = oneshot::channel();
         let in_flight = Self {
@@ -37,13 +40,15 @@ impl InFlight {
             last_error: None,
             timeout,
             result,
+            unread,
             _room: room,
         };
         (in_flight, BatchDelivery::new(receiver))
     }
 
-    /// Delivers the result, unless the delivery was dropped, and releases the permit.
+    /// Delivers the result and releases the permit.
     pub(super) fn complete(self, result: Result<Delivered, ProduceError>) {
+        let result = result.map_err(|error| self.unread.track(error));
         let _ = self.result.send(result);
     }
 

@@ -1,14 +1,13 @@
 //! The result of writing a record.
 
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use model::{Durability, Offset};
 use tokio::sync::oneshot;
 
 use super::memory::RecordMemoryPermit;
-use crate::batch_producer::{Delivered, ProduceError};
+use crate::batch_producer::{Delivered, ErrorInTransit, FirstUnreadError, ProduceError};
 use crate::topic_partition::TopicPartition;
 
 /// Where a record was written.
@@ -86,34 +85,7 @@ impl Undelivered {
         result: Result<RecordMetadata, ProduceError>,
         unread: &FirstUnreadError,
     ) {
-        let _ = self.result.send(result.map_err(|error| ErrorInTransit {
-            error: Some(error),
-            unread: Arc::clone(unread),
-        }));
-    }
-}
-
-/// The first error of a producer's records whose delivery was dropped.
-pub(super) type FirstUnreadError = Arc<OnceLock<ProduceError>>;
-
-/// An error on its way to a delivery. The delivery may be dropped before or after the error arrives, so the error
-/// reports itself when it is dropped unread.
-#[derive(Debug)]
-struct ErrorInTransit {
-    error: Option<ProduceError>,
-    unread: FirstUnreadError,
-}
-
-impl ErrorInTransit {
-    fn read(mut self) -> ProduceError {
-        self.error.take().unwrap_or(ProduceError::Abandoned)
-    }
-}
-
-impl Drop for ErrorInTransit {
-    fn drop(&mut self) {
-        if let Some(error) = self.error.take() {
-            self.unread.get_or_init(|| error);
-        }
+        let result = result.map_err(|error| unread.track(error));
+        let _ = self.result.send(result);
     }
 }

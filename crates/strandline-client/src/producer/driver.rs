@@ -17,11 +17,13 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::ProducerSettings;
 use super::accumulator::{AcceptedRecord, Accumulated, Accumulator};
-use super::delivery::{FirstUnreadError, RecordMetadata, Undelivered};
+use super::delivery::{RecordMetadata, Undelivered};
 use super::flushes::Flushes;
 use super::topic::{CachedTopic, TopicShape};
 use super::transaction::TransactionScope;
-use crate::batch_producer::{BatchProducer, Delivered, OutgoingBatch, ProduceError};
+use crate::batch_producer::{
+    BatchProducer, Delivered, FirstUnreadError, OutgoingBatch, ProduceError,
+};
 use crate::call_error::CallError;
 use crate::client::Client;
 use crate::topic_partition::TopicPartition;
@@ -96,7 +98,7 @@ impl ProducerDriver {
             self.send_ready().await;
             if self.has_ended && self.flushes.is_finished() {
                 let closed = self.batches.close().await;
-                return self.unread.get().cloned().map_or(closed, Err);
+                return self.unread.check().and(closed);
             }
             let wakes_at = self.wakes_at();
             select! {

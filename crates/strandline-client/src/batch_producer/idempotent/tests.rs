@@ -46,6 +46,23 @@ async fn batches_time_out_without_a_producer_id() {
     assert!(began.elapsed() < 2 * SOON);
 }
 
+#[tokio::test]
+async fn closing_reports_a_failed_batch_whose_delivery_was_dropped() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let client = Client::connect(&silent.local_addr().unwrap().to_string()).unwrap();
+    let settings = BatchProducerSettings {
+        delivery_timeout: TIME,
+        ..BatchProducerSettings::default()
+    };
+    let producer = BatchProducer::open(&client, settings);
+    producer.send(batch(0)).await.unwrap();
+    let closed = producer.close().await;
+    assert!(
+        matches!(closed, Err(ProduceError::NotSent { .. })),
+        "{closed:?}"
+    );
+}
+
 /// A result for the `number`th batch of a stream.
 fn result(number: i64, error: Option<v1::Error>) -> v1::ProduceResult {
     v1::ProduceResult {
@@ -66,7 +83,8 @@ fn driver() -> IdempotentDriver {
 
 async fn take(driver: &mut IdempotentDriver, partition: u32) -> BatchDelivery {
     let room = InFlightWindow::new(10, 1000).acquire(1).await;
-    let (in_flight, delivery) = InFlight::new(batch(partition), room, 10 * SOON);
+    let (in_flight, delivery) =
+        InFlight::new(batch(partition), room, 10 * SOON, Default::default());
     driver.take(in_flight);
     delivery
 }

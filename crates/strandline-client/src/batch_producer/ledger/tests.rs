@@ -13,7 +13,8 @@ use crate::batch_producer::window::InFlightWindow;
 async fn batch_for(partition: u32, ledger: &mut InFlightLedger) -> BatchDelivery {
     let batch = OutgoingBatch::of_values(partition, &[""]);
     let room = InFlightWindow::new(10, 1000).acquire(1).await;
-    let (in_flight, delivery) = InFlight::new(batch, room, Duration::from_secs(30));
+    let (in_flight, delivery) =
+        InFlight::new(batch, room, Duration::from_secs(30), Default::default());
     ledger.push(in_flight);
     delivery
 }

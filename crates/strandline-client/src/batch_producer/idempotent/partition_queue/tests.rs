@@ -29,7 +29,8 @@ async fn push_in(lane: &mut SequencedQueue, records: usize, epoch: Option<i16>) 
         })
     });
     let room = InFlightWindow::new(10, 1000).acquire(1).await;
-    let (in_flight, delivery) = InFlight::new(batch, room, Duration::from_secs(30));
+    let (in_flight, delivery) =
+        InFlight::new(batch, room, Duration::from_secs(30), Default::default());
     lane.push(in_flight);
     delivery
 }
