@@ -10,6 +10,8 @@ the client cannot do has code `NOT_IN_CLIENT`. A driver has at most one producer
                                                   login with a password or token; all but `ca` may be null
     use_file       path                           instead: a client file of `strand security`; only kcat and kafkajs
     open_producer  acks codec idempotent          acks: "0", "1", "all". Optional: transactional_id
+                                                  timeout_ms, of a request, and twice that of a record; only confluent-kafka,
+                                                  kafka-clients and franz-go
     send           topic records                  offsets, once all are acknowledged; null where the client reports none
     begin_transaction
     send_offsets   topic group offset             of partition 0, for the open consumer's group

@@ -61,10 +61,13 @@ class ConfluentKafka:
         if security["mechanism"] == "OAUTHBEARER":
             self.connection["oauth_cb"] = lambda _: (security["secret"], time.time() + TOKEN_LIFETIME_S)
 
-    def open_producer(self, acks, codec, idempotent, transactional_id=None):
+    def open_producer(self, acks, codec, idempotent, transactional_id=None, timeout_ms=None):
         settings = {"acks": acks, "compression.type": codec, "enable.idempotence": idempotent}
         if transactional_id:
             settings["transactional.id"] = transactional_id
+        if timeout_ms:
+            settings |= dict.fromkeys(["socket.timeout.ms", "request.timeout.ms", "api.version.request.timeout.ms"], timeout_ms)
+            settings |= {"message.timeout.ms": 2 * timeout_ms, "reconnect.backoff.max.ms": timeout_ms}
         self.producer_events = Events()
         self.producer = Producer(self.connection | self.producer_events.callbacks | settings)
         if transactional_id:

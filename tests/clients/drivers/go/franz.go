@@ -66,6 +66,11 @@ func (f franz) openProducer(c command) (_ producer, err error) {
 	if c.TransactionalID != "" {
 		options = append(options, kgo.TransactionalID(c.TransactionalID))
 	}
+	if timeout := time.Duration(c.TimeoutMs) * time.Millisecond; timeout != 0 {
+		// A produce request times out after the sum of the first two.
+		options = append(options, kgo.ProduceRequestTimeout(timeout/2), kgo.RequestTimeoutOverhead(timeout/2))
+		options = append(options, kgo.RecordDeliveryTimeout(2*timeout), kgo.MetadataMinAge(timeout/2))
+	}
 	if p.client, err = f.connect(options...); err != nil {
 		return nil, err
 	}

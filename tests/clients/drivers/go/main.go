@@ -60,6 +60,7 @@ type command struct {
 	Offset          int64
 	Isolation       string
 	FetchBytes      int32 `json:"fetch_bytes"`
+	TimeoutMs       int64 `json:"timeout_ms"`
 
 	CA, Certificate, Key, Mechanism, User, Secret string
 }

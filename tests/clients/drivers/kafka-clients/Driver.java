@@ -174,6 +174,10 @@ public final class Driver {
         settings.put("compression.type", command.get("codec").asText());
         settings.put("enable.idempotence", command.get("idempotent").asBoolean());
         command.optional("transactional_id").ifPresent(id -> settings.put("transactional.id", id.asText()));
+        command.optional("timeout_ms").ifPresent(timeout -> {
+            settings.put("request.timeout.ms", timeout.asInt());
+            settings.put("delivery.timeout.ms", 2 * timeout.asInt());
+        });
         producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
         if (command.has("transactional_id")) {
             producer.initTransactions();
