@@ -209,12 +209,13 @@ fn a_compacted_topic_shows_its_records_and_no_retention_and_warns_before_its_key
     assert!(!described.contains("604800000"), "{described}");
 
     cluster.typed("topic create plain --partitions 1").ok();
-    assert_eq!(cluster.ok("topic alter plain --partitions 2").stderr, "");
+    let altered = cluster.typed("topic alter plain --partitions 2").ok();
+    assert_eq!(altered.stderr, "");
     let refused = cluster.typed("topic alter t --partitions 2").exits(1);
     assert!(
         refused.stderr.contains("keys move") && refused.stderr.contains("--yes"),
         "{refused}"
     );
     // This would fail if the refused command had added the partition.
-    cluster.ok("topic alter t --partitions 2 --yes");
+    cluster.typed("topic alter t --partitions 2 --yes").ok();
 }
