@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::{GroupId, Offset, ReplicaId, SpacePriority};
 use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::error::ProposeError;
@@ -16,6 +17,10 @@ use crate::raft::types::{RaftSnapshot, Vote, commit_request};
 use crate::raft::wire::{self, SnapshotPart};
 use crate::recovery::settled::SettledCopier;
 use crate::state_group::forward;
+
+/// A state is in memory twice while its snapshot is decoded, so the process installs larger ones one at a time.
+const SMALL_SNAPSHOT_BYTES: usize = 1 << 20;
+static INSTALLING: Semaphore = Semaphore::const_new(1);
 
 /// Handles a vote or pre-vote request.
 pub(super) async fn vote(
@@ -75,7 +80,13 @@ pub(super) async fn snapshot(
     let Some((position, last)) = position.and_then(|p| p.last.map(|last| (p, last))) else {
         return Err("malformed snapshot position".into());
     };
-    // The state of a cluster may be large.
+    let patience = snapshot_timeout(head.bytes);
+    let _turn = if bytes.len() > SMALL_SNAPSHOT_BYTES {
+        let turn = timeout(patience / 2, INSTALLING.acquire()).await;
+        Some(turn.map_err(|_| "other large snapshots are being installed")?)
+    } else {
+        None
+    };
     let state = bytes.slice(bytes.len() - state.len()..);
     let mut blank = group.shared.applied.read().machine.blank();
     let restored = process::blocking(move || blank.restore(&state)).await;
@@ -102,7 +113,6 @@ pub(super) async fn snapshot(
     // If the log holds the snapshot's last entry, this commits it and nothing is installed: installing would set
     // openraft's cursor back behind later entries.
     let commit = raft.append_entries(commit_request(vote, last));
-    let patience = snapshot_timeout(head.bytes);
     if timeout(patience, commit).await.is_err() {
         return Err("the entries that the snapshot covers are still being written".into());
     }

@@ -1,13 +1,16 @@
 //! What a large state costs its group.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use replication::{StateGroup, StateMachine};
+use model::ReplicaId;
+use replication::{GroupStart, StateGroup, StateMachine};
 use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{PATIENCE, Process, until};
+use crate::network::Network;
 use crate::states::serve;
 
 const COMMAND_BYTES: usize = 256 << 10;
@@ -41,7 +44,7 @@ impl StateMachine for CountedState {
 }
 
 /// Retries, because a checkpoint takes the free space for a moment.
-async fn write(group: &StateGroup<CountedState>, kind: u8, mebibytes: usize) {
+async fn write<M: StateMachine>(group: &StateGroup<M>, kind: u8, mebibytes: usize) {
     let command = Bytes::from(vec![kind; COMMAND_BYTES]);
     for _ in 0..(mebibytes << 20) / COMMAND_BYTES {
         let written = async {
@@ -103,4 +106,70 @@ async fn commands_pass_on_a_full_disk_that_has_no_space_for_a_segment_as_large_a
     write(&group, IGNORED, 6).await;
     drop(group);
     process.stop().await;
+}
+
+static DECODING: AtomicUsize = AtomicUsize::new(0);
+static DECODING_PEAK: AtomicUsize = AtomicUsize::new(0);
+
+/// A state that takes long to decode.
+#[derive(Default)]
+struct SlowState(CountedState);
+
+impl StateMachine for SlowState {
+    fn apply(&mut self, command: &[u8]) -> Result<Bytes, String> {
+        self.0.apply(command)
+    }
+
+    fn snapshot(&self) -> Bytes {
+        self.0.snapshot()
+    }
+
+    fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
+        let decoding = DECODING.fetch_add(1, Ordering::SeqCst) + 1;
+        DECODING_PEAK.fetch_max(decoding, Ordering::SeqCst);
+        std::thread::sleep(Duration::from_millis(200));
+        DECODING.fetch_sub(1, Ordering::SeqCst);
+        self.0.restore(snapshot)
+    }
+}
+
+#[tokio::test]
+async fn a_late_replica_decodes_one_large_snapshot_at_a_time() {
+    const GROUPS: [(u16, &str); 3] = [(7, "first"), (8, "second"), (9, "third")];
+    const MEBIBYTES: usize = 6;
+    let network = Arc::new(Network::default());
+    let voters: Vec<_> = (0..3).map(ReplicaId::new).collect();
+    let disks: Vec<_> = (0..3).map(SimulatedDisk::new).collect();
+    let join = async |replica: usize| {
+        let id = voters[replica];
+        let process = Process::member(disks[replica].mount(), id, network.of(id));
+        let mut groups = Vec::new();
+        for (number, name) in GROUPS {
+            let (state, start) = (SlowState::default(), GroupStart::Found(voters.clone()));
+            let opened = (process.replication).open_state_group(number, name, state, start);
+            groups.push(opened.await.unwrap());
+        }
+        (groups, process)
+    };
+    let mut members = vec![join(0).await, join(1).await];
+    for group in &members[0].0 {
+        write(group, KEPT, MEBIBYTES).await;
+    }
+    let has_purged = |disk: &SimulatedDisk, name: &str| {
+        let listed = disk.mount().list(format!("state/{name}").as_ref()).unwrap();
+        let is_large = |length| length > 2 << 20;
+        (listed.iter()).any(|file| file.name == "snapshot" && is_large(file.length))
+    };
+    for (_, name) in GROUPS {
+        until(|| disks[..2].iter().all(|disk| has_purged(disk, name))).await;
+    }
+    members.push(join(2).await);
+    for group in &members[2].0 {
+        until(|| group.read(|state| state.0.bytes.len()) >= MEBIBYTES << 20).await;
+    }
+    assert_eq!(DECODING_PEAK.load(Ordering::SeqCst), 1);
+    for (groups, process) in members {
+        drop(groups);
+        process.stop().await;
+    }
 }
