@@ -115,6 +115,9 @@ pub(crate) fn produce(failed: &At<ProduceBatchError>) -> v1::Error {
         ProduceBatchError::Transaction(error) => caused(transaction(error)),
         ProduceBatchError::Unfit { .. } => said(Reason::InvalidRecord),
         ProduceBatchError::NotValidated { .. } => said(Reason::NotReady),
+        ProduceBatchError::TooManyProducers(full) => {
+            said(Reason::Overloaded).with("limit", full.limit)
+        }
         ProduceBatchError::InternalTopic => said(Reason::InvalidTopicName),
         ProduceBatchError::NoSpace { needed, free } => said(Reason::NoSpace)
             .with("needed", needed)

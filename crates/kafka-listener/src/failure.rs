@@ -71,7 +71,10 @@ pub(crate) const fn produce(failed: &At<ProduceBatchError>) -> ErrorCode {
         // Kafka clients cannot set an expected offset.
         ProduceBatchError::Refused(ProduceRefusal::LogMovedOn { .. }) => ErrorCode::InvalidRequest,
         ProduceBatchError::Unfit { .. } => ErrorCode::InvalidRecord,
-        ProduceBatchError::NotValidated { .. } => ErrorCode::NotEnoughReplicas,
+        // Every client retries this code, and takes the batch for unwritten.
+        ProduceBatchError::NotValidated { .. } | ProduceBatchError::TooManyProducers(_) => {
+            ErrorCode::NotEnoughReplicas
+        }
         ProduceBatchError::InternalTopic => ErrorCode::InvalidTopicException,
         ProduceBatchError::NoSpace { .. } => ErrorCode::KafkaStorageError,
         ProduceBatchError::OutcomeUnknown => ErrorCode::NotEnoughReplicasAfterAppend,

@@ -39,13 +39,14 @@ use crate::inbox::Inbox;
 use crate::keeper::{Keeper, Leadership};
 use crate::members::{GroupStart, Members};
 use crate::process;
+use crate::producers::ProducerBudget;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::Machine;
 use crate::raft::pace::CatchUpLimiter;
 use crate::raft::proposal::Proposal;
 use crate::raft::responder::{AckResponder, Proposer, WriteOutcome};
-use crate::raft::shared::GroupShared;
+use crate::raft::shared::{DirectoryLimits, GroupShared};
 use crate::raft::votes::Votes;
 use crate::settings::ReplicationSettings;
 use crate::status::GroupStatus;
@@ -69,11 +70,21 @@ pub(crate) struct GroupContext {
     pub(crate) settings: ReplicationSettings,
     pub(crate) configs: Configs,
     pub(crate) pace: Arc<CatchUpLimiter>,
+    pub(crate) producers: Arc<ProducerBudget>,
     pub(crate) pulses: Arc<Pulses>,
     pub(crate) home_cores: Arc<HomeCores>,
     /// Limits concurrent elections after a broker is lost.
     pub(crate) campaigns: Arc<Semaphore>,
     pub(crate) peers: Arc<dyn Peers>,
+}
+
+impl GroupContext {
+    fn limits(&self) -> DirectoryLimits {
+        DirectoryLimits {
+            pace: self.pace.clone(),
+            producers: self.producers.clone(),
+        }
+    }
 }
 
 /// Which group is opened, and how.

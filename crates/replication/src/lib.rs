@@ -57,7 +57,7 @@ pub use log_group::{Admission, CleanerReport, LogGroup, PendingCommand};
 pub use members::{Follower, GroupStart, Members, Reconfigured};
 pub use peers::PEER_FORMAT;
 pub use peers::wakes::deferring_wakes;
-pub use producers::{ProducerOverview, TransactionTerms};
+pub use producers::{ProducerOverview, TooManyProducers, TransactionTerms};
 pub use raft::proposal::AppendConditions;
 pub use recovery::repair::OtherReplicas;
 pub use replication::Replication;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use boxed::boxed;
-use model::batch::{Batch, BatchHeader};
+use model::batch::{Batch, BatchHeader, ProducerStamp};
 use model::{Isolation, Offset, ReplicaId, SpacePriority, Term, Timestamp};
 use segment_log::planted::{self, Bug};
 use segment_log::{FetchedBatches, Log, ReadFromError, SegmentInfo};
@@ -22,6 +22,7 @@ use crate::byte_budget::ByteShare;
 use crate::error::{ProposeError, ReadIndexError};
 use crate::group::RaftGroup;
 use crate::group_handle::GroupHandle;
+use crate::producers::TooManyProducers;
 use crate::raft::proposal::{AppendConditions, ApplyResult, LogStartChange, Proposal};
 use crate::raft::responder::Proposer;
 use crate::status::GroupEnds;
@@ -98,6 +99,18 @@ impl LogGroup {
         let group = &*self.group;
         let (term, share) = group.admit(bytes).await?;
         Ok(Admission { group, term, share })
+    }
+
+    /// Fails if the batch would add a producer beyond [`producers_max`](crate::ReplicationSettings::producers_max). A
+    /// producer counts once its first batch is in the log, so those in flight together may exceed the limit.
+    pub fn admit_producer(&self, header: &BatchHeader) -> Result<(), TooManyProducers> {
+        let shared = &self.group.shared;
+        let budget = &shared.producer_share.budget;
+        let is_new = |stamp: ProducerStamp| shared.tail.lock().overview(stamp.id).is_none();
+        match budget.is_used_up() && header.producer().is_some_and(is_new) {
+            true => Err(budget.refuse()),
+            false => Ok(()),
+        }
     }
 
     /// Admits a validated batch and calls [`Admission::propose`]. On an error nothing was written.

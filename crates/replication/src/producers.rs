@@ -4,16 +4,20 @@
 //! its last batch, never from client timestamps. The leader maps time to an offset, and proposes to expire the
 //! producers below it.
 
+mod budget;
 mod transactions;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Buf, BufMut, BytesMut};
+use model::Offset;
 use model::batch::{BatchHeader, ProducerStamp};
-use model::{Offset, TransactionNumber};
 
 use crate::answer::ProduceRefusal;
+pub use budget::TooManyProducers;
+pub(crate) use budget::{ProducerBudget, ProducerShare};
 pub(crate) use transactions::OPEN_TRANSACTIONS_MAX;
+use transactions::ProducerTransactions;
 pub use transactions::{ProducerOverview, TransactionTerms};
 
 /// How many of a producer's last batches can be retried: as many as Kafka clients keep in flight.
@@ -30,48 +34,33 @@ pub(crate) enum Verdict {
     Refuse(ProduceRefusal),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct RecentBatch {
     first_sequence: i32,
     last_sequence: i32,
     base_offset: Offset,
-    /// What a retry's records are compared with, if the producer has ended a transaction here. It is not stored.
-    header: Option<Box<BatchHeader>>,
 }
 
-/// Compares what is stored: a replica that has started from a checkpoint lacks some headers.
-impl PartialEq for RecentBatch {
-    fn eq(&self, other: &Self) -> bool {
-        self.first_sequence == other.first_sequence
-            && self.last_sequence == other.last_sequence
-            && self.base_offset == other.base_offset
-    }
-}
-
-impl Eq for RecentBatch {}
-
+/// A broker may hold millions of these, each twice: in the applied state and in the tail state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct TrackedProducer {
     epoch: i16,
     /// Oldest first; empty if the epoch has only markers. The recent batches are preceded by the producer's first one, at
     /// most `BEHIND_MAX` back: earlier sequences were never written.
-    batches: VecDeque<RecentBatch>,
-    /// The first offset of its open transaction.
-    open_from: Option<Offset>,
-    /// Its last transaction with a marker here.
-    ended: Option<TransactionNumber>,
-    last_marker: Option<Offset>,
+    batches: Vec<RecentBatch>,
+    /// `None` until its first transactional batch or marker here.
+    transactions: Option<Box<ProducerTransactions>>,
 }
 
 impl TrackedProducer {
     /// Base offset of its last batch or marker.
     fn last_offset(&self) -> Offset {
-        let last_batch = self.batches.back().map(|last| last.base_offset);
-        last_batch.max(self.last_marker).unwrap_or_default()
+        let last_batch = self.batches.last().map(|last| last.base_offset);
+        last_batch.max(self.last_marker()).unwrap_or_default()
     }
 
     fn is_idle_from(&self, offset: Offset) -> bool {
-        self.open_from.is_none() && self.last_offset() < offset
+        self.open_from().is_none() && self.last_offset() < offset
     }
 
     fn enter_epoch(&mut self, epoch: i16) {
@@ -91,6 +80,10 @@ pub(crate) struct Producers {
 }
 
 impl Producers {
+    pub(crate) fn count(&self) -> usize {
+        self.tracked.len()
+    }
+
     /// Decides whether to append the batch. One without a producer id is always appended.
     pub(crate) fn judge(&self, header: &BatchHeader) -> Verdict {
         let Some(stamp) = header.producer() else {
@@ -120,12 +113,12 @@ impl Producers {
                 base_offset: known.base_offset,
             };
         }
-        let Some(last) = producer.batches.back() else {
+        let Some(last) = producer.batches.last() else {
             return expect_sequence(stamp, 0);
         };
         let expected = sequence_after(last.last_sequence);
         let behind = |sequence| sequences_between(sequence, expected);
-        let began = (producer.batches.front()).map_or(0, |first| behind(first.first_sequence));
+        let began = (producer.batches.first()).map_or(0, |first| behind(first.first_sequence));
         // Sequences wrap, so "before" uses the shorter distance. Clients treat this refusal as written, so it must not
         // cover a batch overtaken by the first known one, or one that ends after the last.
         let begins = behind(stamp.base_sequence);
@@ -147,22 +140,23 @@ impl Producers {
         };
         let producer = self.tracked.entry(stamp.id.get()).or_default();
         producer.enter_epoch(stamp.epoch);
-        if header.is_transactional() && producer.open_from.is_none() {
-            producer.open_from = Some(header.base_offset());
+        if header.is_transactional() && producer.open_from().is_none() {
+            producer.transactions.get_or_insert_default().open_from = Some(header.base_offset());
             self.open.insert(header.base_offset());
         }
-        producer.batches.push_back(RecentBatch {
+        if producer.batches.len() > BATCHES_REMEMBERED {
+            producer.batches.remove(1);
+        }
+        producer.batches.reserve_exact(1);
+        producer.batches.push(RecentBatch {
             first_sequence: stamp.base_sequence,
             last_sequence: last_sequence(stamp, header),
             base_offset: header.base_offset(),
-            header: producer.last_marker.map(|_| Box::new(*header)),
         });
-        if producer.batches.len() > BATCHES_REMEMBERED + 1 {
-            producer.batches.remove(1);
-        }
+        producer.keep_header(header);
         let next = sequence_after(last_sequence(stamp, header));
         if producer.batches.len() > BATCHES_REMEMBERED
-            && let Some(first) = producer.batches.front_mut()
+            && let Some(first) = producer.batches.first_mut()
             && sequences_between(first.first_sequence, next) > BEHIND_MAX
         {
             first.first_sequence = next.wrapping_sub(BEHIND_MAX) & i32::MAX;
@@ -192,7 +186,7 @@ impl Producers {
         let mut by_age: Vec<_> = self
             .tracked
             .iter()
-            .filter(|(_, p)| p.open_from.is_none())
+            .filter(|(_, p)| p.open_from().is_none())
             .map(|(id, p)| (p.last_offset(), *id))
             .collect();
         by_age.sort_unstable();
@@ -223,19 +217,19 @@ impl Producers {
         for _ in 0..bytes.try_get_u32().ok()? {
             let id = bytes.try_get_u64().ok()?;
             let epoch = bytes.try_get_i16().ok()?;
-            let mut batches = VecDeque::new();
-            for _ in 0..bytes.try_get_u8().ok()? {
-                batches.push_back(RecentBatch {
+            let count = usize::from(bytes.try_get_u8().ok()?);
+            let mut batches = Vec::with_capacity(count);
+            for _ in 0..count {
+                batches.push(RecentBatch {
                     first_sequence: bytes.try_get_i32().ok()?,
                     last_sequence: bytes.try_get_i32().ok()?,
                     base_offset: Offset::new(bytes.try_get_u64().ok()?),
-                    header: None,
                 });
             }
             let producer = TrackedProducer {
                 epoch,
                 batches,
-                ..TrackedProducer::default()
+                transactions: None,
             };
             producers.insert(id, producer);
         }

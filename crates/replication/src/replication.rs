@@ -25,6 +25,7 @@ use crate::keeper::CAMPAIGNS_MAX;
 use crate::log_group::LogGroup;
 use crate::members::GroupStart;
 use crate::process;
+use crate::producers::ProducerBudget;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::Machine;
@@ -75,6 +76,7 @@ impl Replication {
         let configs = Configs::new(&settings).map_err(OpenReplicationError::Settings)?;
         let around = GroupContext {
             pace: Arc::new(CatchUpLimiter::new(settings.catch_up_bytes_per_second)),
+            producers: ProducerBudget::new(settings.producers_max),
             pulses: Pulses::open(peers.clone(), &settings),
             home_cores: Arc::default(),
             campaigns: Arc::new(Semaphore::new(CAMPAIGNS_MAX)),

@@ -11,6 +11,8 @@ pub struct ReplicationSettings {
     pub replica: ReplicaId,
     /// Limit on a group's proposed but unanswered bytes. A single larger batch is allowed.
     pub uncommitted_bytes_max: u64,
+    /// While all partitions together remember this many producers, those led here admit no other. Default: no limit.
+    pub producers_max: u64,
     /// How often a leader sends heartbeats.
     pub heartbeat_interval: Duration,
     /// A follower that has heard nothing from a leader for this long stands for election, or up to a third later. At
@@ -63,6 +65,7 @@ impl ReplicationSettings {
         Self {
             replica,
             uncommitted_bytes_max: Self::UNCOMMITTED_BYTES_DEFAULT,
+            producers_max: u64::MAX,
             heartbeat_interval: Self::HEARTBEAT_INTERVAL_DEFAULT,
             election_timeout: Self::ELECTION_TIMEOUT_DEFAULT,
             catch_up_bytes_per_second: Self::CATCH_UP_RATE_DEFAULT,

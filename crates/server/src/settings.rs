@@ -108,6 +108,7 @@ pub struct Settings {
     pub fetch_wait_max: Duration,
     pub uncommitted_bytes_max: u64,
     pub replicas_max: u64,
+    pub producers_max: u64,
     pub connections_max: u64,
     pub calls_max: u64,
     pub streams_per_connection_max: u32,
@@ -140,6 +141,9 @@ impl Settings {
         let own = TemplateContext::of(sources)?;
         let cluster_peers = sources.optional(&table::CLUSTER_PEERS)?.unwrap_or_default();
         let initial_brokers = sources.optional(&table::INITIAL_BROKERS)?.map(narrow);
+        let peer = sources.value(&table::PEER)?;
+        let advertise_peer = own.address(sources, &table::ADVERTISE_PEER)?;
+        let own_peer = [Some(peer.clone()), advertise_peer.clone()];
         let message_bytes_max = sources.value(&table::MESSAGE_BYTES_MAX)?;
         let kafka_request_bytes_max = sources.optional(&table::KAFKA_REQUEST_BYTES_MAX)?;
         let request_bytes_max = request_bytes_max(sources)?;
@@ -150,18 +154,18 @@ impl Settings {
             data: sources.value(&table::DATA)?,
             id: own.id,
             grpc: sources.value(&table::GRPC)?,
-            peer: sources.value(&table::PEER)?,
+            peer,
             http: sources.value(&table::HTTP)?,
             kafka: sources.value(&table::KAFKA)?,
             amqp: sources.optional(&table::AMQP)?,
             management: sources.optional(&table::MANAGEMENT)?,
             registry: sources.optional(&table::REGISTRY)?,
             advertise_grpc: own.address(sources, &table::ADVERTISE_GRPC)?,
-            advertise_peer: own.address(sources, &table::ADVERTISE_PEER)?,
+            advertise_peer,
             advertise_kafka: own.address(sources, &table::ADVERTISE_KAFKA)?,
             advertise_kafka_listeners: own.listener_addresses(sources, &kafka_listeners)?,
             kafka_listeners,
-            initial_brokers: cluster::initial_brokers(&cluster_peers, initial_brokers)?,
+            initial_brokers: cluster::initial_brokers(&cluster_peers, &own_peer, initial_brokers)?,
             security: ServerSecurity::resolve(sources, cluster_peers.is_empty())?,
             cluster_peers,
             cluster_name: sources.value(&table::CLUSTER_NAME)?,
@@ -193,6 +197,7 @@ impl Settings {
             fetch_wait_max: sources.value(&table::FETCH_WAIT_MAX)?,
             uncommitted_bytes_max: sources.value(&table::UNCOMMITTED_BYTES_MAX)?,
             replicas_max: sources.value(&table::REPLICAS_MAX)?,
+            producers_max: sources.value(&table::PRODUCERS_MAX)?,
             connections_max: sources.value(&table::CONNECTIONS_MAX)?,
             calls_max: sources.value(&table::CALLS_MAX)?,
             streams_per_connection_max: narrow(sources.value(&table::STREAMS_PER_CONNECTION_MAX)?),

@@ -50,6 +50,7 @@ impl Storage {
             cores.clone(),
             ReplicationSettings {
                 uncommitted_bytes_max: settings.uncommitted_bytes_max,
+                producers_max: settings.producers_max,
                 heartbeat_interval: settings.heartbeat_interval,
                 election_timeout: settings.election_timeout,
                 hibernate_after: settings.hibernate_after,

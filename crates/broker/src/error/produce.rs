@@ -3,7 +3,7 @@
 use groups::TransactionError;
 use model::batch::InvalidBatch;
 use model::{PartitionIndex, TopicName};
-use replication::ProduceRefusal;
+use replication::{ProduceRefusal, TooManyProducers};
 
 use super::{ChangeError, Explain, MissingTopicError, PartitionError};
 
@@ -22,6 +22,8 @@ pub enum ProduceBatchError {
     },
     /// The log refuses the batch: its sequence number, producer epoch or expected offset does not fit.
     Refused(ProduceRefusal),
+    /// The broker remembers no further producer now.
+    TooManyProducers(TooManyProducers),
     /// Its transaction's coordinator has refused, or not answered.
     Transaction(TransactionError),
     /// A record fails the topic's `schema.validation`. The reason may quote it.
@@ -50,6 +52,7 @@ impl ProduceBatchError {
             Self::Partition(_)
             | Self::NotCreated { .. }
             | Self::NotValidated { .. }
+            | Self::TooManyProducers(_)
             | Self::NoSpace { .. }
             | Self::OutcomeUnknown => true,
             Self::Transaction(error) => error.is_transient(),
@@ -78,6 +81,9 @@ impl Explain for ProduceBatchError {
             Self::Refused(refusal) => format!(
                 "a batch for partition {partition} of topic `{topic}` is refused: {refusal}"
             ),
+            Self::TooManyProducers(reason) => {
+                format!("a batch for partition {partition} of topic `{topic}` is refused: {reason}")
+            }
             Self::Transaction(reason) => {
                 format!("a batch for partition {partition} of topic `{topic}` is refused: {reason}")
             }

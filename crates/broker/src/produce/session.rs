@@ -225,6 +225,11 @@ impl<L> SubmissionGuard<'_, L> {
         }
         // Take the partition's share first, so that waiting for it holds no broker-wide memory.
         let admission = partition.group.admit(bytes).await.map_err(refused)?;
+        // The services' producers are few, and queues and the catalog must go on.
+        if !broker.is_internal(&topic.topic) {
+            let admitted = partition.group.admit_producer(batch.header());
+            admitted.map_err(ProduceBatchError::TooManyProducers)?;
+        }
         let memory = broker.produce_budget.take(bytes).await;
         if broker.is_stopping() {
             return Err(PartitionError::ShuttingDown.into());

@@ -10,6 +10,7 @@ mod cluster;
 mod faults;
 mod fetch;
 mod groups;
+mod many_producers;
 mod offsets;
 mod produce;
 mod restart;

@@ -262,6 +262,7 @@ async fn append(served: ServedLog, batch: Batch, priority: SpacePriority) -> Lea
         | ProduceBatchError::InternalTopic => LeaderFault::Refused(reason),
         ProduceBatchError::Partition(_)
         | ProduceBatchError::NotCreated { .. }
+        | ProduceBatchError::TooManyProducers(_)
         | ProduceBatchError::NotValidated { .. } => LeaderFault::Unavailable(reason),
         ProduceBatchError::NoSpace { .. } => LeaderFault::NoSpace(reason),
         ProduceBatchError::OutcomeUnknown => LeaderFault::Unknown(reason),

@@ -108,7 +108,7 @@ fn open_contents(
         around.clock.clone(),
         applied,
         snapshot,
-        around.pace.clone(),
+        around.limits(),
         newcomer,
     );
     let shared = shared.map_err(|failure| stopped_by(&opened, failure))?;

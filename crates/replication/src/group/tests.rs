@@ -18,6 +18,7 @@ use crate::answer::{AnswerSink, ProduceOutcome};
 use crate::cores::Cores;
 use crate::log_group::LogGroup;
 use crate::members::GroupStart;
+use crate::producers::ProducerBudget;
 use crate::pulse::Pulses;
 use crate::raft::config::Configs;
 use crate::raft::machine::Machine;
@@ -87,6 +88,7 @@ pub(crate) fn surroundings(disk: Arc<dyn Disk>) -> GroupContext {
         votes: Arc::new(Votes::open(disk).unwrap()),
         configs: Configs::new(&settings).unwrap(),
         pace: Arc::new(CatchUpLimiter::new(1 << 30)),
+        producers: ProducerBudget::new(settings.producers_max),
         pulses: Pulses::open(Arc::new(NoPeers), &settings),
         home_cores: Arc::default(),
         campaigns: Arc::new(tokio::sync::Semaphore::new(1)),

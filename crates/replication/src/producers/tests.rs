@@ -220,6 +220,18 @@ fn a_gap_across_the_wrap_is_a_gap_and_a_duplicate_across_it_a_duplicate() {
 }
 
 #[test]
+fn a_producer_takes_40_bytes_and_16_for_each_batch_that_it_can_retry() {
+    for (sent, kept) in [(1, 1), (3, 3), (20, BATCHES_REMEMBERED + 1)] {
+        let sent: Vec<_> = (0..sent).map(|n| batch(7, 0, n, 1, n as u64)).collect();
+        let producers = after(&sent);
+        let producer = &producers.tracked[&7];
+        let batches = producer.batches.capacity() * size_of::<RecentBatch>();
+        assert_eq!(size_of_val(producer) + batches, 40 + 16 * kept);
+        assert_eq!(producer.transactions, None);
+    }
+}
+
+#[test]
 fn the_state_reads_back_and_no_cut_of_it_panics() {
     let producers = after(&[batch(1, 0, 0, 1, 0), batch(2, 5, 0, 2, 1)]);
     let mut bytes = BytesMut::new();

@@ -46,7 +46,60 @@ pub struct ProducerOverview {
     pub ended: Option<TransactionNumber>,
 }
 
+/// The part of a producer's state that only transactions need.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ProducerTransactions {
+    /// The first offset of its open transaction.
+    pub(super) open_from: Option<Offset>,
+    /// Its last transaction with a marker here.
+    ended: Option<TransactionNumber>,
+    last_marker: Option<Offset>,
+    /// The headers of its recent batches after `last_marker`, which a retry's records are compared with. Not stored.
+    headers: Vec<BatchHeader>,
+}
+
+/// Compares what is stored: a replica that has started from a checkpoint lacks some headers.
+impl PartialEq for ProducerTransactions {
+    fn eq(&self, other: &Self) -> bool {
+        self.open_from == other.open_from
+            && self.ended == other.ended
+            && self.last_marker == other.last_marker
+    }
+}
+
+impl Eq for ProducerTransactions {}
+
 impl TrackedProducer {
+    pub(super) fn open_from(&self) -> Option<Offset> {
+        self.transactions.as_ref()?.open_from
+    }
+
+    fn ended(&self) -> Option<TransactionNumber> {
+        self.transactions.as_ref()?.ended
+    }
+
+    pub(super) fn last_marker(&self) -> Option<Offset> {
+        self.transactions.as_ref()?.last_marker
+    }
+
+    /// Keeps the header of the batch that was just added to `batches`, and drops those of batches that have left.
+    pub(super) fn keep_header(&mut self, header: &BatchHeader) {
+        let transactions = self.transactions.as_mut();
+        let Some(transactions) = transactions.filter(|it| it.last_marker.is_some()) else {
+            return;
+        };
+        let is_recent = |offset| self.batches.iter().any(|it| it.base_offset == offset);
+        let headers = &mut transactions.headers;
+        headers.retain(|kept| is_recent(kept.base_offset()));
+        headers.reserve_exact(1);
+        headers.push(*header);
+    }
+
+    fn header_of(&self, batch: &RecentBatch) -> Option<&BatchHeader> {
+        let mut headers = self.transactions.as_ref()?.headers.iter();
+        headers.find(|kept| kept.base_offset() == batch.base_offset)
+    }
+
     /// Whether the batch begins at a sequence number that other records have taken, or may have.
     fn reuses_sequence(
         &self,
@@ -54,9 +107,11 @@ impl TrackedProducer {
         stamp: ProducerStamp,
         terms: TransactionTerms,
     ) -> bool {
-        let (Some(marker), Some(first), Some(last)) =
-            (self.last_marker, self.batches.front(), self.batches.back())
-        else {
+        let (Some(marker), Some(first), Some(last)) = (
+            self.last_marker(),
+            self.batches.first(),
+            self.batches.last(),
+        ) else {
             return false;
         };
         let behind = sequences_between(stamp.base_sequence, sequence_after(last.last_sequence));
@@ -65,9 +120,8 @@ impl TrackedProducer {
         let is_original = |known: &RecentBatch| {
             known.base_offset > marker
                 && known.first_sequence == stamp.base_sequence
-                && known
-                    .header
-                    .as_ref()
+                && self
+                    .header_of(known)
                     .is_some_and(|known| known.has_same_records(header))
         };
         is_taken && shares_epoch && !self.batches.iter().any(is_original)
@@ -100,9 +154,9 @@ impl Producers {
             return expect_sequence(stamp, 0);
         }
         let number = terms.number;
-        let open_in = known.and_then(|it| it.open_from.map(|_| it.epoch));
+        let open_in = known.and_then(|it| it.open_from().map(|_| it.epoch));
         let is_current =
-            number > known.and_then(|it| it.ended) || planted::has(Bug::OpenAfterMarker);
+            number > known.and_then(TrackedProducer::ended) || planted::has(Bug::OpenAfterMarker);
         Verdict::Refuse(match open_in {
             Some(epoch) if epoch != stamp.epoch || !header.is_transactional() => {
                 ProduceRefusal::TransactionOpen { producer }
@@ -137,9 +191,11 @@ impl Producers {
     pub(crate) fn record_marker(&mut self, marker: &TransactionMarker, offset: Offset) -> usize {
         let producer = self.tracked.entry(marker.producer.id.get()).or_default();
         producer.enter_epoch(producer.epoch.max(marker.producer.epoch));
-        producer.ended = producer.ended.max(marker.number);
-        producer.last_marker = Some(offset);
-        if let Some(first) = producer.open_from.take() {
+        let transactions = producer.transactions.get_or_insert_default();
+        transactions.ended = transactions.ended.max(marker.number);
+        transactions.last_marker = Some(offset);
+        transactions.headers = Vec::new();
+        if let Some(first) = transactions.open_from.take() {
             self.open.remove(&first);
         }
         self.evict_idle()
@@ -162,10 +218,10 @@ impl Producers {
                 id,
                 epoch: known.epoch,
             },
-            last_sequence: known.batches.back().map(|last| last.last_sequence),
+            last_sequence: known.batches.last().map(|last| last.last_sequence),
             last_offset: known.last_offset(),
-            open_from: known.open_from,
-            ended: known.ended,
+            open_from: known.open_from(),
+            ended: known.ended(),
         })
     }
 
@@ -181,7 +237,7 @@ impl Producers {
     fn transactional(&self) -> impl Iterator<Item = (&u64, &TrackedProducer)> {
         self.tracked
             .iter()
-            .filter(|(_, it)| it.open_from.or(it.last_marker).is_some())
+            .filter(|(_, it)| it.open_from().or(it.last_marker()).is_some())
     }
 
     /// `u32 producers, each: u64 id, i64 first open offset, i64 last ended number, i64 last marker's offset`; -1: none.
@@ -189,9 +245,9 @@ impl Producers {
         bytes.put_u32(u32::try_from(self.transactional().count()).unwrap_or(u32::MAX));
         for (id, producer) in self.transactional() {
             bytes.put_u64(*id);
-            bytes.put_u64(producer.open_from.map_or(u64::MAX, Offset::get));
-            bytes.put_u64(producer.ended.map_or(u64::MAX, |number| number.0));
-            bytes.put_u64(producer.last_marker.map_or(u64::MAX, Offset::get));
+            bytes.put_u64(producer.open_from().map_or(u64::MAX, Offset::get));
+            bytes.put_u64(producer.ended().map_or(u64::MAX, |number| number.0));
+            bytes.put_u64(producer.last_marker().map_or(u64::MAX, Offset::get));
         }
     }
 
@@ -200,14 +256,17 @@ impl Producers {
         for _ in 0..bytes.try_get_u32().ok()? {
             let producer = self.tracked.get_mut(&bytes.try_get_u64().ok()?)?;
             let mut optional = || Some(u64::try_from(bytes.try_get_i64().ok()?).ok());
-            producer.open_from = optional()?.map(Offset::new);
-            producer.ended = optional()?.map(TransactionNumber);
-            producer.last_marker = optional()?.map(Offset::new);
+            producer.transactions = Some(Box::new(ProducerTransactions {
+                open_from: optional()?.map(Offset::new),
+                ended: optional()?.map(TransactionNumber),
+                last_marker: optional()?.map(Offset::new),
+                headers: Vec::new(),
+            }));
         }
         self.open = self
             .tracked
             .values()
-            .filter_map(|it| it.open_from)
+            .filter_map(TrackedProducer::open_from)
             .collect();
         Some(())
     }

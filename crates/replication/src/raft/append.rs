@@ -57,6 +57,7 @@ impl DecidedEntries {
                 promised.extend(space);
                 batches.push(batch);
             }
+            shared.producer_share.set(tail.count());
         }
         Ok(Self {
             first,

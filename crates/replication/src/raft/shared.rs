@@ -26,7 +26,7 @@ use crate::changes::ChangeWatches;
 use crate::group::Newcomer;
 use crate::log_group::LocalCleaning;
 use crate::process;
-use crate::producers::Producers;
+use crate::producers::{ProducerBudget, ProducerShare, Producers};
 use crate::status::GroupEnds;
 
 /// How many headers are read from the disk at a time.
@@ -37,6 +37,12 @@ pub(crate) const HEADERS_AT_ONCE: usize = 4096;
 pub(crate) struct GroupVotes {
     pub(crate) votes: Arc<Votes>,
     pub(crate) key: Arc<[u8]>,
+}
+
+/// The limits that the groups of a data directory have together.
+pub(crate) struct DirectoryLimits {
+    pub(crate) pace: Arc<CatchUpLimiter>,
+    pub(crate) producers: Arc<ProducerBudget>,
 }
 
 /// The snapshot as it is stored.
@@ -86,6 +92,8 @@ pub(crate) struct GroupShared {
     pub(crate) applied: RwLock<Applied>,
     /// The producers as of the log's very end.
     pub(crate) tail: Mutex<Producers>,
+    /// Counts the producers of `tail`.
+    pub(crate) producer_share: ProducerShare,
     pub(crate) committed: Arc<Mutex<Option<RaftLogId>>>,
     pub(crate) snapshot: Mutex<Option<CurrentSnapshot>>,
     /// Held during the blocking snapshot write, so that `snapshot` stays readable on the group's core.
@@ -147,7 +155,7 @@ impl GroupShared {
         clock: Arc<dyn Clock>,
         applied: Applied,
         snapshot: Option<StoredSnapshot>,
-        pace: Arc<CatchUpLimiter>,
+        limits: DirectoryLimits,
         newcomer: Newcomer,
     ) -> Result<Self, PersistFailure> {
         let snapshot = snapshot.map(|stored| CurrentSnapshot::of(stored, &applied.machine));
@@ -174,6 +182,7 @@ impl GroupShared {
             cleaning: OnceLock::new(),
             applied: RwLock::new(applied),
             tail: Mutex::default(),
+            producer_share: ProducerShare::of(limits.producers),
             snapshot: Mutex::new(snapshot),
             storing_snapshot: Mutex::default(),
             checkpoints: Mutex::default(),
@@ -183,7 +192,7 @@ impl GroupShared {
             log_failed,
             newcomer: Arc::new(newcomer),
             links: Arc::default(),
-            pace,
+            pace: limits.pace,
             moves_in_term: Arc::new(AtomicU64::new(u64::MAX)),
             waiting: Arc::default(),
             ends: watch::Sender::new(ends),
@@ -232,6 +241,7 @@ impl GroupShared {
                 }
             }
         }
+        self.producer_share.set(tail.count());
         *self.tail.lock() = tail;
         let mut committed = self.committed.lock();
         *committed = (*committed).max(committed_change);

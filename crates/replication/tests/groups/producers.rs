@@ -1,12 +1,12 @@
 //! Idempotent producers through restarts, snapshots and inherited entries.
 
-use model::{Offset, Timestamp};
+use model::{Offset, PartitionIndex, Timestamp};
 use replication::{ProduceOutcome, ProduceRefusal};
 use segment_log::disk::SimulatedDisk;
 
 use crate::catching_up::trim;
 use crate::harness::{
-    Answers, Process, append, batch, produce, read_all, small_segments, stamped, until,
+    Answers, Process, TOPIC, append, batch, produce, read_all, small_segments, stamped, until,
 };
 use crate::trio::Cluster;
 
@@ -44,6 +44,22 @@ async fn refusals_say_what_was_expected_and_take_no_offset() {
     );
     assert_eq!(append(&group, batch("next", 1)).await, Offset::new(2));
     assert_eq!(read_all(&group, Offset::ZERO).len(), 2);
+    drop(group);
+    process.stop().await;
+}
+
+#[tokio::test]
+async fn a_removed_partitions_producers_count_no_longer() {
+    let process = Process::with(SimulatedDisk::new(1).mount(), |it| it.producers_max = 1);
+    let group = process.serve(&small_segments()).await;
+    append(&group, stamped(5, 0, 0, 1)).await;
+    let new = stamped(6, 0, 0, 1);
+    assert!(group.admit_producer(new.header()).is_err());
+    drop(group);
+    let removed = (process.replication).remove_log_group(TOPIC, PartitionIndex::new(0));
+    removed.await.unwrap();
+    let group = process.serve(&small_segments()).await;
+    until(|| group.admit_producer(new.header()).is_ok()).await;
     drop(group);
     process.stop().await;
 }

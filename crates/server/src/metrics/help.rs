@@ -169,8 +169,16 @@ const TEXTS: &[(&str, &str)] = &[
     ),
     ("strandline_produced_records_total", "Acknowledged records."),
     (
+        "strandline_producers",
+        "Idempotent producers that the local replicas remember, summed over them.",
+    ),
+    (
         "strandline_producers_forgotten_total",
         "Idempotent producers evicted at the limit per partition.",
+    ),
+    (
+        "strandline_producers_max",
+        "Limit on strandline_producers, at which new producers are refused.",
     ),
     (
         "strandline_queues_memory_bytes",

@@ -14,6 +14,9 @@ const BUDGET_MIN: u64 = model::limits::BATCH_BYTES_LIMIT;
 /// Memory of an awake replica under light writes.
 const REPLICA_BYTES: u64 = 256 << 10;
 
+/// A partition's state of a producer takes up to 512 bytes, so all of them take up to a quarter of the memory.
+const MEMORY_PER_PRODUCER: u64 = 4 * 512;
+
 /// Threads besides the configured ones: main, file deletion and some disk readers.
 const OTHER_THREADS: u64 = 8;
 
@@ -51,6 +54,15 @@ pub(super) fn replicas() -> String {
 
 /// The highest value of `replicas_max`.
 pub(super) const REPLICAS_MAX: u64 = 10_000_000;
+
+pub(super) fn producers() -> String {
+    let memory = machine::memory_bytes().unwrap_or(u64::MAX);
+    let producers = memory / MEMORY_PER_PRODUCER;
+    producers.clamp(1, PRODUCERS_MAX).to_string()
+}
+
+/// The highest value of `producers_max`.
+pub(super) const PRODUCERS_MAX: u64 = 1_000_000_000;
 
 fn fitted(mebibytes: u64, memory: Option<u64>) -> u64 {
     let memory = memory.unwrap_or(u64::MAX).min(MEMORY_FOR_FULL_BUDGETS);

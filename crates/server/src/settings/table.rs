@@ -89,6 +89,7 @@ pub(crate) static ALL: &[&dyn AnySetting] = &[
     &FETCH_WAIT_MAX,
     &UNCOMMITTED_BYTES_MAX,
     &REPLICAS_MAX,
+    &PRODUCERS_MAX,
     &CONNECTIONS_MAX,
     &CALLS_MAX,
     &STREAMS_PER_CONNECTION_MAX,
@@ -241,7 +242,9 @@ pub(crate) static INITIAL_BROKERS: Setting<Count> = Setting {
     name: "initial_brokers",
     placeholder: "N",
     kind: Count::within(1..=INITIAL_BROKERS_MAX),
-    default: Default::Unset("as many as cluster_peers lists; 1 without it"),
+    default: Default::Unset(
+        "as many as cluster_peers lists; 2 if that is one other broker; 1 without it",
+    ),
     help: "How many brokers form the cluster, numbered from 0: the same for all of them. Brokers of higher \
            numbers join later.",
 };

@@ -244,6 +244,7 @@ fn every_setting_refuses_what_is_out_of_its_bounds_and_names_setting_value_bound
         ("fetch_wait_max", &[&duration, &["0ms", "61m"]]),
         ("uncommitted_bytes_max", &[&bytes, &["1048575", "1025GiB"]]),
         ("replicas_max", &[&number, &["0", "10000001"]]),
+        ("producers_max", &[&number, &["0", "1000000001"]]),
         ("connections_max", &[&number, &["0", "1000001"]]),
         ("calls_max", &[&number, &["15", "10000001"]]),
         ("streams_per_connection_max", &[&number, &["0", "100001"]]),

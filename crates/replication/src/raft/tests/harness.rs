@@ -21,12 +21,13 @@ use super::super::membership;
 use super::super::pace::CatchUpLimiter;
 use super::super::proposal::Proposal;
 use super::super::recover::recover;
-use super::super::shared::{GroupShared, GroupVotes};
+use super::super::shared::{DirectoryLimits, GroupShared, GroupVotes};
 use super::super::state_machine::GroupStateMachine;
 pub(crate) use super::super::types::raft_id as id;
 use super::super::types::{Payload, RaftLogEntry, Types};
 use super::super::votes::Votes;
 use crate::group::Newcomer;
+use crate::producers::ProducerBudget;
 
 /// A group's parts. `directory` keeps the sync threads alive.
 pub(crate) struct Store {
@@ -62,9 +63,12 @@ pub(crate) fn open_at_pace(
         .open_log(Path::new("partitions/t/0"), settings)
         .unwrap();
     let (applied, snapshot): (Applied, _) = recover(&log, Machine::partition()).unwrap();
-    let pace = Arc::new(CatchUpLimiter::new(bytes_per_second));
+    let limits = DirectoryLimits {
+        pace: Arc::new(CatchUpLimiter::new(bytes_per_second)),
+        producers: ProducerBudget::new(u64::MAX),
+    };
     let newcomer = Newcomer::open(disk, log.path(), false).unwrap();
-    let shared = GroupShared::new(log, votes, clock, applied, snapshot, pace, newcomer);
+    let shared = GroupShared::new(log, votes, clock, applied, snapshot, limits, newcomer);
     let shared = Arc::new(shared.unwrap());
     Store {
         directory,

@@ -39,7 +39,8 @@ pub(crate) static REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
     default: Default::Budget(REQUEST_BYTES_DEFAULT),
     help: "The memory for incoming requests over all connections of a port; further requests wait. Half of it is for \
            messages, and must hold two; half for gRPC flow-control windows, for Kafka requests in \
-           progress, AMQP transactions, and unsent responses.",
+           progress, AMQP transactions, and unsent responses. Open gRPC reads may take as much again, at 1 KiB for each \
+           of their partitions, and so may decoded gRPC records; beyond that, calls are refused.",
 };
 
 pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
@@ -47,7 +48,8 @@ pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
     placeholder: "BYTES",
     kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
     default: Default::Budget(BrokerSettings::BYTES_IN_FLIGHT_DEFAULT),
-    help: "How much memory the batches of all producers together may hold; more wait.",
+    help: "How much memory the batches of all producers together may hold; more wait. gRPC batches that are forwarded \
+           to other brokers may hold as much again, and are refused after waiting for 5 s.",
 };
 
 pub(crate) static OFFSETS_MEMORY_MAX: Setting<Bytes> = Setting {
@@ -121,6 +123,19 @@ pub(crate) static REPLICAS_MAX: Setting<Count> = Setting {
         text: by_machine::replicas,
     },
     help: "A topic or partition that would give this broker more replicas is refused. Those that exist are still opened.",
+};
+
+pub(crate) static PRODUCERS_MAX: Setting<Count> = Setting {
+    name: "producers_max",
+    placeholder: "N",
+    kind: Count::within(1..=by_machine::PRODUCERS_MAX),
+    default: Default::Computed {
+        shown: "524,288 for each GiB of memory",
+        text: by_machine::producers,
+    },
+    help: "How many idempotent producers the broker remembers; each counts once for every replica here that it has \
+           written to. Beyond it, a producer that is new to a partition is refused until idle ones expire. Give all \
+           brokers the same.",
 };
 
 pub(crate) static CONNECTIONS_MAX: Setting<Count> = Setting {
