@@ -3,7 +3,8 @@
 //! RabbitMQ uses PCRE. What `regex` lacks, or would read in another way, is refused. Replicas store any text, so that
 //! they need not agree on that; a pattern that a broker cannot compile matches nothing there.
 
-use std::sync::OnceLock;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use regex::bytes::{Regex, RegexBuilder};
 use regex_syntax::ast::{self, AssertionKind, Ast, ClassSetItem, Flag, FlagsItemKind};
@@ -13,12 +14,17 @@ use crate::limits::PATTERN_BYTES_MAX;
 /// Bounds a compiled pattern.
 const COMPILED_BYTES_MAX: usize = 256 << 10;
 
+/// A cluster may have 80,000 patterns, and a compiled one takes from some KiB to over a MiB. Sessions remember their
+/// verdicts, so few are needed at a time.
+const CACHED_MAX: usize = 128;
+
+/// Recently used patterns by their text; `None` for one that does not compile. A full cache starts over.
+static COMPILED: Mutex<BTreeMap<String, Option<Arc<Regex>>>> = Mutex::new(BTreeMap::new());
+
 /// A pattern that may match anywhere in a name. An empty one matches nothing.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NamePattern {
     text: String,
-    /// Compiled at the first use.
-    compiled: OnceLock<Option<Regex>>,
 }
 
 impl NamePattern {
@@ -31,8 +37,7 @@ impl NamePattern {
     }
 
     pub(crate) fn stored(text: String) -> Self {
-        let compiled = OnceLock::new();
-        Self { text, compiled }
+        Self { text }
     }
 
     /// The pattern as it was given.
@@ -45,23 +50,25 @@ impl NamePattern {
         match self.as_str() {
             "" => false,
             ".*" => true,
-            text => {
-                let compiled = self.compiled.get_or_init(|| compile(text).ok());
-                compiled
-                    .as_ref()
-                    .is_some_and(|regex| regex.is_match(name.as_bytes()))
-            }
+            text => compiled(text).is_some_and(|regex| regex.is_match(name.as_bytes())),
         }
     }
 }
 
-impl PartialEq for NamePattern {
-    fn eq(&self, other: &Self) -> bool {
-        self.text == other.text
+/// Compiles outside the lock, so that a large pattern delays no other.
+fn compiled(text: &str) -> Option<Arc<Regex>> {
+    let lock = || COMPILED.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = lock().get(text) {
+        return known.clone();
     }
+    let regex = compile(text).ok().map(Arc::new);
+    let mut cache = lock();
+    if cache.len() >= CACHED_MAX {
+        cache.clear();
+    }
+    cache.insert(text.to_owned(), regex.clone());
+    regex
 }
-
-impl Eq for NamePattern {}
 
 fn compile(text: &str) -> Result<Regex, String> {
     if text.len() > PATTERN_BYTES_MAX {
@@ -157,5 +164,24 @@ fn check_flags(flags: &ast::Flags) -> Result<(), &'static str> {
     match flags.items.iter().any(differs) {
         true => Err("the flag u, R or x"),
         false => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_many_used_patterns_few_stay_compiled_and_all_still_match() {
+        let pattern = |number| NamePattern::stored(format!("^app-{number}$"));
+        let patterns: Vec<_> = (0..3 * CACHED_MAX).map(pattern).collect();
+        let first = Arc::downgrade(&compiled("^app-0$").unwrap());
+        for _ in 0..2 {
+            for (number, pattern) in patterns.iter().enumerate() {
+                assert!(pattern.matches(&format!("app-{number}")) && !pattern.matches("app-"));
+            }
+        }
+        assert!(COMPILED.lock().unwrap().len() <= CACHED_MAX);
+        assert_eq!(first.strong_count(), 0);
     }
 }
