@@ -7,13 +7,16 @@
 
 mod bad_input;
 mod beside_jq;
+mod erasures;
 mod errors;
 mod kills;
 mod operations;
 mod pages;
 mod records;
+mod retries;
 mod rights;
 mod schema_files;
 mod schemas;
 mod stage;
 mod tables;
+mod writers;

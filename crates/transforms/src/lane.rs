@@ -5,6 +5,7 @@
 mod inputs;
 mod intakes;
 pub(crate) mod producer;
+mod retries;
 mod round;
 mod space;
 
@@ -24,6 +25,7 @@ use self::producer::LaneProducer;
 use crate::definition::StoredTransform;
 use crate::route::{RouteTarget, TransformRoute};
 use crate::status::LaneLag;
+use crate::writers::DestinationWriters;
 use crate::{TransformResult, TransformService, unavailable};
 
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -53,6 +55,9 @@ struct Lane<'a> {
     full: Option<space::SpaceProbe>,
     /// The catalog's end and the topology's version at which dead letters have last been found to close no cycle.
     acyclic_at: Mutex<Option<(Offset, u64)>>,
+    writers: tokio::sync::Mutex<DestinationWriters<'a>>,
+    /// Set between the rounds of a retry that has a compacted destination.
+    retried: Mutex<Option<retries::RetriedKeys>>,
 }
 
 /// The definition and its topics at one moment.
@@ -72,6 +77,8 @@ pub(crate) async fn run(
 ) {
     let mut lane = Lane {
         service,
+        writers: DestinationWriters::new(&service.broker, &name).into(),
+        retried: Mutex::default(),
         name,
         generation,
         index,

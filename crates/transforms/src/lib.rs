@@ -23,10 +23,12 @@ mod progress;
 mod put;
 mod route;
 mod run;
+mod scan;
 mod service;
 mod spec;
 mod status;
 mod supervisor;
+mod writers;
 
 pub use grpc::TransformRpcService;
 pub use lineage::{CopyKind, TransformCopies};

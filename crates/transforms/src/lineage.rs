@@ -3,13 +3,17 @@
 use std::time::Duration;
 
 use boxed::boxed;
+use futures_util::future::try_join_all;
 use model::{Offset, PartitionIndex, TopicName};
-use rpc::v1;
+use registry::of_worker;
+use rpc::{Reason, v1};
 use tokio::time::{sleep, timeout};
 
 use crate::TransformService;
-use crate::definition::StoredTransform;
+use crate::definition::{StoredTransform, resource_name};
 use crate::guard::sources_in;
+use crate::lane::producer::LaneProducer;
+use crate::writers::DestinationWriters;
 
 const PROGRESS_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -27,12 +31,8 @@ pub struct TransformCopies {
 pub enum CopyKind {
     /// The error topic, with records as they were.
     Errors,
-    /// A topic with the source's keys, which no other transform writes to.
-    SameKeys,
-    /// A topic whose keys the program may have changed.
-    OtherKeys,
-    /// A topic in which the same key may stand for another transform's record.
-    Shared,
+    /// A destination topic. [`TransformService::erasure_obstacle`] finds out whether a key means the same in it.
+    Topic,
     /// A queue or a stream.
     Queue,
 }
@@ -45,18 +45,9 @@ impl TransformService {
         let readers = all.iter().filter(|it| it.source.name == source.as_str());
         let copies = readers.map(|transform| {
             let spec = &transform.spec;
-            let kind_of = |topic: &String| {
-                if all.iter().filter(|it| it.written.contains(topic)).count() > 1 {
-                    CopyKind::Shared
-                } else if keeps_keys(&spec.program) {
-                    CopyKind::SameKeys
-                } else {
-                    CopyKind::OtherKeys
-                }
-            };
             // Also with `--on-error pause`, since an earlier version may have kept its errors.
             let mut places = vec![(transform.errors.name.clone(), CopyKind::Errors)];
-            places.extend(spec.topics.iter().map(|it| (it.clone(), kind_of(it))));
+            places.extend(spec.topics.iter().map(|it| (it.clone(), CopyKind::Topic)));
             places.extend(spec.queues.iter().map(|it| (it.clone(), CopyKind::Queue)));
             TransformCopies {
                 transform: spec.name.clone(),
@@ -76,8 +67,50 @@ impl TransformService {
         Ok(copies.chain(former).collect())
     }
 
-    /// Waits until a transform can write no more of the source's records below `ends`, nor of its errors: it has passed
-    /// them, or does not run. False if that takes longer than `wait_max`.
+    /// Why a key of a transform's source may not stand for the same record in this destination, if so. It reads the
+    /// destination up to `ends`, which has an offset for each partition.
+    #[boxed]
+    pub async fn erasure_obstacle(
+        &self,
+        name: &str,
+        destination: &TopicName,
+        ends: &[Offset],
+    ) -> Result<Option<&'static str>, v1::Error> {
+        let all = StoredTransform::all(&self.registry.catalog.state())?;
+        let writes = |it: &&StoredTransform| it.written.iter().any(|to| to == destination.as_str());
+        if all.iter().filter(writes).count() > 1 {
+            return Ok(Some(
+                "several transforms write to it; erase the key there if it means the same",
+            ));
+        }
+        let transform = StoredTransform::find(&self.registry.catalog.state(), name)?;
+        let (tenant, inspectors) = (resource_name(name), &self.registry.inspectors);
+        let inspected = inspectors.may_replace_keys(&tenant, transform.spec.program);
+        if inspected
+            .await
+            .map_err(|error| of_worker(error, Reason::InvalidProgram))?
+        {
+            return Ok(Some(
+                "its transform may change keys; erase the key that it has there",
+            ));
+        }
+        let topic = self.input_topic(destination.as_str())?;
+        let mut writers = DestinationWriters::new(&self.broker, name);
+        for (partition, end) in (0..).zip(ends) {
+            if let Some(log) = topic.log(partition)
+                && writers.has_other(&log, Some(*end)).await?
+            {
+                return Ok(Some(
+                    "it has records of another writer; erase the key there if it means the same",
+                ));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Waits until a transform has passed the source's records below `ends` and its retry, or does not run. Then it fences
+    /// the lanes, which may still hold records that they have read before a pause or a cleaning. False if that takes longer
+    /// than `wait_max`.
     #[boxed]
     pub async fn await_passed(
         &self,
@@ -86,11 +119,19 @@ impl TransformService {
         wait_max: Duration,
     ) -> bool {
         let passing = async {
-            while !self.has_passed(name, ends).await {
+            while !(self.has_passed(name, ends).await && self.fence_lanes(name).await) {
                 sleep(PROGRESS_CHECK_INTERVAL).await;
             }
         };
         timeout(wait_max, passing).await.is_ok()
+    }
+
+    /// A lane that runs begins again at its committed offsets.
+    async fn fence_lanes(&self, name: &str) -> bool {
+        let found = StoredTransform::find(&self.registry.catalog.state(), name);
+        let lanes = 0..found.map_or(0, |it| it.lanes);
+        let fences = lanes.map(|lane| LaneProducer::take_over(&self.broker, name, lane));
+        try_join_all(fences).await.is_ok()
     }
 
     async fn has_passed(&self, name: &str, ends: &[(PartitionIndex, Offset)]) -> bool {
@@ -110,81 +151,5 @@ impl TransformService {
         let ends = ends.iter().map(|(_, end)| *end);
         let ends = ends.chain([Offset::new(transform.retry_end)]);
         positions.iter().zip(ends).all(|(it, end)| it.next >= end)
-    }
-}
-
-/// Whether it is evident that a program leaves keys alone: each `emit` has a literal object with only `to` and `headers`.
-/// It reads the text, because only workers parse programs.
-fn keeps_keys(program: &str) -> bool {
-    program.match_indices("emit").all(|(at, name)| {
-        let (before, rest) = (&program[..at], &program[at + name.len()..]);
-        let is_other_word =
-            before.ends_with(char::is_alphabetic) || rest.starts_with(char::is_alphabetic);
-        is_other_word || sets_no_key(rest).is_some()
-    })
-}
-
-/// `None` unless the text begins with such an argument.
-fn sets_no_key(call: &str) -> Option<()> {
-    let mut rest = call
-        .trim_start()
-        .strip_prefix('(')?
-        .trim_start()
-        .strip_prefix('{')?;
-    loop {
-        let (name, value) = rest.split_once(':')?;
-        if !matches!(
-            name.trim().trim_matches('"'),
-            "to" | "headers" | "tombstone"
-        ) {
-            return None;
-        }
-        let end = end_of_value(value)?;
-        rest = &value[end + 1..];
-        if value[end..].starts_with('}') {
-            return rest.trim_start().starts_with(')').then_some(());
-        }
-    }
-}
-
-/// The position of the comma or brace after an object's value. `None` at a comment or an escape, which may hide brackets.
-fn end_of_value(text: &str) -> Option<usize> {
-    let (mut depth, mut is_in_string) = (0_u32, false);
-    for (at, byte) in text.bytes().enumerate() {
-        match byte {
-            b'\\' => return None,
-            b'"' => is_in_string = !is_in_string,
-            _ if is_in_string => {}
-            b'#' => return None,
-            b',' | b'}' if depth == 0 => return Some(at),
-            b'(' | b'[' | b'{' => depth += 1,
-            b')' | b']' | b'}' => depth = depth.checked_sub(1)?,
-            _ => {}
-        }
-    }
-    None
-}
-
-#[cfg(test)]
-mod tests {
-    use super::keeps_keys;
-
-    #[test]
-    fn only_a_program_that_evidently_sets_no_key_keeps_them() {
-        for program in [
-            "del(.remittance)",
-            r#"emit({to: (if .eu then "eu" else "a,}" end), headers: {key: 1}})"#,
-        ] {
-            assert!(keeps_keys(program), "{program}");
-        }
-        for program in [
-            "emit({key: ($key | hash)})",
-            r#"emit({to: "a", key})"#,
-            r#"emit({to: "a"} + .options)"#,
-            r#"emit({to: "a"}), emit(.options)"#,
-            r#"emit({("k" + "ey"): 1})"#,
-        ] {
-            assert!(!keeps_keys(program), "{program}");
-        }
     }
 }

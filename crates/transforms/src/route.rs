@@ -114,6 +114,7 @@ impl TransformService {
             version: transform.version,
             source: transform.source.name.clone(),
             source_partitions: source.partition_count(),
+            is_source_compacted: source.config().cleanup.compact,
             key_ids: catalog.state().key_ids(&transform.source.name),
             program: spec.program.clone(),
             hash_key: transform.hash_key.clone(),
@@ -127,6 +128,7 @@ impl TransformService {
                 }
                 _ => BATCH_BYTES_MAX as usize,
             }),
+            retried: None,
         };
         Ok(TransformRoute {
             source,

@@ -50,6 +50,9 @@ pub(crate) fn run(job: &WorkerJob, context: &mut JobContext<'_>) -> Result<JobOu
             values,
         } => encode(*id, message, values, context)?,
         WorkerJob::Transform(job) => JobOutput::Transformed(transform::run(job, context)?),
+        WorkerJob::InspectProgram(text) => {
+            JobOutput::MayReplaceKeys(context.program(text)?.may_replace_key)
+        }
     })
 }
 

@@ -36,6 +36,8 @@ pub(crate) struct JqProgram {
     filter: Filter<JqData>,
     pub(crate) emits: bool,
     pub(crate) reads_key: bool,
+    pub(crate) may_replace_key: bool,
+    /// Whether it may replace keys, or choose records by them.
     pub(crate) may_hide_key: bool,
     reads_headers: bool,
     /// The only fields of its input that it reads or changes, if that is evident.
@@ -52,7 +54,8 @@ impl JqProgram {
             return Err(first(text, [(name, reason)]));
         }
         let fields = fields::used_by(&body);
-        let may_hide_key = keys::may_hide(&mut body);
+        let may_replace_key = keys::may_replace(&mut body);
+        let may_hide_key = may_replace_key || keys::may_choose_by(&mut body);
         rewrite::as_in_jq(&mut body, &mut names);
         let own = [
             functions::all(),
@@ -103,6 +106,7 @@ impl JqProgram {
             filter,
             emits: names.contains(&"emit"),
             reads_key: names.contains(&"$key"),
+            may_replace_key,
             may_hide_key,
             reads_headers: names.contains(&"$headers"),
             fields,

@@ -1,5 +1,6 @@
 //! What a worker needs to transform records, and what it returns.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -34,6 +35,7 @@ pub struct TransformPlan {
     pub version: u32,
     pub source: String,
     pub source_partitions: u32,
+    pub is_source_compacted: bool,
     /// The ids of the source's subject for keys.
     pub key_ids: Vec<u32>,
     pub program: String,
@@ -45,6 +47,20 @@ pub struct TransformPlan {
     pub destinations: Vec<DestinationLimits>,
     /// The error topic's largest batch. `None` stops at the first error.
     pub error_bytes_max: Option<usize>,
+    /// The errors that the job retries, by their offsets in the error topic. One that is missing is
+    /// [`RetriedAge::Unknown`]. With `None`, each counts as the last of its key.
+    pub retried: Option<BTreeMap<Offset, RetriedAge>>,
+}
+
+/// How a retried record compares with the source's other records of its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RetriedAge {
+    /// The source has no later one.
+    Last,
+    /// The source has a later one, or has had one before its compaction.
+    Replaced,
+    /// The record has no key, or a later one may be deleted or unreadable.
+    Unknown,
 }
 
 /// How a value reaches the program.
@@ -96,8 +112,8 @@ pub struct DestinationLimits {
     /// Of a list that refuses what exceeds its limit of bytes.
     pub value_bytes_max: Option<u64>,
     pub needs_keys: bool,
-    /// Whether it and the source are compacted, and no other transform writes to it. A key that has no output there any more
-    /// gets a tombstone.
+    /// Whether it and the source are compacted, and no other writer is known. A key that has no output there any more gets a
+    /// tombstone.
     pub is_table_copy: bool,
     /// The earliest and the latest.
     pub timestamps: (Timestamp, Timestamp),
@@ -123,6 +139,8 @@ pub struct TransformOutcome {
     pub progress: Vec<InputProgress>,
     /// Its outputs and errors.
     pub batches: Vec<PartitionBatches>,
+    /// The destinations, each with a partition, in which it deletes keys that have no output there any more.
+    pub with_stale_keys: BTreeSet<(usize, u32)>,
     /// Why it cannot pass the next record of its last input.
     pub obstacle: Option<TransformObstacle>,
     /// Whether a record has ended a worker.

@@ -162,6 +162,16 @@ impl WorkerPool {
         run!(self, tenant, WorkerJob::Inspect(source), Arc::new(NoSchemas), JobOutput::Inspected(forms) => forms)
     }
 
+    /// Whether a program may give an output another key than its input's.
+    #[boxed]
+    pub async fn may_replace_keys(
+        &self,
+        tenant: &str,
+        program: String,
+    ) -> Result<bool, WorkerError> {
+        run!(self, tenant, WorkerJob::InspectProgram(program), Arc::new(NoSchemas), JobOutput::MayReplaceKeys(may) => may)
+    }
+
     /// Why one schema cannot read all that another writes.
     #[boxed]
     pub async fn compare(
@@ -390,7 +400,10 @@ impl QueuedJob {
             Err(_) => "other",
         };
         metrics::counter!("strandline_worker_deaths_total", "cause" => label).increment(1);
-        let has_records = !matches!(self.job, WorkerJob::Inspect(_) | WorkerJob::Compare { .. });
+        let has_records = !matches!(
+            self.job,
+            WorkerJob::Inspect(_) | WorkerJob::InspectProgram(_) | WorkerJob::Compare { .. }
+        );
         match (cause, step) {
             (Err(reason), _) if was_new && self.runs > 1 => {
                 return Err(WorkerError::Unavailable(reason));

@@ -107,6 +107,7 @@ pub(crate) enum WorkerJob {
         values: Vec<Bytes>,
     },
     Transform(TransformJob),
+    InspectProgram(String),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -118,6 +119,7 @@ pub(crate) enum JobOutput {
     Decoded(Vec<RecordView>),
     Encoded(Vec<Bytes>, Option<Misfit>),
     Transformed(TransformOutcome),
+    MayReplaceKeys(bool),
 }
 
 /// What is known from the earlier runs of a job.

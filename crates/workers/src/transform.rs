@@ -13,8 +13,8 @@ use self::batches::OutputBatches;
 use self::record::{RecordFailure, RecordTransformer, TransformedRecord};
 use crate::context::JobContext;
 use crate::{
-    FailureStage, InputProgress, JOB_BYTES, PlainRecord, RecordPreview, ShownParts, TransformInput,
-    TransformJob, TransformObstacle, TransformOutcome,
+    FailureStage, InputProgress, JOB_BYTES, PlainRecord, RecordPreview, RetriedAge, ShownParts,
+    TransformInput, TransformJob, TransformObstacle, TransformOutcome,
 };
 
 /// A batch that a broker stores unopened may exceed what it would decompress itself. A worker's memory is its own.
@@ -134,6 +134,10 @@ impl TransformRun<'_, '_> {
         };
         self.progress.next = offset;
         let is_retried = input.partition.is_none();
+        let age = is_retried.then(|| match &self.job.plan.retried {
+            Some(ages) => ages.get(&offset).copied().unwrap_or(RetriedAge::Unknown),
+            None => RetriedAge::Last,
+        });
         let lasting = is_retried.then(|| errors::restore(&mut record)).flatten();
         let failed = lasting
             .map(|it| (FailureStage::Batch, it))
@@ -151,7 +155,7 @@ impl TransformRun<'_, '_> {
             Some((stage, misfit)) => Err(RecordFailure::At(stage, misfit)),
             None => self
                 .transformer
-                .run(&record, is_retried, &self.batches, self.context),
+                .run(&record, age, &self.batches, self.context),
         };
         self.context.time(None);
         match outputs {
@@ -170,7 +174,9 @@ impl TransformRun<'_, '_> {
     fn add(&mut self, transformed: TransformedRecord) {
         let outputs = transformed.outputs;
         self.progress.outputs += outputs.len() as u64;
-        self.progress.filtered += u64::from(transformed.is_filtered);
+        self.progress.filtered += u64::from(transformed.own_outputs == 0);
+        let stale = outputs.iter().skip(transformed.own_outputs);
+        (self.outcome.with_stale_keys).extend(stale.map(|(to, it)| (*to, it.partition)));
         if let Some(preview) = self.outcome.previews.pop() {
             let shown = outputs
                 .iter()

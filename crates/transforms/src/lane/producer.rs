@@ -62,13 +62,14 @@ impl<'a> LaneProducer<'a> {
         self.full.get_mut().take()
     }
 
-    /// After an error the outcome is unknown.
+    /// Awaits `confirm` once the outputs are appended, and aborts if that fails. After an error the outcome is unknown.
     pub(super) async fn commit(
         &mut self,
         group: GroupName,
         offsets: Vec<(NamedPartition, Offset, String)>,
         route: &TransformRoute,
         outputs: Vec<PartitionBatches>,
+        confirm: BoxFuture<'_, TransformResult<()>>,
     ) -> TransformResult<()> {
         let outputs = outputs.into_iter().map(|it| {
             let target = route.targets.get(it.destination);
@@ -82,7 +83,11 @@ impl<'a> LaneProducer<'a> {
             group,
             offsets,
         };
-        let written = timeout(TRANSACTION_TIMEOUT, self.write(offsets, outputs)).await;
+        let writing = async {
+            self.write(offsets, outputs).await?;
+            confirm.await
+        };
+        let written = timeout(TRANSACTION_TIMEOUT, writing).await;
         let written = written.unwrap_or_else(|_| Err(unavailable("its transaction has timed out")));
         let outcome = written
             .as_ref()

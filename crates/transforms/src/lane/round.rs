@@ -1,6 +1,7 @@
 //! The two halves of a lane's round: a worker transforms what was read, and a transaction commits it.
 
 use std::mem::take;
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::{Caller, NamedPartition};
@@ -8,7 +9,7 @@ use model::Offset;
 use model::access::{Operation, QuotaKey};
 use registry::CatalogState;
 use rpc::v1;
-use workers::{InputProgress, TransformObstacle, TransformOutcome};
+use workers::{InputProgress, TransformInput, TransformObstacle, TransformOutcome};
 
 use super::inputs::{InputRead, LaneInputs};
 use super::producer::LaneProducer;
@@ -30,13 +31,22 @@ pub(super) struct LaneRound<'a> {
 }
 
 impl LaneRound<'_> {
-    /// Whether the next round may begin before this one is committed. An intake's fill shows only after that.
+    /// Whether the next round may begin before this one is committed. An intake's fill shows only after that, and a retry's
+    /// commit needs the lane's retried keys.
     pub(super) fn may_overlap(&self) -> bool {
         let destinations = &self.view.route.plan.destinations;
         self.outcome.obstacle.is_none()
             && !self.outcome.has_culprit
             && !destinations.iter().any(|it| it.is_intake)
+            && self.view.route.plan.retried.is_none()
             && self.view.quota_pause().is_zero()
+    }
+
+    /// The offsets that it has passed in the error topic, if any.
+    fn retried(&self) -> Option<Range<Offset>> {
+        let mut passed = self.reads.iter().zip(&self.outcome.progress);
+        let (read, done) = passed.find(|(read, _)| read.input.partition.is_none())?;
+        Some(read.input.offsets.start..done.next).filter(|it| !it.is_empty())
     }
 }
 
@@ -57,14 +67,10 @@ impl<'a> Lane<'a> {
         }
         // After the read: a record that follows an update, a pause or its schema's registration never meets the older catalog.
         service.registry.catalog.catch_up().await?;
-        let Some(view) = self.view().await? else {
+        let Some(mut view) = self.view().await? else {
             return Ok(None);
         };
-        let LaneView {
-            transform,
-            owner,
-            route,
-        } = &view;
+        let (transform, owner) = (&view.transform, &view.owner);
         let mut reads = match reads {
             Ok(reads) => reads,
             Err(reason) => {
@@ -75,14 +81,16 @@ impl<'a> Lane<'a> {
                 return self.fail(transform, owner, failure).await.map(|()| None);
             }
         };
-        if reads.iter().any(|it| it.input.partition.is_none()) {
+        if let Some(errors) = reads.iter_mut().find(|it| it.input.partition.is_none()) {
             if transform.retry_end == 0 {
                 return Ok(None);
             }
             check_topic(owner, Operation::Read, &transform.errors.name)?;
+            self.plan_retry(&mut view, &mut errors.input).await?;
         }
         let job = reads.iter_mut().map(InputRead::take_input).collect();
-        let outcome = service.run_job(transform, route, owner, job, false).await?;
+        let outcome = self.run_job(&mut view, job).await?;
+        let owner = &view.owner;
         let written = outcome.batches.iter().map(|it| it.bytes()).sum();
         memory.shrink_to(written);
         let passed = reads.iter().zip(&outcome.progress);
@@ -101,6 +109,31 @@ impl<'a> Lane<'a> {
         }))
     }
 
+    /// Runs a job again if it has deleted a stale key where another writer may have written that key.
+    async fn run_job(
+        &self,
+        view: &mut LaneView,
+        inputs: Vec<TransformInput>,
+    ) -> TransformResult<TransformOutcome> {
+        let (transform, owner, route) = (&view.transform, &view.owner, &mut view.route);
+        let mut writers = self.writers.lock().await;
+        'job: loop {
+            writers.spare_shared(route);
+            let job = self
+                .service
+                .run_job(transform, route, owner, inputs.clone(), false);
+            let outcome = job.await?;
+            for (to, partition) in &outcome.with_stale_keys {
+                if let Some(target) = route.targets.get(*to)
+                    && !writers.may_delete_in(&target.log(*partition)?).await?
+                {
+                    continue 'job;
+                }
+            }
+            return Ok(outcome);
+        }
+    }
+
     pub(super) async fn commit(
         &self,
         mut round: LaneRound<'_>,
@@ -112,8 +145,9 @@ impl<'a> Lane<'a> {
             route,
         } = &*round.view;
         let outputs = take(&mut round.outcome.batches);
+        let confirm = Box::pin(self.confirm_retry(&round.view, round.retried()));
         producer
-            .commit(transform.group()?, round.offsets, route, outputs)
+            .commit(transform.group()?, round.offsets, route, outputs, confirm)
             .await?;
         drop(round.memory);
         self.service.status.count(&self.name, round.totals);

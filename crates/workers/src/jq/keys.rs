@@ -1,14 +1,20 @@
-//! Finds out whether a program may keep a record's key from its destinations. Then no tombstone may reveal that key.
+//! Finds out what a program may do with a record's key. No tombstone may reveal a key that it keeps from its destinations,
+//! and no erasure can follow a key that it replaces.
 
 use jaq_core::load::lex::StrPart;
 use jaq_core::load::parse::{BinaryOp, Term};
 
 use super::rewrite::children;
 
-/// Whether it can emit another key, or choose records by their keys.
-pub(super) fn may_hide(term: &mut Term<&str>) -> bool {
-    let hides = match term {
-        Term::Call("emit", options) => !options.iter().all(keeps_key),
+/// Whether the program can emit another key than the input's.
+pub(super) fn may_replace(term: &mut Term<&str>) -> bool {
+    matches!(term, Term::Call("emit", options) if !options.iter().all(keeps_key))
+        || children(term).into_iter().any(may_replace)
+}
+
+/// Whether the program can choose records by their keys.
+pub(super) fn may_choose_by(term: &mut Term<&str>) -> bool {
+    let chooses = match term {
         Term::Call("select", tests) => tests.iter_mut().any(reads_key),
         Term::IfThenElse(cases, _) => cases.iter_mut().any(|(test, _)| reads_key(test)),
         // A condition may use the key under another name, or as its input.
@@ -16,7 +22,7 @@ pub(super) fn may_hide(term: &mut Term<&str>) -> bool {
         Term::Def(definitions, _) => definitions.iter_mut().any(|it| reads_key(&mut it.body)),
         _ => false,
     };
-    hides || children(term).into_iter().any(may_hide)
+    chooses || children(term).into_iter().any(may_choose_by)
 }
 
 fn keeps_key(options: &Term<&str>) -> bool {
@@ -56,6 +62,23 @@ mod tests {
         ] {
             let compiled = JqProgram::compile(program).unwrap();
             assert_eq!(compiled.may_hide_key, expected, "{program}");
+        }
+    }
+
+    #[test]
+    fn only_a_program_that_evidently_sets_no_key_keeps_them() {
+        for (program, expected) in [
+            (r#".emit = "emit" # emit"#, false),
+            (r#"select($key == "a") | emit({to: "a"})"#, false),
+            (r#"emit({to: "a,}", headers: {key: "\(.a)"}})"#, false),
+            (r#"emit({to: "a", key})"#, true),
+            (r#"emit({to: "a"} + .options)"#, true),
+            (r#"emit({to: "a"}), emit(.options)"#, true),
+            (r#"emit({("k" + "ey"): 1})"#, true),
+            (r#"emit({"k\u0065y": 1})"#, true),
+        ] {
+            let compiled = JqProgram::compile(program).unwrap();
+            assert_eq!(compiled.may_replace_key, expected, "{program}");
         }
     }
 }

@@ -14,8 +14,8 @@ use crate::FailureStage::{self, Input, Limit, Output, Program};
 use crate::context::{self, FramingSchema, JobContext};
 use crate::jq::{self, JqProgram};
 use crate::{
-    OUTPUT_BYTES_MAX, OUTPUTS_MAX, PlainRecord, TombstoneRule, TransformObstacle, TransformPlan,
-    ValueInput, ValueOutput,
+    OUTPUT_BYTES_MAX, OUTPUTS_MAX, PlainRecord, RetriedAge, TombstoneRule, TransformObstacle,
+    TransformPlan, ValueInput, ValueOutput,
 };
 
 pub(super) struct RecordTransformer<'a> {
@@ -50,8 +50,8 @@ type RecordOutputs = Vec<(usize, PlainRecord)>;
 /// What one record has become.
 pub(super) struct TransformedRecord {
     pub(super) outputs: RecordOutputs,
-    /// Whether the program has had no output. The key may still get tombstones.
-    pub(super) is_filtered: bool,
+    /// How many of them are the record's own. The rest are tombstones for its key's stale values.
+    pub(super) own_outputs: usize,
 }
 
 impl<'a> RecordTransformer<'a> {
@@ -83,10 +83,11 @@ impl<'a> RecordTransformer<'a> {
         })
     }
 
+    /// Only a retried record has an `age`.
     pub(super) fn run(
         &mut self,
         record: &PlainRecord,
-        is_retried: bool,
+        age: Option<RetriedAge>,
         batches: &OutputBatches,
         context: &mut JobContext<'_>,
     ) -> Result<TransformedRecord, RecordFailure> {
@@ -107,9 +108,12 @@ impl<'a> RecordTransformer<'a> {
             _ => self.evaluate(record, context)?,
         };
         context.time(None);
-        let is_filtered = outputs.is_empty();
-        // A retried record may be older than its key's present value.
-        if !is_retried {
+        if let Some(age) = age {
+            self.keep_newer_values(record, age, &mut outputs)
+                .map_err(at(Output))?;
+        }
+        let own_outputs = outputs.len();
+        if matches!(age, None | Some(RetriedAge::Last)) {
             self.delete_stale_key(record, &mut outputs);
         }
         for (to, output) in &mut outputs {
@@ -121,7 +125,32 @@ impl<'a> RecordTransformer<'a> {
         }
         Ok(TransformedRecord {
             outputs,
-            is_filtered,
+            own_outputs,
+        })
+    }
+
+    /// Keeps a retried record from overwriting a newer value in a compacted destination. Only in a compacted source does a
+    /// later record replace an earlier one. In another it may be filtered out, and any record may have had the output's key.
+    fn keep_newer_values(
+        &self,
+        record: &PlainRecord,
+        age: RetriedAge,
+        outputs: &mut RecordOutputs,
+    ) -> Result<(), Misfit> {
+        let (plan, is_last) = (self.plan, age == RetriedAge::Last);
+        let is_compacted = |to: usize| plan.destinations[to].needs_keys;
+        if plan.is_source_compacted && age == RetriedAge::Replaced {
+            outputs.retain(|(to, _)| !is_compacted(*to));
+        }
+        let doubtful = outputs.iter().find(|(to, output)| {
+            let is_newest = is_last && (plan.is_source_compacted || output.key == record.key);
+            is_compacted(*to) && output.key.is_some() && !is_newest
+        });
+        doubtful.map_or(Ok(()), |(to, _)| {
+            Err(Misfit::new(format!(
+                "`{}` is compacted, and may have a newer value of the key; run `strand transform reset` to write the outputs in order, or produce the record again, and then delete this error",
+                plan.destinations[*to].name
+            )))
         })
     }
 

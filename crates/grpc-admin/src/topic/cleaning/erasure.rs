@@ -46,7 +46,7 @@ impl<'a> TopicErasure<'a> {
             has_found_value: false,
             response: v1::EraseKeyResponse::default(),
         };
-        erasure.response.cleanings = erasure.erase(name, CopyKind::SameKeys).await?;
+        erasure.response.cleanings = erasure.erase(name, CopyKind::Topic).await?;
         while let Some((source, orders)) = erasure.unfollowed.pop_front() {
             for copies in service.transforms.copies_of(&source)? {
                 erasure.follow(copies, &orders).await;
@@ -126,7 +126,7 @@ impl<'a> TopicErasure<'a> {
             .await_passed(&copies.transform, &ends, TRANSFORM_WAIT_MAX)
             .await;
         for (place, kind) in copies.places {
-            let obstacle = match self.reach(&place, kind).await {
+            let obstacle = match self.reach(&copies.transform, &place, kind).await {
                 Ok(true) if !has_passed => {
                     "its transform may still write the key; erase it again once that has caught up"
                         .to_owned()
@@ -150,7 +150,12 @@ impl<'a> TopicErasure<'a> {
     }
 
     /// Returns whether the place exists, or why the key cannot be erased there.
-    async fn reach(&mut self, place: &str, kind: CopyKind) -> Result<bool, String> {
+    async fn reach(
+        &mut self,
+        transform: &str,
+        place: &str,
+        kind: CopyKind,
+    ) -> Result<bool, String> {
         if kind == CopyKind::Queue {
             return Err("its messages cannot be erased by key; consume or purge them".to_owned());
         }
@@ -158,25 +163,16 @@ impl<'a> TopicErasure<'a> {
         if self.service.broker.partition_count(&name).is_none() {
             return Ok(false);
         }
-        match kind {
-            CopyKind::OtherKeys => {
-                return Err(
-                    "its transform may change keys; erase the key that it has there".to_owned(),
-                );
-            }
-            CopyKind::Shared => {
-                return Err(
-                    "several transforms write to it; erase the key there if it means the same"
-                        .to_owned(),
-                );
-            }
-            _ if self.visited.contains(&name) => return Ok(true),
-            _ => {}
+        if self.visited.contains(&name) {
+            return Ok(true);
         }
         let allowed = self
             .caller
             .check_now(Operation::Delete, Resource::topic(place));
         allowed.map_err(|error| error.message)?;
+        if kind == CopyKind::Topic {
+            self.check_destination(transform, &name).await?;
+        }
         let cleanings = self
             .erase(&name, kind)
             .await
@@ -186,5 +182,20 @@ impl<'a> TopicErasure<'a> {
             cleanings,
         });
         Ok(true)
+    }
+
+    /// Fails with the reason if the key cannot be erased from a destination, or may stand for something else there.
+    async fn check_destination(&self, transform: &str, name: &TopicName) -> Result<(), String> {
+        let (broker, transforms) = (&self.service.broker, &self.service.transforms);
+        let refused = |error: CompactionError| refusal(&error).message;
+        // Before the search for other writers, which reads the whole topic.
+        compaction::check_erasable(broker, name).map_err(refused)?;
+        let ends = compaction::high_watermarks(broker, name).await;
+        let ends = ends.map_err(refused)?;
+        match transforms.erasure_obstacle(transform, name, &ends).await {
+            Ok(None) => Ok(()),
+            Ok(Some(obstacle)) => Err(obstacle.to_owned()),
+            Err(error) => Err(error.message),
+        }
     }
 }
