@@ -23,6 +23,7 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::access::GrpcCaller;
 use crate::codec_jobs::CodecJobs;
 use crate::deadline::Deadline;
+use crate::decoded_memory::DecodedMemory;
 use crate::forward::{Forwarder, LeaderHints};
 use crate::meters::{Meter, StreamMeter};
 use crate::permit_body::{ResponsePermit, with_permit};
@@ -35,6 +36,7 @@ use subscribe::SubscriptionTask;
 pub(crate) struct ConsumerService {
     broker: Arc<Broker>,
     responder: Responder,
+    memory: DecodedMemory,
     settings: GrpcApiSettings,
     forward: Forwarder,
     hints: LeaderHints,
@@ -61,6 +63,7 @@ impl ConsumerService {
             forward,
             responder: Responder::new(Arc::clone(&broker), jobs, settings),
             broker,
+            memory: DecodedMemory::new(settings),
             settings: settings.clone(),
             stop,
             meters: ConsumerRpcMeters {
@@ -114,6 +117,7 @@ impl ConsumerService {
             hints: self.hints.clone(),
             broker: Arc::clone(&self.broker),
             responder: self.responder.clone(),
+            memory: self.memory.clone(),
             heartbeat_interval: self.settings.heartbeat_interval,
             message_bytes_max: self.settings.message_bytes_max,
             stop: self.stop.clone(),

@@ -20,6 +20,7 @@ mod bulk;
 mod codec_jobs;
 mod consumer;
 pub mod deadline;
+mod decoded_memory;
 pub mod failure;
 pub mod forward;
 #[doc(hidden)]

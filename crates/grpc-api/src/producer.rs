@@ -1,6 +1,7 @@
 //! The `Producer` service.
 
 mod answer;
+mod forward_window;
 mod leader_streams;
 mod partitioner;
 mod prepare;
@@ -22,12 +23,14 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::access::GrpcCaller;
 use crate::codec_jobs::CodecJobs;
 use crate::deadline::Deadline;
+use crate::decoded_memory::DecodedMemory;
 use crate::failure;
 use crate::forward::{Forwarder, LeaderHints};
 use crate::meters::{Meter, StreamMeter};
 use crate::settings::GrpcApiSettings;
 use crate::stop::StopSignal;
 use answer::{blank_result, outcome_unknown};
+use forward_window::ForwardWindow;
 use leader_streams::LeaderStreams;
 use partitioner::RecordPartitioner;
 use prepare::Preparer;
@@ -36,8 +39,9 @@ use session::open;
 pub(crate) struct ProducerService {
     broker: Arc<Broker>,
     preparer: Preparer,
+    memory: DecodedMemory,
     forward: Forwarder,
-    forwarded_bytes_max: usize,
+    window: ForwardWindow,
     stop: StopSignal,
     meters: ProducerRpcMeters,
 }
@@ -65,8 +69,9 @@ impl ProducerService {
                 last_topic: None,
             },
             broker,
+            memory: DecodedMemory::new(settings),
             forward,
-            forwarded_bytes_max: settings.forwarded_bytes_max,
+            window: ForwardWindow::new(settings),
             stop,
             meters: ProducerRpcMeters {
                 init_producer: Meter::of("InitProducer"),
@@ -80,7 +85,7 @@ impl ProducerService {
     fn leader_streams(&self, caller: &GrpcCaller) -> Option<LeaderStreams> {
         let forward = self.forward.for_caller(caller)?;
         let hints = LeaderHints::new(Arc::clone(&self.broker));
-        Some(LeaderStreams::new(forward, hints, self.forwarded_bytes_max))
+        Some(LeaderStreams::new(forward, hints, self.window.sibling()))
     }
 
     async fn issue_id(&self, caller: &GrpcCaller) -> Result<v1::InitProducerResponse, v1::Error> {
@@ -105,6 +110,7 @@ impl ProducerService {
             return Err(InvalidField::missing("batches", "at least one batch").into());
         }
         caller.check_debt(QuotaKey::ProduceBytes)?;
+        let memory = self.memory.hold_batches(&request.batches)?;
         let passer = self.leader_streams(&caller);
         let (submitter, mut answers) = open(&self.broker, &self.preparer, passer, caller);
         let batches = request.batches.iter().enumerate();
@@ -121,6 +127,7 @@ impl ProducerService {
                 }
                 taken += 1;
             }
+            drop(memory);
             submitter.flush().await;
         };
         let mut results = Vec::new();
@@ -165,7 +172,8 @@ impl ProducerService {
             passer,
             caller.clone().for_stream(),
         );
-        tokio::spawn(stream::read(requests, submitter, caller, self.stop.clone()));
+        let (memory, stop) = (self.memory.clone(), self.stop.clone());
+        tokio::spawn(stream::read(requests, submitter, caller, memory, stop));
         stream::responses(answers, self.meters.produce_stream.open())
     }
 }

@@ -21,6 +21,11 @@ pub struct GrpcApiSettings {
     pub version: String,
     /// Forwarded bytes in flight per stream or call before reading pauses. One batch is always allowed. Default 32 MiB.
     pub forwarded_bytes_max: usize,
+    /// Forwarded bytes in flight for all streams and calls together. Default 256 MiB.
+    pub all_forwarded_bytes_max: u64,
+    /// The memory for the partitions of open reads, and as much for plain records that wait to be encoded. Beyond it, calls
+    /// are refused. Default 512 MiB.
+    pub decoded_bytes_max: u64,
     /// Interval of heartbeats on an idle subscription. Default 10 s.
     pub heartbeat_interval: Duration,
     /// Maximum concurrent compression and decompression jobs, not counting small inline ones. Default 4.
@@ -43,6 +48,8 @@ impl GrpcApiSettings {
             message_bytes_max: GRPC_MESSAGE_BYTES_DEFAULT as usize,
             version: version.into(),
             forwarded_bytes_max: 32 << 20,
+            all_forwarded_bytes_max: 256 << 20,
+            decoded_bytes_max: 512 << 20,
             heartbeat_interval: Duration::from_secs(10),
             codec_jobs_max: 4,
             tls: BrokerTls::default(),

@@ -85,6 +85,8 @@ pub(crate) fn worker_settings(settings: &Settings) -> workers::WorkerSettings {
 pub(crate) fn api_settings(settings: &Settings, tls: &BrokerTls) -> grpc_api::GrpcApiSettings {
     grpc_api::GrpcApiSettings {
         message_bytes_max: usize::try_from(settings.message_bytes_max).unwrap_or(usize::MAX),
+        all_forwarded_bytes_max: settings.produce_bytes_in_flight_max,
+        decoded_bytes_max: settings.request_bytes_max,
         tls: tls.clone(),
         data_directory: Some(settings.data.clone()),
         monitor_interval: settings.monitor_interval,

@@ -21,6 +21,7 @@ impl ConsumerService {
         let partitions = &mut request.partitions;
         // The errors must fit a message too.
         request::bytes_max(0, partitions.len(), self.settings.message_bytes_max)?;
+        let _memory = self.memory.hold_partitions(partitions.len())?;
         let refused = caller.take_refused(Operation::Read, partitions, |part| part.topic.as_str());
         let refused = refused.await?;
         let offsets: Vec<_> = request.partitions.iter().map(|part| part.offset).collect();
@@ -56,6 +57,7 @@ impl ConsumerService {
         deadline: Deadline,
     ) -> Result<v1::ListOffsetsResponse, v1::Error> {
         let queries = &mut request.queries;
+        let _memory = self.memory.hold_partitions(queries.len())?;
         let refused = caller.take_refused(Operation::Describe, queries, |part| part.topic.as_str());
         let refused = refused.await?;
         let results = if refused.is_everything() {

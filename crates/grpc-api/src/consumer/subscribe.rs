@@ -30,6 +30,7 @@ use super::request::{BYTES_MAX_DEFAULT, bytes_max, isolation, partitions};
 use super::respond::{FetchResults, Responder, failed};
 use crate::access::GrpcCaller;
 use crate::broken_message::explained;
+use crate::decoded_memory::DecodedMemory;
 use crate::forward::{Forwarder, LeaderHints};
 use crate::meters::OpenStream;
 use crate::stop::{StopSignal, shutting_down};
@@ -48,6 +49,7 @@ pub(super) struct SubscriptionTask {
     pub(super) hints: LeaderHints,
     pub(super) broker: Arc<Broker>,
     pub(super) responder: Responder,
+    pub(super) memory: DecodedMemory,
     pub(super) heartbeat_interval: Duration,
     pub(super) message_bytes_max: usize,
     pub(super) stop: StopSignal,
@@ -130,6 +132,7 @@ impl SubscriptionTask {
         sender: &mpsc::Sender<SubscriptionMessage>,
     ) -> Result<std::convert::Infallible, SubscriptionEnd> {
         let (mut reading, mut start) = self.begin(&mut requests).await?;
+        let _held = self.memory.hold_partitions(start.partitions.len())?;
         let caller = self.caller.clone();
         let asked = &mut start.partitions;
         let refused = caller.take_refused(Operation::Read, asked, |part| part.topic.as_str());

@@ -5,9 +5,10 @@ use std::collections::VecDeque;
 use std::mem;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use broker::ByteShare;
 use futures_util::StreamExt;
 use rpc::v1;
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Status, Streaming};
@@ -29,7 +30,7 @@ struct Unsent {
     request: Option<v1::ProduceStreamRequest>,
     answer: Option<ForwardCallback>,
     /// The window share of a batch that has no callback to hold it.
-    _share: Option<OwnedSemaphorePermit>,
+    _share: Option<[ByteShare; 2]>,
     target: ForwardTarget,
 }
 
@@ -81,7 +82,7 @@ impl LeaderStream {
         target: &ForwardTarget,
         request: v1::ProduceStreamRequest,
         answer: Option<ForwardCallback>,
-        share: Option<OwnedSemaphorePermit>,
+        share: Option<[ByteShare; 2]>,
     ) {
         // On a broken stream the batch is dropped, which reports the error.
         let _ = self.queue.send(Unsent {

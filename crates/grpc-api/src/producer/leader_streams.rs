@@ -1,7 +1,6 @@
 //! A session's produce streams to remote leaders, each opened by its first batch.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use broker::ProduceSession;
 use futures_util::future::join_all;
@@ -9,9 +8,9 @@ use model::batch::Batch;
 use model::{Acks, BrokerId, Offset, PartitionIndex, TopicName};
 use prost::Message as _;
 use rpc::{v1, wire_offset};
-use tokio::sync::Semaphore;
 
 use super::answer::{ProduceSlotTag, failed, forwarded_result};
+use super::forward_window::ForwardWindow;
 use super::session::answer;
 use super::transactional::BatchOwner;
 use crate::forward::{ForwardTarget, Forwarder, LeaderHints, LeaderStream};
@@ -20,20 +19,16 @@ pub(super) struct LeaderStreams {
     forward: Forwarder,
     hints: LeaderHints,
     lanes: HashMap<BrokerId, (ForwardTarget, LeaderStream)>,
-    /// Remaining window for forwarded batches, in bytes.
-    free: Arc<Semaphore>,
-    bytes_max: usize,
+    window: ForwardWindow,
 }
 
 impl LeaderStreams {
-    /// Allows `bytes_max` bytes in flight, or one larger batch.
-    pub(super) fn new(forward: Forwarder, hints: LeaderHints, bytes_max: usize) -> Self {
+    pub(super) fn new(forward: Forwarder, hints: LeaderHints, window: ForwardWindow) -> Self {
         Self {
             forward,
             hints,
             lanes: HashMap::new(),
-            free: Arc::new(Semaphore::new(bytes_max)),
-            bytes_max,
+            window,
         }
     }
 
@@ -45,19 +40,16 @@ impl LeaderStreams {
         leader: ForwardTarget,
         request: v1::ProduceStreamRequest,
     ) {
-        let bytes = request.encoded_len().min(self.bytes_max);
-        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-        // Never closed.
-        let share = self.free.clone().acquire_many_owned(bytes).await.ok();
+        let share = self.window.take(request.encoded_len() as u64).await;
         let hints = self.hints.clone();
-        let lane = match self.lane(&leader) {
-            Ok(lane) => lane,
+        let (share, lane) = match share.and_then(|share| Ok((share, self.lane(&leader)?))) {
+            Ok(taken) => taken,
             Err(error) => {
                 return answer(session, ProduceSlotTag::Final(failed(asked, error))).await;
             }
         };
         if request.acks == i32::from(v1::Acks::None) {
-            return lane.send(&leader, request, None, share);
+            return lane.send(&leader, request, None, Some(share));
         }
         let slot = session
             .own_slot(ProduceSlotTag::Pending(asked.clone()))

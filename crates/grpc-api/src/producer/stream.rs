@@ -13,6 +13,7 @@ use super::answer::blank_result;
 use super::session::{ProduceResultReceiver, Submitter};
 use crate::access::GrpcCaller;
 use crate::broken_message::explained;
+use crate::decoded_memory::DecodedMemory;
 use crate::meters::OpenStream;
 use crate::stop::{DISCONNECT_GRACE, StopSignal, shutting_down};
 
@@ -24,15 +25,17 @@ pub(super) async fn read(
     requests: impl Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Unpin,
     submitter: Submitter,
     caller: GrpcCaller,
+    memory: DecodedMemory,
     stop: StopSignal,
 ) {
-    broker::deferring_wakes(pin!(read_each(requests, submitter, caller, stop))).await;
+    broker::deferring_wakes(pin!(read_each(requests, submitter, caller, memory, stop))).await;
 }
 
 async fn read_each(
     requests: impl Stream<Item = Result<v1::ProduceStreamRequest, Status>> + Unpin,
     mut submitter: Submitter,
     caller: GrpcCaller,
+    memory: DecodedMemory,
     mut stop: StopSignal,
 ) {
     let mut requests = requests.peekable();
@@ -56,6 +59,11 @@ async fn read_each(
             Ok(Some(request)) => request,
             Ok(None) => return submitter.finish().await,
             Err(status) => return submitter.end(explained(status)).await,
+        };
+        // The stream ends, so that no later batch overtakes the refused one.
+        let _held = match memory.hold_batches(request.batch.as_slice()) {
+            Ok(held) => held,
+            Err(error) => return submitter.end(error.into()).await,
         };
         let gone = submitter.abandoned();
         let submitted = {

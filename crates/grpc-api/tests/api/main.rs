@@ -5,6 +5,7 @@
 
 mod cluster;
 mod consume;
+mod decoded_memory;
 mod exchanges;
 mod monitor;
 mod monitor_groups;
