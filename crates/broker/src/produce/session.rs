@@ -34,6 +34,8 @@ pub struct ProduceSession<L = u64> {
     submitted: u64,
     /// Whether it may write to internal topics.
     pub(crate) is_of_service: bool,
+    /// Whether `producers_max` leaves its producers alone.
+    is_of_broker: bool,
     priority: SpacePriority,
     slots: Arc<ResultSlots<L>>,
     /// `slots`, as the sink for replication outcomes.
@@ -66,6 +68,7 @@ impl Broker {
             home: CoreAffinity::default(),
             submitted: 0,
             is_of_service: false,
+            is_of_broker: false,
             priority: SpacePriority::Producing,
             sink: slots.clone(),
             slots: slots.clone(),
@@ -85,6 +88,12 @@ impl<L: Send + 'static> ProduceSession<L> {
     /// Lets the following batches use disk space that is kept from producers.
     pub fn set_priority(&mut self, priority: SpacePriority) {
         self.priority = priority;
+    }
+
+    /// Admits the following batches' producers beyond `producers_max`. The broker's own are few, and clients that have used
+    /// up the limit must not stop queues and transforms.
+    pub fn set_of_broker(&mut self) {
+        self.is_of_broker = true;
     }
 
     /// Submits a batch as it came from the client. Its result, good or bad, comes out of [`ProduceResults`] with `tag`;
@@ -121,6 +130,7 @@ impl<L: Send + 'static> ProduceSession<L> {
             position: self.slots.begin(tag, acks, numbered).await,
             slots: &self.slots,
             partition: None,
+            is_of_broker: self.is_of_broker || self.is_of_service,
             is_over: false,
         };
         let client_id = self.client_id.as_str();
@@ -184,6 +194,7 @@ struct SubmissionGuard<'a, L> {
     position: SlotPosition,
     /// Set once the batch may be written.
     partition: Option<Arc<LocalPartition>>,
+    is_of_broker: bool,
     is_over: bool,
 }
 
@@ -225,8 +236,7 @@ impl<L> SubmissionGuard<'_, L> {
         }
         // Take the partition's share first, so that waiting for it holds no broker-wide memory.
         let admission = partition.group.admit(bytes).await.map_err(refused)?;
-        // The services' producers are few, and queues and the catalog must go on.
-        if !broker.is_internal(&topic.topic) {
+        if !self.is_of_broker {
             let admitted = partition.group.admit_producer(batch.header());
             admitted.map_err(ProduceBatchError::TooManyProducers)?;
         }

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker::ProduceBatchError;
-use broker_fixture::{Around, Node, batch, name, settings, start_among};
+use broker_fixture::{Around, Node, batch, name, partition, settings, start_among};
 use model::batch::{Batch, BatchBuilder, Codec, ProducerStamp};
-use model::{ProducerId, Timestamp};
+use model::{Acks, ProducerId, Timestamp};
 use replication::TooManyProducers;
 use segment_log::disk::{Disk, SimulatedDisk};
 
@@ -58,6 +58,19 @@ async fn only_a_producer_that_is_new_to_its_partition_is_refused_also_after_a_re
         assert!(node.produce(topic, of(1, 0)).await.unwrap().duplicate);
     }
     assert_eq!(node.produce("a", of(3, 0)).await.unwrap_err().error, FULL);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn the_brokers_own_producers_pass_the_limit() {
+    let node = full(SimulatedDisk::new(1).mount()).await;
+    let (mut session, mut results) = node.broker.produce_session();
+    session.set_of_broker();
+    let (topic, mut taken) = (name("a"), Vec::new());
+    let submitted = session.submit(&topic, partition(0), of(3, 0), Acks::Quorum, ());
+    submitted.await;
+    results.next_ready(&mut taken).await;
+    taken.remove(0).outcome.unwrap().unwrap();
     node.stop().await;
 }
 

@@ -14,7 +14,8 @@ const BUDGET_MIN: u64 = model::limits::BATCH_BYTES_LIMIT;
 /// Memory of an awake replica under light writes.
 const REPLICA_BYTES: u64 = 256 << 10;
 
-/// A partition's state of a producer takes up to 512 bytes, so all of them take up to a quarter of the memory.
+/// A partition's state of a producer takes up to 512 bytes, so all of them take up to a quarter of the memory. With
+/// transactions it takes up to 800, or two fifths.
 const MEMORY_PER_PRODUCER: u64 = 4 * 512;
 
 /// Threads besides the configured ones: main, file deletion and some disk readers.
