@@ -30,7 +30,7 @@ struct Unsent {
     request: Option<v1::ProduceStreamRequest>,
     answer: Option<ForwardCallback>,
     /// The window share of a batch that has no callback to hold it.
-    _share: Option<[ByteShare; 2]>,
+    _share: Option<[ByteShare; 3]>,
     target: ForwardTarget,
 }
 
@@ -82,7 +82,7 @@ impl LeaderStream {
         target: &ForwardTarget,
         request: v1::ProduceStreamRequest,
         answer: Option<ForwardCallback>,
-        share: Option<[ByteShare; 2]>,
+        share: Option<[ByteShare; 3]>,
     ) {
         // On a broken stream the batch is dropped, which reports the error.
         let _ = self.queue.send(Unsent {

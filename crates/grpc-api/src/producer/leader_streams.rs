@@ -20,6 +20,8 @@ pub(super) struct LeaderStreams {
     hints: LeaderHints,
     lanes: HashMap<BrokerId, (ForwardTarget, LeaderStream)>,
     window: ForwardWindow,
+    /// Why the window has refused a batch. No later one may overtake that.
+    pub(super) overload: Option<v1::Error>,
 }
 
 impl LeaderStreams {
@@ -29,6 +31,7 @@ impl LeaderStreams {
             hints,
             lanes: HashMap::new(),
             window,
+            overload: None,
         }
     }
 
@@ -40,7 +43,12 @@ impl LeaderStreams {
         leader: ForwardTarget,
         request: v1::ProduceStreamRequest,
     ) {
-        let share = self.window.take(request.encoded_len() as u64).await;
+        let bytes = request.encoded_len() as u64;
+        let share = match self.overload.clone() {
+            Some(error) => Err(error),
+            None => self.window.take(leader.broker, bytes).await,
+        };
+        self.overload = share.as_ref().err().cloned();
         let hints = self.hints.clone();
         let (share, lane) = match share.and_then(|share| Ok((share, self.lane(&leader)?))) {
             Ok(taken) => taken,

@@ -82,13 +82,17 @@ struct RoutedBatch {
 
 impl Submitter {
     /// Submits one batch; waits while there is no slot for it, or no memory. Fails, and queues no result, only if the
-    /// caller may do nothing any more. A transactional batch may be held until [`Submitter::flush`].
+    /// caller may do nothing any more, or an earlier batch has found no memory to be forwarded. A transactional batch may
+    /// be held until [`Submitter::flush`].
     pub(super) async fn submit(
         &mut self,
         position: usize,
         batch: v1::ProduceBatch,
         acks: Acks,
     ) -> Result<(), v1::Error> {
+        if let Some(overload) = self.passer.as_ref().and_then(|it| it.overload.clone()) {
+            return Err(overload);
+        }
         let asked = blank_result(position, &batch);
         let Prepared {
             topic,

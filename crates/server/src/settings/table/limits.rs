@@ -49,7 +49,7 @@ pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
     kind: Bytes::within(BrokerSettings::PRODUCE_BYTES),
     default: Default::Budget(BrokerSettings::BYTES_IN_FLIGHT_DEFAULT),
     help: "How much memory the batches of all producers together may hold; more wait. gRPC batches that are forwarded \
-           to other brokers may hold as much again, and are refused after waiting for 5 s.",
+           to other brokers may hold as much again, half of it for one broker, and are refused after waiting for 5 s.",
 };
 
 pub(crate) static OFFSETS_MEMORY_MAX: Setting<Bytes> = Setting {
