@@ -3,8 +3,7 @@
 //! RabbitMQ uses PCRE. What `regex` lacks, or would read in another way, is refused. Replicas store any text, so that
 //! they need not agree on that; a pattern that a broker cannot compile matches nothing there.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+mod cache;
 
 use regex::bytes::{Regex, RegexBuilder};
 use regex_syntax::ast::{self, AssertionKind, Ast, ClassSetItem, Flag, FlagsItemKind};
@@ -13,13 +12,6 @@ use crate::limits::PATTERN_BYTES_MAX;
 
 /// Bounds a compiled pattern.
 const COMPILED_BYTES_MAX: usize = 256 << 10;
-
-/// A cluster may have 80,000 patterns, and a compiled one takes from some KiB to over a MiB. Sessions remember their
-/// verdicts, so few are needed at a time.
-const CACHED_MAX: usize = 128;
-
-/// Recently used patterns by their text; `None` for one that does not compile. A full cache starts over.
-static COMPILED: Mutex<BTreeMap<String, Option<Arc<Regex>>>> = Mutex::new(BTreeMap::new());
 
 /// A pattern that may match anywhere in a name. An empty one matches nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,7 +25,7 @@ impl NamePattern {
     /// # Errors
     /// Why it is not supported.
     pub fn new(text: &str) -> Result<Self, String> {
-        compile(text).map(|_| Self::stored(text.to_owned()))
+        compile(text, COMPILED_BYTES_MAX).map(|_| Self::stored(text.to_owned()))
     }
 
     pub(crate) fn stored(text: String) -> Self {
@@ -50,27 +42,12 @@ impl NamePattern {
         match self.as_str() {
             "" => false,
             ".*" => true,
-            text => compiled(text).is_some_and(|regex| regex.is_match(name.as_bytes())),
+            text => cache::compiled(text).is_some_and(|regex| regex.is_match(name.as_bytes())),
         }
     }
 }
 
-/// Compiles outside the lock, so that a large pattern delays no other.
-fn compiled(text: &str) -> Option<Arc<Regex>> {
-    let lock = || COMPILED.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(known) = lock().get(text) {
-        return known.clone();
-    }
-    let regex = compile(text).ok().map(Arc::new);
-    let mut cache = lock();
-    if cache.len() >= CACHED_MAX {
-        cache.clear();
-    }
-    cache.insert(text.to_owned(), regex.clone());
-    regex
-}
-
-fn compile(text: &str) -> Result<Regex, String> {
+fn compile(text: &str, bytes_max: usize) -> Result<Regex, String> {
     if text.len() > PATTERN_BYTES_MAX {
         return Err(format!(
             "it has {} bytes, the limit is {PATTERN_BYTES_MAX}",
@@ -83,8 +60,8 @@ fn compile(text: &str) -> Result<Regex, String> {
     let mut builder = RegexBuilder::new(text);
     builder
         .unicode(false)
-        .size_limit(COMPILED_BYTES_MAX)
-        .dfa_size_limit(COMPILED_BYTES_MAX);
+        .size_limit(bytes_max)
+        .dfa_size_limit(bytes_max);
     // The lines before the last repeat the pattern.
     builder.build().map_err(|error| {
         error
@@ -164,24 +141,5 @@ fn check_flags(flags: &ast::Flags) -> Result<(), &'static str> {
     match flags.items.iter().any(differs) {
         true => Err("the flag u, R or x"),
         false => Ok(()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn of_many_used_patterns_few_stay_compiled_and_all_still_match() {
-        let pattern = |number| NamePattern::stored(format!("^app-{number}$"));
-        let patterns: Vec<_> = (0..3 * CACHED_MAX).map(pattern).collect();
-        let first = Arc::downgrade(&compiled("^app-0$").unwrap());
-        for _ in 0..2 {
-            for (number, pattern) in patterns.iter().enumerate() {
-                assert!(pattern.matches(&format!("app-{number}")) && !pattern.matches("app-"));
-            }
-        }
-        assert!(COMPILED.lock().unwrap().len() <= CACHED_MAX);
-        assert_eq!(first.strong_count(), 0);
     }
 }
