@@ -5,7 +5,7 @@ mod memory;
 use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
-use std::process::{ExitCode, abort, exit};
+use std::process::{ExitCode, exit};
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::thread;
@@ -17,7 +17,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 use serde::de::DeserializeOwned;
 
-use self::memory::MemoryBound;
+use self::memory::limit_heap;
 use crate::context::{JobContext, WorkerCaches};
 use crate::protocol::{SchemaQuestion, WorkerMessage, receive, send};
 use crate::{KnownSchema, SchemaDirectory, jobs};
@@ -45,10 +45,9 @@ pub(crate) fn preparation_time(record_time: Duration) -> Duration {
 pub fn serve(arguments: &[String]) -> ExitCode {
     let numbers: Vec<u64> = arguments.iter().map_while(|it| it.parse().ok()).collect();
     let served = match numbers[..] {
-        [memory, millis, nice] => {
-            let memory = MemoryBound::establish(memory);
-            limit(nice as i32).and_then(|()| run(Duration::from_millis(millis), memory))
-        }
+        [memory, millis, nice] => limit_heap(memory)
+            .and_then(|()| limit(nice as i32))
+            .and_then(|()| run(Duration::from_millis(millis))),
         _ => Err(io::Error::other("only a broker starts workers")),
     };
     match served {
@@ -89,11 +88,11 @@ fn limit(nice: i32) -> io::Result<()> {
     Ok(())
 }
 
-fn run(record_time: Duration, memory: MemoryBound) -> io::Result<()> {
+fn run(record_time: Duration) -> io::Result<()> {
     let broker = BrokerLink(io::stdin().as_fd().try_clone_to_owned()?.into());
     let watchdog = thread::Builder::new()
         .stack_size(64 << 10)
-        .spawn(move || watch(record_time, memory))?;
+        .spawn(move || watch(record_time))?;
     let mut caches = WorkerCaches::default();
     loop {
         let (job, history) = receive(&broker.0)?;
@@ -122,7 +121,7 @@ pub(crate) fn compiling<T>(compile: impl FnOnce() -> T) -> T {
 }
 
 /// Counts CPU time, so that a busy machine fails no record.
-fn watch(record_time: Duration, memory: MemoryBound) {
+fn watch(record_time: Duration) {
     let used = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
     let (mut watched, mut since) = (IDLE, Duration::ZERO);
     let (mut last, mut credit) = (Duration::ZERO, Duration::ZERO);
@@ -132,10 +131,6 @@ fn watch(record_time: Duration, memory: MemoryBound) {
             credit = preparation_time(record_time).min(credit + (now - last));
         }
         last = now;
-        if memory.is_exceeded() {
-            // A failed allocation ends a worker in the same way.
-            abort();
-        }
         match work & PREPARING {
             IDLE => thread::park(),
             _ if work != watched => (watched, since, credit) = (work, used(), Duration::ZERO),
