@@ -95,10 +95,11 @@ fn lost_queue_logs_and_a_lost_catalog_begin_again() {
     let add_schema = |cluster: &Cluster| {
         let line = "schema add numbers - --type avro";
         cluster.piped(line, b"\"int\"").ok();
+        cluster.json("schema show numbers")["id"].as_u64()
     };
     cluster.typed("queue create jobs").ok();
     cluster.typed("queue send jobs lost").ok();
-    add_schema(&cluster);
+    assert_eq!(add_schema(&cluster), Some(1));
     // The restart also raises the logs' terms above those of new logs.
     make_room_for_two_more(&mut cluster);
     cluster.restart(1);
@@ -121,5 +122,6 @@ fn lost_queue_logs_and_a_lost_catalog_begin_again() {
     cluster.typed_at(1, "queue send jobs new").ok();
     let received = cluster.typed_at(2, "queue receive jobs --wait 30s --ack");
     assert!(received.ok().text().contains("new"));
-    add_schema(&cluster);
+    // Records may still name the lost schema by its id.
+    assert_eq!(add_schema(&cluster), Some(1 << 23));
 }

@@ -32,6 +32,11 @@ impl ClusterState {
         self.brokers.values()
     }
 
+    /// How many disks have been replaced since the cluster was formed.
+    pub fn replaced_disk_count(&self) -> usize {
+        self.replaced_disks.len()
+    }
+
     /// The brokers that are not being decommissioned.
     pub(crate) fn staying_brokers(&self) -> impl Iterator<Item = &BrokerRecord> {
         self.brokers().filter(|broker| !broker.state.is_leaving())

@@ -26,6 +26,9 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const READ_BYTES: u64 = 1 << 20;
 /// Tombstones stay for a day. A broker that has read nothing for this long reads everything again.
 const ABSENCE_MAX: Duration = Duration::from_secs(3600);
+/// The ids of a catalog begin in one of these ranges, which together are the positive 32-bit integers.
+const ID_RANGES: usize = 256;
+const IDS_PER_RANGE: u32 = 1 << 23;
 
 /// Plans changes that apply together. It may be called several times.
 pub type CatalogPlanner<'a> =
@@ -37,6 +40,7 @@ pub struct Catalog {
     log: LogAddress,
     state: RwLock<CatalogState>,
     changed: watch::Sender<()>,
+    is_current: watch::Sender<bool>,
     /// Counts the reads that have begun.
     reads: AtomicU64,
     reader: Mutex<CatalogReader>,
@@ -49,6 +53,8 @@ struct CatalogReader {
     /// The last read that has reached the end.
     completed: u64,
     read_at: Option<Timestamp>,
+    /// How many disks had been replaced at the last read.
+    replaced_disks: usize,
     /// A new copy that is not complete yet.
     loading: Option<CatalogState>,
 }
@@ -60,6 +66,7 @@ impl Catalog {
             log: ServiceTopic::Catalog.into(),
             state: RwLock::default(),
             changed: watch::Sender::new(()),
+            is_current: watch::Sender::new(false),
             reads: AtomicU64::new(0),
             reader: Mutex::default(),
             writer: Mutex::default(),
@@ -74,6 +81,11 @@ impl Catalog {
     /// Changes whenever the copy does.
     pub fn watch(&self) -> watch::Receiver<()> {
         self.changed.subscribe()
+    }
+
+    /// Whether the copy follows the topic: false until it is loaded, and while the topic cannot be read.
+    pub fn watch_currency(&self) -> watch::Receiver<bool> {
+        self.is_current.subscribe()
     }
 
     /// Whether the cluster has ever had a schema or a transform, as far as this broker knows.
@@ -137,6 +149,13 @@ impl Catalog {
                 .ensure_service_topic(ServiceTopic::Catalog)
                 .await;
             created.map_err(|error| grpc_api::failure::change(&error))?;
+            if offset == Offset::ZERO
+                && let Some(id) = self.first_id()
+            {
+                self.append(&[CatalogChange::NextId(id)], offset, deadline)
+                    .await?;
+                continue;
+            }
             let mut doubt = UnknownOutcome(caller, Some(description));
             let appended = self.append(&changes, offset, deadline).await;
             if !appended
@@ -153,6 +172,14 @@ impl Catalog {
             }
         }
         Err(busy())
+    }
+
+    /// The id at which an empty catalog begins, if it may follow a lost one, whose ids records and clients still hold. Only
+    /// the replacement of a disk loses a catalog, so the number of those gives each catalog a range of its own.
+    fn first_id(&self) -> Option<u32> {
+        let replaced = self.broker.state(|state| state.replaced_disk_count());
+        let range = 1 + replaced.checked_sub(1)? % (ID_RANGES - 1);
+        Some(range as u32 * IDS_PER_RANGE)
     }
 
     /// False if another writer has taken the offset.
@@ -231,6 +258,8 @@ impl Catalog {
                 tracing::warn!(%error, "the catalog is not current, retrying");
             }
             was_readable = read.is_ok();
+            self.is_current
+                .send_if_modified(|it| std::mem::replace(it, was_readable) != was_readable);
             let end = self.state().end;
             if self.broker.wait_for_log(&self.log, end).await.is_err() {
                 sleep(RETRY_PAUSE).await;
@@ -248,6 +277,11 @@ impl Catalog {
         if !self.exists() {
             reader.completed = number;
             return Ok(());
+        }
+        // A new log may follow a replaced disk, and pass the end of this copy before the next read.
+        let replaced = self.broker.state(|state| state.replaced_disk_count());
+        if std::mem::replace(&mut reader.replaced_disks, replaced) != replaced {
+            reader.read_at = None;
         }
         if reader.read_at.is_none_or(|at| at.plus(ABSENCE_MAX) < now) {
             reader.loading = Some(CatalogState::default());

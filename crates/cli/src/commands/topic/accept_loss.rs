@@ -105,7 +105,7 @@ fn confirmed(topic: &str, at_stake: &[AcceptedLoss]) -> Result<bool, CliError> {
     if are_lost {
         eprintln!(
             "These partitions will begin again, empty, and any remaining replica of them is deleted. Queues keep their\n\
-             definitions. An empty catalog issues schema ids from the start, so first register the former ids again."
+             definitions. Records with a schema stay unreadable until it is imported with its former id."
         );
         return is_confirmed("Accept the loss?");
     }
