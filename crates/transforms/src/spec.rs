@@ -1,6 +1,7 @@
 //! Checks what a client says that a transform does.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use model::TopicName;
 use rpc::{InvalidField, Reason, v1};
@@ -23,7 +24,7 @@ pub(crate) struct TransformChoices {
 
 impl TransformChoices {
     pub(crate) fn of(spec: &v1::TransformSpec, output_schema_id: u32) -> TransformResult<Self> {
-        let invalid = |field, value: &str, expected| {
+        let unknown = |field, value: &str, expected| {
             InvalidField::new(field, format_args!("`{value:.50}`"), expected).into()
         };
         Ok(Self {
@@ -31,14 +32,14 @@ impl TransformChoices {
                 "" | "auto" => ValueInput::Auto,
                 "text" => ValueInput::Text,
                 "bytes" => ValueInput::Bytes,
-                other => return Err(invalid("input", other, "auto, text or bytes")),
+                other => return Err(unknown("input", other, "auto, text or bytes")),
             },
             output: match &*spec.output {
                 _ if output_subject(spec).is_some() => {
                     ValueOutput::Schema(output_schema_id, spec.output_message.clone())
                 }
                 other if !spec.output_message.is_empty() => {
-                    return Err(invalid(
+                    return Err(unknown(
                         "output",
                         other,
                         "subject:NAME, since a message is named",
@@ -47,19 +48,19 @@ impl TransformChoices {
                 "" | "same" => ValueOutput::Same,
                 "json" => ValueOutput::Json,
                 "text" => ValueOutput::Text,
-                other => return Err(invalid("output", other, "same, json, text or subject:NAME")),
+                other => return Err(unknown("output", other, "same, json, text or subject:NAME")),
             },
             tombstones: match &*spec.tombstones {
                 "" => None,
                 "pass" => Some(TombstoneRule::Pass),
                 "run" => Some(TombstoneRule::Run),
                 "drop" => Some(TombstoneRule::Drop),
-                other => return Err(invalid("tombstones", other, "pass, run or drop")),
+                other => return Err(unknown("tombstones", other, "pass, run or drop")),
             },
             keeps_errors: match &*spec.on_error {
                 "" | "topic" => true,
                 "pause" => false,
-                other => return Err(invalid("on_error", other, "topic or pause")),
+                other => return Err(unknown("on_error", other, "topic or pause")),
             },
         })
     }
@@ -73,7 +74,6 @@ pub(crate) fn check_request(
     spec: &v1::TransformSpec,
     request: &v1::PutTransformRequest,
 ) -> TransformResult<()> {
-    let count = spec.topics.len() + spec.queues.len();
     let (field, value, expected) = if TopicName::new(&spec.name).is_err()
         || spec.name.len() > NAME_BYTES_MAX
     {
@@ -81,14 +81,6 @@ pub(crate) fn check_request(
             "name",
             format!("`{:.50}`", spec.name),
             format!("1 to {NAME_BYTES_MAX} of a-z A-Z 0-9 . _ -"),
-        )
-    } else if !(1..=DESTINATIONS_MAX).contains(&count)
-        || BTreeSet::from_iter(spec.topics.iter().chain(&spec.queues)).len() < count
-    {
-        (
-            "topics",
-            format!("{count} names"),
-            format!("1 to {DESTINATIONS_MAX} topics and queues, all with different names"),
         )
     } else if spec.program.len() > PROGRAM_BYTES_MAX {
         (
@@ -125,15 +117,46 @@ pub(crate) fn check_request(
             "16 to 1,024 bytes".to_owned(),
         )
     } else if request.replaces_version > 0 && (request.lanes > 0 || request.start.is_some()) {
-        (
-            "replaces_version",
-            request.replaces_version.to_string(),
-            "0 with `lanes` or `start`; a reset moves a transform".to_owned(),
-        )
+        let message = "an update can change neither the lanes nor the start; move a transform with `strand transform reset`";
+        let version = request.replaces_version;
+        return Err(invalid("replaces_version", version, message));
     } else {
+        check_destinations(spec)?;
         return TransformChoices::of(spec, 0).map(drop);
     };
     Err(InvalidField::new(field, value, expected).into())
+}
+
+fn check_destinations(spec: &v1::TransformSpec) -> TransformResult<()> {
+    let count = spec.topics.len() + spec.queues.len();
+    let message = if count == 0 {
+        "a transform needs a destination; name a topic or a queue to write to".to_owned()
+    } else if count > DESTINATIONS_MAX {
+        format!(
+            "the transform has {count} destinations, the limit is {DESTINATIONS_MAX}; divide them among several transforms"
+        )
+    } else if let Some(name) = repeated(spec.topics.iter().chain(&spec.queues)) {
+        format!(
+            "two destinations are named `{name:.50}`; give each topic and queue once, under different names"
+        )
+    } else {
+        return Ok(());
+    };
+    Err(invalid("topics", count, message))
+}
+
+/// The first name that occurs a second time.
+pub(crate) fn repeated<'a>(names: impl IntoIterator<Item = &'a String>) -> Option<&'a String> {
+    let mut seen = BTreeSet::new();
+    names.into_iter().find(|name| !seen.insert(*name))
+}
+
+/// An invalid field whose fault needs a sentence of its own.
+pub(crate) fn invalid(field: &str, value: impl Display, message: impl Into<String>) -> v1::Error {
+    v1::Error {
+        message: message.into(),
+        ..InvalidField::new(field, value, "").into()
+    }
 }
 
 /// Checks the limit, and that no record can come back to its source. The error names no other transform.
@@ -172,4 +195,28 @@ pub(crate) fn check_among(
         ),
     };
     Err(v1::Error::new(Reason::TransformCycle, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn faulty_destinations_are_refused_in_plain_words() {
+        let many = (0..65).map(|number| number.to_string()).collect();
+        for (topics, words) in [
+            (Vec::new(), "needs a destination"),
+            (many, "65 destinations, the limit is 64"),
+            (vec!["a".to_owned(); 2], "two destinations are named `a`"),
+        ] {
+            let spec = v1::TransformSpec {
+                name: "t".into(),
+                topics,
+                ..Default::default()
+            };
+            let error = check_request(&spec, &Default::default()).unwrap_err();
+            assert!(error.message.contains(words), "{error}");
+            assert_eq!(error.known_reason(), Some(Reason::InvalidField));
+        }
+    }
 }
