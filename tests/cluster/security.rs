@@ -2,6 +2,7 @@
 
 mod closed;
 mod closing;
+mod errors;
 mod load;
 mod rotation;
 

@@ -1,8 +1,10 @@
 //! Who reads a transform's errors, how long they stay, and how they are counted.
 
+use kafka_wire::ErrorCode;
 use serde_json::json;
 use strandline_tests::harness::{
-    AmqpClient, Ballast, Broker, Plan, SecuredBroker, SmallFileSystem, eventually, is_root, skip,
+    AmqpClient, Ballast, Broker, Plan, SecuredBroker, SmallFileSystem, eventually, is_root, kafka,
+    skip,
 };
 
 use crate::stage::{RECORD_TIME, Stage, assert_refused, broker};
@@ -10,7 +12,7 @@ use crate::stage::{RECORD_TIME, Stage, assert_refused, broker};
 #[test]
 fn reading_errors_needs_read_on_the_source_also_after_the_transform() {
     let mut closed = SecuredBroker::with(&[RECORD_TIME]);
-    closed.add_user("analyst");
+    let password = closed.add_user("analyst");
     closed.admin("security allow analyst all topic public*");
     closed.admin("security allow analyst all topic /queues/*");
     closed.admin("security allow analyst all topic /transforms/public*");
@@ -34,6 +36,13 @@ fn reading_errors_needs_read_on_the_source_also_after_the_transform() {
     ] {
         refused(&closed, line);
     }
+    let fetch = |closed: &SecuredBroker| {
+        let mut connection = closed.tls().connect(closed.broker.kafka()).unwrap();
+        kafka::log_in(&mut connection, "analyst", &password).unwrap();
+        kafka::fetch_from(&mut connection, "public.errors").unwrap()
+    };
+    let not_allowed = i16::from(ErrorCode::TopicAuthorizationFailed);
+    assert_eq!(fetch(&closed), not_allowed);
     for line in [
         "update public --on-error pause --yes",
         "delete public --yes",
@@ -55,6 +64,7 @@ fn reading_errors_needs_read_on_the_source_also_after_the_transform() {
         closed.strand_as("analyst", read, b"").ok().text(),
         "4111 1111\n"
     );
+    assert_eq!(fetch(&closed), 0);
 }
 
 #[test]

@@ -66,9 +66,10 @@ pub(crate) fn configs() -> impl Iterator<Item = (String, String)> {
     marks().into_iter().chain([(RETENTION.into(), "-1".into())])
 }
 
-fn is_own(topic: &Topic) -> bool {
+/// Whether a transform has created this topic for its errors.
+pub(crate) fn is_own(topic: &Topic) -> bool {
     let has = |(name, value): &(String, String)| topic.overrides().get(name) == Some(value);
-    marks().iter().all(has)
+    topic.name().as_str().ends_with(".errors") && marks().iter().all(has)
 }
 
 /// Looks after the error topics that this broker leads.

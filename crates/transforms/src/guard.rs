@@ -1,25 +1,28 @@
 //! Tells the broker's authoriser the source of each error topic, whose readers need Read on that source too.
 //!
 //! A definition names its error topic while it writes to it. When that ends, the catalog keeps a [`FormerErrors`] until the
-//! topic is deleted.
+//! topic is deleted. A topic that has only the configs of an error topic has an unknown source: 0.3.0 has deleted its
+//! transform, or the catalog was lost. Its readers need Read on every topic.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker::{Broker, LogBound};
+use broker::{Broker, Caller, LogBound};
 use grpc_api::failure;
 use metadata::format::SAFE_DEFAULTS_SINCE;
-use model::access::Principal;
+use model::access::{Operation, Principal};
 use prost::Message;
 use registry::{CatalogChange, CatalogState};
 use rpc::{Reason, v1};
-use tokio::sync::watch;
+use tokio::time::sleep;
 
-use crate::definition::{InputTopic, StoredTransform};
+use crate::definition::{InputTopic, StoredTransform, check_topic};
 use crate::links::StoredLinks;
-use crate::{TransformResult, TransformService, unavailable};
+use crate::{TransformResult, TransformService, errors, unavailable};
 
 const METADATA_WAIT_MAX: Duration = Duration::from_secs(2);
+/// Keeps the creation of many topics from causing as many scans of them all.
+const SCAN_PAUSE: Duration = Duration::from_millis(100);
 
 /// An error topic that its transform has left.
 #[derive(Message)]
@@ -30,26 +33,51 @@ struct FormerErrors {
     topic: InputTopic,
 }
 
-/// Publishes the sources after each change of the catalog. Until the first time they are unknown.
-pub(crate) async fn publish(service: &TransformService, mut changes: watch::Receiver<()>) {
+/// Publishes the sources after each change of the catalog or the topics. While the copy of the catalog is not current, a
+/// transform may have taken any topic for its errors, so they are unknown.
+pub(crate) async fn publish(service: &TransformService) {
     let (broker, catalog) = (&service.broker, &service.registry.catalog);
+    let (mut changes, mut currency) = (catalog.watch(), catalog.watch_currency());
+    let mut applied = broker.watch_metadata();
     broker.registered().await;
-    if !catalog.exists() {
-        changes.mark_changed();
-    }
-    while changes.changed().await.is_ok() {
-        let sources = sources_in(&catalog.state());
-        broker.set_error_topics(Some(sources));
+    loop {
+        applied.mark_unchanged();
+        let is_current = *currency.borrow_and_update();
+        broker.set_error_topics(match catalog.exists() {
+            true => is_current.then(|| service.error_topics()),
+            false => Some(BTreeMap::new()),
+        });
+        let topics_changed = async {
+            sleep(SCAN_PAUSE).await;
+            applied.changed().await
+        };
+        tokio::select! {
+            biased;
+            Ok(()) = changes.changed() => {}
+            Ok(()) = currency.changed() => {}
+            Ok(()) = topics_changed => {}
+            else => return,
+        }
     }
 }
 
+/// Of two entries for one topic, the later in the chain is the newer.
 pub(crate) fn sources_in(state: &CatalogState) -> BTreeMap<String, String> {
     let present = StoredLinks::of_others(state, "").into_iter();
-    let present = present.filter(|it| it.written.contains(&it.errors.name));
-    former(state)
-        .map(|it| (it.topic.name, it.source))
-        .chain(present.map(|it| (it.errors.name, it.source.name)))
+    let (keeping, mut pausing): (Vec<_>, Vec<_>) =
+        present.partition(|it| it.written.contains(&it.errors.name));
+    pausing.retain(|it| began_empty(&it.errors));
+    let entry = |it: StoredLinks| (it.errors.name, it.source.name);
+    (pausing.into_iter().map(entry))
+        .chain(former(state).map(|it| (it.topic.name, it.source)))
+        .chain(keeping.into_iter().map(entry))
         .collect()
+}
+
+/// Whether an error topic was empty when its transform was created. If that transform pauses at errors now, 0.3.0 may have
+/// made it so without a trace, and the topic holds its earlier errors.
+fn began_empty(errors: &InputTopic) -> bool {
+    !errors.id.is_empty() && errors.starts == [0]
 }
 
 fn former(state: &CatalogState) -> impl Iterator<Item = FormerErrors> {
@@ -64,13 +92,29 @@ impl StoredTransform {
 }
 
 impl TransformService {
+    /// Every error topic, with its source if that is stored.
+    fn error_topics(&self) -> BTreeMap<String, Option<String>> {
+        let mut all: BTreeMap<_, _> = self.broker.state(|state| {
+            let own = state.topics().filter(|it| errors::is_own(it));
+            own.map(|it| (it.name().to_string(), None)).collect()
+        });
+        let known = sources_in(&self.registry.catalog.state()).into_iter();
+        all.extend(known.map(|(topic, source)| (topic, Some(source))));
+        all
+    }
+
     /// The change that keeps the error topic guarded once this definition is gone, if one is needed.
     pub(crate) async fn lasting_guard(
         &self,
         old: &StoredTransform,
     ) -> TransformResult<Option<CatalogChange>> {
-        let topic = self.input_topic(&old.errors.name).ok();
-        let Some(topic) = topic.filter(|_| old.keeps_errors()) else {
+        let catalog = &self.registry.catalog;
+        let is_stored = catalog.state().error_topics.contains_key(&old.errors.name);
+        let is_its = |topic: &InputTopic| {
+            old.keeps_errors()
+                || (!is_stored && began_empty(&old.errors) && topic.id == old.errors.id)
+        };
+        let Some(topic) = self.input_topic(&old.errors.name).ok().filter(is_its) else {
             return Ok(None);
         };
         let broker = &self.broker;
@@ -106,6 +150,22 @@ impl TransformService {
             )),
             _ => Ok(()),
         }
+    }
+
+    /// Checks that the caller may read the errors of an unknown source, which this definition would declare its own.
+    pub(crate) async fn check_unknown_errors(
+        &self,
+        caller: &Caller,
+        new: &StoredTransform,
+    ) -> TransformResult<()> {
+        let name = &new.errors.name;
+        if new.keeps_errors()
+            && self.error_topics().get(name) == Some(&None)
+            && has_records(&self.broker, &self.input_topic(name)?).await?
+        {
+            check_topic(caller, Operation::Read, name)?;
+        }
+        Ok(())
     }
 
     /// Removes the entries whose topics were deleted.

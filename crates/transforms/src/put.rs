@@ -1,7 +1,5 @@
 //! Creates a transform or replaces its definition.
 
-use std::collections::BTreeSet;
-
 use broker::{Caller, ChangeError, CreateTopic, LogBound, MetadataRefusal};
 use bytes::Bytes;
 use grpc_api::access::{GrpcCaller, denied};
@@ -11,12 +9,12 @@ use model::access::Operation;
 use model::{ServiceTopic, TopicName};
 use queue_service::{FieldTable, QueueDeclaration, QueueRights};
 use registry::CatalogState;
-use rpc::{InvalidField, Reason, v1};
+use rpc::{Reason, v1};
 
 use crate::control::bound_of;
 use crate::definition::{InputTopic, StoredTransform, TransformOwner, check_topic, resource_name};
 use crate::route::{RouteTarget, TransformRoute, queue_path};
-use crate::spec::{check_among, check_request, output_subject};
+use crate::spec::{check_among, check_request, invalid, output_subject, repeated};
 use crate::{TransformResult, TransformService, errors};
 
 const LANES_DEFAULT_MAX: u32 = 8;
@@ -46,13 +44,11 @@ impl TransformService {
             .filter_map(RouteTarget::topic_name)
             .map(ToString::to_string)
             .collect();
-        if BTreeSet::from_iter(&transform.written).len() < transform.written.len() {
-            return Err(InvalidField::new(
-                "topics",
-                "the same topic twice",
-                "different ones, also behind queues, and not the error topic",
-            )
-            .into());
+        if let Some(topic) = repeated(&transform.written) {
+            let message = format!(
+                "it would write to topic `{topic}` twice, counting its error topic and the topics behind queues; choose other destinations"
+            );
+            return Err(invalid("topics", topic, message));
         }
         check_among(StoredTransform::all(&catalog.state())?, &transform)?;
         self.check_dead_letters(&transform)?;
@@ -60,6 +56,7 @@ impl TransformService {
         // Otherwise the errors are its own.
         if !before.keeps_errors() {
             self.check_former_errors(&transform).await?;
+            self.check_unknown_errors(caller, &transform).await?;
         }
         self.run_job(&transform, &route, caller, Vec::new(), true)
             .await?;
@@ -84,9 +81,9 @@ impl TransformService {
             self.find_starts(&mut transform.errors, LogBound::End)
                 .await?;
         }
-        let guard = match transform.keeps_errors() {
-            true => None,
-            false => self.lasting_guard(&before).await?,
+        let guard = match before.keeps_errors() && !transform.keeps_errors() {
+            true => self.lasting_guard(&before).await?,
+            false => None,
         };
         let description = format!(
             "put version {} of the transform `{}`",
@@ -135,8 +132,8 @@ impl TransformService {
                 old
             }
             Some(_) => {
-                let expected = "the same; create a new transform for another source";
-                return Err(InvalidField::new("source", "another one", expected).into());
+                let message = "the source of a transform cannot be changed; create a new transform for another source";
+                return Err(invalid("source", &spec.source, message));
             }
             None => {
                 let source = self.source_of(caller, &spec)?;

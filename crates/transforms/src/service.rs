@@ -51,8 +51,7 @@ impl TransformService {
         }));
         starting.add_peer_calls(STATUS_CALLS, service.status.clone());
         service.broker.set_error_topics(None);
-        let changes = service.registry.catalog.watch();
-        starting.add_task(Box::pin(supervisor::run(service.clone(), changes)));
+        starting.add_task(Box::pin(supervisor::run(service.clone())));
         service
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::definition::StoredTransform;
@@ -15,8 +15,7 @@ use crate::{TransformResult, TransformService, errors, guard, lane, unavailable}
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-/// `changes` has watched the catalog since before it was loaded.
-pub(crate) async fn run(service: Arc<TransformService>, changes: watch::Receiver<()>) {
+pub(crate) async fn run(service: Arc<TransformService>) {
     let sweeping = async {
         // Nothing runs before the catalog's first use.
         let _ = service.registry.catalog.watch().changed().await;
@@ -30,7 +29,7 @@ pub(crate) async fn run(service: Arc<TransformService>, changes: watch::Receiver
     tokio::select! {
         biased;
         () = service.broker.wait_for_shutdown() => {}
-        () = guard::publish(&service, changes) => {}
+        () = guard::publish(&service) => {}
         () = supervise(&service) => {}
         () = errors::tend(&service) => {}
         () = sweeping => {}

@@ -3,6 +3,7 @@
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 
+use kafka_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use kafka_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use kafka_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use kafka_wire::messages::sasl_authenticate::SaslAuthenticateRequest;
@@ -67,6 +68,22 @@ pub fn log_in(stream: &mut (impl Read + Write), user: &str, secret: &str) -> io:
 pub fn produce_over(stream: &mut (impl Read + Write), topic: &str) -> io::Result<i16> {
     let answer = ask_over(stream, &produce(topic, b"record"), 9)?;
     Ok(answer.responses[0].partition_responses[0].error_code)
+}
+
+/// Reads the first partition from its beginning over an open connection, and returns the error code.
+pub fn fetch_from(stream: &mut (impl Read + Write), topic: &str) -> io::Result<i16> {
+    let request = FetchRequest {
+        topics: vec![FetchTopic {
+            topic: topic.to_owned(),
+            partitions: vec![FetchPartition {
+                partition_max_bytes: 1 << 20,
+                ..FetchPartition::default()
+            }],
+            ..FetchTopic::default()
+        }],
+        ..FetchRequest::default()
+    };
+    Ok(ask_over(stream, &request, 12)?.responses[0].partitions[0].error_code)
 }
 
 /// Writes one record to the first partition.

@@ -80,6 +80,7 @@ impl AccessDenied {
             };
             let denials = match question.kind {
                 AccessQuestionKind::Pattern => " (no deny rule may overlap a pattern)",
+                AccessQuestionKind::AnySource => " (no deny rule may cover any topic)",
                 _ => "",
             };
             format!(
@@ -112,6 +113,24 @@ impl AccessDenied {
             message: error.to_string(),
             is_unauthenticated: *error != LoginError::NotJoined,
             is_temporary: *error == LoginError::NotJoined,
+        });
+        Self { facts }
+    }
+
+    /// The refusal while this broker cannot tell whether a topic holds the errors of a transform.
+    pub(super) fn by_unread_catalog(principal: &Principal, question: AccessQuestion<'_>) -> Self {
+        let resource = resource_of(question);
+        let facts = Arc::new(DenialFacts {
+            principal: principal.clone(),
+            operation: question.right().0,
+            message: format!(
+                "{resource} may hold the errors of a transform, and this broker's catalog of transforms is not current; \
+                 try again in a moment"
+            ),
+            resource,
+            remedy: String::new(),
+            is_unauthenticated: false,
+            is_temporary: true,
         });
         Self { facts }
     }
@@ -170,6 +189,9 @@ fn resource_of(question: AccessQuestion<'_>) -> String {
     let name = printable(question.name, NAME_BYTES_MAX);
     match (question.kind, question.right().1.kind) {
         (AccessQuestionKind::Pattern, _) => format!("every topic that can match `{name}`"),
+        (AccessQuestionKind::AnySource, _) => {
+            format!("every topic, any of which may be the source of `{name}`")
+        }
         (AccessQuestionKind::Vhost(_), _) => format!("in vhost `{name}`"),
         (AccessQuestionKind::Metrics, _) => "the metrics".to_owned(),
         (_, ResourceType::Cluster) => Resource::CLUSTER.to_string(),
@@ -183,8 +205,8 @@ fn resource_of(question: AccessQuestion<'_>) -> String {
 fn remedy(rights: ClientRights<'_>, question: AccessQuestion<'_>) -> Option<String> {
     let ClientRights { state, user, host } = rights;
     let (operation, resource) = question.right();
-    if let AccessQuestionKind::Vhost(_) = question.kind {
-        // Only the operator knows the patterns.
+    if let AccessQuestionKind::Vhost(_) | AccessQuestionKind::AnySource = question.kind {
+        // Only the operator knows the patterns, or the source.
         return None;
     }
     let (pattern, name) = if question.kind == AccessQuestionKind::Pattern {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::access::{Operation, ResourceType};
+use model::access::{Operation, Resource, ResourceType};
 use parking_lot::RwLock;
 
 use super::question::{AccessQuestion, AccessQuestionKind};
@@ -11,8 +11,11 @@ use crate::Broker;
 /// The end of every error topic's name.
 const SUFFIX: &str = ".errors";
 
+/// The source of an error topic. Where that is `None`, any topic may be the source, so readers need Read on all.
+pub(super) type ErrorTopicSource = Option<String>;
+
 /// The source of each error topic, by name.
-pub(super) struct ErrorTopicSources(RwLock<Option<BTreeMap<String, String>>>);
+pub(super) struct ErrorTopicSources(RwLock<Option<BTreeMap<String, ErrorTopicSource>>>);
 
 impl Default for ErrorTopicSources {
     /// A broker without transforms has no error topics.
@@ -22,40 +25,61 @@ impl Default for ErrorTopicSources {
 }
 
 impl ErrorTopicSources {
-    /// The further topics that a request needs Read on; `None` while that is unknown. A source may be an error topic too.
-    pub(super) fn of(&self, question: AccessQuestion<'_>) -> Option<Vec<String>> {
-        let reading = AccessQuestionKind::Operation(Operation::Read, ResourceType::Topic);
+    /// The sources that a request needs Read on; `None` while they are unknown. A source may be an error topic too.
+    pub(super) fn of(&self, question: AccessQuestion<'_>) -> Option<Vec<ErrorTopicSource>> {
+        let is = |operation| {
+            question.kind == AccessQuestionKind::Operation(operation, ResourceType::Topic)
+        };
         let (mut topic, mut sources) = (question.name, Vec::new());
+        let is_guarded = is(Operation::Read) || is(Operation::AlterConfigs);
         // A name that begins with a slash stands for something else, such as a queue.
-        if question.kind != reading || !topic.ends_with(SUFFIX) || topic.starts_with('/') {
+        if !is_guarded || !topic.ends_with(SUFFIX) || topic.starts_with('/') {
             return Some(sources);
         }
         let known = self.0.read();
         let known = known.as_ref()?;
+        if is(Operation::AlterConfigs) {
+            // Only its configs mark an error topic without a source, so changing them would end the guard.
+            sources.extend(known.get(topic).filter(|it| it.is_none()).cloned());
+            return Some(sources);
+        }
         while let Some(source) = known.get(topic).filter(|it| !sources.contains(*it)) {
             sources.push(source.clone());
-            topic = source;
+            let Some(next) = source else { break };
+            topic = next;
         }
         Some(sources)
     }
 }
 
+impl<'a> AccessQuestion<'a> {
+    /// The right on a source that this request about an error topic needs.
+    pub(super) fn on_source(self, source: Option<&'a str>) -> Self {
+        match source {
+            Some(topic) => Self::of(Operation::Read, Resource::topic(topic)),
+            None => Self {
+                kind: AccessQuestionKind::AnySource,
+                ..self
+            },
+        }
+    }
+}
+
 impl Broker {
-    /// Sets the source of each error topic. While that is `None`, a closed cluster asks the readers of all topics that are
-    /// named like one to try again.
-    pub fn set_error_topics(&self, sources: Option<BTreeMap<String, String>>) {
+    /// Sets the source of each error topic, or `None` for a topic whose source is not stored. While `sources` itself is
+    /// `None`, a closed cluster asks the readers of all topics that are named like one to try again, unless they may read
+    /// every topic.
+    pub fn set_error_topics(&self, sources: Option<BTreeMap<String, Option<String>>>) {
         *self.security.error_topics.0.write() = sources;
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use model::access::Resource;
-
     use super::*;
 
     #[test]
-    fn only_reading_an_error_topic_needs_its_sources_to_be_known() {
+    fn only_reading_an_error_topic_needs_its_sources() {
         let sources = ErrorTopicSources(RwLock::new(None));
         let of = |operation, name| sources.of(AccessQuestion::of(operation, Resource::topic(name)));
         assert_eq!(of(Operation::Read, "a.errors"), None);
@@ -63,12 +87,24 @@ mod tests {
         for other in ["a", "/queues/a.errors"] {
             assert_eq!(of(Operation::Read, other), Some(vec![]));
         }
-        // Deleted transforms can leave a cycle.
-        let pairs = [("a.errors", "b.errors"), ("b.errors", "a.errors")];
-        *sources.0.write() = Some(pairs.map(|(a, b)| (a.to_owned(), b.to_owned())).into());
+        let named = |name: &str| Some(name.to_owned());
+        let pairs = [
+            // Deleted transforms can leave a cycle.
+            ("a.errors", named("b.errors")),
+            ("b.errors", named("a.errors")),
+            ("c.errors", named("d.errors")),
+            ("d.errors", None),
+        ];
+        *sources.0.write() = Some(pairs.map(|(name, of)| (name.to_owned(), of)).into());
         assert_eq!(
             of(Operation::Read, "a.errors").unwrap(),
-            ["b.errors", "a.errors"]
+            [named("b.errors"), named("a.errors")]
         );
+        assert_eq!(
+            of(Operation::Read, "c.errors").unwrap(),
+            [named("d.errors"), None]
+        );
+        assert_eq!(of(Operation::AlterConfigs, "c.errors"), Some(vec![]));
+        assert_eq!(of(Operation::AlterConfigs, "d.errors"), Some(vec![None]));
     }
 }

@@ -9,7 +9,8 @@ use model::access::{
     ResourceType, RuleFilter, UserName,
 };
 
-use super::question::AccessQuestion;
+use super::error_topics::ErrorTopicSource;
+use super::question::{AccessQuestion, ClientRights};
 use crate::Broker;
 
 impl Broker {
@@ -80,7 +81,10 @@ impl Broker {
     ) -> Option<AccessRule> {
         let host = host.map(|host| host.to_canonical());
         let source = self.unreadable_source(user, host, operation, resource);
-        let resource = source.as_deref().map_or(resource, Resource::topic);
+        let resource = match &source {
+            Some(source) => Resource::topic(source.as_deref()?),
+            None => resource,
+        };
         self.security.applied.read(|view| {
             let decide = |resource| view.state.decide(user, host, operation, resource);
             let (own, of_cluster) = (decide(resource), decide(Resource::CLUSTER));
@@ -110,7 +114,9 @@ impl Broker {
         resource: Resource<'_>,
     ) -> bool {
         let source = self.unreadable_source(user, host, operation, resource);
-        let resource = source.as_deref().map_or(resource, Resource::topic);
+        if source.is_some() {
+            return false;
+        }
         let is_of_metrics =
             (operation, resource) == (Operation::Describe, Resource::topic(METRICS_RESOURCE));
         let resource = if is_of_metrics {
@@ -132,15 +138,14 @@ impl Broker {
         host: Option<IpAddr>,
         operation: Operation,
         resource: Resource<'_>,
-    ) -> Option<String> {
+    ) -> Option<ErrorTopicSource> {
         let question = AccessQuestion::of(operation, resource);
         let sources = self.security.error_topics.of(question)?;
         self.security.applied.read(|view| {
-            let decide = |name: &str| {
-                view.state
-                    .decide(user, host, operation, Resource::topic(name))
-            };
-            sources.into_iter().find(|it| !decide(it).is_allowed())
+            let state = &view.state;
+            let rights = ClientRights { state, user, host };
+            let mut sources = sources.into_iter();
+            sources.find(|it| !rights.allow(question.on_source(it.as_deref())))
         })
     }
 

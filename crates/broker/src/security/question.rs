@@ -27,6 +27,8 @@ pub(super) enum AccessQuestionKind {
     IdempotentWrite,
     /// Describe on every topic that the regular expression can match.
     Pattern,
+    /// Read on every topic, since any may be the source of this error topic.
+    AnySource,
     /// Describe on the cluster or on [`METRICS_RESOURCE`].
     Metrics,
     /// Describe on the cluster in order to see its users, which the tag `monitoring` does not allow.
@@ -67,6 +69,7 @@ impl<'a> AccessQuestion<'a> {
             | AccessQuestionKind::OnAny(operation, kind) => (operation, Resource { kind, name }),
             AccessQuestionKind::BindQueue => (Operation::Write, Resource::topic(name)),
             AccessQuestionKind::Vhost(operation) => (operation, Resource::topic(name)),
+            AccessQuestionKind::AnySource => (Operation::Read, Resource::topic(name)),
             AccessQuestionKind::CreateTopic => (Operation::Create, Resource::topic(name)),
             AccessQuestionKind::IdempotentWrite => (Operation::IdempotentWrite, Resource::CLUSTER),
             AccessQuestionKind::Pattern | AccessQuestionKind::Metrics => {
@@ -118,6 +121,9 @@ impl<'a> ClientRights<'a> {
                 };
                 self.account().is_none_or(is_permitted)
                     || state.allows_on_any(user, host, Operation::Describe, ResourceType::Topic)
+            }
+            AccessQuestionKind::AnySource => {
+                state.allows_prefix(user, host, operation, resource.kind, "")
             }
             AccessQuestionKind::Pattern => self.hidden_prefix(question.name).is_none(),
             AccessQuestionKind::Metrics => match state.decide(user, host, operation, resource) {

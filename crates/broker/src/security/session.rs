@@ -150,9 +150,12 @@ impl ClientSession {
     }
 
     fn may_read_sources(&self, question: AccessQuestion<'_>, checks_expiry: bool) -> bool {
-        let may_read = |source: &String| self.may_alone(reading(source), checks_expiry);
-        let sources = self.security.error_topics.of(question);
-        sources.is_some_and(|all| all.iter().all(may_read))
+        let may_read =
+            |source: Option<&str>| self.may_alone(question.on_source(source), checks_expiry);
+        match self.security.error_topics.of(question) {
+            Some(sources) => sources.iter().all(|it| may_read(it.as_deref())),
+            None => may_read(None),
+        }
     }
 
     /// The verdict of the rules on this resource, whatever it is derived from.
@@ -186,12 +189,12 @@ impl ClientSession {
         }
         let mut is_reported = self.check_alone(question, api, checks_expiry)?;
         let sources = self.security.error_topics.of(question);
-        if sources.is_none() && self.stamp().is_closed() {
-            let error = LoginError::NotJoined;
-            return Err(AccessDenied::by_session(&self.principal, question, &error));
+        if sources.is_none() && !self.may(question.on_source(None), checks_expiry) {
+            return Err(AccessDenied::by_unread_catalog(&self.principal, question));
         }
         for source in sources.iter().flatten() {
-            is_reported |= self.check_alone(reading(source), api, checks_expiry)?;
+            let reading = question.on_source(source.as_deref());
+            is_reported |= self.check_alone(reading, api, checks_expiry)?;
         }
         Ok(is_reported)
     }
@@ -401,8 +404,4 @@ impl ClientSession {
             Some(buckets.of((user, client_id), key, quota, Instant::now()))
         })
     }
-}
-
-fn reading(topic: &str) -> AccessQuestion<'_> {
-    AccessQuestion::of(Operation::Read, Resource::topic(topic))
 }
