@@ -256,6 +256,20 @@ async fn trim(service: &QueueService, log: &LogAddress, to: Offset, since: &mut 
     }
 }
 
+impl QueueService {
+    /// Whether a queue's dead letters wait for a route. Transforms of 0.3.0 created their lists without arguments, as AMQP
+    /// clients do, so only the intake marks such a list.
+    pub(crate) fn keeps_unroutable_letters(&self, queue: &QueueDefinition) -> bool {
+        let intake = ServiceTopic::Intake(queue.number.0).id();
+        let may_be_of_transform = queue.declared.arguments.is_empty()
+            && self.broker.state(|state| state.topic(intake).is_some());
+        self.topology(|known| match may_be_of_transform {
+            true => known.chosen_keeping_of_letters(queue).unwrap_or(true),
+            false => known.keeps_unroutable_letters(queue),
+        })
+    }
+}
+
 /// Whether committed records have yet to reach a list.
 pub(crate) async fn has_records(
     service: &Arc<QueueService>,

@@ -29,6 +29,7 @@ mod rights;
 mod settle;
 mod status;
 mod stream;
+mod stream_limits;
 mod subscription;
 mod take;
 mod transaction;

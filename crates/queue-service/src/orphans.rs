@@ -9,7 +9,7 @@ use queues::QueueNumber;
 use tokio::time::{Instant, timeout};
 use topology::ConnectionOwner;
 
-use crate::QueueService;
+use crate::{QueueService, stream_limits};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -68,6 +68,9 @@ async fn sweep(service: &Arc<QueueService>) {
                 tracing::debug!(%error, "orphaned queues not deleted, retrying");
                 break;
             }
+        }
+        if leads && let Err(error) = stream_limits::raise_defaults(service).await {
+            tracing::debug!(%error, "the size limit of a stream is not raised, retrying");
         }
         let orphaned = service.connections.orphaned.notified();
         let _ = timeout(SWEEP_INTERVAL, orphaned).await;

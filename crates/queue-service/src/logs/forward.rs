@@ -282,7 +282,7 @@ impl DeadLetterForwarder<'_> {
         doubted: &mut BTreeSet<QueueNumber>,
     ) -> Vec<LetterOutcome> {
         let service = &self.led.served.service;
-        let keeps_unroutable = service.topology(|it| it.keeps_unroutable_letters(queue));
+        let keeps_unroutable = service.keeps_unroutable_letters(queue);
         let (mut copies, mut sent_to) = (Vec::new(), BTreeSet::new());
         let mut outcomes = vec![Ok(None); letters.len()];
         let until = Instant::now() + CONFIRM_WAIT_MAX;

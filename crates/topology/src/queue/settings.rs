@@ -113,11 +113,14 @@ impl Topology {
     /// Whether a queue's dead letters wait for a route rather than being dropped. Unless a strategy is chosen, they do
     /// if the queue was declared with Strandline's defaults. With AMQP's they are dropped, as in RabbitMQ.
     pub fn keeps_unroutable_letters(&self, queue: &QueueDefinition) -> bool {
+        self.chosen_keeping_of_letters(queue)
+            .unwrap_or_else(|| queue.declared_arguments().get(DEFAULTS).is_some())
+    }
+
+    /// Whether the strategy that an argument or a policy has chosen keeps dead letters without a route.
+    pub fn chosen_keeping_of_letters(&self, queue: &QueueDefinition) -> Option<bool> {
         let values = ArgumentsAndPolicy::of(&queue.declared, self.policy_of(queue));
-        match values.text("x-dead-letter-strategy") {
-            Some(strategy) => &*strategy == "at-least-once",
-            None => queue.declared_arguments().get(DEFAULTS).is_some(),
-        }
+        Some(&*values.text("x-dead-letter-strategy")? == "at-least-once")
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::group::GROUP_NAME_BYTES_MAX;
+use model::name::KAFKA_INTERNAL_TOPICS;
 use model::{Offset, PartitionIndex, Timestamp, TopicId, TopicName};
 use serde::{Deserialize, Serialize};
 
@@ -21,9 +22,6 @@ const DERIVED_STEM_BYTES_MAX: usize = 200;
 /// The bounds of a topic's `segment.bytes`.
 const SEGMENT_BYTES_MIN: i64 = 64 << 10;
 const SEGMENT_BYTES_MAX: i64 = i32::MAX as i64;
-
-/// A stream takes as much as a list: a message of 16 MiB, with its properties and the batch's overhead.
-const STREAM_BATCH_BYTES_MAX: i64 = 18 << 20;
 
 /// The storage that a declaration asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,6 +87,11 @@ pub enum QueueStorage {
     },
 }
 
+impl QueueStorage {
+    /// A stream takes as much as a list: a message of 16 MiB, with its properties and the batch's overhead.
+    pub const STREAM_BATCH_BYTES_MAX: i64 = 18 << 20;
+}
+
 impl WantedStorage {
     pub(crate) fn is_met_by(&self, storage: &QueueStorage) -> bool {
         match (self, storage) {
@@ -105,7 +108,10 @@ impl WantedStorage {
 impl QueueDeclaration {
     /// Validates the name, the flags and all known arguments, and says what storage they ask for.
     pub fn wanted_storage(&self) -> Result<WantedStorage, TopologyError> {
-        self.storage_with(|path| usable_topic(&path.name).or_else(|_| derived_topic(path)))
+        self.storage_with(|path| match usable_topic(&path.name) {
+            Ok(topic) if !KAFKA_INTERNAL_TOPICS.contains(&topic.as_str()) => Ok(topic),
+            _ => derived_topic(path),
+        })
     }
 
     /// The same for the stored form, in which a stream's own topic has the stream's name or is named by an argument.
@@ -197,7 +203,10 @@ impl QueueDeclaration {
         let segment = number("x-stream-max-segment-size-bytes");
         let segment = segment.map(|bytes| bytes.clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX));
         let configs = [
-            ("max.message.bytes", Some(STREAM_BATCH_BYTES_MAX)),
+            (
+                "max.message.bytes",
+                Some(QueueStorage::STREAM_BATCH_BYTES_MAX),
+            ),
             ("retention.ms", Some(retention)),
             ("retention.bytes", number("x-max-length-bytes")),
             ("segment.bytes", segment),

@@ -72,12 +72,12 @@ async fn keeps_refused(service: &QueueService, copy: Publication) -> bool {
     let keeps = match queue.settings.dead_letters {
         DeadLetterPolicy::Discard => false,
         DeadLetterPolicy::Keep => true,
-        DeadLetterPolicy::Forward => service.topology(|it| {
-            it.keeps_unroutable_letters(queue)
-                || it
-                    .route_dead(queue, &record, DeathReason::Overflow, now)
+        DeadLetterPolicy::Forward => {
+            service.keeps_unroutable_letters(queue)
+                || service
+                    .topology(|it| it.route_dead(queue, &record, DeathReason::Overflow, now))
                     .is_ok()
-        }),
+        }
     };
     // The log may have had newer settings, which only a current topology shows.
     let revision = || service.topology(|it| Some(it.queue_by_number(queue.number)?.revision));

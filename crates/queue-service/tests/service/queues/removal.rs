@@ -54,6 +54,16 @@ async fn a_stream_adopts_only_a_topic_that_a_stream_has_created() {
 }
 
 #[tokio::test]
+async fn a_stream_with_an_internal_name_of_kafka_gets_a_derived_topic() {
+    let node = start(SimulatedDisk::new(1).mount()).await;
+    let kind = [("x-queue-type", "stream".into())];
+    let stream = TestQueue::declare(&node.queues, "__consumer_offsets", &kind).await;
+    let topic = stream.queue.own_topic().unwrap();
+    assert!(topic.as_str().starts_with("consumer_offsets-"), "{topic}");
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn an_unused_queue_with_dead_letters_is_deleted_once_their_target_is_removed() {
     let node = start(SimulatedDisk::new(1).mount()).await;
     let queues = &node.queues;

@@ -1,0 +1,36 @@
+//! Lets the streams of earlier releases take messages as large as new streams do.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use broker::ChangeError;
+use topology::QueueStorage;
+
+use crate::QueueService;
+
+const CONFIG: &str = "max.message.bytes";
+
+/// The sweep that calls this has other work, which must not wait long.
+const TOPICS_AT_ONCE: usize = 16;
+
+/// Raises the limit of some streams' own topics that have the default. A limit that a user has set stays.
+pub(crate) async fn raise_defaults(service: &QueueService) -> Result<(), ChangeError> {
+    let own: Vec<_> = service.topology(|known| {
+        let streams = known.topic_queues().filter(|it| it.own_topic().is_some());
+        streams.filter_map(|it| Some(it.topic()?.1)).collect()
+    });
+    let broker = &service.broker;
+    let limited: Vec<_> = broker.state(|state| {
+        let topics = own.into_iter().filter_map(|id| state.topic(id));
+        let limited = topics.filter(|it| !it.overrides().contains_key(CONFIG));
+        let names = limited.map(|it| it.name().clone());
+        names.take(TOPICS_AT_ONCE).collect()
+    });
+    for topic in limited {
+        let limit = QueueStorage::STREAM_BATCH_BYTES_MAX.to_string();
+        let set = BTreeMap::from([(CONFIG.to_owned(), limit)]);
+        broker
+            .update_topic(&topic, set, BTreeSet::new(), false)
+            .await?;
+    }
+    Ok(())
+}
