@@ -2,6 +2,7 @@
 
 mod catalog;
 mod data;
+mod defaults;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;

@@ -19,12 +19,15 @@ const DELETE: QueueOperation = QueueOperation::Delete {
 };
 
 /// Which messages keep a queue from being empty, and count as deleted with it.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum CountedMessages {
     /// The ready and delayed ones, as in RabbitMQ.
     Waiting,
     /// Also the held ones and the dead letters.
     All,
+    /// The same, for AMQP. Its clients rely on the deletion, so while the metadata format cannot be raised, the others are
+    /// counted only before the closing step.
+    AllWherePossible,
 }
 
 impl QueueService {
@@ -39,11 +42,11 @@ impl QueueService {
     ) -> Result<u64, QueueError> {
         let keeps_letters = match queue.settings.dead_letters {
             DeadLetterPolicy::Keep => true,
-            DeadLetterPolicy::Forward => self.topology(|it| it.keeps_unroutable_letters(queue)),
+            DeadLetterPolicy::Forward => self.keeps_unroutable_letters(queue),
             DeadLetterPolicy::Discard => false,
         };
         let counted = match if_empty && keeps_letters {
-            true => CountedMessages::All,
+            true => CountedMessages::AllWherePossible,
             false => CountedMessages::Waiting,
         };
         self.delete_counting(counted, queue, if_unused, if_empty)
@@ -51,6 +54,7 @@ impl QueueService {
     }
 
     /// Like [`Self::delete_queue`], but held messages and dead letters always count, for `if_empty` and in the result.
+    /// For a list, `if_empty` needs metadata format 15.
     #[boxed]
     pub async fn delete_queue_counting_all(
         self: &Arc<Self>,
@@ -117,7 +121,7 @@ impl QueueService {
         let counts = self.queue_status(queue).await?.total;
         let others = match counted {
             CountedMessages::Waiting => 0,
-            CountedMessages::All => counts.held + counts.dead,
+            _ => counts.held + counts.dead,
         };
         let messages = counts.ready + counts.delayed + others;
         if if_unused && counts.consumers > 0 {
@@ -126,15 +130,13 @@ impl QueueService {
         if if_empty && messages > 0 {
             return Err(match counted {
                 CountedMessages::Waiting => refused(queue, OperationRefusal::NotEmpty),
-                CountedMessages::All => not_drained(queue, &counts),
+                _ => not_drained(queue, &counts),
             });
         }
         if !(if_unused || if_empty) || queue.topic().is_some() {
             return Ok(messages);
         }
-        // A deletion is no reason to raise the format. Below it, only the count above sees held and dead messages.
-        let can_drain = self.broker.metadata_version() >= SAFE_DEFAULTS_SINCE;
-        let close = match if_empty && counted == CountedMessages::All && can_drain {
+        let close = match if_empty && self.can_close_drained(counted).await? {
             true => QueueOperation::DeleteIfDrained { if_unused },
             false => QueueOperation::Delete {
                 if_unused,
@@ -142,6 +144,19 @@ impl QueueService {
             },
         };
         Ok(self.operate_everywhere(queue, close).await? + others)
+    }
+
+    /// Whether the closing step checks held and dead messages too. If not, it destroys one that has arrived since the count.
+    async fn can_close_drained(&self, counted: CountedMessages) -> Result<bool, QueueError> {
+        let raise = || self.broker.require_format(SAFE_DEFAULTS_SINCE);
+        match counted {
+            CountedMessages::Waiting => Ok(false),
+            CountedMessages::AllWherePossible => Ok(raise().await.is_ok()),
+            CountedMessages::All => {
+                raise().await.map_err(QueueError::FormatNotRaised)?;
+                Ok(true)
+            }
+        }
     }
 
     /// Drops the messages that are not held, and returns their number. A window's records stay in their topic.

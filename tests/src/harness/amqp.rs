@@ -106,6 +106,18 @@ impl AmqpClient {
         call!(self, CHANNEL, declare, AmqpMethod::QueueDeclareOk { .. });
     }
 
+    /// Deletes a queue, which must be empty.
+    #[track_caller]
+    pub fn delete_if_empty(&mut self, queue: &str) {
+        let delete = AmqpMethod::QueueDelete {
+            queue: queue.into(),
+            if_unused: false,
+            if_empty: true,
+            no_wait: false,
+        };
+        call!(self, CHANNEL, delete, AmqpMethod::QueueDeleteOk { .. });
+    }
+
     /// Publishes to a queue, and waits for all confirms.
     #[track_caller]
     pub fn publish(&mut self, queue: &str, bodies: &[String]) {
