@@ -21,6 +21,7 @@ use crate::{At, PartitionError};
 pub use accept_loss::LossAcceptance;
 pub use create::{BROKERS_WAIT_MAX, TopicPlanner};
 pub(crate) use placing::PendingPlacements;
+pub use update::ConfigListEdit;
 
 /// A request to create a topic.
 #[allow(missing_docs)]

@@ -34,6 +34,7 @@ impl ClusterState {
             Command::CreateTopic(command) => self.create_topic(command),
             Command::DeleteTopic(topic) => self.delete_topic(*topic),
             Command::UpdateTopicConfigs(command) => self.update_topic_configs(command),
+            Command::EditTopicConfigs(command) => self.edit_topic_configs(command),
             Command::AddPartitions(command) => self.add_partitions(command),
             Command::AllocateProducerIds(command) => self.allocate_producer_ids(*command),
             Command::ReassignPartitions(command) => self.reassign_partitions(command),

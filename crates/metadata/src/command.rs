@@ -54,6 +54,8 @@ pub enum Command {
     PaceQueues,
     /// Keeps out, for good, the brokers that do not read this version, which is 12 or later.
     RaiseFormat(RaisedFormat),
+    /// As [`Command::UpdateTopicConfigs`], unless the topic's configs have changed since the proposer read them.
+    EditTopicConfigs(EditTopicConfigs),
 }
 
 /// A version of the metadata's format.
@@ -130,6 +132,15 @@ pub struct UpdateTopicConfigs {
     pub set: BTreeMap<String, String>,
     /// Configs to return to their defaults.
     pub remove: BTreeSet<String>,
+}
+
+/// See [`Command::EditTopicConfigs`]. A retry finds the configs changed, and changes nothing.
+#[allow(missing_docs)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EditTopicConfigs {
+    /// The topic's overrides, from which the proposer has computed `update`.
+    pub expected: BTreeMap<String, String>,
+    pub update: UpdateTopicConfigs,
 }
 
 /// See [`Command::AddPartitions`]. Idempotent unless the topic changed in between.

@@ -125,6 +125,7 @@ impl Command {
                 RABBITMQ_SINCE
             }
             Self::FormClosedCluster(_) | Self::ChangeAccess(_) => ACCESS_SINCE,
+            Self::EditTopicConfigs(_) => SAFE_DEFAULTS_SINCE,
             Self::EnableQueues(_) => QUEUES_SINCE,
             Self::PaceQueues => PACED_QUEUES_SINCE,
             Self::RaiseFormat(version) if version.0 > TRANSACTIONS_SINCE => version.0,
@@ -198,6 +199,7 @@ impl ClusterState {
 /// Encodes the result of a command for its proposer.
 pub fn encode_answer(answer: &Result<CommandReply, MetadataRefusal>) -> Bytes {
     let version = match answer {
+        Ok(CommandReply::ConfigsDiffer) => SAFE_DEFAULTS_SINCE,
         Ok(CommandReply::FormatRaised) => TRANSACTIONS_SINCE,
         Ok(CommandReply::QueuesPaced) => PACED_QUEUES_SINCE,
         Ok(CommandReply::BrokerConfigsUpdated) => BROKER_CONFIGS_SINCE,

@@ -42,6 +42,8 @@ pub enum CommandReply {
     ConfigsUpdated {
         topic: TopicId,
     },
+    /// The topic's configs are not those that the command expects, so it has changed nothing.
+    ConfigsDiffer,
     PartitionsAdded {
         topic: TopicId,
         total: u32,

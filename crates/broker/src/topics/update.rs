@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use boxed::boxed;
-use metadata::command::UpdateTopicConfigs;
+use metadata::command::{EditTopicConfigs, UpdateTopicConfigs};
 use metadata::config::{ConfigError, in_stored_form, within_replicas};
-use metadata::{ClusterState, Command, MetadataRefusal, TopicConfigDescription};
+use metadata::{
+    ClusterState, Command, CommandReply, MetadataRefusal, Topic, TopicConfigDescription,
+};
 use model::TopicName;
 
 use super::TopicDetails;
@@ -24,34 +26,105 @@ impl Broker {
         remove: BTreeSet<String>,
         validate_only: bool,
     ) -> Result<TopicDetails, ChangeError> {
-        let topic = self.state(|state| state.require_topic(name).cloned())?;
-        let id = topic.id();
-        if model::ServiceTopic::of(id).is_some() {
-            return Err(MetadataRefusal::InternalTopic { name: name.clone() }.into());
+        self.edit_topic(name, set, remove, &BTreeMap::new(), validate_only)
+            .await
+    }
+
+    /// Like [`Broker::update_topic`], and also edits the list configs in `lists`. No concurrent change of them is lost.
+    #[boxed]
+    pub async fn edit_topic(
+        &self,
+        name: &TopicName,
+        set: BTreeMap<String, String>,
+        remove: BTreeSet<String>,
+        lists: &BTreeMap<String, ConfigListEdit>,
+        validate_only: bool,
+    ) -> Result<TopicDetails, ChangeError> {
+        // A round fails only because another change has succeeded.
+        loop {
+            if !lists.is_empty() {
+                self.refresh_metadata().await;
+            }
+            let topic = self.state(|state| state.require_topic(name).cloned())?;
+            let (before, mut set) = (topic.describe_configs(), set.clone());
+            for (config, edit) in lists {
+                let known = before.iter().find(|known| known.name == config);
+                let list = edit.applied_to(known.map_or("", |known| &known.value));
+                set.insert(config.clone(), list);
+            }
+            let update = self.checked_update(&topic, set, remove.clone())?;
+            let command = match lists.is_empty() {
+                true => Command::UpdateTopicConfigs(update),
+                false => Command::EditTopicConfigs(EditTopicConfigs {
+                    expected: topic.overrides().clone(),
+                    update,
+                }),
+            };
+            if validate_only {
+                let mut trial: ClusterState = self.state(ClusterState::clone);
+                if trial.apply(&command)?.answer == CommandReply::ConfigsDiffer {
+                    continue;
+                }
+                let changed = trial.require_topic(name)?;
+                return Ok(TopicDetails {
+                    configs: changed.describe_configs(),
+                    ..self.topic(name)?
+                });
+            }
+            if self.change(command).await? == CommandReply::ConfigsDiffer {
+                continue;
+            }
+            self.caught_up().await;
+            let changed = self.topic(name)?;
+            warn_of_configs(&changed, &before);
+            return Ok(changed);
         }
-        if self.is_internal(&topic) {
-            check_no_retention(&set).map_err(MetadataRefusal::from)?;
+    }
+
+    /// Makes the checks that replicas leave to the proposer, and brings the values into their stored form.
+    fn checked_update(
+        &self,
+        topic: &Topic,
+        set: BTreeMap<String, String>,
+        remove: BTreeSet<String>,
+    ) -> Result<UpdateTopicConfigs, MetadataRefusal> {
+        if model::ServiceTopic::of(topic.id()).is_some() {
+            let name = topic.name().clone();
+            return Err(MetadataRefusal::InternalTopic { name });
         }
-        let set = in_stored_form(set).map_err(MetadataRefusal::from)?;
-        let command = Command::UpdateTopicConfigs(UpdateTopicConfigs {
-            topic: id,
-            set: within_replicas(set, topic.replication_factor()),
+        if self.is_internal(topic) {
+            check_no_retention(&set)?;
+        }
+        Ok(UpdateTopicConfigs {
+            topic: topic.id(),
+            set: within_replicas(in_stored_form(set)?, topic.replication_factor()),
             remove,
-        });
-        if validate_only {
-            let mut trial: ClusterState = self.state(ClusterState::clone);
-            trial.apply(&command)?;
-            let changed = trial.require_topic(name)?;
-            return Ok(TopicDetails {
-                configs: changed.describe_configs(),
-                ..self.topic(name)?
-            });
+        })
+    }
+}
+
+/// A change of a list config, with its words separated by commas.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConfigListEdit {
+    /// Puts the words at the end.
+    Append(String),
+    /// Takes the words out.
+    Subtract(String),
+}
+
+impl ConfigListEdit {
+    fn applied_to(&self, list: &str) -> String {
+        fn split(text: &str) -> Vec<&str> {
+            let words = text.split(',').map(str::trim);
+            words.filter(|word| !word.is_empty()).collect()
         }
-        self.change(command).await?;
-        self.caught_up().await;
-        let changed = self.topic(name)?;
-        warn_of_configs(&changed, &topic.describe_configs());
-        Ok(changed)
+        let (Self::Append(words) | Self::Subtract(words)) = self;
+        let (mut list, named) = (split(list), split(words));
+        list.retain(|word| !named.contains(word));
+        if matches!(self, Self::Append(_)) {
+            list.extend(named);
+        }
+        list.join(",")
     }
 }
 

@@ -1,12 +1,23 @@
 //! Sets configs of a topic and returns others to their defaults.
 
-use crate::command::UpdateTopicConfigs;
+use crate::command::{EditTopicConfigs, UpdateTopicConfigs};
 use crate::config::{TopicConfig, clipped, require_row};
 use crate::outcome::{CommandOutcome, CommandReply, Effect};
 use crate::refusal::MetadataRefusal;
 use crate::state::ClusterState;
 
 impl ClusterState {
+    pub(super) fn edit_topic_configs(
+        &mut self,
+        command: &EditTopicConfigs,
+    ) -> Result<CommandOutcome, MetadataRefusal> {
+        self.formed()?;
+        match self.require_topic_id(command.update.topic)?.overrides() == &command.expected {
+            true => self.update_topic_configs(&command.update),
+            false => Ok(CommandOutcome::unchanged(CommandReply::ConfigsDiffer)),
+        }
+    }
+
     pub(super) fn update_topic_configs(
         &mut self,
         command: &UpdateTopicConfigs,

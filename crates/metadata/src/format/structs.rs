@@ -16,9 +16,9 @@ use crate::access::{AmqpAccount, AmqpUserChange, TokenRecord, UserChange, VhostP
 use crate::broker::BrokerRecord;
 use crate::command::{
     AcceptLoss, AcceptedDoubt, AddPartitions, AllocateProducerIds, CompleteMoves, CompletedMove,
-    ConfirmRemoved, CreateTopicCommand, DrainBroker, EnableQueues, EndedDoubt, FormCluster,
-    NoteDoubts, PartitionReassignment, RaisedFormat, ReassignPartitions, RegisterBroker,
-    ReportedDoubt, TopicIdPartition, UpdateBrokerConfigs, UpdateTopicConfigs,
+    ConfirmRemoved, CreateTopicCommand, DrainBroker, EditTopicConfigs, EnableQueues, EndedDoubt,
+    FormCluster, NoteDoubts, PartitionReassignment, RaisedFormat, ReassignPartitions,
+    RegisterBroker, ReportedDoubt, TopicIdPartition, UpdateBrokerConfigs, UpdateTopicConfigs,
 };
 use crate::doubt::Doubt;
 use crate::limits::ClusterLimits;
@@ -52,6 +52,7 @@ records! {
     FormCluster { cluster, initial_brokers, limits }
     CreateTopicCommand { id, name, replication_factor, partitions, configs }
     UpdateTopicConfigs { topic, set, remove }
+    EditTopicConfigs { expected, update }
     UpdateBrokerConfigs { broker, set, remove }
     AddPartitions { topic, first, partitions }
     AllocateProducerIds { broker, count }

@@ -62,7 +62,7 @@ variants! { Command
         6 UpdateTopicConfigs, 7 AddPartitions, 8 AllocateProducerIds, 9 ReassignPartitions,
         10 CompleteMoves, 11 ConfirmRemoved, 12 DrainBroker, 13 UndrainBroker, 14 DecommissionBroker,
         15 NoteDoubts, 16 AcceptLoss, 17 UpdateBrokerConfigs, 18 FormClosedCluster, 19 ChangeAccess,
-        20 EnableQueues, 22 RaiseFormat
+        20 EnableQueues, 22 RaiseFormat, 23 EditTopicConfigs
     }
     with {
         21 PaceQueues {}
@@ -90,6 +90,7 @@ variants! { CommandReply
         16 AccessChanged { added, removed }
         17 QueuesPaced {}
         18 FormatRaised {}
+        19 ConfigsDiffer {}
     }
 }
 

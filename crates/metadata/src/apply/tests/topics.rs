@@ -192,3 +192,24 @@ fn bad_config_changes_are_refused() {
         MetadataRefusal::UnknownTopicId { id: topic_id(9) }
     );
 }
+
+#[test]
+fn an_edit_of_configs_that_have_changed_meanwhile_changes_nothing() {
+    let mut state = cluster_of(1);
+    create(&mut state, 1, "a", 1).unwrap();
+    let edit = |value: &str| {
+        let command = Command::EditTopicConfigs(crate::command::EditTopicConfigs {
+            expected: BTreeMap::new(),
+            update: UpdateTopicConfigs {
+                topic: topic_id(1),
+                set: [("cleanup.policy".to_owned(), value.to_owned())].into(),
+                remove: [].into(),
+            },
+        });
+        Command::decode(&command.encode().unwrap()).unwrap()
+    };
+    assert_eq!(state.apply(&edit("compact")).unwrap().effects.len(), 1);
+    assert_eq!(state.least_version(), crate::format::SAFE_DEFAULTS_SINCE);
+    let answer = repeated(&mut state, &edit("delete"));
+    assert_eq!(answer, CommandReply::ConfigsDiffer);
+}
