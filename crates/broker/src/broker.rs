@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster_gossip::ClusterGossip;
-use crate::coordinators::CoordinatorShards;
+use crate::coordinators::{CoordinatorShards, NoticedDeletions};
 use crate::fetch::FetchBudget;
 use crate::gossip::ClusterSpace;
 use crate::meters::BrokerMeters;
@@ -46,6 +46,7 @@ pub struct Broker {
     pub(crate) auto_creation: tokio::sync::Mutex<()>,
     pub(crate) placing: PendingPlacements,
     pub(crate) coordinators: CoordinatorShards,
+    pub(crate) deletions: Arc<NoticedDeletions>,
     pub(crate) markers_due: tokio::sync::Notify,
     /// Set when the start begins.
     pub(crate) services: OnceLock<RegisteredServices>,

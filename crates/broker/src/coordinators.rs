@@ -4,6 +4,7 @@
 mod api;
 mod coordinator;
 mod machine;
+mod missed;
 mod positions;
 mod transactions;
 
@@ -20,6 +21,7 @@ use tokio::sync::mpsc;
 use crate::{Broker, StartingBroker, StateGroupFounding, StateGroupId, StateGroupSlot};
 use machine::CoordinatorMachine;
 
+pub(crate) use missed::NoticedDeletions;
 pub use positions::CoordinatedGroups;
 pub use transactions::NextTransactions;
 
@@ -110,8 +112,9 @@ fn coordinator_number(group: &GroupName) -> usize {
     partition_for_key(group.as_str().as_bytes(), count).get() as usize
 }
 
-/// Registers the coordinators' state groups.
+/// Registers the coordinators' state groups and peer calls.
 pub(crate) fn register(starting: &mut StartingBroker) {
+    missed::register(starting);
     let broker = starting.broker().clone();
     for (number, coordinator) in broker.coordinators.iter().enumerate() {
         starting.add_state_group(&coordinator.slot, Box::pin(run(broker.clone(), number)));

@@ -79,9 +79,9 @@ pub use fetch::{
 };
 pub use groups::{
     COMMIT_METADATA_BYTES_MAX, ClassicHeartbeat, CommitOffsets, CommitPosition, CommittedOffset,
-    Committer, DeleteOffsets, FetchOffsets, GroupDetails, GroupHeartbeat, GroupOverview,
-    GroupPositions, GroupProtocol, GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup, JoinGroup,
-    JoinProtocol, JoinedGeneration, LeaveGroup, MemberAssignment, MemberDescription,
+    Committer, DeleteOffsets, DeletedOffsets, FetchOffsets, GroupDetails, GroupHeartbeat,
+    GroupOverview, GroupPositions, GroupProtocol, GroupState, HEARTBEAT_INTERVAL, JoinClassicGroup,
+    JoinGroup, JoinProtocol, JoinedGeneration, LeaveGroup, MemberAssignment, MemberDescription,
     MemberSettings, NamedPartition, NewOffset, OffsetAndMetadata, PatternError, RequestProgress,
     SESSION_TIMEOUT, ServerAssignor, ShareHeartbeat, SyncClassicGroup, TopicSubscription,
 };
@@ -108,6 +108,6 @@ pub use stats::{
 };
 pub use throttles::Throttle;
 pub use topics::{
-    BROKERS_WAIT_MAX, CreateTopic, DoubtDetails, LossAcceptance, PartitionDetails, TopicCreation,
-    TopicDetails, TopicListing, TopicLookup, TopicPlanner,
+    BROKERS_WAIT_MAX, ConfigListEdit, CreateTopic, DoubtDetails, LossAcceptance, PartitionDetails,
+    TopicCreation, TopicDetails, TopicListing, TopicLookup, TopicPlanner,
 };

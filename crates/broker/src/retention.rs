@@ -84,7 +84,10 @@ impl Broker {
                 .await;
         }
         tracing::info!(topic = %partition.topic, partition = %partition.partition, from = %status.log_start, to = %log_start, "retention deletes records");
-        self.move_log_start(partition, log_start).await
+        let log_start = self.move_log_start(partition, log_start).await?;
+        self.announce_log_start(topic, partition.partition, log_start)
+            .await;
+        Ok(log_start)
     }
 
     /// Proposes the log start that is in force, where that makes replicas forget producers.

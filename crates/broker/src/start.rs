@@ -73,6 +73,7 @@ impl StartingBroker {
             auto_creation: tokio::sync::Mutex::default(),
             placing: PendingPlacements::default(),
             coordinators: CoordinatorShards::default(),
+            deletions: Arc::default(),
             markers_due: tokio::sync::Notify::new(),
             services: OnceLock::new(),
             meters: Arc::new(BrokerMeters::new()),

@@ -64,7 +64,7 @@ pub use partition_id::PartitionId;
 pub use pending_offsets::{
     CommitPendingOffsets, EndPendingOffsets, FetchStableOffsets, PENDING_COMMIT_TIME_MAX,
 };
-pub use positions::{CommitPosition, GroupPositions};
+pub use positions::{CommitPosition, DeletedOffsets, GroupPositions};
 pub use request::{CoordinatorRequest, DecisionContext};
 pub use round::NamedPartition;
 pub use sessions::{HEARTBEAT_INTERVAL, MemberSessions, SESSION_TIMEOUT, TICK};

@@ -39,9 +39,28 @@ pub struct CommitPosition {
     pub partition: PartitionIndex,
     pub committed: Option<Offset>,
     pub owner: Option<MemberId>,
+    /// What the group's recent commits have found deleted. The broker adds it: it is not replicated.
+    pub deleted: Option<DeletedOffsets>,
+}
+
+/// Offsets of a partition that were deleted before a group had committed past them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DeletedOffsets {
+    /// The first of them.
+    pub first: Offset,
+    /// The offset after the last of them.
+    pub end: Offset,
+    /// How many there are. The group may have read others between `first` and `end`.
+    pub count: u64,
 }
 
 impl GroupsMachine {
+    /// A group's committed offset in a partition.
+    pub fn committed_offset(&self, group: &GroupName, partition: &PartitionId) -> Option<Offset> {
+        let kept = self.groups().groups.get(group)?;
+        Some(kept.offsets.get(partition)?.offset)
+    }
+
     /// Appends the groups from `from` on, up to a bounded number of entries. Returns the last name if more may follow.
     pub fn read_positions(
         &self,
@@ -98,6 +117,7 @@ fn positions(name: &GroupName, kept: &StoredGroup, cluster: &ClusterState) -> Gr
                 partition: key.partition,
                 committed,
                 owner: owner.cloned(),
+                deleted: None,
             })
         });
     let partitions: Vec<_> = named.collect();

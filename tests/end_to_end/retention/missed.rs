@@ -30,3 +30,21 @@ fn a_group_that_misses_records_is_told_so_and_has_a_finding_and_a_metric() {
         .ok();
     assert!(!begun.stderr.contains("skipped"), "{begun}");
 }
+
+#[test]
+fn a_group_that_jumps_ahead_and_commits_before_the_next_sample_has_the_finding_too() {
+    let broker = Broker::start();
+    broker.typed("topic create t --partitions 1").ok();
+    broker.piped("produce t", b"0\n1\n2\n3\n4\n5\n").ok();
+    for line in [
+        "consume t -g slow --from-beginning --max 2",
+        "topic delete-records t --partition 0 --before 5",
+        "consume t -g slow --until-end",
+    ] {
+        broker.typed(line).ok();
+    }
+    eventually("the finding", || {
+        let health = broker.typed("cluster health").text();
+        health.contains("has missed 3 records").then_some(())
+    });
+}

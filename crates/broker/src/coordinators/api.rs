@@ -98,6 +98,7 @@ impl Broker {
         &self,
         request: CommitOffsets,
     ) -> Result<Vec<Result<(), CommitError>>, GroupError> {
+        self.note_missed(&request);
         self.call_coordinator(request).await
     }
 

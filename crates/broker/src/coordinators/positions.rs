@@ -21,7 +21,7 @@ pub struct CoordinatedGroups {
 
 impl Broker {
     /// The positions of the groups that this broker coordinates. Each group is consistent in itself, but they are read
-    /// at slightly different times.
+    /// at slightly different times. What commits have found deleted is returned once.
     #[boxed]
     pub async fn group_positions(&self) -> CoordinatedGroups {
         let here = Some(self.settings.identity.broker);
@@ -46,9 +46,11 @@ impl Broker {
             }
         }
         groups.sort_by(|left, right| left.listing.group.cmp(&right.listing.group));
-        CoordinatedGroups {
+        let mut found = CoordinatedGroups {
             groups,
             is_complete,
-        }
+        };
+        self.hand_over_missed(&mut found);
+        found
     }
 }

@@ -72,6 +72,7 @@ impl Broker {
         &self,
         request: CommitPendingOffsets,
     ) -> Result<Option<Vec<Result<(), CommitError>>>, GroupError> {
+        self.note_missed(&request.commit);
         self.call_coordinator(request).await
     }
 

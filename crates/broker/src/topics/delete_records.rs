@@ -57,6 +57,8 @@ impl Broker {
             self.roll(&located.partition).await;
         }
         let log_start = self.move_log_start(&located.partition, to).await?;
+        self.announce_log_start(located.topic_id(), partition, log_start)
+            .await;
         self.await_followers_with_rack(&located.partition).await;
         Ok(log_start)
     }

@@ -29,7 +29,7 @@ pub(super) type PartitionOfId = (TopicId, PartitionIndex);
 #[derive(Debug, Default)]
 pub(super) struct LeaderOffsets {
     pub(super) ends: HashMap<PartitionOfId, i64>,
-    /// Those of local replicas, and of other partitions from the second sample in which a group lags there.
+    /// Those that this broker knows, and of other partitions from the second sample in which a group lags there.
     pub(super) log_starts: HashMap<PartitionOfId, i64>,
     /// The first record from each wanted offset that is below its end; `None` if there is none.
     pub(super) firsts: HashMap<(PartitionOfId, i64), Option<UnreadRecord>>,
@@ -190,7 +190,7 @@ impl LeaderOffsets {
     }
 }
 
-/// The log starts of the groups' partitions that have a replica here. It reads only memory, so it also serves idle groups.
+/// The log starts of the groups' partitions, as far as this broker knows them. It reads only memory, so it also serves idle groups.
 pub(super) fn local_log_starts(
     broker: &Broker,
     groups: &[GroupPositions],
@@ -202,10 +202,10 @@ pub(super) fn local_log_starts(
     {
         let (id, _) = next_read(position);
         if !starts.contains_key(&id)
-            && let Ok(local) = broker.find_partition(&position.topic, position.partition)
-            && local.topic_id() == position.topic_id
+            && let Some(start) =
+                broker.known_log_start(&position.topic, position.topic_id, position.partition)
         {
-            starts.insert(id, wire_offset(local.partition.group.ends().log_start));
+            starts.insert(id, wire_offset(start));
         }
     }
     starts

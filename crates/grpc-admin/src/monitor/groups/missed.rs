@@ -1,13 +1,13 @@
 //! Counts the records that were deleted before a group had committed past them. Pure: the time is an argument.
 //!
-//! It compares committed offsets with log starts, so it serves every client. A member that reads on and commits between the
-//! deletion and the next sample goes unnoticed.
+//! It compares committed offsets with log starts, so it serves every client. The coordinator compares them at each commit
+//! too, which shows a member that jumps ahead between two samples.
 
 use std::collections::BTreeMap;
 
 use broker::CommitPosition;
 use model::TopicName;
-use rpc::v1;
+use rpc::{v1, wire_offset};
 
 use super::lookup::{LeaderOffsets, PartitionOfId, next_read};
 
@@ -43,18 +43,15 @@ impl MissedWatch {
         let earlier = std::mem::take(&mut self.floors);
         for position in positions.iter().filter(|it| it.committed.is_some()) {
             let (id, committed) = next_read(position);
-            let mut floor = committed.max(earlier.get(&id).copied().unwrap_or(0));
+            let mut floor = earlier.get(&id).copied().unwrap_or(0);
+            if let Some(deleted) = position.deleted {
+                let known = (floor - wire_offset(deleted.first)).max(0);
+                self.add_loss(position, deleted.count.cast_signed() - known, now_ms);
+                floor = floor.max(wire_offset(deleted.end));
+            }
+            floor = floor.max(committed);
             if let Some(&log_start) = offsets.log_starts.get(&id) {
-                // A group that has read all stays before a transaction's marker. An earlier sample would have shown that.
-                let may_be_marker = !self.has_sampled && log_start == committed + 1;
-                if log_start > floor && !may_be_marker {
-                    let loss = self.losses.entry(id).or_insert_with(|| PartitionLoss {
-                        topic: position.topic.clone(),
-                        records: 0,
-                        seen_ms: now_ms,
-                    });
-                    loss.records += log_start - floor;
-                }
+                self.add_loss(position, log_start - floor, now_ms);
                 if let Some(loss) = self.losses.get_mut(&id).filter(|_| log_start > committed) {
                     loss.seen_ms = now_ms;
                 }
@@ -82,13 +79,55 @@ impl MissedWatch {
             .map(|(topic, records)| v1::MissedRecords { topic, records })
             .collect()
     }
+
+    fn add_loss(&mut self, position: &CommitPosition, records: i64, now_ms: i64) {
+        // A group that has read all stays before a transaction's marker. An earlier sample would have shown that.
+        let may_be_marker = !self.has_sampled && records == 1;
+        if records <= 0 || may_be_marker {
+            return;
+        }
+        let loss = self.losses.entry(next_read(position).0);
+        let loss = loss.or_insert_with(|| PartitionLoss {
+            topic: position.topic.clone(),
+            records: 0,
+            seen_ms: now_ms,
+        });
+        loss.records += records;
+        loss.seen_ms = now_ms;
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use broker::DeletedOffsets;
     use model::{Offset, PartitionIndex, TopicId};
 
     use super::*;
+
+    fn position(committed: u64) -> CommitPosition {
+        CommitPosition {
+            topic_id: TopicId::from_bytes([1; 16]),
+            topic: TopicName::new("t").unwrap(),
+            partition: PartitionIndex::new(0),
+            committed: Some(Offset::new(committed)),
+            owner: None,
+            deleted: None,
+        }
+    }
+
+    /// Samples a group whose commits have found the offsets from `first` to `end` deleted.
+    fn sample_after_jump(watch: &mut MissedWatch, first: u64, end: u64, committed: u64) -> i64 {
+        let mut position = position(committed);
+        position.deleted = Some(DeletedOffsets {
+            first: Offset::new(first),
+            end: Offset::new(end),
+            count: end - first,
+        });
+        let mut offsets = LeaderOffsets::default();
+        (offsets.log_starts).insert(next_read(&position).0, end.cast_signed());
+        let missed = watch.observe(&[&position], &offsets, 0);
+        missed.iter().map(|it| it.records).sum()
+    }
 
     /// Samples one partition that ends at 100. `is_read` says that no record follows the committed offset.
     fn sample(
@@ -98,13 +137,7 @@ mod tests {
         is_read: bool,
         now_ms: i64,
     ) -> i64 {
-        let position = CommitPosition {
-            topic_id: TopicId::from_bytes([1; 16]),
-            topic: TopicName::new("t").unwrap(),
-            partition: PartitionIndex::new(0),
-            committed: Some(Offset::new(committed)),
-            owner: None,
-        };
+        let position = position(committed);
         let (mut offsets, key) = (LeaderOffsets::default(), next_read(&position));
         offsets.log_starts.insert(key.0, log_start);
         offsets.ends.insert(key.0, 100);
@@ -122,6 +155,18 @@ mod tests {
         assert_eq!(sample(watch, 10, 30, false, 2 * REPORTED_MS), 20);
         assert_eq!(sample(watch, 40, 30, false, 3 * REPORTED_MS - 1), 20);
         assert_eq!(sample(watch, 40, 30, false, 3 * REPORTED_MS), 0);
+    }
+
+    #[test]
+    fn a_jump_between_two_samples_counts_what_no_sample_has_counted() {
+        let watch = &mut MissedWatch::default();
+        assert_eq!(sample_after_jump(watch, 10, 20, 25), 10);
+        assert_eq!(sample(watch, 25, 30, false, 0), 15);
+        assert_eq!(sample_after_jump(watch, 25, 40, 25), 25);
+        assert_eq!(sample_after_jump(watch, 25, 40, 45), 25);
+        // Only markers follow 95.
+        assert_eq!(sample(watch, 95, 40, true, 0), 25);
+        assert_eq!(sample_after_jump(watch, 95, 100, 101), 25);
     }
 
     #[test]

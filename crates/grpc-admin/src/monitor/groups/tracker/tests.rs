@@ -41,6 +41,7 @@ impl TrackerStage {
                 partition: PartitionIndex::new(index),
                 committed: Some(Offset::new(committed.unsigned_abs())),
                 owner: (members > 0).then(|| MemberId::new("m").unwrap()),
+                deleted: None,
             };
             if let Some(age) = age {
                 let first = UnreadRecord {

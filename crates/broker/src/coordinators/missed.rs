@@ -1,0 +1,160 @@
+//! Notices at each commit whether records were deleted before the group had committed past them. After the commit
+//! nothing shows that any more.
+//!
+//! A coordinator reads the log starts from its own replicas. The leader of a partition announces a new log start to the
+//! coordinators that have none. The head of that call is `u8 232`, then the partition and its log start in postcard.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use groups::{CommitOffsets, DeletedOffsets, PartitionId};
+use model::{GroupName, Offset, PartitionIndex, ReplicaId, TopicId, TopicName};
+use parking_lot::Mutex;
+use replication::{PeerService, ServiceMessage, ServiceReply};
+
+use super::CoordinatedGroups;
+use crate::{Broker, StartingBroker};
+
+const FORMAT: u8 = 232;
+
+/// How long a deletion waits for the coordinators.
+const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What this broker has learned of deletions. None of it is stored.
+#[derive(Default)]
+pub(crate) struct NoticedDeletions {
+    /// The log starts that leaders have announced.
+    log_starts: Mutex<BTreeMap<PartitionId, Offset>>,
+    /// Since the last [`Broker::group_positions`]. At most one entry for each committed offset.
+    missed: Mutex<BTreeMap<(GroupName, PartitionId), DeletedOffsets>>,
+}
+
+impl Broker {
+    /// A partition's log start, from the local replica or else as its leader has announced it. Never above the true one.
+    pub fn known_log_start(
+        &self,
+        topic: &TopicName,
+        id: TopicId,
+        partition: PartitionIndex,
+    ) -> Option<Offset> {
+        match self.find_partition(topic, partition) {
+            Ok(local) if local.topic_id() == id => Some(local.partition.group.ends().log_start),
+            _ => {
+                let key = PartitionId {
+                    topic: id,
+                    partition,
+                };
+                self.deletions.log_starts.lock().get(&key).copied()
+            }
+        }
+    }
+
+    /// Sends a new log start to the coordinators without a replica of the partition. One that does not get it, such as
+    /// an older broker, has only its samples.
+    pub(crate) async fn announce_log_start(
+        &self,
+        topic: TopicId,
+        partition: PartitionIndex,
+        log_start: Offset,
+    ) {
+        let coordinators = self.coordinators().into_iter().flatten();
+        let coordinators = coordinators.filter_map(|broker| self.current_replica(broker));
+        let mut uninformed: BTreeSet<ReplicaId> = coordinators.collect();
+        self.state(|state| {
+            if let Some(placed) = state.topic(topic).and_then(|it| it.partition(partition)) {
+                uninformed.retain(|replica| !placed.replicas.contains(replica));
+            }
+        });
+        let request =
+            ServiceMessage::encode(FORMAT, &(PartitionId { topic, partition }, log_start));
+        let mut calls = Vec::new();
+        for to in uninformed {
+            let sent = (self.replication).call_service(to, request.clone(), ANNOUNCEMENT_TIMEOUT);
+            calls.push(async move { sent.await?.await });
+        }
+        for error in join_all(calls).await.into_iter().filter_map(Result::err) {
+            tracing::debug!(%topic, %partition, %error, "a coordinator has not got the new log start");
+        }
+    }
+
+    /// Notes where the offsets that `commit` would replace are below the log start, whatever becomes of the commit.
+    pub(super) fn note_missed(&self, commit: &CommitOffsets) {
+        let coordinator = self.coordinators.of(&commit.group).group();
+        let Some(coordinator) = coordinator.filter(|it| it.serves()) else {
+            return;
+        };
+        // The log starts are read first: applications delete records right after they have committed past them.
+        let mut log_starts = Vec::new();
+        for ((name, partition), _) in &commit.offsets {
+            if let Some(topic) = self.state(|state| state.topic_named(name).map(|it| it.id()))
+                && let Some(log_start) = self.known_log_start(name, topic, *partition)
+                && log_start > Offset::ZERO
+            {
+                let partition = *partition;
+                log_starts.push((PartitionId { topic, partition }, log_start));
+            }
+        }
+        // Under the state's lock, so that no sample sees a later offset and lacks the note.
+        coordinator.read(|machine| {
+            for (id, log_start) in log_starts {
+                let committed = machine.0.committed_offset(&commit.group, &id);
+                let Some(committed) = committed.filter(|it| *it < log_start) else {
+                    continue;
+                };
+                let mut missed = self.deletions.missed.lock();
+                let noted = missed.entry((commit.group.clone(), id));
+                let noted = noted.or_insert(DeletedOffsets {
+                    first: committed,
+                    end: committed,
+                    count: 0,
+                });
+                noted.count += log_start.since(committed.max(noted.end));
+                noted.end = noted.end.max(log_start);
+            }
+        });
+    }
+
+    /// Moves the notes into the positions that were just read, and forgets what is known of deleted topics and groups.
+    pub(super) fn hand_over_missed(&self, found: &mut CoordinatedGroups) {
+        self.state(|state| {
+            let mut log_starts = self.deletions.log_starts.lock();
+            log_starts.retain(|id, _| state.topic(id.topic).is_some());
+        });
+        let mut missed = self.deletions.missed.lock();
+        for group in &mut found.groups {
+            if missed.is_empty() {
+                return;
+            }
+            for position in group.partitions.iter_mut().flatten() {
+                let id = PartitionId {
+                    topic: position.topic_id,
+                    partition: position.partition,
+                };
+                position.deleted = missed.remove(&(group.listing.group.clone(), id));
+            }
+        }
+        if found.is_complete {
+            missed.clear();
+        }
+    }
+}
+
+pub(super) fn register(starting: &mut StartingBroker) {
+    let deletions: Arc<NoticedDeletions> = starting.broker().deletions.clone();
+    starting.add_peer_calls(FORMAT..=FORMAT, deletions);
+}
+
+impl PeerService for NoticedDeletions {
+    fn request(&self, _from: ReplicaId, request: ServiceMessage, reply: ServiceReply) {
+        let Some((id, log_start)) = request.decode::<(PartitionId, Offset)>(FORMAT) else {
+            return reply.refuse("this broker cannot read the call; upgrade it");
+        };
+        let mut log_starts = self.log_starts.lock();
+        let known = log_starts.entry(id).or_insert(log_start);
+        *known = log_start.max(*known);
+        drop(log_starts);
+        reply.send(ServiceMessage::encode(FORMAT, &()));
+    }
+}
