@@ -65,5 +65,5 @@ async fn alter(
     let before = topic(name, call)?.configs;
     let gone = before.iter().filter(|config| is_gone(config));
     let gone: BTreeSet<_> = gone.map(|config| config.name.to_owned()).collect();
-    update(name, set, gone, validate_only, call).await
+    update(name, set, gone, BTreeMap::new(), validate_only, call).await
 }

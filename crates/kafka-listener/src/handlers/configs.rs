@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::{ConfigKind, TopicConfigDescription, TopicDetails};
+use broker::{ConfigKind, ConfigListEdit, TopicConfigDescription, TopicDetails};
 use model::TopicName;
 use model::access::{Operation, Resource};
 
@@ -41,20 +41,24 @@ fn topic_name(name: &str) -> Result<TopicName, KafkaRefusal> {
     numbers::topic(name).map_err(|code| KafkaRefusal::new(code, format!("{name:?} names no topic")))
 }
 
-/// Sets configs of a topic and returns others to their defaults.
+/// Sets configs of a topic, returns others to their defaults, and edits lists.
 pub(super) async fn update(
     name: &str,
     set: BTreeMap<String, String>,
     remove: BTreeSet<String>,
+    lists: BTreeMap<String, ConfigListEdit>,
     validate_only: bool,
     call: &KafkaRequestContext,
 ) -> Result<(), KafkaRefusal> {
     let name = topic_name(name)?;
     let (set, remove) = (to_set(set)?, to_remove(remove, call));
-    let change = format!("changed configs of topic `{name}`: set {set:?}, removed {remove:?}");
+    let mut change = format!("changed configs of topic `{name}`: set {set:?}, removed {remove:?}");
+    if !lists.is_empty() {
+        change = format!("{change}, edited {lists:?}");
+    }
     let updated = call
         .broker
-        .update_topic(&name, set, remove, validate_only)
+        .edit_topic(&name, set, remove, &lists, validate_only)
         .await;
     if !validate_only {
         rights::audit(call, failure::of_change(&updated), change);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::ConfigKind;
+use broker::{ConfigKind, ConfigListEdit};
 use kafka_wire::ErrorCode;
 use kafka_wire::messages::incremental_alter_configs::{
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource,
@@ -57,11 +57,11 @@ async fn alter(
         _turn = Some(call.settings.list_edits.lock().await);
         call.broker.refresh_metadata().await;
     }
-    let (mut set, mut remove) = (BTreeMap::new(), BTreeSet::new());
+    let (mut set, mut remove, mut lists) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
     for config in &resource.configs {
         let name = &config.name;
         let invalid = |reason: &str| KafkaRefusal::invalid(format!("`{name}` {reason}"));
-        if set.contains_key(name) || remove.contains(name) {
+        if set.contains_key(name) || remove.contains(name) || lists.contains_key(name) {
             return Err(invalid("is named twice"));
         }
         let value = || config.value.clone().ok_or_else(|| invalid("has no value"));
@@ -72,8 +72,8 @@ async fn alter(
             }
             DELETE => drop(remove.insert(config.name.clone())),
             APPEND | SUBTRACT => {
-                let changed = changed_list(resource, config, &value()?, call)?;
-                set.insert(config.name.clone(), changed);
+                let edit = list_edit(resource, config, value()?, call)?;
+                lists.insert(config.name.clone(), edit);
             }
             other => {
                 let reason = format!("there is no operation {other}");
@@ -89,34 +89,25 @@ async fn alter(
     if kind == GROUP {
         return group_configs::update(name, set, remove, validate_only, call).await;
     }
-    update(name, set, remove, validate_only, call).await
+    update(name, set, remove, lists, validate_only, call).await
 }
 
-/// Applies APPEND or SUBTRACT to a list config.
-fn changed_list(
+/// Reads an APPEND or SUBTRACT, which must name a list config.
+fn list_edit(
     resource: &IncrementalAlterConfigsResource,
     config: &IncrementalAlterableConfig,
-    words: &str,
+    words: String,
     call: &KafkaRequestContext,
-) -> Result<String, KafkaRefusal> {
+) -> Result<ConfigListEdit, KafkaRefusal> {
     let configs = topic(&resource.resource_name, call)?.configs;
     let known = configs.iter().find(|known| known.name == config.name);
     let is_list = |kind| matches!(kind, ConfigKind::List(_) | ConfigKind::ReplicaList);
-    let known = known.filter(|known| is_list(known.kind)).ok_or_else(|| {
+    if !known.is_some_and(|known| is_list(known.kind)) {
         let reason = format!("`{}` is not a list: set it as a whole", config.name);
-        KafkaRefusal::new(ErrorCode::InvalidConfig, reason)
-    })?;
-    let split = |text: &str| -> Vec<String> {
-        let words = text
-            .split(',')
-            .map(str::trim)
-            .filter(|word| !word.is_empty());
-        words.map(str::to_owned).collect()
-    };
-    let (mut now, named) = (split(&known.value), split(words));
-    now.retain(|word| !named.contains(word));
-    if config.config_operation == APPEND {
-        now.extend(named);
+        return Err(KafkaRefusal::new(ErrorCode::InvalidConfig, reason));
     }
-    Ok(now.join(","))
+    Ok(match config.config_operation {
+        APPEND => ConfigListEdit::Append(words),
+        _ => ConfigListEdit::Subtract(words),
+    })
 }
