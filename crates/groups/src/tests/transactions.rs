@@ -327,6 +327,34 @@ fn unused_ids_are_listed_by_their_last_use_from_any_on() {
 }
 
 #[test]
+fn open_transactions_are_listed_by_their_start_from_any_on() {
+    let mut stage = Stage::of(&[("t", 1)]);
+    stage.use_id("ended", 1);
+    // Their deadlines are in the opposite order.
+    for (name, timeout_ms) in [("c", 90_000), ("a", 60_000), ("b", 30_000)] {
+        let current = None;
+        let producer = stage.act_as(
+            name,
+            Init {
+                timeout_ms,
+                current,
+            },
+        );
+        let add = Add(producer.unwrap().producer, stage.partitions(0..1));
+        stage.act_as(name, add).unwrap();
+        stage.pass(Duration::from_secs(1));
+    }
+    let listed = |start| {
+        let open = stage.machine.open_transactions_from(start);
+        Vec::from_iter(open.map(|(id, _)| id.as_str()))
+    };
+    assert_eq!(listed(Bound::Unbounded), ["c", "a", "b"]);
+    let first = TransactionalId::new("c").unwrap();
+    let since = stage.machine.transactions()[&first].since;
+    assert_eq!(listed(Bound::Excluded((since, first))), ["a", "b"]);
+}
+
+#[test]
 fn a_new_id_does_not_make_way_at_once_among_idle_producers() {
     let mut stage = Stage::of(&[("t", 1)]);
     for idle in 0..10 {

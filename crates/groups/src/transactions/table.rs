@@ -20,6 +20,8 @@ pub(crate) struct TransactionTable {
     pub(crate) ongoing: IdsByTime,
     ending: IdsByTime,
     pub(super) unused: IdsByTime,
+    /// Those of `ongoing` and `ending` together, by their start.
+    open: IdsByTime,
     pub(super) used_once: IdsUsedOnce,
     pub(super) participant_bytes: usize,
 }
@@ -56,6 +58,7 @@ impl TransactionTable {
             is_used_once &= self.used_once.0.remove(&(old.since, id.clone())) && is_first;
             let (index, time) = self.index_of(&old);
             index.remove(&(time, id.clone()));
+            self.open.remove(&(old.since, id.clone()));
             match new.as_mut().filter(|new| new.continues(&old)) {
                 Some(new) => {
                     let added = mem::replace(&mut new.participants, old.participants);
@@ -67,6 +70,9 @@ impl TransactionTable {
         if let Some(new) = new {
             let (index, time) = self.index_of(&new);
             index.insert((time, id.clone()));
+            if new.is_open() {
+                self.open.insert((new.since, id.clone()));
+            }
             if is_used_once {
                 self.used_once.0.insert((new.since, id.clone()));
             }
@@ -103,6 +109,16 @@ impl GroupsMachine {
         let ongoing = self.groups().transactions.ongoing.iter();
         let ongoing = ongoing.filter_map(|(_, id)| self.transactions().get_key_value(id));
         ongoing.chain(self.ending_transactions())
+    }
+
+    /// The same, by their start and their name, from `start` on.
+    pub fn open_transactions_from(
+        &self,
+        start: Bound<(Timestamp, TransactionalId)>,
+    ) -> impl Iterator<Item = (&TransactionalId, &TransactionRecord)> {
+        let open = &self.groups().transactions.open;
+        let open = open.range((start, Bound::Unbounded));
+        open.filter_map(|(_, id)| self.transactions().get_key_value(id))
     }
 
     /// The ids without an open transaction, by the time of their last use and their name, from `start` on.

@@ -88,7 +88,7 @@ impl TransactionRpcService {
     }
 }
 
-/// The first `most` visible transactions that follow `after`. Of the unused ids it visits only those near the page.
+/// The first `most` visible transactions that follow `after`. It visits only the ids near the page.
 fn first_after(
     broker: &Broker,
     caller: &GrpcCaller,
@@ -109,17 +109,20 @@ fn first_after(
         }
         fits
     };
-    let start = match &after {
-        Some((true, since, id)) => Bound::Excluded((Timestamp::from_millis(*since), id.clone())),
+    let start = |of_ended: bool| match &after {
+        Some((has_ended, since, id)) if *has_ended == of_ended => {
+            Bound::Excluded((Timestamp::from_millis(*since), id.clone()))
+        }
         _ => Bound::Unbounded,
     };
+    let is_past_open = matches!(after, Some((true, ..)));
     broker.visit_coordinators(&mut |coordinator| {
-        if start == Bound::Unbounded {
-            for open in coordinator.open_transactions() {
-                consider(open);
+        for open in coordinator.open_transactions_from(start(false)) {
+            if is_past_open || !consider(open) {
+                break;
             }
         }
-        for unused in coordinator.unused_transactions(start.clone()) {
+        for unused in coordinator.unused_transactions(start(true)) {
             if !all || !consider(unused) {
                 break;
             }
