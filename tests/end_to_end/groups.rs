@@ -468,3 +468,16 @@ fn a_shift_of_all_partitions_leaves_out_those_without_a_commit() {
     assert_eq!(shifted.as_array().unwrap().len(), 1, "{shifted}");
     assert_eq!(shifted[0]["offset"], 1);
 }
+
+#[test]
+fn a_group_is_described_with_the_partitions_that_have_neither_commit_nor_member() {
+    let broker = Broker::start();
+    broker.typed("topic create shared --partitions 2").ok();
+    broker.piped("produce shared --partition 1", b"a\nb\n").ok();
+    broker
+        .typed("group reset-offsets readers --topic shared:0 --to-latest")
+        .ok();
+    let untouched = &described(&broker)["partitions"][1];
+    assert_eq!(untouched["committed"], Value::Null);
+    assert_eq!(untouched["lag"], 2);
+}

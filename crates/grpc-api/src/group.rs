@@ -11,7 +11,7 @@ mod stable;
 
 use std::sync::Arc;
 
-use broker::{Broker, FetchOffsets, GroupDetails, GroupProtocol, LeaveGroup, NamedPartition};
+use broker::{Broker, FetchOffsets, GroupProtocol, LeaveGroup};
 use futures_util::FutureExt;
 use model::access::{Operation, Resource};
 use model::{Clock, GroupName, MemberId};
@@ -292,12 +292,6 @@ impl GroupService {
         });
         change.finish_with(deleted.await)
     }
-}
-
-/// The group's partitions that are assigned or have a committed offset.
-fn partitions_of(group: &GroupDetails) -> std::collections::BTreeSet<NamedPartition> {
-    let assigned = group.members.values().flat_map(|member| &member.assigned);
-    assigned.chain(group.committed.keys()).cloned().collect()
 }
 
 macro_rules! calls {

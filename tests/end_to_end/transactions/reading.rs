@@ -159,5 +159,5 @@ async fn a_consumer_without_a_group_is_rewound_too_and_its_offsets_are_added_by_
     transaction.add_offsets("copiers", [(input, Offset::new(1))]);
     transaction.commit().await.unwrap();
     assert_eq!(committed(&broker), ["a"]);
-    assert_eq!(offsets(&client).await, [Some(1)]);
+    assert_eq!(offsets(&client).await, [Some(1), None]);
 }

@@ -1,15 +1,15 @@
 //! Consumer group lag, in records and seconds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use boxed::boxed;
 use broker::{GroupDetails, NamedPartition};
 use futures_util::FutureExt;
-use model::Offset;
+use model::{Offset, PartitionIndex};
 use rpc::v1::offset_query::Position;
 use rpc::{v1, wire_offset, wire_partition};
 
-use super::{GroupService, partitions_of};
+use super::GroupService;
 use crate::consumer::offsets::failed_query;
 use crate::deadline::Deadline;
 
@@ -62,7 +62,7 @@ impl GroupService {
         group: &GroupDetails,
         deadline: Deadline,
     ) -> Vec<v1::GroupPartition> {
-        let partitions: Vec<NamedPartition> = partitions_of(group).into_iter().collect();
+        let partitions = self.partitions_of(group);
         let committed =
             |partition: &NamedPartition| group.committed.get(partition).map(|kept| kept.offset);
         let (mut ends, mut firsts) = (Vec::new(), Vec::new());
@@ -107,6 +107,21 @@ impl GroupService {
             .zip(ends.into_iter().zip(firsts))
             .map(lag)
             .collect()
+    }
+
+    /// All partitions of the topics in which the group has an assignment or a committed offset, sorted. Records are unread
+    /// also in a partition that has neither.
+    fn partitions_of(&self, group: &GroupDetails) -> Vec<NamedPartition> {
+        let assigned = group.members.values().flat_map(|member| &member.assigned);
+        let named = assigned.chain(group.committed.keys());
+        let topics: BTreeSet<_> = named.map(|(topic, _)| topic).collect();
+        let mut partitions = Vec::new();
+        for name in topics {
+            let count = (self.broker).state(|it| Some(it.topic_named(name)?.partition_count()));
+            let indexes = (0..count.unwrap_or(0)).map(PartitionIndex::new);
+            partitions.extend(indexes.map(|index| (name.clone(), index)));
+        }
+        partitions
     }
 
     /// Like [`GroupService::find`], for `RecordFrom` queries at groups' offsets. A group does not say what it reads, so only

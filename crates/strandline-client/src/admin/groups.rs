@@ -45,7 +45,7 @@ pub struct GroupDescription {
     pub assignor: String,
     /// The members, by id.
     pub members: Vec<GroupMember>,
-    /// Each partition that is assigned to a member or has a committed offset.
+    /// Every partition of the topics in which a member has an assignment, or the group a committed offset.
     pub partitions: Vec<GroupPartition>,
 }
 

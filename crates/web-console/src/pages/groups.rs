@@ -6,7 +6,6 @@ pub(crate) mod list;
 mod member;
 pub(crate) mod reset;
 mod tables;
-mod uncommitted;
 
 use maud::{Markup, html};
 use readable::{counted, listed, moment};

@@ -34,8 +34,7 @@ pub(crate) async fn show(visit: &Visit) -> PageResult {
         monitor.get_group_history(request),
         visit.may(rights)
     );
-    let mut found = found?;
-    super::uncommitted::add_partitions(visit, &mut found).await;
+    let found = found?;
     let history = history
         .map(tonic::Response::into_inner)
         .map_err(PageError::from);
