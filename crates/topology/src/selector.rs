@@ -8,32 +8,44 @@ mod evaluate;
 mod like;
 mod term;
 
-use bytes::Bytes;
+use std::mem;
 
+use serde::{Deserialize, Serialize};
+
+use crate::format::put;
 use crate::route::budget::RouteBudget;
 use crate::{FieldTable, FieldValue, TopologyError};
-use evaluate::SelectorValue;
+use evaluate::{SelectorReader, SelectorValue};
 use like::LikePattern;
 use term::ErlangTerm;
 
 const ARGUMENT: &str = "rjms_erlang_selector";
 
-/// A parsed selector. Its depth is bounded by that of a term.
+/// A parsed selector: its nodes in prefix order, in postcard's encoding. That is about half of the text, and a tree would
+/// take eight times the text or more. Its depth is bounded by that of a term.
 #[derive(Debug)]
-pub(crate) enum JmsSelector {
-    Literal(SelectorValue),
-    Header(Bytes),
-    Not(Box<Self>),
-    IsNull(Box<Self>),
-    Binary(SelectorOperator, Box<[Self; 2]>),
+pub(crate) struct JmsSelector(Box<[u8]>);
+
+/// A literal, a header, or an operator, which its operands follow.
+#[derive(Serialize, Deserialize)]
+enum SelectorNode<'a> {
+    Bool(bool),
+    Integer(i64),
+    Float(f64),
+    Text(&'a [u8]),
+    Header(&'a [u8]),
+    Not,
+    IsNull,
+    Binary(SelectorOperator),
     /// The value, and its inclusive bounds.
-    Between(Box<[Self; 3]>),
-    In(Box<Self>, Vec<SelectorValue>),
-    Like(Box<Self>, LikePattern),
+    Between,
+    /// The value, and this many literals.
+    In(usize),
+    Like(#[serde(borrow)] LikePattern<'a>),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SelectorOperator {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum SelectorOperator {
     And,
     Or,
     Equal,
@@ -51,116 +63,164 @@ pub(crate) enum SelectorOperator {
 impl JmsSelector {
     /// The selector in a binding's arguments.
     pub(crate) fn of(arguments: &FieldTable) -> Result<Self, TopologyError> {
+        let mut writer = SelectorWriter::default();
         let parsed = match arguments.get(ARGUMENT) {
             Some(FieldValue::Text(text)) => {
-                ErlangTerm::parse(&text).and_then(|term| Self::from_term(&term))
+                ErlangTerm::parse(&text).and_then(|term| writer.term(&term))
             }
             _ => Err(format!(
                 "the binding needs the argument '{ARGUMENT}' as a string"
             )),
         };
-        parsed.map_err(|fault| TopologyError::invalid(format!("invalid JMS selector: {fault}")))
+        parsed.map_err(|fault| TopologyError::invalid(format!("invalid JMS selector: {fault}")))?;
+        Ok(Self(writer.nodes.as_slice().into()))
     }
 
     /// Whether the selector is true, rather than false or unknown.
     pub(crate) fn accepts(&self, budget: &RouteBudget<'_>) -> bool {
-        self.evaluate(budget) == SelectorValue::Bool(true)
+        SelectorReader { nodes: &self.0 }.evaluate(budget) == SelectorValue::Bool(true)
     }
+}
 
-    fn from_term(term: &ErlangTerm) -> Result<Self, String> {
+#[derive(Default)]
+struct SelectorWriter {
+    nodes: Vec<u8>,
+}
+
+impl SelectorWriter {
+    fn term(&mut self, term: &ErlangTerm) -> Result<(), String> {
         match term {
             ErlangTerm::Tuple(items) => match items.split_first() {
-                Some((ErlangTerm::Atom(name), operands)) => Self::operation(name, operands),
+                Some((ErlangTerm::Atom(name), operands)) => self.operation(name, operands),
                 _ => Err("a tuple must start with an operator".to_owned()),
             },
-            other => literal(other).map(Self::Literal),
+            other => self.node(&literal(other)?, &[]),
         }
     }
 
-    fn operation(name: &str, operands: &[ErlangTerm]) -> Result<Self, String> {
-        use ErlangTerm::{Atom, Binary, List, Tuple};
-        let boxed = |term| Self::from_term(term).map(Box::new);
-        let between = |value, least, most| {
-            let operands = [
-                Self::from_term(value)?,
-                Self::from_term(least)?,
-                Self::from_term(most)?,
-            ];
-            Ok::<_, String>(Self::Between(Box::new(operands)))
-        };
-        let negated =
-            |positive| Self::operation(positive, operands).map(|inner| Self::Not(Box::new(inner)));
+    fn node(&mut self, node: &SelectorNode<'_>, operands: &[&ErlangTerm]) -> Result<(), String> {
+        self.nodes = put(mem::take(&mut self.nodes), node);
+        operands.iter().try_for_each(|operand| self.term(operand))
+    }
+
+    fn operation(&mut self, name: &str, operands: &[ErlangTerm]) -> Result<(), String> {
+        use ErlangTerm::{Atom, Binary, Integer, List, Tuple};
         let unknown = || {
             format!(
                 "no operator '{name}' takes these {} operands",
                 operands.len()
             )
         };
-        Ok(match (name, operands) {
-            ("ident", [Binary(header)]) => Self::Header(header.clone()),
-            ("not", [inner]) => Self::Not(boxed(inner)?),
-            ("is_null", [inner]) => Self::IsNull(boxed(inner)?),
-            ("not_null", _) => negated("is_null")?,
-            ("between", [value, least, most]) => between(value, least, most)?,
+        let binary = || {
+            SelectorOperator::named(name)
+                .map(SelectorNode::Binary)
+                .ok_or_else(unknown)
+        };
+        match (name, operands) {
+            ("ident", [Binary(header)]) => self.node(&SelectorNode::Header(header), &[]),
+            ("not", [inner]) => self.node(&SelectorNode::Not, &[inner]),
+            ("is_null", [inner]) => self.node(&SelectorNode::IsNull, &[inner]),
+            ("not_null", _) => self.negated("is_null", operands),
+            ("between", [value, least, most]) => {
+                self.node(&SelectorNode::Between, &[value, least, most])
+            }
             ("between", [value, Tuple(range)]) => match range.as_slice() {
-                [Atom(tag), least, most] if tag == "range" => between(value, least, most)?,
-                _ => return Err(unknown()),
+                [Atom(tag), least, most] if tag == "range" => {
+                    self.node(&SelectorNode::Between, &[value, least, most])
+                }
+                _ => Err(unknown()),
             },
-            ("not_between", _) => negated("between")?,
-            ("in", [value, List(items)]) => Self::In(
-                boxed(value)?,
-                items.iter().map(literal).collect::<Result<_, _>>()?,
-            ),
-            ("not_in", _) => negated("in")?,
+            ("not_between", _) => self.negated("between", operands),
+            ("in", [value, List(items)]) => {
+                self.node(&SelectorNode::In(items.len()), &[value])?;
+                (items.iter()).try_for_each(|item| self.node(&literal(item)?, &[]))
+            }
+            ("not_in", _) => self.negated("in", operands),
             ("like", [value, Binary(pattern), Binary(escape)]) => {
-                Self::Like(boxed(value)?, LikePattern::new(pattern, Some(escape))?)
+                self.like(value, LikePattern::new(pattern, Some(escape)))
             }
             ("like", [value, Binary(pattern), Atom(tag)]) if tag == "no_escape" => {
-                Self::Like(boxed(value)?, LikePattern::new(pattern, None)?)
+                self.like(value, LikePattern::new(pattern, None))
             }
-            ("not_like", _) => negated("like")?,
+            ("not_like", _) => self.negated("like", operands),
             // A sign is an operation on zero.
-            ("+" | "-", [inner]) => {
-                Self::binary(name, &ErlangTerm::Integer(0), inner).ok_or_else(unknown)??
-            }
-            (_, [left, right]) => Self::binary(name, left, right).ok_or_else(unknown)??,
-            _ => return Err(unknown()),
-        })
+            ("+" | "-", [inner]) => self.node(&binary()?, &[&Integer(0), inner]),
+            (_, [left, right]) => self.node(&binary()?, &[left, right]),
+            _ => Err(unknown()),
+        }
     }
 
-    /// `None` if no binary operator has this name.
-    fn binary(name: &str, left: &ErlangTerm, right: &ErlangTerm) -> Option<Result<Self, String>> {
-        let operator = match name {
-            "and" => SelectorOperator::And,
-            "or" => SelectorOperator::Or,
-            "=" => SelectorOperator::Equal,
-            "<>" => SelectorOperator::NotEqual,
-            "<" => SelectorOperator::Less,
-            "<=" => SelectorOperator::AtMost,
-            ">" => SelectorOperator::Greater,
-            ">=" => SelectorOperator::AtLeast,
-            "+" => SelectorOperator::Add,
-            "-" => SelectorOperator::Subtract,
-            "*" => SelectorOperator::Multiply,
-            "/" => SelectorOperator::Divide,
-            _ => return None,
-        };
-        let operands = Self::from_term(left).and_then(|left| Ok([left, Self::from_term(right)?]));
-        Some(operands.map(|operands| Self::Binary(operator, Box::new(operands))))
+    fn negated(&mut self, name: &str, operands: &[ErlangTerm]) -> Result<(), String> {
+        self.node(&SelectorNode::Not, &[])?;
+        self.operation(name, operands)
+    }
+
+    /// A fault of the value is reported before one of the pattern, as all releases do.
+    fn like(
+        &mut self,
+        value: &ErlangTerm,
+        pattern: Result<LikePattern<'_>, String>,
+    ) -> Result<(), String> {
+        match pattern {
+            Ok(pattern) => self.node(&SelectorNode::Like(pattern), &[value]),
+            Err(fault) => self.term(value).and(Err(fault)),
+        }
     }
 }
 
-fn literal(term: &ErlangTerm) -> Result<SelectorValue, String> {
+impl SelectorOperator {
+    fn named(name: &str) -> Option<Self> {
+        Some(match name {
+            "and" => Self::And,
+            "or" => Self::Or,
+            "=" => Self::Equal,
+            "<>" => Self::NotEqual,
+            "<" => Self::Less,
+            "<=" => Self::AtMost,
+            ">" => Self::Greater,
+            ">=" => Self::AtLeast,
+            "+" => Self::Add,
+            "-" => Self::Subtract,
+            "*" => Self::Multiply,
+            "/" => Self::Divide,
+            _ => return None,
+        })
+    }
+}
+
+fn literal(term: &ErlangTerm) -> Result<SelectorNode<'_>, String> {
     match term {
         ErlangTerm::Atom(name) => name
             .parse()
-            .map(SelectorValue::Bool)
+            .map(SelectorNode::Bool)
             .map_err(|_| format!("'{name}' is not a value")),
-        ErlangTerm::Integer(number) => Ok(SelectorValue::Integer(*number)),
-        ErlangTerm::Float(number) => Ok(SelectorValue::Float(*number)),
-        ErlangTerm::Binary(text) => Ok(SelectorValue::Text(text.clone())),
+        ErlangTerm::Integer(number) => Ok(SelectorNode::Integer(*number)),
+        ErlangTerm::Float(number) => Ok(SelectorNode::Float(*number)),
+        ErlangTerm::Binary(text) => Ok(SelectorNode::Text(text)),
         ErlangTerm::Tuple(_) | ErlangTerm::List(_) => {
             Err("expected a string, a number, true or false".to_owned())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_parsed_selector_is_smaller_than_its_text() {
+        let header = r#"{'ident',<<"color">>}"#;
+        for text in [
+            format!("{{'in',{header},[{}0]}}.", "1,".repeat(30_000)),
+            format!(
+                r#"{{'like',{header},<<"{}">>,'no_escape'}}."#,
+                "a%".repeat(500)
+            ),
+            format!(r#"{{'or',{{'=',{header},<<"red">>}},{{'is_null',{header}}}}}."#),
+        ] {
+            let arguments = FieldTable::from_iter([(ARGUMENT, text.as_str().into())]);
+            let JmsSelector(nodes) = JmsSelector::of(&arguments).unwrap();
+            assert!(nodes.len() < text.len(), "{} bytes", nodes.len());
         }
     }
 }

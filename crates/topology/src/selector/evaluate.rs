@@ -4,58 +4,81 @@ use std::cmp::Ordering;
 
 use bytes::Bytes;
 
-use super::{JmsSelector, SelectorOperator};
+use super::{SelectorNode, SelectorOperator};
 use crate::FieldValue;
 use crate::route::budget::RouteBudget;
-use SelectorValue::{Bool, Float, Integer, Other, Text, Unknown};
+use SelectorValue::{Bool, Float, Integer, Literal, Other, Text, Unknown};
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum SelectorValue {
+pub(super) enum SelectorValue<'a> {
     Unknown,
     Bool(bool),
     Integer(i64),
     Float(f64),
+    /// A header's text.
     Text(Bytes),
+    /// A text in the selector.
+    Literal(&'a [u8]),
     /// A header of a type that JMS does not have. It is not null, and equals nothing.
     Other,
 }
 
-impl JmsSelector {
-    pub(super) fn evaluate(&self, budget: &RouteBudget<'_>) -> SelectorValue {
-        match self {
-            Self::Literal(value) => value.clone(),
-            Self::Header(name) => budget.header(name).map_or(Unknown, SelectorValue::from),
-            Self::Not(inner) => match inner.evaluate(budget) {
+/// The nodes of a selector that are not evaluated yet.
+pub(super) struct SelectorReader<'a> {
+    pub(super) nodes: &'a [u8],
+}
+
+impl<'a> SelectorReader<'a> {
+    /// Evaluates the next node. It reads all its operands, also where one decides, so that the next call finds its own.
+    pub(super) fn evaluate(&mut self, budget: &RouteBudget<'_>) -> SelectorValue<'a> {
+        let Ok((node, rest)) = postcard::take_from_bytes::<SelectorNode<'a>>(self.nodes) else {
+            return Unknown;
+        };
+        self.nodes = rest;
+        let mut operand = || self.evaluate(budget);
+        match node {
+            SelectorNode::Bool(value) => Bool(value),
+            SelectorNode::Integer(number) => Integer(number),
+            SelectorNode::Float(number) => Float(number),
+            SelectorNode::Text(text) => Literal(text),
+            SelectorNode::Header(name) => budget.header(name).map_or(Unknown, SelectorValue::from),
+            SelectorNode::Not => match operand() {
                 Bool(value) => Bool(!value),
                 _ => Unknown,
             },
-            Self::IsNull(inner) => Bool(inner.evaluate(budget) == Unknown),
-            Self::Binary(operator, operands) => {
-                let [left, right] = operands.each_ref().map(|operand| operand.evaluate(budget));
-                operator.apply(&left, &right)
-            }
-            Self::Between(operands) => {
-                let [value, least, most] =
-                    operands.each_ref().map(|operand| operand.evaluate(budget));
-                let is_above = SelectorOperator::AtLeast.apply(&value, &least);
-                let is_below = SelectorOperator::AtMost.apply(&value, &most);
+            SelectorNode::IsNull => Bool(operand() == Unknown),
+            SelectorNode::Binary(operator) => operator.apply(&operand(), &operand()),
+            SelectorNode::Between => {
+                let value = operand();
+                let is_above = SelectorOperator::AtLeast.apply(&value, &operand());
+                let is_below = SelectorOperator::AtMost.apply(&value, &operand());
                 SelectorOperator::And.apply(&is_above, &is_below)
             }
-            Self::In(inner, items) => match inner.evaluate(budget) {
+            SelectorNode::In(count) => {
+                let (value, mut is_listed) = (operand(), false);
+                for _ in 0..count {
+                    is_listed |= value.equals(&operand()) == Some(true);
+                }
+                if value == Unknown {
+                    Unknown
+                } else {
+                    Bool(is_listed)
+                }
+            }
+            SelectorNode::Like(pattern) => match operand() {
                 Unknown => Unknown,
-                value => Bool(items.iter().any(|item| value.equals(item) == Some(true))),
-            },
-            Self::Like(inner, pattern) => match inner.evaluate(budget) {
-                Unknown => Unknown,
-                Text(text) => Bool(pattern.matches(&text, budget)),
-                _ => Bool(false),
+                value => Bool(
+                    value
+                        .as_text()
+                        .is_some_and(|text| pattern.matches(text, budget)),
+                ),
             },
         }
     }
 }
 
 impl SelectorOperator {
-    fn apply(self, left: &SelectorValue, right: &SelectorValue) -> SelectorValue {
+    fn apply<'a>(self, left: &SelectorValue<'a>, right: &SelectorValue<'a>) -> SelectorValue<'a> {
         let ordered = |holds: fn(Ordering) -> bool| Bool(left.order(right).is_some_and(holds));
         match self {
             Self::And => connect(left, right, false),
@@ -76,7 +99,11 @@ impl SelectorOperator {
 }
 
 /// `AND` and `OR`: one operand with the value `decisive` decides, even if the other is unknown.
-fn connect(left: &SelectorValue, right: &SelectorValue, decisive: bool) -> SelectorValue {
+fn connect<'a>(
+    left: &SelectorValue<'a>,
+    right: &SelectorValue<'a>,
+    decisive: bool,
+) -> SelectorValue<'a> {
     match (left, right) {
         _ if *left == Bool(decisive) || *right == Bool(decisive) => Bool(decisive),
         (Bool(_), Bool(_)) => Bool(!decisive),
@@ -85,12 +112,12 @@ fn connect(left: &SelectorValue, right: &SelectorValue, decisive: bool) -> Selec
 }
 
 /// Uses `exact` on integers if it has a result, and otherwise `approximate`.
-fn calculate(
-    left: &SelectorValue,
-    right: &SelectorValue,
+fn calculate<'a>(
+    left: &SelectorValue<'a>,
+    right: &SelectorValue<'a>,
     exact: fn(i64, i64) -> Option<i64>,
     approximate: fn(f64, f64) -> f64,
-) -> SelectorValue {
+) -> SelectorValue<'a> {
     if let (Integer(a), Integer(b)) = (left, right)
         && let Some(result) = exact(*a, *b)
     {
@@ -100,11 +127,12 @@ fn calculate(
     operands.map_or(Unknown, |(a, b)| Float(approximate(a, b)))
 }
 
-impl SelectorValue {
+impl SelectorValue<'_> {
     /// `None` if the types differ.
     fn equals(&self, other: &Self) -> Option<bool> {
         match (self, other) {
-            (Bool(_), Bool(_)) | (Text(_), Text(_)) => Some(self == other),
+            (Bool(_), Bool(_)) => Some(self == other),
+            (Text(_) | Literal(_), _) => Some(self.as_text()? == other.as_text()?),
             _ => self.order(other).map(Ordering::is_eq),
         }
     }
@@ -117,6 +145,14 @@ impl SelectorValue {
         }
     }
 
+    fn as_text(&self) -> Option<&[u8]> {
+        match self {
+            Text(text) => Some(text),
+            Literal(text) => Some(text),
+            _ => None,
+        }
+    }
+
     fn as_f64(&self) -> Option<f64> {
         match *self {
             Integer(number) => Some(number as f64),
@@ -126,7 +162,7 @@ impl SelectorValue {
     }
 }
 
-impl From<FieldValue> for SelectorValue {
+impl From<FieldValue> for SelectorValue<'_> {
     fn from(value: FieldValue) -> Self {
         match value {
             FieldValue::Void => Unknown,

@@ -1,12 +1,19 @@
 //! SQL's `LIKE`: `_` stands for one character and `%` for any number.
 
+use std::str::Chars;
+
+use serde::{Deserialize, Serialize};
+
 use crate::route::budget::RouteBudget;
 
 /// Matching costs at most the pattern's length times the text's.
 const PATTERN_BYTES_MAX: usize = 1024;
 
-#[derive(Debug)]
-pub(crate) struct LikePattern(Vec<LikeToken>);
+#[derive(Serialize, Deserialize)]
+pub(super) struct LikePattern<'a> {
+    pattern: &'a [u8],
+    escape: Option<char>,
+}
 
 #[derive(Clone, Copy, Debug)]
 enum LikeToken {
@@ -15,9 +22,9 @@ enum LikeToken {
     Any,
 }
 
-impl LikePattern {
+impl<'a> LikePattern<'a> {
     /// The character `escape` makes the next one literal.
-    pub(super) fn new(pattern: &[u8], escape: Option<&[u8]>) -> Result<Self, String> {
+    pub(super) fn new(pattern: &'a [u8], escape: Option<&[u8]>) -> Result<Self, String> {
         if pattern.len() > PATTERN_BYTES_MAX {
             let bytes = pattern.len();
             return Err(format!(
@@ -28,30 +35,18 @@ impl LikePattern {
         let escape = escape
             .transpose()
             .map_err(|_| "an escape must be one character")?;
-        let pattern = String::from_utf8_lossy(pattern);
-        let mut characters = pattern.chars();
-        let mut tokens = Vec::new();
-        while let Some(character) = characters.next() {
-            tokens.push(match character {
-                _ if Some(character) == escape => {
-                    LikeToken::Exactly(characters.next().unwrap_or(character))
-                }
-                '_' => LikeToken::One,
-                '%' => LikeToken::Any,
-                _ => LikeToken::Exactly(character),
-            });
-        }
-        Ok(Self(tokens))
+        Ok(Self { pattern, escape })
     }
 
     pub(super) fn matches(&self, text: &[u8], budget: &RouteBudget<'_>) -> bool {
         budget.spend(text.len() / 4);
         let text = String::from_utf8_lossy(text);
-        let (mut tokens, mut characters) = (self.0.iter(), text.chars());
+        let pattern = String::from_utf8_lossy(self.pattern);
+        let (mut tokens, mut characters) = (pattern.chars(), text.chars());
         // Only the latest `%` needs to take more: it can take whatever an earlier one could.
         let mut after_any = None;
         while budget.spend(1) {
-            let token = tokens.next();
+            let token = self.next_token(&mut tokens);
             if let Some(LikeToken::Any) = token {
                 after_any = Some((tokens.clone(), characters.clone()));
                 continue;
@@ -60,7 +55,7 @@ impl LikePattern {
                 (None, None) => return true,
                 (Some(_), None) => return false,
                 (Some(LikeToken::One), Some(_)) => {}
-                (Some(LikeToken::Exactly(wanted)), Some(found)) if *wanted == found => {}
+                (Some(LikeToken::Exactly(wanted)), Some(found)) if wanted == found => {}
                 _ => {
                     let Some((tokens_left, characters_left)) = &mut after_any else {
                         return false;
@@ -71,5 +66,17 @@ impl LikePattern {
             }
         }
         false
+    }
+
+    fn next_token(&self, pattern: &mut Chars<'_>) -> Option<LikeToken> {
+        let character = pattern.next()?;
+        Some(match character {
+            _ if Some(character) == self.escape => {
+                LikeToken::Exactly(pattern.next().unwrap_or(character))
+            }
+            '_' => LikeToken::One,
+            '%' => LikeToken::Any,
+            _ => LikeToken::Exactly(character),
+        })
     }
 }
