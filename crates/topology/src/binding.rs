@@ -40,6 +40,45 @@ pub struct ExchangeBinding {
     pub arguments: FieldTable,
 }
 
+/// Where a listing of the bindings from `source`, or of those to `target`, continues. Both sort by source, key and target.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BindingStart {
+    /// The exchange's name.
+    pub source: Arc<str>,
+    /// The key.
+    pub key: Arc<str>,
+    /// The target.
+    pub target: BindingTarget,
+}
+
+impl BindingStart {
+    /// Before all bindings from an exchange.
+    pub fn of_source(source: Arc<str>) -> Self {
+        Self {
+            source,
+            ..Self::of_target(BindingTarget::Queue(Arc::default()))
+        }
+    }
+
+    /// Before all bindings to a queue or an exchange.
+    pub fn of_target(target: BindingTarget) -> Self {
+        let (source, key) = (Arc::default(), Arc::default());
+        Self {
+            source,
+            key,
+            target,
+        }
+    }
+
+    pub(crate) fn of(binding: &StoredBinding) -> Self {
+        Self {
+            source: binding.source.clone(),
+            key: binding.key.clone(),
+            target: binding.target.clone(),
+        }
+    }
+}
+
 /// A binding within a virtual host. It sorts by target first, so the bindings to one target are adjacent.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct StoredBinding {
@@ -88,6 +127,15 @@ impl StoredBinding {
             source: Arc::default(),
             key: Arc::default(),
             arguments: None,
+        }
+    }
+
+    /// The lower bound of the bindings at `start`.
+    pub(crate) fn first_at(start: &BindingStart) -> Self {
+        Self {
+            source: start.source.clone(),
+            key: start.key.clone(),
+            ..Self::first_to(&start.target)
         }
     }
 
@@ -164,12 +212,26 @@ pub(crate) struct BindingIndex(BTreeMap<Arc<str>, KeyBindings>);
 #[derive(Clone, Debug, PartialEq)]
 struct KeyBindings {
     least: Arc<StoredBinding>,
-    others: BTreeSet<Arc<StoredBinding>>,
+    /// `None` if there are none. The box makes the entry of each key a third smaller.
+    #[allow(clippy::box_collection)]
+    others: Option<Box<BTreeSet<Arc<StoredBinding>>>>,
 }
 
 impl KeyBindings {
     fn iter(&self) -> impl Iterator<Item = &Arc<StoredBinding>> {
-        iter::once(&self.least).chain(&self.others)
+        iter::once(&self.least).chain(self.others.as_deref().into_iter().flatten())
+    }
+
+    fn iter_from<'a>(
+        &'a self,
+        target: &BindingTarget,
+    ) -> impl Iterator<Item = &'a Arc<StoredBinding>> + use<'a> {
+        let least = (self.least.target >= *target).then_some(&self.least);
+        let others = self
+            .others
+            .as_ref()
+            .map(|set| set.range(StoredBinding::first_to(target)..));
+        least.into_iter().chain(others.into_iter().flatten())
     }
 }
 
@@ -180,6 +242,23 @@ impl BindingIndex {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<StoredBinding>> {
         self.0.values().flat_map(KeyBindings::iter)
+    }
+
+    pub(crate) fn iter_from<'a>(
+        &'a self,
+        start: &BindingStart,
+    ) -> impl Iterator<Item = &'a Arc<StoredBinding>> + use<'a> {
+        let first = self
+            .0
+            .get(&start.key)
+            .map(|set| set.iter_from(&start.target));
+        let later = self
+            .0
+            .range::<str, _>((Bound::Excluded(&*start.key), Bound::Unbounded));
+        first
+            .into_iter()
+            .flatten()
+            .chain(later.flat_map(|(_, set)| set.iter()))
     }
 
     pub(crate) fn with_key<'a>(
@@ -200,7 +279,7 @@ impl BindingIndex {
     pub(crate) fn insert(&mut self, mut binding: StoredBinding) -> Arc<StoredBinding> {
         match self.0.entry(binding.key.clone()) {
             Entry::Vacant(entry) => {
-                let (least, others) = (Arc::new(binding), BTreeSet::new());
+                let (least, others) = (Arc::new(binding), None);
                 entry.insert(KeyBindings { least, others }).least.clone()
             }
             Entry::Occupied(mut entry) => {
@@ -210,7 +289,7 @@ impl BindingIndex {
                 if other < set.least {
                     mem::swap(&mut other, &mut set.least);
                 }
-                set.others.insert(other);
+                set.others.get_or_insert_default().insert(other);
                 binding
             }
         }
@@ -220,12 +299,17 @@ impl BindingIndex {
         let Some(set) = self.0.get_mut(&binding.key) else {
             return;
         };
+        let Some(others) = &mut set.others else {
+            if *set.least == *binding {
+                self.0.remove(&binding.key);
+            }
+            return;
+        };
         if *set.least != *binding {
-            set.others.remove(binding);
-        } else if let Some(next) = set.others.pop_first() {
+            others.remove(binding);
+        } else if let Some(next) = others.pop_first() {
             set.least = next;
-        } else {
-            self.0.remove(&binding.key);
         }
+        set.others.take_if(|others| others.is_empty());
     }
 }

@@ -30,7 +30,7 @@ mod state;
 mod vhost;
 
 pub use amqp_wire::{BasicProperties, FieldTable, FieldValue, RoutingKey};
-pub use binding::{BindingTarget, ExchangeBinding};
+pub use binding::{BindingStart, BindingTarget, ExchangeBinding};
 pub use change::{TopologyAnswer, TopologyChange, TopologyOutcome};
 pub use error::{TopologyError, TopologyErrorKind};
 pub use exchange::ExchangeDefinition;

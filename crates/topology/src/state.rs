@@ -4,6 +4,7 @@
 //! Only a change of policies and the deletion of a virtual host visit more than the things that they change.
 
 mod edit;
+mod listing;
 mod plan;
 pub(crate) mod rehearsal;
 mod snapshot;
@@ -17,9 +18,9 @@ use queues::QueueNumber;
 use crate::binding::{BindingIndex, StoredBinding};
 use crate::policy::CompiledPolicy;
 use crate::{
-    BindingTarget, ConnectionOwner, DEFAULT_VHOST, ExchangeBinding, ExchangeDefinition,
-    ExchangeKind, ExchangePath, QueueDefinition, TopologyAnswer, TopologyChange, TopologyError,
-    TopologyOutcome, TopologyPolicy, VhostSettings,
+    BindingTarget, ConnectionOwner, DEFAULT_VHOST, ExchangeDefinition, ExchangeKind,
+    QueueDefinition, TopologyAnswer, TopologyChange, TopologyError, TopologyOutcome,
+    TopologyPolicy, VhostSettings,
 };
 use plan::TopologyPlan;
 
@@ -236,26 +237,6 @@ impl Topology {
     ) -> impl Iterator<Item = &'a ExchangeDefinition> + use<'a> {
         let exchanges = self.vhosts.get(vhost).map(|host| &host.exchanges);
         values_after(exchanges, after).map(|exchange| &exchange.definition)
-    }
-
-    /// The bindings from an exchange, by key. Those of the default exchange are implicit and not listed.
-    pub fn bindings_from(&self, source: &ExchangePath) -> Vec<ExchangeBinding> {
-        let host = self.vhosts.get(&source.vhost);
-        let exchange = host.and_then(|host| host.exchanges.get(&source.name));
-        let bindings = exchange.into_iter().flat_map(|found| found.bindings.iter());
-        bindings
-            .map(|binding| binding.in_vhost(&source.vhost))
-            .collect()
-    }
-
-    /// The bindings to a queue or an exchange, by source.
-    pub fn bindings_to(&self, vhost: &str, target: &BindingTarget) -> Vec<ExchangeBinding> {
-        let Some(host) = self.vhosts.get(vhost) else {
-            return Vec::new();
-        };
-        host.bindings_to(target)
-            .map(|binding| binding.in_vhost(&host.name))
-            .collect()
     }
 
     /// The policy that applies to a queue.

@@ -11,13 +11,19 @@ use grpc_api::queue::listing::{first_page, refresh_vhost};
 use grpc_api::{amqp_fields, failure, page};
 use model::access::Operation;
 use queue_service::{
-    BindingTarget, ExchangeBinding, ExchangePath, QueuePath, QueueRights, TopologyChange,
+    BindingStart, BindingTarget, ExchangeBinding, ExchangePath, QueuePath, QueueRights, Topology,
+    TopologyChange,
 };
 use rpc::{InvalidField, v1};
 
 use super::ExchangeService;
 use super::definitions::audited;
 use position::BindingPosition;
+
+/// How many bindings are copied under one lock of the topology.
+const BINDINGS_AT_ONCE: usize = 512;
+
+type NextBindings = fn(&Topology, &str, &mut Option<BindingStart>, usize) -> Vec<ExchangeBinding>;
 
 impl ExchangeService {
     pub(super) async fn add_binding(
@@ -69,10 +75,9 @@ impl ExchangeService {
         let target = request.destination.map(read_target).transpose()?;
         let after =
             page::position(&request.page_token, BindingPosition::parse)?.unwrap_or_default();
-        let first = &after.source;
         refresh_vhost(&self.queues, &vhost).await?;
         let source = request.source.as_deref();
-        let visible = self.bindings_by_source(caller, &vhost, source, target.as_ref(), first);
+        let visible = self.bindings_by_source(caller, &vhost, source, target.as_ref(), &after);
         let unlisted = visible.skip_while(|one| BindingPosition::of(one) <= after);
         let (bindings, has_more) = first_page(unlisted, size, |one| &one.arguments);
         caller.check_still_admitted()?;
@@ -84,28 +89,32 @@ impl ExchangeService {
         })
     }
 
-    /// The matching bindings that the caller may see, from the source `first` on.
+    /// The matching bindings that the caller may see, from about `after` on.
     fn bindings_by_source<'a>(
         &'a self,
         caller: &'a GrpcCaller,
         vhost: &'a Arc<str>,
         source: Option<&'a str>,
         target: Option<&BindingTarget>,
-        first: &'a Arc<str>,
+        after: &'a BindingPosition,
     ) -> impl Iterator<Item = ExchangeBinding> + use<'a> {
-        let sorted = move |mut found: Vec<ExchangeBinding>| {
-            found.sort_by_cached_key(BindingPosition::of);
-            found.into_iter()
-        };
+        let first = &after.source;
         let from = move |name: Arc<str>| {
-            let path = exchange_in(vhost, &name);
-            sorted(self.queues.topology(|known| known.bindings_from(&path)))
+            let start = match name == *first {
+                true => after.start(),
+                false => BindingStart::of_source(name),
+            };
+            self.in_steps(vhost, start, Topology::next_bindings_from)
         };
         let found: Box<dyn Iterator<Item = ExchangeBinding> + 'a> = match (source, target) {
-            (_, Some(target)) => Box::new(sorted(
-                self.queues
-                    .topology(|known| known.bindings_to(vhost, target)),
-            )),
+            (_, Some(target)) => {
+                let target = target.clone();
+                let start = BindingStart {
+                    target,
+                    ..after.start()
+                };
+                Box::new(self.in_steps(vhost, start, Topology::next_bindings_to))
+            }
             (Some(source), None) => Box::new(from(source.into())),
             (None, None) => {
                 let later = self.visible_exchanges(caller, vhost, Some(Arc::clone(first)));
@@ -118,6 +127,23 @@ impl ExchangeService {
                 && source.is_none_or(|source| *one.source.name == *source)
                 && may_see(caller, &one.source, &one.target)
         })
+    }
+
+    /// The bindings from `start` on, in the order of their positions.
+    fn in_steps<'a>(
+        &'a self,
+        vhost: &'a str,
+        start: BindingStart,
+        next: NextBindings,
+    ) -> impl Iterator<Item = ExchangeBinding> + use<'a> {
+        let mut start = Some(start);
+        let steps = iter::from_fn(move || {
+            let mut step =
+                (self.queues).topology(|known| next(known, vhost, &mut start, BINDINGS_AT_ONCE));
+            step.sort_by_cached_key(BindingPosition::of);
+            (!step.is_empty()).then_some(step)
+        });
+        steps.flatten()
     }
 }
 

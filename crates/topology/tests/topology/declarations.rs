@@ -320,3 +320,32 @@ fn a_vhost_is_a_namespace_of_its_own_except_for_the_topics_of_streams() {
     assert_eq!(topology.reached(&message("", "q", &[])), "q");
     assert_eq!(topology.refusal(DeleteVhost("/".into())).0, Reserved);
 }
+
+#[test]
+fn the_bindings_of_an_exchange_and_of_a_queue_are_read_in_steps() {
+    let mut topology = with_queues(&["p", "q", "r"]);
+    for key in ["", "a", "b"] {
+        for queue in ["r", "p", "q"] {
+            topology.bind("amq.direct", queue, key, &[]);
+        }
+    }
+    topology.bind("amq.direct", "p", "a", &[("other", 1.into())]);
+    let source = ExchangePath::new("/", "amq.direct");
+    let (mut start, mut steps) = (
+        Some(BindingStart::of_source(source.name.clone())),
+        Vec::new(),
+    );
+    while start.is_some() {
+        steps.push(topology.next_bindings_from("/", &mut start, 2));
+    }
+    assert_eq!(Vec::from_iter(steps.iter().map(Vec::len)), [2, 3, 2, 2, 1]);
+    assert_eq!(steps.concat(), topology.bindings_from(&source));
+
+    let target = BindingTarget::Queue("p".into());
+    let (mut start, mut steps) = (Some(BindingStart::of_target(target.clone())), Vec::new());
+    while start.is_some() {
+        steps.push(topology.next_bindings_to("/", &mut start, 1));
+    }
+    assert_eq!(Vec::from_iter(steps.iter().map(Vec::len)), [1, 2, 1]);
+    assert_eq!(steps.concat(), topology.bindings_to("/", &target));
+}

@@ -211,6 +211,8 @@ pub(crate) trait Steps {
     fn refusal(&mut self, change: TopologyChange) -> (TopologyErrorKind, String);
     fn get(&self, queue: &str) -> Arc<QueueDefinition>;
     fn reached(&self, message: &AmqpMessage) -> String;
+    fn bindings_from(&self, source: &ExchangePath) -> Vec<ExchangeBinding>;
+    fn bindings_to(&self, vhost: &str, target: &BindingTarget) -> Vec<ExchangeBinding>;
 
     fn add_queue(&mut self, name: &str, arguments: Entries) -> Arc<QueueDefinition> {
         self.change(declare(queue(name, arguments)));
@@ -248,6 +250,16 @@ impl Steps for Topology {
 
     fn reached(&self, message: &AmqpMessage) -> String {
         names(&self.route("/", message).unwrap())
+    }
+
+    fn bindings_from(&self, source: &ExchangePath) -> Vec<ExchangeBinding> {
+        let mut start = Some(BindingStart::of_source(source.name.clone()));
+        self.next_bindings_from(&source.vhost, &mut start, usize::MAX)
+    }
+
+    fn bindings_to(&self, vhost: &str, target: &BindingTarget) -> Vec<ExchangeBinding> {
+        let mut start = Some(BindingStart::of_target(target.clone()));
+        self.next_bindings_to(vhost, &mut start, usize::MAX)
     }
 }
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-use queue_service::{BindingTarget, ExchangeBinding};
+use queue_service::{BindingStart, BindingTarget, ExchangeBinding};
 
 /// Written as `/IS_EXCHANGE/ARGUMENTS/SOURCE_BYTES/KEY_BYTES/`, then source, key and target.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +26,20 @@ impl BindingPosition {
             is_exchange: matches!(binding.target, BindingTarget::Exchange(_)),
             target: target.clone(),
             arguments: BuildHasherDefault::<DefaultHasher>::new().hash_one(&binding.arguments),
+        }
+    }
+
+    /// Where a listing continues. It may repeat the bindings that differ from this one only in their arguments.
+    pub(super) fn start(&self) -> BindingStart {
+        let target = match self.is_exchange {
+            true => BindingTarget::Exchange(self.target.clone()),
+            false => BindingTarget::Queue(self.target.clone()),
+        };
+        let (source, key) = (self.source.clone(), self.key.clone());
+        BindingStart {
+            source,
+            key,
+            target,
         }
     }
 
