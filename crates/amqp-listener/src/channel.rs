@@ -13,6 +13,7 @@ mod prefetch;
 mod publish;
 mod queues;
 mod transaction;
+mod wake;
 
 use std::mem;
 use std::ops::ControlFlow;
@@ -20,22 +21,26 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use amqp_wire::{AmqpMethod, ShortText, put_content, put_method};
+use amqp_wire::{AmqpMethod, ReplyCode, ShortText, put_content, put_method};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use queue_service::{AmqpMessage, Settlement};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use crate::client::AmqpClient;
 use crate::fault::{AmqpFault, PUBLISH_IDS, URGENT_WAIT_MAX};
 use crate::inbox::{ChannelCommand, ChannelInbox, CommandBatch};
+use crate::memory::AmqpMemoryShare;
 use crate::meters::CountedInGauge;
 use crate::reply_to::ReplyConsumer;
 use confirms::PendingPublishes;
 use consumers::ChannelConsumers;
-use held::HeldDeliveries;
+use held::{HELD_MAX, HeldDeliveries};
 use transaction::AmqpTransaction;
+
+/// The memory of an idle channel.
+const CHANNEL_BYTES: usize = 4 << 10;
 
 /// Dropping it returns its unacknowledged deliveries, as after a lost connection.
 pub(crate) struct AmqpChannel {
@@ -49,12 +54,17 @@ pub(crate) struct AmqpChannel {
     consumers: ChannelConsumers,
     reply_consumer: Option<ReplyConsumer>,
     held: HeldDeliveries,
+    /// Counts the entries of `publishes` and `held`.
+    in_flight: AmqpMemoryShare,
+    _memory: AmqpMemoryShare,
     _open: CountedInGauge,
 }
 
 impl AmqpChannel {
-    pub(crate) fn new(client: Arc<AmqpClient>, number: u16) -> Self {
-        Self {
+    pub(crate) fn new(client: Arc<AmqpClient>, number: u16) -> Result<Self, AmqpFault> {
+        Ok(Self {
+            _memory: admit(&client, CHANNEL_BYTES)?,
+            in_flight: client.listener.settings.in_flight.share(0),
             number,
             last_queue: None,
             publishes: PendingPublishes::default(),
@@ -64,7 +74,7 @@ impl AmqpChannel {
             held: HeldDeliveries::new(client.clone()),
             _open: CountedInGauge::new(&client.listener.meters.channels),
             client,
-        }
+        })
     }
 
     /// Runs until a [`ChannelCommand::Close`] or a fault. Then waits until the channel's publishes are stored, and its
@@ -93,7 +103,7 @@ impl AmqpChannel {
 
     async fn serve(&mut self, inbox: &ChannelInbox) -> Result<(), AmqpFault> {
         loop {
-            let may_deliver = !self.held.is_full();
+            let may_deliver = self.may_hold_more();
             self.consumers.count_held(self.held.of_consumers());
             let began = self.transaction.as_ref().and_then(|open| open.began);
             tokio::select! {
@@ -107,10 +117,24 @@ impl AmqpChannel {
                     self.publishes.report(&self.client, self.number)?;
                 }
                 read = self.consumers.next(&self.client, self.number), if may_deliver => self.deliver(read)?,
+                // Other channels may have freed memory meanwhile.
+                () = async { Box::pin(sleep(self.client.listener.settings.check_interval)).await }, if !may_deliver => {}
                 fault = transaction::overdue(began, &self.client) => return Err(fault),
                 source = self.held.next_timeout(self.number) => return Err(self.timed_out(&*source?)),
             }
         }
+    }
+
+    /// Counts what is in flight, and returns whether there is no memory for more of it.
+    fn lacks_memory(&mut self) -> bool {
+        (self.in_flight).follow(self.publishes.memory() + self.held.memory());
+        self.in_flight.is_in_excess()
+    }
+
+    /// Whether the channel may get another delivery. One that holds none always may, so that its consumers make progress.
+    fn may_hold_more(&mut self) -> bool {
+        let lacks_memory = self.lacks_memory();
+        self.held.count() < if lacks_memory { 1 } else { HELD_MAX }
     }
 
     /// Breaks at a [`ChannelCommand::Close`].
@@ -186,6 +210,12 @@ impl Drop for AmqpChannel {
         self.consumers.pause();
         self.held.return_lost();
     }
+}
+
+/// The memory for a new channel or consumer.
+fn admit(client: &AmqpClient, bytes: usize) -> Result<AmqpMemoryShare, AmqpFault> {
+    let share = client.listener.settings.channels.admit(bytes);
+    share.map_err(|text| AmqpFault::new(ReplyCode::ResourceError, text))
 }
 
 /// The delivery tag that a method settles, whether it includes the earlier ones, and how.

@@ -71,7 +71,7 @@ impl<'a, 's> AmqpConnection<'a, 's> {
     pub(crate) fn new(opened: OpenedAmqpConnection, input: &'a mut AmqpInput<'s>) -> Box<Self> {
         Box::new(Self {
             origin: opened.origin,
-            intake: AmqpIntake::new(input),
+            intake: AmqpIntake::new(input, &opened.client.listener.settings.in_flight),
             slots: BTreeMap::new(),
             channels: FuturesUnordered::new(),
             registration: opened.registration,

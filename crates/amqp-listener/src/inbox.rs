@@ -10,6 +10,7 @@ use queue_service::{AmqpMessage, DirectReplyMemory};
 use tokio::sync::Notify;
 
 use crate::fault::AmqpFault;
+use crate::memory::{AmqpMemory, AmqpMemoryShare, STEP_BYTES};
 
 /// A connection reads nothing while its inboxes together hold more than this.
 const BACKLOG_BYTES_MAX: usize = 512 << 10;
@@ -34,8 +35,8 @@ pub(crate) struct PublishCommand {
 }
 
 /// The size of all inboxes of a connection.
-#[derive(Default)]
 pub(crate) struct InboxBacklog {
+    memory: AmqpMemory,
     bytes: AtomicUsize,
     shrunk: Notify,
 }
@@ -50,6 +51,7 @@ pub(crate) struct ChannelInbox {
 pub(crate) struct CommandBatch {
     pub(crate) commands: Vec<ChannelCommand>,
     bytes: usize,
+    memory: AmqpMemoryShare,
     backlog: Arc<InboxBacklog>,
 }
 
@@ -82,9 +84,21 @@ impl ChannelCommand {
 }
 
 impl InboxBacklog {
-    /// By how many bytes the inboxes exceed their limit.
+    pub(crate) fn new(memory: &AmqpMemory) -> Self {
+        Self {
+            memory: memory.clone(),
+            bytes: AtomicUsize::new(0),
+            shrunk: Notify::new(),
+        }
+    }
+
+    /// By how many bytes the inboxes exceed their limit, which is lower while the memory for what is in flight is used up.
     pub(crate) fn excess(&self) -> usize {
-        self.bytes.load(Relaxed).saturating_sub(BACKLOG_BYTES_MAX)
+        let bytes_max = match self.memory.is_used_up() {
+            true => STEP_BYTES,
+            false => BACKLOG_BYTES_MAX,
+        };
+        self.bytes.load(Relaxed).saturating_sub(bytes_max)
     }
 
     /// Waits until the inboxes are within their limit. Cancel safe.
@@ -113,11 +127,13 @@ impl ChannelInbox {
             CommandBatch {
                 commands: Vec::new(),
                 bytes: 0,
+                memory: self.backlog.memory.share(0),
                 backlog: self.backlog.clone(),
             }
         });
         batch.commands.push(command);
         batch.bytes += bytes;
+        batch.memory.follow(batch.bytes);
     }
 
     /// Waits for a command and takes all. Cancel safe.
@@ -134,7 +150,7 @@ impl ChannelInbox {
 
 impl Drop for CommandBatch {
     fn drop(&mut self) {
-        if self.backlog.bytes.fetch_sub(self.bytes, Relaxed) > BACKLOG_BYTES_MAX {
+        if self.backlog.bytes.fetch_sub(self.bytes, Relaxed) > STEP_BYTES {
             self.backlog.shrunk.notify_one();
         }
     }

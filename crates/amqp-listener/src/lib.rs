@@ -21,6 +21,7 @@ mod inbox;
 mod input;
 mod listener;
 mod login;
+mod memory;
 mod meters;
 mod output;
 mod reply_to;
@@ -28,4 +29,5 @@ mod settings;
 mod warnings;
 
 pub use listener::AmqpProtocolListener;
+pub use memory::AmqpMemory;
 pub use settings::AmqpListenerSettings;

@@ -65,7 +65,7 @@ impl AmqpProtocolListener {
             return;
         };
         let _open = CountedInGauge::new(&self.meters.connections);
-        let output = Arc::new(AmqpOutput::default());
+        let output = Arc::new(AmqpOutput::new(&self.settings.output));
         let writing = async {
             let error = output.write_to(&socket, &self.settings).await;
             if error.kind() == ErrorKind::OutOfMemory {

@@ -8,6 +8,7 @@ use std::future::poll_fn;
 use std::io::{self, ErrorKind, IoSlice};
 use std::mem;
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
 use amqp_wire::{AmqpMethod, put_method};
 use bytes::BytesMut;
@@ -15,18 +16,22 @@ use parking_lot::{Mutex, MutexGuard};
 use queue_service::DirectReplyMemory;
 use tls::Socket;
 use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
+use crate::memory::{AmqpMemory, AmqpMemoryShare};
 use crate::settings::AmqpListenerSettings;
 
 /// The buffer has room while it is smaller than this.
 pub(crate) const OUTPUT_BYTES: usize = 128 << 10;
 
-/// Smaller writes need no share of the memory budget: the connection limit bounds them.
+/// Smaller writes need no share of [`AmqpListenerSettings::unsent`].
 const UNCOUNTED_BYTES: usize = 4 * OUTPUT_BYTES;
 
-#[derive(Default)]
+/// How often a delivery that waits for memory looks again.
+const MEMORY_INTERVAL: Duration = Duration::from_millis(20);
+
 pub(crate) struct AmqpOutput {
+    memory: AmqpMemory,
     state: Mutex<AmqpOutputState>,
     has_frames: Notify,
 }
@@ -46,9 +51,23 @@ struct AmqpOutputState {
     blocked_channels: usize,
     /// The memory of the unwritten direct replies, each with the position after its frames.
     replies: VecDeque<(u64, DirectReplyMemory)>,
+    /// Counts the bytes after `written`. `None` once the output is closed.
+    unwritten: Option<AmqpMemoryShare>,
 }
 
 impl AmqpOutput {
+    pub(crate) fn new(memory: &AmqpMemory) -> Self {
+        let state = AmqpOutputState {
+            unwritten: Some(memory.share(0)),
+            ..AmqpOutputState::default()
+        };
+        Self {
+            memory: memory.clone(),
+            state: Mutex::new(state),
+            has_frames: Notify::new(),
+        }
+    }
+
     pub(crate) fn send(&self, channel: u16, method: &AmqpMethod) {
         self.append(channel, |out, _| put_method(out, channel, method));
     }
@@ -58,6 +77,7 @@ impl AmqpOutput {
         let mut state = self.state.lock();
         let (start, before) = (state.start, state.buffer.len());
         put(&mut state.buffer, start);
+        state.count_unwritten();
         if state.is_closed {
             state.take();
         } else if before < OUTPUT_BYTES {
@@ -76,6 +96,23 @@ impl AmqpOutput {
     /// Waits until [`AmqpOutput::has_room`]. Cancel safe.
     pub(crate) async fn room(&self, channel: u16) {
         (self.until(channel, |state| state.buffer.len() < OUTPUT_BYTES)).await;
+    }
+
+    /// Whether the outputs of all connections leave memory for a delivery.
+    pub(crate) fn has_memory(&self) -> bool {
+        !self.memory.is_used_up()
+    }
+
+    /// Waits until [`AmqpOutput::has_memory`]. Cancel safe.
+    pub(crate) async fn memory(&self) {
+        while !self.has_memory() {
+            Box::pin(sleep(MEMORY_INTERVAL)).await;
+        }
+    }
+
+    /// Whether the deliveries of all connections wait for memory of which this one has a part.
+    pub(crate) fn holds_up_others(&self) -> bool {
+        (self.state.lock().unwritten.as_ref()).is_some_and(AmqpMemoryShare::is_in_excess)
     }
 
     /// Like [`AmqpOutput::room`], for a channel that does nothing else meanwhile. Cancel it only with the connection.
@@ -124,6 +161,7 @@ impl AmqpOutput {
         let mut state = self.state.lock();
         state.is_closed = true;
         state.replies.clear();
+        state.unwritten = None;
         state.take();
         wake_in_turn(state);
     }
@@ -197,6 +235,7 @@ impl AmqpOutput {
     fn advance(&self, bytes: usize) {
         let mut state = self.state.lock();
         state.written += bytes as u64;
+        state.count_unwritten();
         let done = (state.replies).partition_point(|(end, _)| *end <= state.written);
         state.replies.drain(..done);
         wake_in_turn(state);
@@ -216,6 +255,12 @@ impl AmqpOutput {
 }
 
 impl AmqpOutputState {
+    fn count_unwritten(&mut self) {
+        if let Some(unwritten) = &mut self.unwritten {
+            unwritten.follow((self.start + self.buffer.len() as u64 - self.written) as usize);
+        }
+    }
+
     fn take(&mut self) -> BytesMut {
         self.start += self.buffer.len() as u64;
         mem::take(&mut self.buffer)

@@ -4,12 +4,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_listener::{AmqpListenerSettings, AmqpProtocolListener};
+use amqp_listener::{AmqpListenerSettings, AmqpMemory, AmqpProtocolListener};
 use tls::Socket;
 use tokio::sync::watch;
 
 use crate::client_port::PortProtocol;
 use crate::connections::ConnectionLimits;
+use crate::machine;
 use crate::settings::Settings;
 
 /// Twice the default heartbeat timeout. A waiting consumer sends only heartbeats, and an eviction deletes its exclusive
@@ -46,7 +47,12 @@ impl PortProtocol for AmqpProtocolListener {
 
 pub(crate) fn listener_settings(settings: &Settings) -> AmqpListenerSettings {
     let memory = usize::try_from(settings.request_bytes_max).unwrap_or(usize::MAX);
+    let machine = machine::memory_bytes().and_then(|bytes| usize::try_from(bytes).ok());
+    let quarter = machine.unwrap_or(usize::MAX) / 4;
     AmqpListenerSettings {
+        channels: AmqpMemory::new(quarter),
+        in_flight: AmqpMemory::new(quarter),
+        output: AmqpMemory::new(quarter),
         cluster_name: settings.cluster_name.clone(),
         consumer_timeout: settings.amqp_consumer_timeout,
         ..AmqpListenerSettings::new(memory)

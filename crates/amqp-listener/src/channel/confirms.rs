@@ -51,6 +51,14 @@ impl PendingPublishes {
         self.pending.len() >= PENDING_MAX
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.pending.is_empty()
+    }
+
+    pub(super) fn memory(&self) -> usize {
+        self.pending.capacity() * size_of::<(Option<u64>, PublishProgress)>()
+    }
+
     pub(super) fn push(&mut self, progress: PublishProgress) {
         self.last_number = self.last_number.map(|number| number + 1);
         self.pending.push_back((self.last_number, progress));

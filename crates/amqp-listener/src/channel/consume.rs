@@ -13,10 +13,10 @@ use queue_service::{
 use super::consumer_arguments::{CONSUMER_TIMEOUT, ConsumerArguments, millis};
 use super::consumers::AmqpConsumer;
 use super::feed::{AmqpDelivery, ConsumerFeed};
-use super::held::{DeliverySource, HELD_MAX};
+use super::held::DeliverySource;
 use super::prefetch::WINDOW_MESSAGES;
 use super::queues::narrow;
-use super::{AmqpChannel, generated_name};
+use super::{AmqpChannel, admit, generated_name};
 use crate::client::CONSUMERS_MAX;
 use crate::fault::AmqpFault;
 use crate::reply_to::{REPLY_QUEUE, ReplyConsumer};
@@ -24,6 +24,12 @@ use crate::warnings::{AmqpWarningKind, log_field};
 
 /// Longer consumer timeouts are cut to this, so that their deadlines do not overflow.
 const TIMEOUT_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
+
+/// The memory of an idle consumer in one log.
+const CONSUMER_BYTES: usize = 4 << 10;
+
+/// A stream's filter takes up to this many times the bytes of its argument.
+const FILTER_GROWTH: usize = 8;
 
 /// The arguments of `basic.consume`.
 pub(super) struct ConsumeArguments<'a> {
@@ -65,6 +71,12 @@ impl AmqpChannel {
             return Err(AmqpFault::new(ReplyCode::NotAllowed, text));
         };
         let queue = self.readable_queue(caller, wanted.queue).await?;
+        let partitions = queue.topic().and_then(|(_, id)| {
+            (self.client.broker()).state(|state| Some(state.topic(id)?.partition_count() as usize))
+        });
+        let bytes = CONSUMER_BYTES * partitions.unwrap_or(1)
+            + FILTER_GROWTH * wanted.table.as_bytes().len();
+        let memory = admit(&self.client, bytes)?;
         let mut arguments = ConsumerArguments::read(wanted.table, &queue)?;
         // RabbitMQ ignores this flag, and some clients always set it.
         (arguments.unused).extend(wanted.is_no_local.then(|| "no-local".to_owned()));
@@ -99,7 +111,15 @@ impl AmqpChannel {
             is_no_ack: wanted.is_no_ack,
             _get: None,
         };
-        let consumer = AmqpConsumer::new(&self.client, self.number, source, feed, limit, permit);
+        let consumer = AmqpConsumer::new(
+            &self.client,
+            self.number,
+            source,
+            feed,
+            limit,
+            permit,
+            memory,
+        );
         self.consumers.add(consumer);
         Ok(tag)
     }
@@ -120,9 +140,11 @@ impl AmqpChannel {
     ) -> Result<(), AmqpFault> {
         self.consumers.wait_for_quota(&self.client).await;
         let queue = self.readable_queue(caller, name).await?;
-        if self.held.is_full() {
+        self.client.output.memory().await;
+        if !self.may_hold_more() {
             return Err(AmqpFault::precondition(format!(
-                "the channel has {HELD_MAX} unacknowledged deliveries; acknowledge some first"
+                "the channel has {} unacknowledged deliveries, and no memory for more; acknowledge some first",
+                self.held.count()
             )));
         }
         let wanted = TakeMessages {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use futures_util::future::{BoxFuture, join_all};
+use futures_util::task::AtomicWaker;
 use model::access::QuotaKey;
 use queue_service::{ConsumerDetails, HeldMessages, ListedConsumer, QueueError, QueueStorage};
 use tokio::sync::{Mutex, OwnedSemaphorePermit};
@@ -14,7 +15,9 @@ use tokio::time::{Instant, sleep_until};
 use super::feed::{AmqpDelivery, ConsumerFeed};
 use super::held::DeliverySource;
 use super::prefetch::PrefetchLimits;
+use super::wake::ConsumerWake;
 use crate::client::AmqpClient;
+use crate::memory::AmqpMemoryShare;
 use crate::meters::CountedInGauge;
 use crate::output::OUTPUT_BYTES;
 use crate::warnings::log_field;
@@ -36,9 +39,11 @@ pub(super) struct AmqpConsumer {
     is_held_back: bool,
     /// The read in progress. It has locked the feed, and survives the channel's other events.
     reading: Option<BoxFuture<'static, Result<Vec<AmqpDelivery>, QueueError>>>,
+    /// `None` until the first read.
+    wake: Option<Arc<ConsumerWake>>,
     feed: Arc<Mutex<ConsumerFeed>>,
     listed: ListedConsumer,
-    _counted: (OwnedSemaphorePermit, CountedInGauge),
+    _counted: (OwnedSemaphorePermit, AmqpMemoryShare, CountedInGauge),
 }
 
 #[derive(Default)]
@@ -46,6 +51,7 @@ pub(super) struct ChannelConsumers {
     all: Vec<AmqpConsumer>,
     /// The index of the consumer that is polled first.
     turn: usize,
+    waker: Arc<AtomicWaker>,
     pub(super) prefetch: PrefetchLimits,
     /// Set while the fetch quota is used up.
     pub(super) throttled_until: Option<Instant>,
@@ -121,9 +127,16 @@ impl ChannelConsumers {
         self.wait_for_quota(client).await;
         loop {
             client.output.room(channel).await;
-            let read = poll_fn(|context| match client.output.has_room() {
-                true => self.poll_in_turn(context, client).map(Some),
-                false => Poll::Ready(None),
+            if !self.all.is_empty() {
+                client.output.memory().await;
+            }
+            let read = poll_fn(|context| {
+                match client.output.has_room()
+                    && (self.all.is_empty() || client.output.has_memory())
+                {
+                    true => self.poll_in_turn(context, client).map(Some),
+                    false => Poll::Ready(None),
+                }
             });
             if let Some(read) = read.await {
                 return read;
@@ -140,10 +153,11 @@ impl ChannelConsumers {
         if client.output.is_closed() {
             return Poll::Pending;
         }
+        self.waker.register(context.waker());
         for _ in 0..self.all.len() {
             self.turn = (self.turn + 1) % self.all.len();
             let consumer = &mut self.all[self.turn];
-            if let Poll::Ready(messages) = consumer.poll_read(context, client, self.prefetch) {
+            if let Poll::Ready(messages) = consumer.poll_read(&self.waker, client, self.prefetch) {
                 let source = consumer.source.clone();
                 return Poll::Ready(ConsumerRead { source, messages });
             }
@@ -160,6 +174,7 @@ impl AmqpConsumer {
         feed: ConsumerFeed,
         limit: u32,
         permit: OwnedSemaphorePermit,
+        memory: AmqpMemoryShare,
     ) -> Self {
         let counted = CountedInGauge::new(&client.listener.meters.consumers);
         let source = Arc::new(source);
@@ -184,8 +199,9 @@ impl AmqpConsumer {
             limit,
             is_held_back: false,
             reading: None,
+            wake: None,
             feed: Arc::new(Mutex::new(feed)),
-            _counted: (permit, counted),
+            _counted: (permit, memory, counted),
         }
     }
 
@@ -257,17 +273,22 @@ impl AmqpConsumer {
     /// Pending without a waker while a stream's consumer is at its limit: an acknowledgement polls it again.
     fn poll_read(
         &mut self,
-        context: &mut Context<'_>,
+        channel: &Arc<AtomicWaker>,
         client: &AmqpClient,
         prefetch: PrefetchLimits,
     ) -> Poll<Result<Vec<AmqpDelivery>, QueueError>> {
-        if self.reading.is_none() {
+        let is_new = self.reading.is_none();
+        if is_new {
             self.start_reading(client, prefetch);
         }
         let Some(reading) = &mut self.reading else {
             return Poll::Pending;
         };
-        let mut read = ready!(reading.as_mut().poll(context));
+        let wake = self.wake.get_or_insert_with(|| ConsumerWake::new(channel));
+        if is_new {
+            wake.expect_new_read();
+        }
+        let mut read = ready!(wake.poll(reading));
         self.reading = None;
         let allowance = self.allowance(prefetch) as usize;
         if let Ok(messages) = &mut read

@@ -97,12 +97,13 @@ impl HeldDeliveries {
         }
     }
 
-    pub(super) fn is_full(&self) -> bool {
-        self.count() >= HELD_MAX
+    /// Ascending tags leave the nodes of their map half empty.
+    pub(super) fn memory(&self) -> usize {
+        self.count() * 2 * size_of::<(u64, HeldDelivery)>()
     }
 
     /// The number of deliveries that have, or after a rollback will have, to be acknowledged.
-    fn count(&self) -> usize {
+    pub(super) fn count(&self) -> usize {
         self.unacked.len() + self.uncommitted.len()
     }
 

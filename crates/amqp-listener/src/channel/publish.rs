@@ -35,7 +35,7 @@ impl AmqpChannel {
         mut command: PublishCommand,
         allowed: &mut Option<AllowedTarget>,
     ) -> Result<(), AmqpFault> {
-        if self.publishes.is_full() {
+        if self.publishes.is_full() || (self.lacks_memory() && !self.publishes.is_empty()) {
             self.publishes.wait(&self.client, self.number).await;
             self.publishes.report(&self.client, self.number)?;
         }

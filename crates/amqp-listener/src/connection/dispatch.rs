@@ -165,10 +165,10 @@ impl AmqpConnection<'_, '_> {
                 Err(AmqpFault::new(ReplyCode::NotAllowed, text))
             }
             AmqpMethod::ChannelOpen => {
+                let mut channel = Box::new(AmqpChannel::new(self.client.clone(), number)?);
                 let inbox = Arc::new(ChannelInbox::new(self.intake.backlog.clone()));
                 // The channel answers, so that a client that does not read cannot fill the output.
                 inbox.push(ChannelCommand::Method(AmqpMethod::ChannelOpen));
-                let mut channel = Box::new(AmqpChannel::new(self.client.clone(), number));
                 let slot = ChannelSlot::Open(inbox.clone(), Box::default());
                 self.slots.insert(number, slot);
                 let running = async move { (number, channel.run(&inbox).await) };

@@ -10,6 +10,7 @@ use tokio::task::yield_now;
 
 use crate::inbox::InboxBacklog;
 use crate::input::AmqpInput;
+use crate::memory::AmqpMemory;
 
 /// Less content than this is not counted: the connection limit bounds it.
 const UNCOUNTED_BYTES: usize = 32 << 10;
@@ -26,10 +27,10 @@ pub(super) struct AmqpIntake<'a, 's> {
 }
 
 impl<'a, 's> AmqpIntake<'a, 's> {
-    pub(super) fn new(input: &'a mut AmqpInput<'s>) -> Self {
+    pub(super) fn new(input: &'a mut AmqpInput<'s>, in_flight: &AmqpMemory) -> Self {
         Self {
             input,
-            backlog: Arc::default(),
+            backlog: Arc::new(InboxBacklog::new(in_flight)),
             arriving_bytes: 0,
             is_held_back: false,
             memory: None,

@@ -146,7 +146,7 @@ impl AmqpConnection<'_, '_> {
         // A paused connection ticks more often.
         self.ticks.unread += self.ticks.interval.min(now - then);
         let is_blocked = output.blocks_commands();
-        let limit = if is_blocked && settings.arriving.is_short() {
+        let limit = if output.holds_up_others() || (is_blocked && settings.arriving.is_short()) {
             settings.silence_max()
         } else if (is_blocked && self.intake.backlog.excess() > 0) || output.has_unwritten_replies()
         {

@@ -10,6 +10,7 @@ mod declaring;
 mod limits;
 mod logging;
 mod logins;
+mod memory;
 mod methods;
 mod opening;
 mod prefetch;
