@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{Extensions, HeaderMap, StatusCode, Uri};
@@ -110,13 +111,13 @@ async fn broker_metrics(
     check_describe(&shown, &client, &headers, "/metrics").await?;
     let page = text(shown, |shown, lags| {
         let (services, network) = (shown.health.services(), shown.health.network());
-        shown.metrics.render(&metrics::MetricsSources {
+        Body::from(shown.metrics.render(&metrics::MetricsSources {
             services: services.as_deref(),
             peers: network.map_or_else(Vec::new, |network| network.stats()),
             lags,
             is_ready: shown.health.report().ready,
             data: &shown.data,
-        })
+        }))
     });
     Ok(page.await)
 }
@@ -129,15 +130,15 @@ async fn partitions(
     check_describe(&shown, &client, &headers, "/metrics/partitions").await?;
     let page = text(shown, |shown, lags| {
         let queues = shown.health.queues();
-        queues.map_or_else(String::new, |queues| {
-            metrics::render_partitions(&queues, &lags)
+        queues.map_or_else(Body::empty, |queues| {
+            Body::new(metrics::render_partitions(&queues, &lags))
         })
     });
     Ok(page.await)
 }
 
 /// Renders on a blocking thread: with thousands of partitions this takes milliseconds.
-async fn text(shown: HttpState, render: fn(&HttpState, Vec<GroupLag>) -> String) -> Response {
+async fn text(shown: HttpState, render: fn(&HttpState, Vec<GroupLag>) -> Body) -> Response {
     let lags = shown.health.group_lags().await;
     let slot = RENDERING.acquire().await;
     let render = move || {

@@ -6,6 +6,7 @@ mod disk;
 mod groups;
 mod help;
 mod histograms;
+mod partitions_page;
 mod peers;
 mod process;
 mod queues;
@@ -23,6 +24,7 @@ use queue_service::QueueService;
 use readable::visible_metrics;
 
 use histograms::{HistogramRecorder, Histograms};
+pub(crate) use partitions_page::PartitionsPage;
 use text::MetricWriter;
 
 /// The metrics of this process. Clones share them.
@@ -85,12 +87,12 @@ impl Metrics {
 }
 
 /// Renders the per-partition and per-queue series.
-pub(crate) fn render_partitions(service: &QueueService, lags: &[GroupLag]) -> String {
+pub(crate) fn render_partitions(service: &QueueService, lags: &[GroupLag]) -> PartitionsPage {
     let mut text = String::new();
     broker::render_partitions(&mut text, &service.broker().stats());
     groups::render_partitions(&mut text, lags);
-    queues::render_each(&mut text, &service.queue_stats());
-    visible_metrics(&text).into_owned()
+    let queues = queues::QueueSeries::new(service.queue_stats());
+    PartitionsPage::new(visible_metrics(&text).into_owned(), queues)
 }
 
 fn install() -> Result<Metrics, String> {

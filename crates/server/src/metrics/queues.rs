@@ -2,11 +2,12 @@
 //!
 //! A broker reports the queues in the logs that it leads, so a sum over brokers counts each message once.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use queue_service::{DropCounts, DropReason, QueueCounts, QueueStats};
+use readable::visible_metrics;
 
-use super::text::{MetricWriter, label};
+use super::text::{MetricWriter, label, write_heading, write_series};
 
 /// A count: names, type, help and accessor.
 type QueueMetric = (
@@ -101,6 +102,9 @@ const COUNTS: [QueueMetric; 9] = [
 const DROPPED_HELP: &str = "Messages that a rule has dropped.";
 const AGE_HELP: &str = "The age of the oldest message that is ready or held.";
 
+/// How many queues one part of [`QueueSeries`] covers.
+const QUEUES_AT_ONCE: usize = 512;
+
 /// Renders the totals over all queues.
 pub(super) fn render(text: &mut String, stats: &[QueueStats], dropped_with_queues: u64) {
     for ([name, _], kind, help, of) in COUNTS {
@@ -126,38 +130,92 @@ pub(super) fn render(text: &mut String, stats: &[QueueStats], dropped_with_queue
     }
 }
 
-/// Renders each queue, summed over its partitions.
-pub(super) fn render_each(text: &mut String, stats: &[QueueStats]) {
-    let mut queues: BTreeMap<String, Vec<QueueCounts>> = BTreeMap::new();
-    for part in stats {
-        let path = part.queue.path();
-        let (vhost, name) = (label("vhost", &path.vhost), label("queue", &path.name));
-        let parts = queues.entry(format!("{vhost},{name}")).or_default();
-        parts.push(part.counts);
-    }
-    for ([_, name], kind, help, of) in COUNTS {
-        let mut series = MetricWriter::begin(text, name, kind, help);
-        for (labels, parts) in &queues {
-            series.add(labels, parts.iter().map(of).sum::<u64>());
-        }
-    }
-    let name = "strandline_queue_dropped_total";
-    let mut series = MetricWriter::begin(text, name, "counter", DROPPED_HELP);
-    for (labels, parts) in &queues {
-        for (reason, count) in dropped_in(parts.iter()).iter() {
-            series.add(
-                &format!("{labels},{}", label("reason", reason.name())),
-                count,
+/// The text of each queue's series, in parts.
+#[derive(Clone, Default)]
+pub(super) struct QueueSeries {
+    queues: Arc<Vec<QueueValues>>,
+    /// The index in [`COUNTS`], after which come the drops and the age.
+    metric: usize,
+    /// The index of that metric's next queue.
+    next: usize,
+}
+
+/// A queue, summed over its partitions.
+struct QueueValues {
+    labels: Box<str>,
+    counts: [u64; COUNTS.len()],
+    dropped: Box<[(DropReason, u64)]>,
+    oldest_seconds: Option<f64>,
+}
+
+impl QueueSeries {
+    pub(super) fn new(mut stats: Vec<QueueStats>) -> Self {
+        stats.sort_unstable_by(|one, other| one.queue.path().cmp(other.queue.path()));
+        let queues = stats.chunk_by(|one, other| one.queue.path() == other.queue.path());
+        let queues = queues.filter_map(|parts| {
+            let (path, counts) = (
+                parts.first()?.queue.path(),
+                parts.iter().map(|part| &part.counts),
             );
+            let labels = format!(
+                "{},{}",
+                label("vhost", &path.vhost),
+                label("queue", &path.name)
+            );
+            Some(QueueValues {
+                labels: Box::from(&*visible_metrics(&labels)),
+                counts: COUNTS.map(|(.., of)| counts.clone().map(of).sum()),
+                dropped: dropped_in(counts.clone()).iter().collect(),
+                oldest_seconds: oldest_seconds(counts),
+            })
+        });
+        Self {
+            queues: Arc::new(queues.collect()),
+            ..Self::default()
         }
     }
-    drop(series);
-    let name = "strandline_queue_oldest_age_seconds";
-    let mut ages = MetricWriter::begin(text, name, "gauge", AGE_HELP);
-    for (labels, parts) in &queues {
-        if let Some(oldest) = oldest_seconds(parts.iter()) {
-            ages.add(labels, oldest);
+}
+
+impl Iterator for QueueSeries {
+    type Item = String;
+
+    fn next(&mut self) -> Option<String> {
+        const DROPPED: usize = COUNTS.len();
+        let others = [
+            ("strandline_queue_dropped_total", "counter", DROPPED_HELP),
+            ("strandline_queue_oldest_age_seconds", "gauge", AGE_HELP),
+        ];
+        let counts = COUNTS
+            .iter()
+            .map(|&([_, name], kind, help, _)| (name, kind, help));
+        let (name, kind, help) = counts.chain(others).nth(self.metric)?;
+        let mut text = String::new();
+        if self.next == 0 {
+            write_heading(&mut text, name, kind, help);
         }
+        for queue in self.queues.iter().skip(self.next).take(QUEUES_AT_ONCE) {
+            let labels = &queue.labels;
+            match self.metric {
+                ..DROPPED => write_series(&mut text, name, labels, queue.counts[self.metric]),
+                DROPPED => {
+                    for (reason, count) in &queue.dropped {
+                        let labels = format!("{labels},{}", label("reason", reason.name()));
+                        write_series(&mut text, name, &labels, count);
+                    }
+                }
+                _ => {
+                    if let Some(seconds) = queue.oldest_seconds {
+                        write_series(&mut text, name, labels, seconds);
+                    }
+                }
+            }
+        }
+        self.next += QUEUES_AT_ONCE;
+        if self.next >= self.queues.len() {
+            text.push('\n');
+            (self.metric, self.next) = (self.metric + 1, 0);
+        }
+        Some(text)
     }
 }
 
@@ -171,4 +229,28 @@ fn oldest_seconds<'a>(mut parts: impl Iterator<Item = &'a QueueCounts>) -> Optio
         Some(age) => Some(oldest.max(age.as_secs_f64())),
         None => (counts.ready + counts.held == 0).then_some(oldest),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_series_of_many_queues_come_in_small_parts_under_one_heading_each() {
+        let queues = (0..5_000).map(|number| QueueValues {
+            labels: label("queue", &number.to_string()).into(),
+            counts: [number; COUNTS.len()],
+            dropped: Box::new([(DropReason::Expired, 1)]),
+            oldest_seconds: Some(0.5),
+        });
+        let series = QueueSeries {
+            queues: Arc::new(queues.collect()),
+            ..QueueSeries::default()
+        };
+        assert!(series.clone().all(|part| part.len() < 64 << 10));
+        let text: String = series.collect();
+        assert_eq!(text.matches("# TYPE").count(), 11);
+        assert_eq!(text.matches("{queue=").count(), 11 * 5_000);
+        assert!(text.contains("strandline_queue_held_messages{queue=\"4999\"} 4999\n\n# HELP"));
+    }
 }

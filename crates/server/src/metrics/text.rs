@@ -9,6 +9,20 @@ pub(super) fn label(name: &str, value: &str) -> String {
     format!("{name}=\"{value}\"")
 }
 
+/// Writes the `HELP` and `TYPE` lines.
+pub(super) fn write_heading(text: &mut String, name: &str, kind: &str, help: &str) {
+    // Writing to a string does not fail.
+    let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
+}
+
+/// `labels` is comma-separated output of [`label`].
+pub(super) fn write_series(text: &mut String, name: &str, labels: &str, value: impl Display) {
+    let _ = match labels {
+        "" => writeln!(text, "{name} {value}"),
+        labels => writeln!(text, "{name}{{{labels}}} {value}"),
+    };
+}
+
 /// Writes the series of one metric.
 pub(super) struct MetricWriter<'a> {
     text: &'a mut String,
@@ -23,18 +37,13 @@ impl<'a> MetricWriter<'a> {
         kind: &str,
         help: &str,
     ) -> MetricWriter<'a> {
-        // Writing to a string does not fail.
-        let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
+        write_heading(text, name, kind, help);
         MetricWriter { text, name }
     }
 
     /// Adds a series. `labels` is comma-separated output of [`label`].
     pub(super) fn add(&mut self, labels: &str, value: impl Display) {
-        let name = self.name;
-        let _ = match labels {
-            "" => writeln!(self.text, "{name} {value}"),
-            labels => writeln!(self.text, "{name}{{{labels}}} {value}"),
-        };
+        write_series(self.text, self.name, labels, value);
     }
 }
 
