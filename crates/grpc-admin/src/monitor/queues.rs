@@ -5,7 +5,6 @@ mod flows;
 mod list;
 mod sums;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use grpc_api::access::GrpcCaller;
@@ -24,6 +23,10 @@ use tonic::transport::Channel;
 use super::MonitorService;
 use super::cache::SampleCache;
 use super::series::history_span;
+use sums::QueueSums;
+
+/// How many queues are looked up in their logs at once.
+const QUEUES_AT_ONCE: usize = 4_096;
 
 #[derive(Default)]
 pub(super) struct QueueFlowSamples {
@@ -34,7 +37,7 @@ pub(super) struct QueueFlowSamples {
 
 /// Not filtered by any caller's rights.
 struct SampledQueues {
-    by_number: BTreeMap<u64, v1::LedQueueSample>,
+    sums: QueueSums,
     coverage: v1::SampleCoverage,
 }
 
@@ -67,17 +70,22 @@ impl MonitorService {
             let (sample, mut bytes) = (self.own_queues().await, 0);
             response.as_of_ms = sample.coverage.as_of_ms;
             for (number, queue) in sample
+                .sums
                 .by_number
                 .range(first.unwrap_or(0)..)
                 .filter(|(it, _)| visible(**it).is_some())
             {
+                let queue = v1::LedQueueSample {
+                    queue: *number,
+                    ..v1::LedQueueSample::clone(queue)
+                };
                 // An idle queue takes far more in memory than on the wire.
-                bytes += queue.encoded_len() + size_of_val(queue);
+                bytes += queue.encoded_len() + size_of_val(&queue);
                 if bytes > self.brokers.page_bytes && !response.queues.is_empty() {
                     response.next_page_token = page::token(number);
                     break;
                 }
-                response.queues.push(queue.clone());
+                response.queues.push(queue);
             }
         }
         caller.check_still_admitted()?;
@@ -104,21 +112,21 @@ impl MonitorService {
     }
 
     fn readings(&self, stats: Vec<QueueStats>) -> Vec<flows::FlowReading> {
-        let others = self
-            .queues
-            .stats_without_engine(&self.queue_definitions(None));
-        stats
-            .into_iter()
-            .chain(others)
-            .filter_map(|it| Some(flows::FlowReading::of(&it, self.partitions_of(&it.queue)?)))
-            .collect()
+        let reading =
+            |it: QueueStats| Some(flows::FlowReading::of(&it, self.partitions_of(&it.queue)?));
+        let mut readings: Vec<_> = stats.into_iter().filter_map(reading).collect();
+        for queues in self.queue_definitions(None).chunks(QUEUES_AT_ONCE) {
+            let others = self.queues.stats_without_engine(queues);
+            readings.extend(others.into_iter().filter_map(reading));
+        }
+        readings
     }
 
     async fn own_queues(&self) -> Arc<SampledQueues> {
         let sample = |this: &Self| {
             let (as_of_ms, readings) = (this.now_ms(), this.readings(this.named_queues()));
             SampledQueues {
-                by_number: this
+                sums: this
                     .flows
                     .history
                     .lock()
@@ -144,14 +152,11 @@ impl MonitorService {
             .map(|it| it.as_of_ms)
             .fold(own.coverage.as_of_ms, i64::min);
         self.off_thread(move |_| {
-            let mut by_number = own.by_number.clone();
+            let mut sums = own.sums.clone();
             for part in samples.into_values().flat_map(|it| it.queues) {
-                sums::add_part(&mut by_number, part);
+                sums.add(part);
             }
-            SampledQueues {
-                by_number,
-                coverage,
-            }
+            SampledQueues { sums, coverage }
         })
         .await
     }

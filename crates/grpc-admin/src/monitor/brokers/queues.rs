@@ -45,7 +45,7 @@ impl QueueWaits {
 impl QueueHistory {
     pub(super) fn observe(&mut self, stats: &[QueueStats], now_ms: i64) -> v1::QueueSamples {
         let earlier = std::mem::take(&mut self.0);
-        let mut waiting = BTreeMap::new();
+        let (mut waiting, mut on_topics) = (Vec::new(), BTreeMap::new());
         for QueueStats {
             queue,
             partition,
@@ -73,13 +73,28 @@ impl QueueHistory {
                 dead_since_ms: waits.dead.map(|(_, since_ms)| since_ms),
                 forwards_dead,
             };
-            add_queue_sample(&mut waiting, &part);
+            // A list has only one part, so a short one need not be kept.
+            match queue.topic() {
+                Some(_) => add_queue_sample(&mut on_topics, &part),
+                None => waiting.push(part),
+            }
+            if waiting.len() == 2 * WAITING_MAX {
+                keep_longest(&mut waiting);
+            }
         }
-        let mut waiting: Vec<_> = waiting.into_values().collect();
-        waiting.sort_by_key(|one| Reverse(one.ready + one.dead));
-        waiting.truncate(WAITING_MAX);
+        waiting.extend(on_topics.into_values());
+        keep_longest(&mut waiting);
         v1::QueueSamples { waiting }
     }
+}
+
+/// Sorts by length, and equal ones by name.
+fn keep_longest(queues: &mut Vec<v1::QueueSample>) {
+    fn rank(queue: &v1::QueueSample) -> impl Ord {
+        (Reverse(queue.ready + queue.dead), &queue.vhost, &queue.name)
+    }
+    queues.sort_by(|one, other| rank(one).cmp(&rank(other)));
+    queues.truncate(WAITING_MAX);
 }
 
 /// Adds a part of a queue to the sums by vhost and name. A delivery in any part ends the wait for a consumer.

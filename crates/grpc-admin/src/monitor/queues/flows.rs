@@ -3,13 +3,14 @@
 use std::array;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use grpc_api::queue::describe;
 use queue_service::{QueueNumber, QueueStats};
 use rpc::v1;
 use tokio::time::Instant;
 
-use super::sums::{add_flows, add_part};
+use super::sums::{QueueSums, add_flows};
 use crate::monitor::brokers::traffic::RATES_AGE_MAX;
 use crate::monitor::series::{SampleHistory, SeriesPoint};
 
@@ -109,7 +110,10 @@ impl FlowHistory {
             }
             (key, MeasuredFlow { totals, rates })
         };
-        self.last = readings.iter().map(measure).collect();
+        // The old map goes first, because sorting the new one takes twice its size.
+        let measured: Vec<_> = readings.iter().map(measure).collect();
+        self.last.clear();
+        self.last = BTreeMap::from_iter(measured);
         self.choose_histories(&points, now_ms);
         for (number, (_, history)) in &mut self.histories {
             if let Some((_, point)) = points.get(number) {
@@ -146,13 +150,8 @@ impl FlowHistory {
     }
 
     /// Current counts with the last round's rates, by queue.
-    pub(super) fn samples(
-        &self,
-        readings: &[FlowReading],
-        now_ms: i64,
-        now: Instant,
-    ) -> BTreeMap<u64, v1::LedQueueSample> {
-        let mut samples = BTreeMap::new();
+    pub(super) fn samples(&self, readings: &[FlowReading], now_ms: i64, now: Instant) -> QueueSums {
+        let mut samples = QueueSums::default();
         for reading in readings {
             let measured = self.last.get(&reading.key).filter(|_| self.is_current(now));
             let part = v1::LedQueueSample {
@@ -163,11 +162,11 @@ impl FlowHistory {
                 oldest_ms: reading.oldest_ms,
                 last_hour: Vec::new(),
             };
-            add_part(&mut samples, part);
+            samples.add(part);
         }
         for (number, (_, history)) in &self.histories {
-            if let Some(sample) = samples.get_mut(number) {
-                sample.last_hour = history.last_hour(now_ms, |point| point.rates[0]);
+            if let Some(sample) = samples.by_number.get_mut(number) {
+                Arc::make_mut(sample).last_hour = history.last_hour(now_ms, |point| point.rates[0]);
             }
         }
         samples

@@ -74,6 +74,7 @@ impl MonitorService {
                 continue;
             }
             let sample = merged
+                .sums
                 .by_number
                 .get(&queue.number.0)
                 .filter(|it| Some(it.partitions) == self.partitions_of(&queue));

@@ -1,17 +1,38 @@
 //! Adds up the parts of a queue, and queues.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::mem;
+use std::sync::Arc;
 
 use queue_service::{QueueDefinition, QueueStorage};
 use rpc::v1;
 
 use crate::monitor::series::add_last_hour;
 
-pub(super) fn add_part(sums: &mut BTreeMap<u64, v1::LedQueueSample>, part: v1::LedQueueSample) {
-    let Some(sum) = sums.get_mut(&part.queue) else {
-        sums.insert(part.queue, part);
-        return;
-    };
+/// The samples of queues by number. A clone shares them, and so do queues with equal ones, as most idle queues have. So
+/// their field `queue` is 0.
+#[derive(Clone, Default)]
+pub(super) struct QueueSums {
+    pub(super) by_number: BTreeMap<u64, Arc<v1::LedQueueSample>>,
+    last: Arc<v1::LedQueueSample>,
+}
+
+impl QueueSums {
+    pub(super) fn add(&mut self, mut part: v1::LedQueueSample) {
+        match self.by_number.entry(mem::take(&mut part.queue)) {
+            Entry::Occupied(sum) => add_part(Arc::make_mut(sum.into_mut()), &part),
+            Entry::Vacant(entry) => {
+                if *self.last != part {
+                    self.last = Arc::new(part);
+                }
+                entry.insert(self.last.clone());
+            }
+        }
+    }
+}
+
+fn add_part(sum: &mut v1::LedQueueSample, part: &v1::LedQueueSample) {
     sum.partitions += part.partitions;
     sum.counts = sum.counts.zip(part.counts).map(|(a, b)| v1::MessageCounts {
         // Each consumer is attached to every partition.
@@ -59,5 +80,27 @@ pub(super) fn known_rates(queue: &QueueDefinition, rates: v1::QueueRates) -> v1:
             sent: rates.sent,
             ..Default::default()
         },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_samples_are_kept_once_until_one_gets_another_part() {
+        let mut sums = QueueSums::default();
+        for queue in [1, 2, 3, 2] {
+            sums.add(v1::LedQueueSample {
+                queue,
+                partitions: 1,
+                ..Default::default()
+            });
+        }
+        assert!(Arc::ptr_eq(&sums.by_number[&1], &sums.by_number[&3]));
+        assert_eq!(
+            [1, 2, 3].map(|queue| sums.by_number[&queue].partitions),
+            [1, 2, 1]
+        );
     }
 }
