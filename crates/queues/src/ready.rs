@@ -11,6 +11,9 @@ use crate::runs::{ALL_IDS, RunMap, StateRun};
 
 pub(crate) type ReadyRun = StateRun<QueuedMessage>;
 
+/// The maps for all priorities take 8 KiB, which an emptied queue must not keep.
+const SPARE_LEVELS_MAX: usize = 10;
+
 /// One map per priority, from 0 to the highest that has a message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ReadyLevels(Vec<RunMap<QueuedMessage>>);
@@ -73,6 +76,15 @@ impl ReadyLevels {
             level.cut(run.ids());
         }
         while self.0.pop_if(|level| level.count() == 0).is_some() {}
+        if self.0.capacity() > self.0.len() + SPARE_LEVELS_MAX {
+            self.0.shrink_to_fit();
+        }
+    }
+
+    /// The bytes of its runs, and of the maps below the highest priority, which exist even if they are empty.
+    pub(crate) fn memory(&self) -> usize {
+        let lower = self.0.len().saturating_sub(1) * size_of::<RunMap<QueuedMessage>>();
+        lower + self.levels().map(RunMap::memory).sum::<usize>()
     }
 
     pub(crate) fn is_consistent(&self) -> bool {

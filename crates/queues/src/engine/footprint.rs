@@ -2,7 +2,6 @@
 
 use super::QueueEngine;
 use crate::queue::EngineQueue;
-use crate::runs::RunMap;
 
 impl QueueEngine {
     /// The messages of all lists, held and dead ones included. Takes constant time.
@@ -23,8 +22,10 @@ impl QueueEngine {
     /// The bytes of memory that its messages take. Takes one step per queue and per page.
     pub fn message_memory(&self) -> u64 {
         let of_queue = |queue: &EngineQueue| {
-            let ready: usize = queue.ready.levels().map(RunMap::memory).sum();
-            ready + queue.delayed.memory() + queue.held.memory() + queue.dead.memory()
+            queue.ready.memory()
+                + queue.delayed.memory()
+                + queue.held.memory()
+                + queue.dead.memory()
         };
         let queues = self.queues.values().chain(&self.dropped);
         (queues.map(|queue| of_queue(queue)).sum::<usize>() + self.records.memory()) as u64

@@ -131,3 +131,13 @@ fn growth(work: impl FnOnce()) -> u64 {
     work();
     resident().saturating_sub(before)
 }
+
+#[test]
+fn the_memory_of_a_high_priority_counts() {
+    let mut log = TestLog::list(|settings| settings.priority_max = 255);
+    log.enqueue(EnqueueRun {
+        priority: 255,
+        ..plain(1)
+    });
+    assert!(log.engine.message_memory() > 8_000);
+}
