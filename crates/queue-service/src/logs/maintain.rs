@@ -209,7 +209,9 @@ async fn delete_unused(led: &LedLog) {
         let found = (led.served).engine(|engine| (engine.unused(), engine.to_forward()));
         let (mut unused, mut forwarding) = found.unwrap_or_default();
         unused.retain(|queue| !service.topology(|topology| topology.was_deleted(*queue)));
-        forwarding.retain(|queue| unused.contains(queue));
+        unused.sort_unstable();
+        forwarding.sort_unstable();
+        forwarding.retain(|queue| unused.binary_search(queue).is_ok());
         // Dead letters are forwarded first, unless their target was removed: an unused queue takes no new settings.
         if !forwarding.iter().all(has_target) {
             if service.confirm_topology().await.is_err() {
@@ -217,7 +219,7 @@ async fn delete_unused(led: &LedLog) {
             }
             forwarding.retain(has_target);
         }
-        unused.retain(|queue| !forwarding.contains(queue));
+        unused.retain(|queue| forwarding.binary_search(queue).is_err());
         if unused.is_empty() {
             tokio::select! {
                 biased;
