@@ -1,54 +1,41 @@
-//! Erasures beside a transform that is resumed, and without a right.
+//! Erasures beside a paused transform or a retry, and without a right.
 
-use std::process::Command;
-use std::time::Duration;
-
-use strandline_client::{
-    Client, OutgoingRecord, Producer, ProducerSettings, TopicName, TransactionSettings,
-};
-use strandline_tests::harness::{Broker, Running, SecuredBroker, TIMEOUT, eventually};
+use strandline_tests::harness::SecuredBroker;
 
 use crate::stage::{RECORD_TIME, Stage, broker};
 
 const CREATE: &str = "topic create in --partitions 1 --config cleanup.policy=compact";
 
-fn await_last(broker: &Broker, topic: &str, value: &str) {
-    eventually(&format!("{value} ends {topic}"), || {
-        broker.values(topic).pop().filter(|it| it == value)
-    });
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_value_that_is_copied_before_the_sources_cleaning_is_erased_too() {
+#[test]
+fn an_erasure_fails_while_a_paused_transform_could_still_read_the_value() {
     let broker = broker();
     broker.ok(CREATE);
-    let produce = |line| broker.feed("produce in --key-separator =", line).ok();
-    produce("eve=1");
     broker.create("t --from in --to out", ".").ok();
-    broker.drained("t");
     broker.ok("transform pause t");
-    produce("eve=\"hush\"");
+    broker.feed("produce in --key-separator =", "eve=1").ok();
+    let erase = || broker.typed("topic erase in --key eve --wait");
+    let refused = erase().exits(4);
+    let reason = "topic `out`: its transform may still write the key";
+    assert!(refused.stderr.contains(reason), "{refused}");
 
-    // An open transaction holds the source's cleaning back.
-    let client = Client::connect(broker.grpc()).unwrap();
-    let settings = TransactionSettings::new("app").timeout(Duration::from_secs(600));
-    let producer = Producer::open_transactional(&client, ProducerSettings::default(), settings);
-    let record = OutgoingRecord::new(TopicName::new("in").unwrap());
-    let mut transaction = producer.transaction().await.unwrap();
-    let sent = transaction.send(record.key("bob").value("2")).await;
-    sent.unwrap().await.unwrap();
-
-    let arguments = ["topic", "erase", "in", "--key", "eve", "--wait", "--yes"];
-    let (mut erasure, _pipes) = Running::spawn(&mut broker.command(&arguments));
-    await_last(&broker, "out", "NULL");
-    broker.ok("topic compact out --wait");
+    // The source is cleaned by now.
+    assert!(erase().ok().text().contains("no other topic was searched"));
     broker.ok("transform resume t");
-    await_last(&broker, "out", "\"hush\"");
-    transaction.commit().await.unwrap();
-    assert!(erasure.wait(TIMEOUT).is_some_and(|it| it.success()));
-    let mut grep = Command::new("grep");
-    let found = grep.args(["-rqs", "hush"]).arg(broker.data()).status();
-    assert!(!found.unwrap().success());
+    broker.drained("t");
+    assert_eq!(broker.values("out"), ["NULL"]);
+}
+
+#[test]
+fn a_retry_does_not_renew_the_error_of_a_deleted_key() {
+    let broker = broker();
+    broker.ok(CREATE);
+    let produce = "produce in --key-separator = --null-marker NULL";
+    broker.feed(produce, "eve=text\neve=NULL").ok();
+    broker.create("t --from in --to out", ".").ok();
+    assert_eq!(broker.drained("t")["errors"], 1);
+    broker.ok("transform retry t");
+    let totals = broker.drained("t");
+    assert_eq!([&totals["retried"], &totals["errors"]], [1, 1]);
 }
 
 #[test]

@@ -108,9 +108,8 @@ impl TransformService {
         Ok(None)
     }
 
-    /// Waits until a transform has passed the source's records below `ends` and its retry, or does not run. Then it fences
-    /// the lanes, which may still hold records that they have read before a pause or a cleaning. False if that takes longer
-    /// than `wait_max`.
+    /// Waits until a transform has passed the source's records below `ends`, and its retry. False if that takes longer than
+    /// `wait_max`, or if it has stopped before them: once resumed, it could read them until the source is cleaned.
     #[boxed]
     pub async fn await_passed(
         &self,
@@ -119,37 +118,36 @@ impl TransformService {
         wait_max: Duration,
     ) -> bool {
         let passing = async {
-            while !(self.has_passed(name, ends).await && self.fence_lanes(name).await) {
+            loop {
+                if let Some(has_passed) = self.has_passed(name, ends).await {
+                    return has_passed;
+                }
                 sleep(PROGRESS_CHECK_INTERVAL).await;
             }
         };
-        timeout(wait_max, passing).await.is_ok()
+        timeout(wait_max, passing).await.unwrap_or(false)
     }
 
-    /// A lane that runs begins again at its committed offsets.
-    async fn fence_lanes(&self, name: &str) -> bool {
-        let found = StoredTransform::find(&self.registry.catalog.state(), name);
-        let lanes = 0..found.map_or(0, |it| it.lanes);
-        let fences = lanes.map(|lane| LaneProducer::take_over(&self.broker, name, lane));
-        try_join_all(fences).await.is_ok()
-    }
-
-    async fn has_passed(&self, name: &str, ends: &[(PartitionIndex, Offset)]) -> bool {
+    /// `None` while waiting can change the answer.
+    async fn has_passed(&self, name: &str, ends: &[(PartitionIndex, Offset)]) -> Option<bool> {
         let found = StoredTransform::find(&self.registry.catalog.state(), name);
         let Ok(mut transform) = found else {
-            return true;
+            return Some(true);
         };
-        if transform.is_paused || transform.failure.is_some() {
-            return true;
+        let is_stopped = transform.is_paused || transform.failure.is_some();
+        if is_stopped {
+            // A round that has begun could still commit what it has read.
+            let fence = |lane| LaneProducer::take_over(&self.broker, name, lane);
+            try_join_all((0..transform.lanes).map(fence)).await.ok()?;
         }
-        let has_errors = self.follow_error_topic(&mut transform).is_ok();
+        // A retry that runs later leaves out the errors that the source's tombstone has replaced.
+        let may_retry = !is_stopped && self.follow_error_topic(&mut transform).is_ok();
         let sources = ends.iter().map(|(partition, _)| Some(partition.get()));
-        let keys: Vec<_> = sources.chain(has_errors.then_some(None)).collect();
-        let Ok(positions) = transform.positions(&self.broker, &keys).await else {
-            return false;
-        };
+        let keys: Vec<_> = sources.chain(may_retry.then_some(None)).collect();
+        let positions = transform.positions(&self.broker, &keys).await.ok()?;
         let ends = ends.iter().map(|(_, end)| *end);
         let ends = ends.chain([Offset::new(transform.retry_end)]);
-        positions.iter().zip(ends).all(|(it, end)| it.next >= end)
+        let has_passed = positions.iter().zip(ends).all(|(it, end)| it.next >= end);
+        (has_passed || is_stopped).then_some(has_passed)
     }
 }

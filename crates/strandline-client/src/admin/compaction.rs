@@ -110,8 +110,7 @@ impl Admin {
     /// may be given as JSON. The key is also erased from the error topics and destinations of transforms.
     ///
     /// The brokers read the whole topics, which may take longer than the request timeout. See
-    /// [`Admin::describe_erasure`] for the end. Until then a resumed or reset transform, or a retry, can copy a value again,
-    /// so repeat the call after the end until no order [`had_key`](CompactionOrder::had_key).
+    /// [`Admin::describe_erasure`] for the end.
     ///
     /// # Errors
     /// Also fails if no record has the key, or if a topic or queue may keep a copy. All else is erased by then.

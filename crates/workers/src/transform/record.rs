@@ -92,7 +92,12 @@ impl<'a> RecordTransformer<'a> {
         context: &mut JobContext<'_>,
     ) -> Result<TransformedRecord, RecordFailure> {
         context.time(Some(record.bytes()));
+        // Such a record can have no output. If it failed again, its error would outlive an erasure of its key.
+        let is_obsolete = age == Some(RetriedAge::Replaced)
+            && self.plan.is_source_compacted
+            && self.plan.destinations.iter().all(|it| it.needs_keys);
         let (mut outputs, schema) = match self.plan.tombstones {
+            _ if is_obsolete => (Vec::new(), None),
             None | Some(TombstoneRule::Pass) if record.value.is_none() => {
                 let topics = self
                     .plan
@@ -148,7 +153,7 @@ impl<'a> RecordTransformer<'a> {
         });
         doubtful.map_or(Ok(()), |(to, _)| {
             Err(Misfit::new(format!(
-                "`{}` is compacted, and may have a newer value of the key; run `strand transform reset` to write the outputs in order, or produce the record again, and then delete this error",
+                "`{}` is compacted, and may have a newer value of the key, so no retry can write this record; run `strand transform reset` to write the outputs in order, or produce the record again, and then delete this error",
                 plan.destinations[*to].name
             )))
         })

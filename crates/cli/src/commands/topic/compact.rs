@@ -7,16 +7,13 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
 use serde_json::json;
-use strandline_client::{CompactedReplica, CompactionOrder, ErasureOrders, KeyErasure};
+use strandline_client::{CompactedReplica, CompactionOrder, ErasureOrders};
 
 use crate::confirm::require_confirmation;
 use crate::failure::{CliError, ExitKind};
 use crate::output::quantity;
 use crate::session::CliSession;
 use crate::waiting::{WaitArgs, WaitProgress, until_done};
-
-/// How often `erase --wait` erases a key that keeps coming back.
-const ERASURES_MAX: usize = 4;
 
 const COMPACT_HELP: &str = "\
 The topic needs cleanup.policy=compact. Records within min.compaction.lag.ms stay, and so do tombstones within delete.retention.ms.
@@ -30,7 +27,7 @@ holds an earlier value. The key itself stays in its tombstone for delete.retenti
 
 The key is also erased from the error topics of transforms, and from their destinations that have one writer and the same keys. The \
 command fails if another destination may keep a copy, or if no record has the key. It does not know the destinations of deleted \
-transforms and of earlier versions. Only --wait finds a value that a transform copies while the replicas are being cleaned.
+transforms and of earlier versions.
 
 Examples:
   strand topic erase users --key user-17 --wait
@@ -104,14 +101,10 @@ pub(crate) async fn erase(args: EraseArgs, session: &CliSession) -> Result<(), C
         .key_base64
         .as_deref()
         .or(args.key.as_deref().map(str::as_bytes));
-    let command = ErasureCommand {
-        topic: name,
-        key: key.unwrap_or_default(),
-        wait,
-        began: Instant::now(),
-        session,
-    };
-    let erasure = command.order().await?;
+    let (began, admin) = (Instant::now(), session.admin());
+    let erasure = wait
+        .limited(admin.erase_key_where_possible(name, key.unwrap_or_default()))
+        .await?;
     if erasure.is_unknown_key {
         let mut message = format!(
             "no record of {name} has this key, so nothing was erased; give it as `strand consume {name} --json` prints it"
@@ -121,7 +114,14 @@ pub(crate) async fn erase(args: EraseArgs, session: &CliSession) -> Result<(), C
         }
         return Err(CliError::new(ExitKind::NotFound, "UNKNOWN_KEY", message));
     }
-    let unreached = command.complete(erasure.clone()).await?;
+    for erased in &erasure.topics {
+        let awaited = AwaitedCleaning {
+            topic: &erased.topic,
+            orders: &erased.orders,
+            with_former_replicas: true,
+        };
+        awaited.wait(wait, began, session).await?;
+    }
     let with_key = |erased: &ErasureOrders| {
         let orders = erased.orders.iter().filter(|it| it.had_key);
         Vec::from_iter(orders.map(|it| it.partition.get()))
@@ -134,10 +134,10 @@ pub(crate) async fn erase(args: EraseArgs, session: &CliSession) -> Result<(), C
         "the key had values in {}",
         Vec::from_iter(places).join(", ")
     );
-    if !unreached.is_empty() {
+    if !erasure.unreached.is_empty() {
         let message = format!(
             "{found}, which are erased; copies may remain elsewhere: {}",
-            unreached.join("; ")
+            erasure.unreached.join("; ")
         );
         return Err(CliError::new(ExitKind::Refused, "COPIES_REMAIN", message));
     }
@@ -157,54 +157,6 @@ pub(crate) async fn erase(args: EraseArgs, session: &CliSession) -> Result<(), C
         &json,
         &format!("{found}; {state}; no other topic was searched"),
     )
-}
-
-/// One run of `strand topic erase`.
-struct ErasureCommand<'a> {
-    topic: &'a str,
-    key: &'a [u8],
-    wait: &'a WaitArgs,
-    began: Instant,
-    session: &'a CliSession,
-}
-
-impl ErasureCommand<'_> {
-    async fn order(&self) -> Result<KeyErasure, CliError> {
-        let (admin, wait) = (self.session.admin(), self.wait.after(self.began.elapsed()));
-        wait.limited(admin.erase_key_where_possible(self.topic, self.key))
-            .await
-    }
-
-    /// Waits for the cleanings, and returns the places that may keep a copy. Until its cleaning a value can be read, so a
-    /// resumed or reset transform, or a retry, may have copied it again. The erasure is repeated until it finds no value.
-    async fn complete(&self, mut erasure: KeyErasure) -> Result<Vec<String>, CliError> {
-        let mut count = 1;
-        loop {
-            for erased in &erasure.topics {
-                let awaited = AwaitedCleaning {
-                    topic: &erased.topic,
-                    orders: &erased.orders,
-                    with_former_replicas: true,
-                };
-                awaited.wait(self.wait, self.began, self.session).await?;
-            }
-            let mut topics = erasure.topics.iter();
-            let with_value = topics.rfind(|it| it.orders.iter().any(|order| order.had_key));
-            match with_value.filter(|_| self.wait.wait && erasure.topics.len() > 1) {
-                None => return Ok(erasure.unreached),
-                Some(erased) if count == ERASURES_MAX => {
-                    erasure.unreached.push(format!(
-                        "topic `{}`: the key came back after {} erasures; stop its producers",
-                        erased.topic,
-                        count - 1
-                    ));
-                    return Ok(erasure.unreached);
-                }
-                Some(_) => {}
-            }
-            (erasure, count) = (self.order().await?, count + 1);
-        }
-    }
 }
 
 /// The orders of one topic.

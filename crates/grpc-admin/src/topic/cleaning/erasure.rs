@@ -128,7 +128,7 @@ impl<'a> TopicErasure<'a> {
         for (place, kind) in copies.places {
             let obstacle = match self.reach(&copies.transform, &place, kind).await {
                 Ok(true) if !has_passed => {
-                    "its transform may still write the key; erase it again once that has caught up"
+                    "its transform may still write the key; erase it again once that has caught up, or its source is cleaned"
                         .to_owned()
                 }
                 Ok(_) => continue,
