@@ -139,6 +139,17 @@ fn a_broker_that_comes_later_joins() {
 }
 
 #[test]
+fn a_new_broker_0_that_knows_one_other_broker_joins_its_cluster() {
+    let mut cluster = Cluster::start(3);
+    let before = cluster_ids(&cluster);
+    cluster.kill(0);
+    cluster.replace_disk(0);
+    cluster.look_elsewhere(0, &cluster.peer(1));
+    cluster.restart(0);
+    assert_eq!(cluster_ids(&cluster), before);
+}
+
+#[test]
 fn a_member_of_another_cluster_is_refused_by_both_names() {
     let first = Cluster::start(2);
     let mut second = Cluster::start(2);

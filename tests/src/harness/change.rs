@@ -50,7 +50,7 @@ impl Cluster {
         self.at_rest(id).flags.push(flag);
     }
 
-    /// From its next start on, the broker looks for others at these peer addresses.
+    /// From its next start on, the broker looks for others at these peer addresses, without `--initial-brokers`.
     #[track_caller]
     pub fn look_elsewhere(&mut self, id: u32, peers: &str) {
         self.at_rest(id).peers = Some(peers.to_owned());

@@ -507,10 +507,13 @@ impl Cluster {
             .args(["--grpc", &self.grpc(id), "--http", &self.http(id)])
             .args(["--kafka", &self.kafka(id)])
             .args(["--peer", &self.peer(id)])
-            .args(["--initial-brokers", &self.initial.to_string(), "--data"])
+            .arg("--data")
             .arg(&member.data)
             .args(&self.flags)
             .args(&member.flags);
+        if member.peers.is_none() {
+            command.args(["--initial-brokers", &self.initial.to_string()]);
+        }
         if let Some(name) = &member.name {
             let advertised = format!("{name}:{}", member.ports.grpc);
             command.args(["--advertise-grpc", &advertised]);

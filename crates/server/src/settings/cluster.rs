@@ -79,9 +79,11 @@ impl TemplateContext {
 }
 
 /// The number of initial brokers: as configured, or else the number of listed peers. A single DNS name may stand for
-/// any number.
+/// any number. A single address that is not among this broker's `own` makes two brokers: as the only one, broker 0
+/// would found a cluster beside the one that it was pointed to.
 pub(super) fn initial_brokers(
     peers: &[ListenAddress],
+    own: &[Option<ListenAddress>],
     said: Option<u32>,
 ) -> Result<u32, SettingsError> {
     match (peers, said) {
@@ -91,6 +93,7 @@ pub(super) fn initial_brokers(
             address: name.to_string(),
         }),
         ([name], Some(wanted)) if name.ip().is_none() => Ok(wanted),
+        ([other], None | Some(2)) if !own.iter().flatten().any(|own| own == other) => Ok(2),
         (listed, None) => Ok(u32::try_from(listed.len()).unwrap_or(u32::MAX)),
         (listed, Some(wanted)) if wanted as usize > listed.len() => {
             let listed = listed.len();
@@ -126,7 +129,8 @@ mod tests {
             "" => Vec::new(),
             peers => AddressListKind.parse(peers).unwrap(),
         };
-        initial_brokers(&peers, said).map_err(|error| error.to_string())
+        let own = AddressListKind.parse("127.0.0.1:1").unwrap().pop();
+        initial_brokers(&peers, &[None, own], said).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -135,7 +139,10 @@ mod tests {
         assert_eq!(brokers("a:1,b:1,c:1", None), Ok(3));
         assert_eq!(brokers("a:1,b:1,c:1,d:1", Some(3)), Ok(3));
         assert_eq!(brokers("127.0.0.1:1", None), Ok(1));
+        assert_eq!(brokers("127.0.0.1:2", None), Ok(2));
+        assert_eq!(brokers("127.0.0.1:2", Some(2)), Ok(2));
         assert_eq!(brokers("strand-peers:7701", Some(3)), Ok(3));
+        assert_eq!(brokers("strand-peers:7701", Some(1)), Ok(1));
     }
 
     #[test]
