@@ -19,10 +19,12 @@ mod partition;
 mod plan;
 mod queue_engine;
 mod queue_topology;
+mod registration;
 mod report;
 mod state_group;
 
 pub use cluster_state::DiskOwner;
 pub use error::OfflineRepairError;
 pub use plan::{RepairPlan, interrupted_repair};
+pub use registration::last_registration;
 pub use report::{DamagedFile, RepairLoss, RepairLossKind, RepairReport, RepairVerdict};

@@ -23,7 +23,7 @@ use crate::queue_topology::{QueueEvidence, TopologyReplay, topic_names};
 use crate::report::{RepairLoss, RepairLossKind, RepairReport, RepairVerdict};
 use crate::state_group::{HistoryStep, StateHistory, SurveyedGroup};
 
-const METADATA: &str = "metadata";
+pub(crate) const METADATA: &str = "metadata";
 const TOPOLOGY: &str = "topology";
 const COORDINATOR_PREFIX: &str = "groups-";
 

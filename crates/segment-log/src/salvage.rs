@@ -137,6 +137,14 @@ pub struct SalvageDirectory {
 impl SalvageDirectory {
     /// Reads the journals. Blocks.
     pub fn open(disk: Arc<dyn Disk>) -> Result<Self, SalvageError> {
+        Self::open_logs(disk, &|_| true)
+    }
+
+    /// Keeps in memory only the journaled writes of the wanted logs. The result must not be used for a rewrite.
+    pub fn open_logs(
+        disk: Arc<dyn Disk>,
+        is_wanted: &dyn Fn(&Path) -> bool,
+    ) -> Result<Self, SalvageError> {
         let ends = SalvagedJournal::read(&*disk, Path::new(NOTED_ENDS_FILE))?;
         let io = SalvageError::at(Path::new(""));
         // Earlier versions did not keep this one.
@@ -151,8 +159,7 @@ impl SalvageDirectory {
         let covered = covered.filter(|covered| covered.is_current(last));
         let replay = JournalReplay::read(&*disk, &current, covered)?;
         let mut patches: BTreeMap<PathBuf, SegmentPatches> = BTreeMap::new();
-        let every_log = |_: &Path| true;
-        replay.visit(every_log, |file, writes| {
+        replay.visit(is_wanted, |file, writes| {
             let added = (patches.entry(file.clone()).or_default()).add(&*disk, &file, writes);
             added.map_err(|source| JournalError::Io { file, source })
         })?;

@@ -7,11 +7,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use broker::Broker;
+use model::BrokerId;
 use thiserror::Error;
 
 use crate::RunError;
 use crate::data_directory::{CLOSED_FILE, DataDirectory};
-use crate::settings::{ServerSecurity, Settings};
+use crate::settings::{ServerSecurity, Settings, table};
+use crate::wiring::advertised;
 
 /// A listener that other machines can reach.
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +39,7 @@ pub enum ExposureError {
     /// An open cluster that has only been on loopback would be open to other machines. A key does not close it.
     #[error(
         "{setting} = {address} is reachable from other machines, and any client could read and delete everything: \
-         the cluster is open, and this broker has listened only on loopback. To secure the cluster, start it on \
+         the cluster is open, and this broker has been only on loopback. To secure the cluster, start it on \
          loopback, create users and run `strand security close`. To let every client in, start once with \
          `strand broker --insecure`"
     )]
@@ -84,7 +86,8 @@ pub(crate) fn check_start(
     if let Some(&ExposedListener { setting, address }) = exposed.first()
         && !assume_closed
         && !insecure
-        && directory.is_kept_to_loopback()?
+        && (directory.is_kept_to_loopback()?
+            || leaves_registered_loopback(settings, directory, exposed))
     {
         return Err(ExposureError::LeavesLoopback { setting, address }.into());
     }
@@ -100,6 +103,48 @@ pub(crate) fn check_start(
         );
     }
     Ok(assume_closed)
+}
+
+/// Whether the broker last registered only loopback addresses, and would now register another. This guards a directory
+/// of 0.3.0, which has no file `loopback`, and never refuses settings that have not changed.
+fn leaves_registered_loopback(
+    settings: &Settings,
+    directory: &DataDirectory,
+    exposed: &[ExposedListener],
+) -> bool {
+    let registered = [
+        (table::GRPC.name, &settings.advertise_grpc, &settings.grpc),
+        (
+            table::KAFKA.name,
+            &settings.advertise_kafka,
+            &settings.kafka,
+        ),
+        (table::PEER.name, &settings.advertise_peer, &settings.peer),
+    ];
+    let advertises_other = registered.into_iter().any(|(setting, set, listener)| {
+        let bound = exposed.iter().find(|it| it.setting == setting);
+        bound.is_some_and(|it| {
+            !is_loopback(&advertised(set.as_ref(), listener, it.address).to_string())
+        })
+    });
+    if !advertises_other {
+        return false;
+    }
+    // The start reports or repairs metadata that cannot be read.
+    let last = salvage::last_registration(directory.disk(), BrokerId::new(settings.id));
+    last.ok().flatten().is_some_and(|last| {
+        is_loopback(&last.grpc_address)
+            && is_loopback(&last.peer_address)
+            && last.kafka_address.as_deref().is_none_or(is_loopback)
+    })
+}
+
+/// Whether `HOST:PORT` names loopback. Names are not looked up.
+fn is_loopback(address: &str) -> bool {
+    match address.parse::<SocketAddr>() {
+        Ok(address) => address.ip().to_canonical().is_loopback(),
+        Err(_) => address.starts_with("localhost:"),
+    }
 }
 
 /// Records and password verifiers are stored in the clear. The group keeps its access, for backups.

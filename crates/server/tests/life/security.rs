@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use tls::{BrokerTls, ClusterKey, TlsSettings};
 use tonic::transport::{Channel, Endpoint, Uri};
 
-use super::{Running, get, refusal, serves, settings};
+use super::{Running, get, refusal, serve, serves, settings};
 
 const EXPOSED: [&str; 2] = ["--http", "0.0.0.0:0"];
 
@@ -72,6 +72,26 @@ fn a_new_directory_beyond_loopback_is_refused_until_it_is_given_a_key_or_insecur
     let insecure = settings(data, &[&EXPOSED[..], &["--insecure"]].concat());
     Running::start(insecure).stop().unwrap();
     Running::start(settings(data, &EXPOSED)).stop().unwrap();
+}
+
+#[test]
+fn a_directory_without_the_loopback_file_is_judged_by_the_addresses_that_it_has_registered() {
+    let directory = TempDir::new().unwrap();
+    let data = directory.path();
+    Running::start(settings(data, &[])).stop().unwrap();
+    // Version 0.3.0 wrote no such file.
+    std::fs::remove_file(data.join("loopback")).unwrap();
+    for listener in ["--grpc", "--kafka"] {
+        let exposed = settings(data, &[listener, "0.0.0.0:0"]);
+        let error = serve(exposed, async {}, |_| {}).unwrap_err();
+        assert!(error.to_string().contains("only on loopback"), "{error}");
+    }
+    // The metadata does not tell where HTTP was served, so these may be the settings of the last start.
+    Running::start(settings(data, &EXPOSED)).stop().unwrap();
+    let flags = ["--grpc", "0.0.0.0:0", "--insecure"];
+    for flags in [&flags[..], &flags[..2]] {
+        Running::start(settings(data, flags)).stop().unwrap();
+    }
 }
 
 #[test]
