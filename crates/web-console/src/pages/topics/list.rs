@@ -124,7 +124,7 @@ fn topic_table(visit: &Visit, sort: &str, topics: &[v1::TopicSummary]) -> Markup
     let columns = html! {
         (sort_column(visit, sort, ("name", "Topic"), ""))
         (sort_column(visit, sort, ("partitions", "Partitions"), "n"))
-        (sort_column(visit, sort, ("records", "Records, at most"), "n"))
+        (sort_column(visit, sort, ("records", "Records"), "n"))
         (sort_column(visit, sort, ("size", "Size"), "n"))
         (sort_column(visit, sort, ("rate", "Records/s"), "n"))
         th.n scope="col" { "Last hour" }
@@ -150,7 +150,7 @@ fn row(topic: &v1::TopicSummary, now: i64) -> Markup {
                 @if !topic.trouble.is_empty() { span.note.bad { (topic.trouble) } }
             }
             td.n { (count(topic.partitions.into())) }
-            td.n { (known(topic.records.map(count))) }
+            td.n { @if topic.is_records_bound { "up to " } (known(topic.records.map(count))) }
             td.n { (known(topic.bytes.map(size))) }
             td.n { (known(topic.rates.map(|rates| rate(rates.written_records)))) }
             td { (sparkline(&topic.last_hour, Tone::Good)) }
@@ -173,5 +173,18 @@ mod tests {
         };
         let shown = row(&topic, 0).into_string();
         assert_eq!(shown.matches("Not known").count(), 5, "{shown}");
+    }
+
+    #[test]
+    fn only_a_bound_is_marked_as_one() {
+        for is_records_bound in [false, true] {
+            let topic = v1::TopicSummary {
+                records: Some(7),
+                is_records_bound,
+                ..v1::TopicSummary::default()
+            };
+            let shown = row(&topic, 0).into_string();
+            assert_eq!(shown.contains("up to 7"), is_records_bound, "{shown}");
+        }
     }
 }
