@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rpc::Reason;
 pub(crate) use rpc::local::LocalApi as VisitorApi;
+use tokio::time::{Instant, sleep};
 
 use crate::reply::PageError;
 
@@ -18,27 +18,85 @@ const HANDOVER_PAUSES: [Duration; 3] = [
     Duration::from_millis(900),
 ];
 
+/// How long an action waits for a new leader, and how often it tries.
+const ELECTION_WAIT_MAX: Duration = Duration::from_secs(15);
+const ELECTION_PAUSE: Duration = Duration::from_millis(200);
+
 /// Repeats a read that has met a moving leader or coordinator, as any gRPC client must.
 pub(crate) async fn across_handovers<T, F: Future<Output = Result<T, PageError>>>(
+    read: impl FnMut() -> F,
+) -> Result<T, PageError> {
+    across_partial_handovers(read, |_| false).await
+}
+
+/// Also repeats a read that has succeeded, if `lacks_leader` says that a part of it has met a moving leader.
+pub(crate) async fn across_partial_handovers<T, F: Future<Output = Result<T, PageError>>>(
     mut read: impl FnMut() -> F,
+    lacks_leader: impl Fn(&T) -> bool,
 ) -> Result<T, PageError> {
     for pause in HANDOVER_PAUSES {
         match read().await {
-            Err(error)
-                if matches!(
-                    error.reason,
-                    Some(Reason::NotCoordinator | Reason::NotLeader)
-                ) => {}
+            Err(error) if error.is_handover() => {}
+            Ok(part) if lacks_leader(&part) => {}
             outcome => return outcome,
         }
-        tokio::time::sleep(pause).await;
+        sleep(pause).await;
     }
     read().await
 }
 
+/// Repeats an action that was refused for want of a leader or coordinator, until one is elected. An action whose outcome
+/// is unknown is not repeated.
+pub(crate) async fn across_elections<T, F: Future<Output = Result<T, PageError>>>(
+    act: impl FnMut() -> F,
+) -> Result<T, PageError> {
+    across_partial_elections(act, |_| false).await
+}
+
+/// Also repeats an idempotent action that has succeeded, if `lacks_leader` says that a part of it was refused.
+pub(crate) async fn across_partial_elections<T, F: Future<Output = Result<T, PageError>>>(
+    mut act: impl FnMut() -> F,
+    lacks_leader: impl Fn(&T) -> bool,
+) -> Result<T, PageError> {
+    let deadline = Instant::now() + ELECTION_WAIT_MAX;
+    loop {
+        match act().await {
+            outcome if Instant::now() >= deadline => return outcome,
+            Err(error) if error.is_handover() => {}
+            Ok(part) if lacks_leader(&part) => {}
+            outcome => return outcome,
+        }
+        sleep(ELECTION_PAUSE).await;
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use rpc::Reason;
+
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_action_is_repeated_only_if_it_had_no_effect_and_not_for_ever() {
+        for (reason, waited) in [
+            (Reason::NotLeader, ELECTION_WAIT_MAX),
+            (Reason::OutcomeUnknown, Duration::ZERO),
+        ] {
+            let began = Instant::now();
+            let refused = || std::future::ready(Err(rpc::v1::Error::new(reason, "no").into()));
+            let outcome: Result<(), PageError> = across_elections(refused).await;
+            assert_eq!(outcome.unwrap_err().reason, Some(reason));
+            assert_eq!(began.elapsed().as_secs(), waited.as_secs());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_read_is_repeated_until_no_part_of_it_lacks_a_leader() {
+        let mut leaderless = [2, 1, 0].into_iter();
+        let read = || std::future::ready(Ok(leaderless.next().unwrap()));
+        let outcome = across_partial_handovers(read, |parts: &i32| *parts > 0).await;
+        assert_eq!(outcome.unwrap(), 0);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_handover_is_waited_for_and_not_for_ever() {

@@ -142,6 +142,14 @@ impl PageError {
         Self::new(Code::FailedPrecondition, message)
     }
 
+    /// Whether the call has met a broker that is no longer, or not yet, the leader or coordinator. It is safe to repeat.
+    pub(crate) fn is_handover(&self) -> bool {
+        matches!(
+            self.reason,
+            Some(Reason::NotCoordinator | Reason::NotLeader)
+        )
+    }
+
     pub(crate) fn status(&self) -> StatusCode {
         match self.code {
             Code::InvalidArgument | Code::OutOfRange => StatusCode::BAD_REQUEST,

@@ -3,11 +3,12 @@
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
+use crate::api::across_elections;
 use crate::pages::{
     brokers, find, groups, overview, queues, schemas, topic, topics, transactions, transforms,
     users,
 };
-use crate::reply::{PageError, PageResult};
+use crate::reply::{PageError, PageReply, PageResult};
 use crate::visit::Visit;
 
 /// The first path segments of all pages. A program that asks for another gets a plain 404, before the gate.
@@ -129,14 +130,22 @@ pub(crate) fn show<'a>(
 
 /// Answers a POST: the button of the preview at the same address. If it fails, that preview is shown again.
 pub(crate) async fn act(visit: &Visit, path: &[&str]) -> PageResult {
-    let action = match *path {
+    match *path {
         // These show their failures themselves.
-        ["write"] => return topic::write::act(visit).boxed().await,
-        ["group", "reset"] => return groups::reset::act(visit).boxed().await,
-        ["create-transform"] | ["transform", "update"] => {
-            return transforms::put::act(visit).boxed().await;
-        }
+        ["write"] => topic::write::act(visit).boxed().await,
+        ["group", "reset"] => groups::reset::act(visit).boxed().await,
+        ["create-transform"] | ["transform", "update"] => transforms::put::act(visit).boxed().await,
+        _ => match across_elections(|| attempt(visit, path)).await {
+            Ok(Some(done)) => Ok(done),
+            Ok(None) => unknown(visit, "action").await,
+            Err(failure) => show(visit, path, Some(failure)).await,
+        },
+    }
+}
 
+/// `None` if there is no such action.
+async fn attempt(visit: &Visit, path: &[&str]) -> Result<Option<PageReply>, PageError> {
+    let action = match *path {
         ["create-topic"] => topics::create::act(visit).boxed(),
         ["change-topic"] => topics::change::act(visit).boxed(),
         ["delete-topic"] => topics::delete::act(visit).boxed(),
@@ -161,12 +170,9 @@ pub(crate) async fn act(visit: &Visit, path: &[&str]) -> PageResult {
         ["create-user"] => users::create::act(visit).boxed(),
         ["user", "rule"] => users::rule::act(visit).boxed(),
         ["user", "delete"] => users::delete::act(visit).boxed(),
-        _ => return unknown(visit, "action").await,
+        _ => return Ok(None),
     };
-    match action.await {
-        Err(failure) => show(visit, path, Some(failure)).await,
-        done => done,
-    }
+    action.await.map(Some)
 }
 
 async fn unknown(visit: &Visit, what: &str) -> PageResult {

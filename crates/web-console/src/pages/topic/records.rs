@@ -4,14 +4,17 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 use maud::{Markup, html};
 use readable::{count, counted, date_time, listed, moment, parse_utc_millis};
 use rpc::v1::IsolationLevel;
 use rpc::v1::offset_query::Position;
+use tokio::time::Instant;
 use tonic::Code;
 
 use super::heading::{ShownTopic, TopicView};
+use crate::api::across_partial_handovers;
 use crate::links;
 use crate::parts::finding::{Tone, explained, finding, refusal};
 use crate::parts::frame::empty;
@@ -24,6 +27,9 @@ use crate::records::row::{self, RowContext, ShownRecord};
 use crate::records::selection::{MERGED_MAX, RecordSelection, cursor, range_word};
 use crate::reply::{ConsoleArea, ConsolePage, PageError, PageResult};
 use crate::visit::Visit;
+
+/// After this long, a page names the partitions without a leader and is not read again.
+const REREAD_TIME_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PageOrigin {
@@ -49,7 +55,12 @@ pub(crate) async fn show(visit: &Visit, name: &str) -> PageResult {
         };
         return Ok(ConsolePage::new(ConsoleArea::Topics, name, content).into());
     }
-    let page = RecordsPage::read(visit, &topic).await;
+    let began = Instant::now();
+    let lacks_leader = |page: &RecordsPage| {
+        let mut failures = page.report.failures.values();
+        began.elapsed() < REREAD_TIME_MAX && failures.any(PageError::is_handover)
+    };
+    let page = across_partial_handovers(|| RecordsPage::read(visit, &topic), lacks_leader).await;
     let live = page.as_ref().map(|page| page.live_button(visit, name));
     let content = html! {
         (topic.heading(TopicView::Records, live.unwrap_or_default()))
@@ -267,6 +278,7 @@ impl RecordsPage {
             (true, true) => "No record matches".to_owned(),
             (true, false) => "This topic has no records".to_owned(),
             _ if has_more => "Nothing found yet".to_owned(),
+            _ if !self.report.failures.is_empty() => "Some records cannot be shown now".to_owned(),
             (_, true) if is_complete => format!("No record matches in {}", described(partitions)),
             (_, false) if is_complete => format!("No records in {}", described(partitions)),
             _ => "Nothing found in the part that was read".to_owned(),
@@ -324,12 +336,15 @@ async fn readable_ranges(
     let all = IsolationLevel::ReadUncommitted;
     let ends = read::list_offsets(&visit.api, name, partitions.clone(), latest, all).await;
     let ranges = read::kept_ranges(&visit.api, name, partitions, isolation).await?;
-    let waiting = ends?
-        .into_iter()
-        .zip(&ranges)
-        .filter_map(|(end, kept)| Some((end.ok()?? - kept.as_ref().ok()?.end).max(0)));
-    let undecided = waiting.sum();
-    Ok((ranges, undecided))
+    let (mut readable, mut undecided) = (Vec::new(), 0);
+    for (end, kept) in ends?.into_iter().zip(ranges) {
+        if let (Ok(Some(end)), Ok(kept)) = (&end, &kept) {
+            undecided += (end - kept.end).max(0);
+        }
+        // Without its end, a partition that waits for a transaction would pass for empty.
+        readable.push(end.and(kept));
+    }
+    Ok((readable, undecided))
 }
 
 /// The direction of the page, and where it begins in each partition. `None` is the partition's near end.

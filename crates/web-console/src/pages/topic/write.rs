@@ -10,6 +10,7 @@ use tonic::Code;
 
 use super::record::{group_links, groups_of};
 use crate::address::hidden;
+use crate::api::across_elections;
 use crate::links;
 use crate::pages::topics::topic_info;
 use crate::parts::action::{ActionButton, unless_allowed};
@@ -81,7 +82,7 @@ pub(crate) async fn act(visit: &Visit) -> PageResult {
     let mut failure = None;
     if visit.form.text("step") == "confirm" {
         if visit.form.text("previewed") == plan.pin() {
-            match plan.write(visit, form.topic).await {
+            match across_elections(|| plan.write(visit, form.topic)).await {
                 Ok(reply) => return Ok(reply),
                 Err(error) => failure = Some(error),
             }

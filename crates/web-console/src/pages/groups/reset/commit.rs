@@ -12,10 +12,11 @@ use readable::{counted, listed};
 use rpc::v1;
 use rpc::v1::reset_offsets_request::To;
 use tokio::time::{Instant, timeout_at};
-use tonic::{Code, Status};
+use tonic::Code;
 
-use super::plan::PlannedReset;
+use super::plan::{PlannedReset, lacks_leader, reset_once};
 use crate::address::hidden;
+use crate::api::{across_elections, across_partial_elections};
 use crate::links;
 use crate::reply::{PageError, PageReply};
 use crate::visit::Visit;
@@ -102,7 +103,7 @@ pub(super) async fn previewed(visit: &Visit) -> Result<ResetReport, PageError> {
         PageError::invalid("the request lacks the previewed offsets; preview again")
     })?;
     let deadline = Instant::now() + TIME_MAX;
-    check_unchanged(visit, group, &pinned).await?;
+    across_elections(|| check_unchanged(visit, group, &pinned)).await?;
     let mut by_offset = BTreeMap::<i64, Vec<v1::TopicPartitions>>::new();
     for one in pinned {
         let partition = v1::TopicPartitions {
@@ -156,7 +157,7 @@ async fn check_unchanged(
 /// Does not start `call` after the deadline, nor wait for it any longer.
 async fn until<T>(
     deadline: Instant,
-    call: impl Future<Output = Result<T, Status>>,
+    call: impl Future<Output = Result<T, PageError>>,
 ) -> Result<T, PageError> {
     let seconds = TIME_MAX.as_secs();
     if Instant::now() >= deadline {
@@ -164,7 +165,7 @@ async fn until<T>(
         return Err(PageError::new(Code::Aborted, message));
     }
     match timeout_at(deadline, call).await {
-        Ok(answer) => answer.map_err(PageError::from),
+        Ok(answer) => answer,
         Err(_) => {
             let message = format!("not confirmed within {seconds} s, but may still take effect");
             Err(PageError::new(Code::DeadlineExceeded, message))
@@ -185,12 +186,12 @@ async fn reset_to(
         to: Some(To::Offset(offset)),
         dry_run: false,
     };
-    let mut client = visit.api.group();
-    let answer = until(deadline, client.reset_offsets(request)).await;
+    let resetting = across_partial_elections(|| reset_once(visit, &request), lacks_leader);
+    let answer = until(deadline, resetting).await;
     let mut report = ResetReport::default();
     match answer {
         Ok(answer) => {
-            for result in answer.into_inner().results {
+            for result in answer.results {
                 if let Some(error) = result.error {
                     let label = format!("{} {}", result.topic, result.partition);
                     report.failed.push((label, error.into()));

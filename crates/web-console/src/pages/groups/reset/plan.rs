@@ -7,6 +7,7 @@ use rpc::v1::reset_offsets_request::To;
 use rpc::{Reason, v1};
 
 use crate::address::FormFields;
+use crate::api::across_partial_handovers;
 use crate::records::count::RecordCounter;
 use crate::reply::PageError;
 use crate::visit::Visit;
@@ -155,8 +156,8 @@ impl ResetSelection {
             to: Some(to),
             dry_run: true,
         };
-        let found = visit.api.group().reset_offsets(request).await?;
-        let mut results = found.into_inner().results;
+        let found = across_partial_handovers(|| reset_once(visit, &request), lacks_leader).await?;
+        let mut results = found.results;
         for result in &mut results {
             // The page names the members and disables its button.
             result
@@ -178,6 +179,21 @@ impl PlannedReset {
         self.records
             .map_or(offsets, |records| records * offsets.signum())
     }
+}
+
+/// One call of `ResetOffsets`.
+pub(super) async fn reset_once(
+    visit: &Visit,
+    request: &v1::ResetOffsetsRequest,
+) -> Result<v1::ResetOffsetsResponse, PageError> {
+    let answer = visit.api.group().reset_offsets(request.clone()).await?;
+    Ok(answer.into_inner())
+}
+
+/// Whether a partition has met a moving leader.
+pub(super) fn lacks_leader(answer: &v1::ResetOffsetsResponse) -> bool {
+    let mut errors = answer.results.iter().filter_map(|one| one.error.clone());
+    errors.any(|error| PageError::from(error).is_handover())
 }
 
 /// Precedes a number of records that is only a bound.
