@@ -357,7 +357,7 @@ impl BatchLimits {
 
 fn missing_separator(line: u64) -> CliError {
     let message = format!(
-        "line {line} has no key separator; correct the line or --key-separator, or write records without a key without that option"
+        "line {line} has no key separator; correct the line or --key-separator, or leave that option out for records that have no key"
     );
     CliError::new(ExitKind::Refused, "INPUT", message).with("line", line)
 }
