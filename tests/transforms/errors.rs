@@ -68,6 +68,24 @@ fn reading_errors_needs_read_on_the_source_also_after_the_transform() {
 }
 
 #[test]
+fn a_transform_that_has_always_paused_at_errors_does_not_guard_a_topic_of_that_name() {
+    let closed = SecuredBroker::with(&[RECORD_TIME]);
+    closed.add_user("app");
+    for line in [
+        "security allow app read topic t.errors",
+        "topic create in",
+        "topic create t.errors",
+        "transform create t --from in --to out --on-error pause --yes .",
+        "transform update t .id --yes",
+        "transform delete t --yes",
+    ] {
+        closed.admin(line);
+    }
+    let check = "security check app read topic t.errors --json";
+    assert_eq!(closed.feed(check, "").json()["allowed"], true);
+}
+
+#[test]
 fn without_a_terminal_only_a_dry_run_prints_records() {
     let broker = broker();
     broker.feed("produce in", r#"{"card":"4111"}"#).ok();

@@ -12,7 +12,7 @@ const CONFIG: &str = "max.message.bytes";
 /// The sweep that calls this has other work, which must not wait long.
 const TOPICS_AT_ONCE: usize = 16;
 
-/// Raises the limit of some streams' own topics that have the default. A limit that a user has set stays.
+/// Raises the limit of some streams' own topics that have none set. A limit that a user has set stays.
 pub(crate) async fn raise_defaults(service: &QueueService) -> Result<(), ChangeError> {
     let own: Vec<_> = service.topology(|known| {
         let streams = known.topic_queues().filter(|it| it.own_topic().is_some());

@@ -66,7 +66,7 @@ pub(crate) fn sources_in(state: &CatalogState) -> BTreeMap<String, String> {
     let present = StoredLinks::of_others(state, "").into_iter();
     let (keeping, mut pausing): (Vec<_>, Vec<_>) =
         present.partition(|it| it.written.contains(&it.errors.name));
-    pausing.retain(|it| began_empty(&it.errors));
+    pausing.retain(|it| it.version > 1 && began_empty(&it.errors));
     let entry = |it: StoredLinks| (it.errors.name, it.source.name);
     (pausing.into_iter().map(entry))
         .chain(former(state).map(|it| (it.topic.name, it.source)))
@@ -76,7 +76,7 @@ pub(crate) fn sources_in(state: &CatalogState) -> BTreeMap<String, String> {
 
 /// Whether an error topic was empty when its transform was created. If that transform pauses at errors now, 0.3.0 may have
 /// made it so without a trace, and the topic holds its earlier errors.
-fn began_empty(errors: &InputTopic) -> bool {
+pub(crate) fn began_empty(errors: &InputTopic) -> bool {
     !errors.id.is_empty() && errors.starts == [0]
 }
 
@@ -112,7 +112,10 @@ impl TransformService {
         let is_stored = catalog.state().error_topics.contains_key(&old.errors.name);
         let is_its = |topic: &InputTopic| {
             old.keeps_errors()
-                || (!is_stored && began_empty(&old.errors) && topic.id == old.errors.id)
+                || (!is_stored
+                    && old.version > 1
+                    && began_empty(&old.errors)
+                    && topic.id == old.errors.id)
         };
         let Some(topic) = self.input_topic(&old.errors.name).ok().filter(is_its) else {
             return Ok(None);

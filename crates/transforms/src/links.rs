@@ -15,6 +15,8 @@ use crate::{TransformResult, TransformService};
 pub(crate) struct StoredLinks {
     #[prost(message, required, tag = "1")]
     spec: LinkedQueues,
+    #[prost(uint32, tag = "2")]
+    pub(crate) version: u32,
     #[prost(message, required, tag = "6")]
     pub(crate) source: InputTopic,
     #[prost(message, required, tag = "7")]
@@ -47,6 +49,7 @@ impl StoredLinks {
                 queues: transform.spec.queues.clone(),
                 vhost: transform.spec.vhost.clone(),
             },
+            version: transform.version,
             source: transform.source.clone(),
             errors: transform.errors.clone(),
             written: transform.written.clone(),

@@ -13,6 +13,7 @@ use rpc::{Reason, v1};
 
 use crate::control::bound_of;
 use crate::definition::{InputTopic, StoredTransform, TransformOwner, check_topic, resource_name};
+use crate::guard::began_empty;
 use crate::route::{RouteTarget, TransformRoute, queue_path};
 use crate::spec::{check_among, check_request, invalid, output_subject, repeated};
 use crate::{TransformResult, TransformService, errors};
@@ -80,6 +81,10 @@ impl TransformService {
                 .unwrap_or(transform.errors);
             self.find_starts(&mut transform.errors, LogBound::End)
                 .await?;
+            if !transform.keeps_errors() && began_empty(&transform.errors) {
+                // The topic may be an application's own, which must not be guarded.
+                transform.errors = before.errors.clone();
+            }
         }
         let guard = match before.keeps_errors() && !transform.keeps_errors() {
             true => self.lasting_guard(&before).await?,
