@@ -96,6 +96,9 @@ impl Broker {
                 log_starts.push((PartitionId { topic, partition }, log_start));
             }
         }
+        if log_starts.is_empty() {
+            return;
+        }
         // Under the state's lock, so that no sample sees a later offset and lacks the note.
         coordinator.read(|machine| {
             for (id, log_start) in log_starts {

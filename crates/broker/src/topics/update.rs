@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use boxed::boxed;
 use metadata::command::{EditTopicConfigs, UpdateTopicConfigs};
 use metadata::config::{ConfigError, in_stored_form, within_replicas};
+use metadata::format::SAFE_DEFAULTS_SINCE;
 use metadata::{
     ClusterState, Command, CommandReply, MetadataRefusal, Topic, TopicConfigDescription,
 };
@@ -12,6 +13,9 @@ use model::TopicName;
 
 use super::TopicDetails;
 use crate::{Broker, ChangeError};
+
+/// How often an edit of a list is computed before it fails. Each attempt has met another change of the topic's configs.
+const EDIT_ATTEMPTS_MAX: usize = 16;
 
 impl Broker {
     /// Sets configs and returns others to their defaults, all or none; in force when this returns.
@@ -30,7 +34,8 @@ impl Broker {
             .await
     }
 
-    /// Like [`Broker::update_topic`], and also edits the list configs in `lists`. No concurrent change of them is lost.
+    /// Like [`Broker::update_topic`], and also edits the list configs in `lists`. From metadata format 15 on, no
+    /// concurrent change of them is lost.
     #[boxed]
     pub async fn edit_topic(
         &self,
@@ -40,9 +45,8 @@ impl Broker {
         lists: &BTreeMap<String, ConfigListEdit>,
         validate_only: bool,
     ) -> Result<TopicDetails, ChangeError> {
-        // A round fails only because another change has succeeded.
-        loop {
-            if !lists.is_empty() {
+        for attempt in 0..EDIT_ATTEMPTS_MAX {
+            if attempt > 0 {
                 self.refresh_metadata().await;
             }
             let topic = self.state(|state| state.require_topic(name).cloned())?;
@@ -53,7 +57,8 @@ impl Broker {
                 set.insert(config.clone(), list);
             }
             let update = self.checked_update(&topic, set, remove.clone())?;
-            let command = match lists.is_empty() {
+            // An edit is routine, so it neither fails beside an older broker nor raises the format.
+            let command = match lists.is_empty() || self.metadata_version() < SAFE_DEFAULTS_SINCE {
                 true => Command::UpdateTopicConfigs(update),
                 false => Command::EditTopicConfigs(EditTopicConfigs {
                     expected: topic.overrides().clone(),
@@ -79,6 +84,8 @@ impl Broker {
             warn_of_configs(&changed, &before);
             return Ok(changed);
         }
+        // The local metadata does not catch up with the quorum's.
+        Err(ChangeError::NoQuorum)
     }
 
     /// Makes the checks that replicas leave to the proposer, and brings the values into their stored form.
