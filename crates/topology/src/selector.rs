@@ -39,8 +39,8 @@ enum SelectorNode<'a> {
     Binary(SelectorOperator),
     /// The value, and its inclusive bounds.
     Between,
-    /// The value, and this many literals.
-    In(usize),
+    /// The value. The list is in the node, as the nodes of its literals, so that a search can stop early.
+    In(&'a [u8]),
     Like(#[serde(borrow)] LikePattern<'a>),
 }
 
@@ -132,8 +132,11 @@ impl SelectorWriter {
             },
             ("not_between", _) => self.negated("between", operands),
             ("in", [value, List(items)]) => {
-                self.node(&SelectorNode::In(items.len()), &[value])?;
-                (items.iter()).try_for_each(|item| self.node(&literal(item)?, &[]))
+                let mut list = Self::default();
+                match (items.iter()).try_for_each(|item| list.node(&literal(item)?, &[])) {
+                    Ok(()) => self.node(&SelectorNode::In(&list.nodes), &[value]),
+                    Err(fault) => self.term(value).and(Err(fault)),
+                }
             }
             ("not_in", _) => self.negated("in", operands),
             ("like", [value, Binary(pattern), Binary(escape)]) => {

@@ -1,6 +1,7 @@
 //! Evaluates a selector over a message's headers.
 
 use std::cmp::Ordering;
+use std::iter;
 
 use bytes::Bytes;
 
@@ -54,17 +55,15 @@ impl<'a> SelectorReader<'a> {
                 let is_below = SelectorOperator::AtMost.apply(&value, &operand());
                 SelectorOperator::And.apply(&is_above, &is_below)
             }
-            SelectorNode::In(count) => {
-                let (value, mut is_listed) = (operand(), false);
-                for _ in 0..count {
-                    is_listed |= value.equals(&operand()) == Some(true);
+            SelectorNode::In(nodes) => match operand() {
+                Unknown => Unknown,
+                value => {
+                    let mut list = Self { nodes };
+                    let mut items =
+                        iter::from_fn(|| (!list.nodes.is_empty()).then(|| list.evaluate(budget)));
+                    Bool(items.any(|item| value.equals(&item) == Some(true)))
                 }
-                if value == Unknown {
-                    Unknown
-                } else {
-                    Bool(is_listed)
-                }
-            }
+            },
             SelectorNode::Like(pattern) => match operand() {
                 Unknown => Unknown,
                 value => Bool(
