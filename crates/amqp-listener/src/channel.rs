@@ -42,6 +42,9 @@ use transaction::AmqpTransaction;
 /// The memory of an idle channel.
 const CHANNEL_BYTES: usize = 4 << 10;
 
+/// A channel may hold this many deliveries however short memory is, so that clients that acknowledge in batches go on.
+const HELD_ALWAYS: usize = 1_000;
+
 /// Dropping it returns its unacknowledged deliveries, as after a lost connection.
 pub(crate) struct AmqpChannel {
     client: Arc<AmqpClient>,
@@ -131,10 +134,10 @@ impl AmqpChannel {
         self.in_flight.is_in_excess()
     }
 
-    /// Whether the channel may get another delivery. One that holds none always may, so that its consumers make progress.
+    /// Whether the channel may get another delivery.
     fn may_hold_more(&mut self) -> bool {
         let lacks_memory = self.lacks_memory();
-        self.held.count() < if lacks_memory { 1 } else { HELD_MAX }
+        self.held.count() < if lacks_memory { HELD_ALWAYS } else { HELD_MAX }
     }
 
     /// Breaks at a [`ChannelCommand::Close`].

@@ -54,7 +54,7 @@ impl AmqpMemory {
             true => Ok(share),
             false => Err(format!(
                 "this broker's channels and consumers have used up their {} bytes; close some, connect to another \
-                 broker, or give this one more memory",
+                 broker, or raise request_bytes_max",
                 self.bytes_max
             )),
         }
@@ -72,6 +72,17 @@ impl AmqpMemoryShare {
         self.bytes > 0 && self.memory.is_used_up()
     }
 
+    /// Whether its buffer may grow. The second half of the memory is for those that have no part in it.
+    pub(crate) fn may_grow(&self) -> bool {
+        let AmqpMemory { bytes_max, .. } = self.memory;
+        self.memory.used()
+            < if self.bytes > 0 {
+                bytes_max / 2
+            } else {
+                bytes_max
+            }
+    }
+
     fn set(&mut self, bytes: usize) {
         if bytes != self.bytes {
             // The addition wraps, and so also subtracts.
@@ -85,5 +96,24 @@ impl AmqpMemoryShare {
 impl Drop for AmqpMemoryShare {
     fn drop(&mut self) {
         self.set(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slow_readers_leave_memory_for_clients_that_keep_up() {
+        let memory = AmqpMemory::new(1 << 20);
+        let (mut slow, quick) = (memory.share(0), memory.share(0));
+        for (bytes, expected) in [
+            (1 << 18, [true, true]),
+            (1 << 19, [false, true]),
+            (1 << 20, [false, false]),
+        ] {
+            slow.follow(bytes);
+            assert_eq!([slow.may_grow(), quick.may_grow()], expected);
+        }
     }
 }

@@ -31,7 +31,6 @@ const UNCOUNTED_BYTES: usize = 4 * OUTPUT_BYTES;
 const MEMORY_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(crate) struct AmqpOutput {
-    memory: AmqpMemory,
     state: Mutex<AmqpOutputState>,
     has_frames: Notify,
 }
@@ -62,7 +61,6 @@ impl AmqpOutput {
             ..AmqpOutputState::default()
         };
         Self {
-            memory: memory.clone(),
             state: Mutex::new(state),
             has_frames: Notify::new(),
         }
@@ -100,7 +98,7 @@ impl AmqpOutput {
 
     /// Whether the outputs of all connections leave memory for a delivery.
     pub(crate) fn has_memory(&self) -> bool {
-        !self.memory.is_used_up()
+        (self.state.lock().unwritten.as_ref()).is_none_or(AmqpMemoryShare::may_grow)
     }
 
     /// Waits until [`AmqpOutput::has_memory`]. Cancel safe.

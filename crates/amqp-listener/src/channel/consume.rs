@@ -143,7 +143,7 @@ impl AmqpChannel {
         self.client.output.memory().await;
         if !self.may_hold_more() {
             return Err(AmqpFault::precondition(format!(
-                "the channel has {} unacknowledged deliveries, and no memory for more; acknowledge some first",
+                "the channel has {} unacknowledged deliveries, the most that it may have now; acknowledge some first",
                 self.held.count()
             )));
         }

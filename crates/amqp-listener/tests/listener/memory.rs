@@ -22,7 +22,7 @@ async fn the_channels_of_all_connections_are_limited_together() {
     let refusal = second.refused(AmqpMethod::ChannelOpen).await;
     assert_eq!(refusal.code, 506);
     assert!(
-        refusal.text.ends_with("give this one more memory"),
+        refusal.text.ends_with("raise request_bytes_max"),
         "{}",
         refusal.text
     );
@@ -45,10 +45,12 @@ async fn a_channel_that_holds_many_deliveries_gets_no_more_while_memory_is_used_
     let memory = AmqpMemory::new(64 << 10);
     let stage = Stage::open_with(|settings| settings.in_flight = memory.clone()).await;
     let mut client = stage.client_of_q().await;
-    client.put("q", &["x"; 1_000]).await;
+    client.put("q", &["x"; 1_100]).await;
     client.reopen().await;
     client.call(consume("q", "c")).await;
-    eventually(async || memory.is_used_up()).await;
+    for _ in 0..1_000 {
+        client.next().await.delivery();
+    }
     client.send(get("q", false)).await;
     let refusal = loop {
         if let AmqpMethod::ChannelClose { reply_text, .. } = client.next().await.method {
