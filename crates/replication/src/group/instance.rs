@@ -60,6 +60,8 @@ pub(crate) struct Instances {
     pub(crate) pulses: Arc<Pulses>,
     /// See [`GroupContext::campaigns`].
     pub(crate) campaigns: Arc<Semaphore>,
+    /// See [`GroupContext::installing`].
+    pub(crate) installing: Arc<Semaphore>,
     current: RwLock<InstanceState>,
     /// Open only while no instance runs. It opens and drains under `replacing`.
     pub(crate) sole: Arc<SoleWriter>,
@@ -121,6 +123,7 @@ impl Instances {
         let election_timeout = around.settings.election_timeout;
         let ticks = Ticks::new(&around.settings);
         let (pulses, campaigns) = (around.pulses.clone(), around.campaigns.clone());
+        let installing = around.installing.clone();
         let open = move || open_shared(&around, opening, machine);
         let (shared, hibernates) = process::blocking_on(home, open).await.map_err(crashed)??;
         let last = shared.last_applied();
@@ -150,6 +153,7 @@ impl Instances {
             home: home.clone(),
             pulses,
             campaigns,
+            installing,
             last_quiet: Mutex::default(),
             rest_gate: RestGate::default(),
             uses: Uses::new(matches!(current, InstanceState::Runs(_))),

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::future::OptionFuture;
 use model::{GroupId, Offset, ReplicaId, SpacePriority};
 use peers::{PeerReply, PeerRequest, ReplySlot, RequestKind};
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::error::ProposeError;
@@ -18,9 +18,8 @@ use crate::raft::wire::{self, SnapshotPart};
 use crate::recovery::settled::SettledCopier;
 use crate::state_group::forward;
 
-/// A state is in memory twice while its snapshot is decoded, so the process installs larger ones one at a time.
+/// Larger snapshots are installed one at a time.
 const SMALL_SNAPSHOT_BYTES: usize = 1 << 20;
-static INSTALLING: Semaphore = Semaphore::const_new(1);
 
 /// Handles a vote or pre-vote request.
 pub(super) async fn vote(
@@ -81,12 +80,9 @@ pub(super) async fn snapshot(
         return Err("malformed snapshot position".into());
     };
     let patience = snapshot_timeout(head.bytes);
-    let _turn = if bytes.len() > SMALL_SNAPSHOT_BYTES {
-        let turn = timeout(patience / 2, INSTALLING.acquire()).await;
-        Some(turn.map_err(|_| "other large snapshots are being installed")?)
-    } else {
-        None
-    };
+    // The wait ends, so that a group that is stuck on the disk does not stop the others.
+    let await_turn = || timeout(patience / 2, group.instances.installing.acquire());
+    let _turn = OptionFuture::from((bytes.len() > SMALL_SNAPSHOT_BYTES).then(await_turn)).await;
     let state = bytes.slice(bytes.len() - state.len()..);
     let mut blank = group.shared.applied.read().machine.blank();
     let restored = process::blocking(move || blank.restore(&state)).await;

@@ -11,7 +11,7 @@ use segment_log::disk::SimulatedDisk;
 
 use crate::harness::{PATIENCE, Process, until};
 use crate::network::Network;
-use crate::states::serve;
+use crate::states::{log_bytes, serve};
 
 const COMMAND_BYTES: usize = 256 << 10;
 const KEPT: u8 = 1;
@@ -157,8 +157,9 @@ async fn a_late_replica_decodes_one_large_snapshot_at_a_time() {
     }
     let has_purged = |disk: &SimulatedDisk, name: &str| {
         let listed = disk.mount().list(format!("state/{name}").as_ref()).unwrap();
-        let is_large = |length| length > 2 << 20;
-        (listed.iter()).any(|file| file.name == "snapshot" && is_large(file.length))
+        let is_large_snapshot = |name: &str, length| name == "snapshot" && length > 2 << 20;
+        (listed.iter()).any(|file| is_large_snapshot(&file.name, file.length))
+            && log_bytes(disk, &format!("state/{name}")) < (MEBIBYTES as u64) << 20
     };
     for (_, name) in GROUPS {
         until(|| disks[..2].iter().all(|disk| has_purged(disk, name))).await;

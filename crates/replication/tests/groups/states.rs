@@ -43,7 +43,7 @@ pub(crate) async fn serve<M: StateMachine>(process: &Process, name: &'static str
     group
 }
 
-fn log_bytes(disk: &SimulatedDisk, directory: &str) -> u64 {
+pub(crate) fn log_bytes(disk: &SimulatedDisk, directory: &str) -> u64 {
     let listed = disk.mount().list(directory.as_ref()).unwrap();
     let logs = listed.iter().filter(|entry| entry.name.ends_with(".log"));
     logs.map(|entry| entry.length).sum()
