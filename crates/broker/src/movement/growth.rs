@@ -49,15 +49,17 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let (mut grown, mut last_error) = (GrownTopics::default(), None);
     while broker.pause(CHECK_INTERVAL).await {
         let brokers = broker.state(|state| state.staying_broker_count());
+        if brokers < BROKERS_NEEDED {
+            // Whatever has few replicas will grow when a broker joins.
+            grown = GrownTopics::default();
+            continue;
+        }
         let topics = growing_topics(&broker).into_iter();
         let (mut due, whole): (Vec<_>, Vec<_>) = topics.partition(|topic| topic.has_few_replicas());
         let ids = |topics: &[Arc<Topic>]| topics.iter().map(|topic| topic.id()).collect();
         let must_grow = grown.check(brokers, ids(&whole), ids(&due));
-        if brokers < BROKERS_NEEDED || !broker.is_registered() {
-            continue;
-        }
         due.retain(|topic| must_grow.contains(&topic.id()) && can_move(&broker, topic));
-        if due.is_empty() || !broker.metadata.status().serves {
+        if due.is_empty() || !broker.is_registered() || !broker.metadata.status().serves {
             continue;
         }
         let error = grow(&broker, &due).await.err();
@@ -124,9 +126,9 @@ mod tests {
         assert!(must_grow(grown, 3, 1));
         assert!(!must_grow(grown, 3, 3));
         assert!(!must_grow(grown, 3, 2));
-        assert!(!must_grow(grown, 2, 2));
-        assert!(must_grow(grown, 3, 2));
-        assert!(must_grow(grown, 3, 2));
+        assert!(!must_grow(grown, 3, 2));
+        assert!(must_grow(grown, 4, 2));
+        assert!(must_grow(grown, 4, 2));
     }
 
     #[test]
