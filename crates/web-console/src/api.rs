@@ -19,8 +19,8 @@ const HANDOVER_PAUSES: [Duration; 3] = [
 ];
 
 /// How long an action waits for a new leader, and how often it tries.
-const ELECTION_WAIT_MAX: Duration = Duration::from_secs(15);
-const ELECTION_PAUSE: Duration = Duration::from_millis(200);
+pub(crate) const ELECTION_WAIT_MAX: Duration = Duration::from_secs(15);
+pub(crate) const ELECTION_PAUSE: Duration = Duration::from_millis(500);
 
 /// Repeats a read that has met a moving leader or coordinator, as any gRPC client must.
 pub(crate) async fn across_handovers<T, F: Future<Output = Result<T, PageError>>>(
@@ -48,22 +48,12 @@ pub(crate) async fn across_partial_handovers<T, F: Future<Output = Result<T, Pag
 /// Repeats an action that was refused for want of a leader or coordinator, until one is elected. An action whose outcome
 /// is unknown is not repeated.
 pub(crate) async fn across_elections<T, F: Future<Output = Result<T, PageError>>>(
-    act: impl FnMut() -> F,
-) -> Result<T, PageError> {
-    across_partial_elections(act, |_| false).await
-}
-
-/// Also repeats an idempotent action that has succeeded, if `lacks_leader` says that a part of it was refused.
-pub(crate) async fn across_partial_elections<T, F: Future<Output = Result<T, PageError>>>(
     mut act: impl FnMut() -> F,
-    lacks_leader: impl Fn(&T) -> bool,
 ) -> Result<T, PageError> {
     let deadline = Instant::now() + ELECTION_WAIT_MAX;
     loop {
         match act().await {
-            outcome if Instant::now() >= deadline => return outcome,
-            Err(error) if error.is_handover() => {}
-            Ok(part) if lacks_leader(&part) => {}
+            Err(error) if error.is_handover() && Instant::now() < deadline => {}
             outcome => return outcome,
         }
         sleep(ELECTION_PAUSE).await;

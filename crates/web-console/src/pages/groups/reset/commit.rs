@@ -11,12 +11,12 @@ use maud::{Markup, html};
 use readable::{counted, listed};
 use rpc::v1;
 use rpc::v1::reset_offsets_request::To;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Code;
 
-use super::plan::{PlannedReset, lacks_leader, reset_once};
+use super::plan::{PlannedReset, reset_once};
 use crate::address::hidden;
-use crate::api::{across_elections, across_partial_elections};
+use crate::api::{ELECTION_PAUSE, ELECTION_WAIT_MAX, across_elections};
 use crate::links;
 use crate::reply::{PageError, PageReply};
 use crate::visit::Visit;
@@ -173,42 +173,57 @@ async fn until<T>(
     }
 }
 
+/// Repeats the partitions that lack a leader or coordinator. All calls of a reset share one wait for an election.
 async fn reset_to(
     visit: &Visit,
     group: &str,
     offset: i64,
-    partitions: Vec<v1::TopicPartitions>,
+    mut waiting: Vec<v1::TopicPartitions>,
     deadline: Instant,
 ) -> ResetReport {
-    let request = v1::ResetOffsetsRequest {
-        group: group.to_owned(),
-        partitions: partitions.clone(),
-        to: Some(To::Offset(offset)),
-        dry_run: false,
-    };
-    let resetting = across_partial_elections(|| reset_once(visit, &request), lacks_leader);
-    let answer = until(deadline, resetting).await;
     let mut report = ResetReport::default();
-    match answer {
-        Ok(answer) => {
-            for result in answer.results {
-                if let Some(error) = result.error {
-                    let label = format!("{} {}", result.topic, result.partition);
-                    report.failed.push((label, error.into()));
-                } else {
-                    report.changed += 1;
-                    report.clamped += i64::from(result.offset != offset);
+    loop {
+        let request = v1::ResetOffsetsRequest {
+            group: group.to_owned(),
+            partitions: std::mem::take(&mut waiting),
+            to: Some(To::Offset(offset)),
+            dry_run: false,
+        };
+        let mut refused = Vec::new();
+        match until(deadline, reset_once(visit, &request)).await {
+            Ok(answer) => {
+                for result in answer.results {
+                    if let Some(error) = result.error {
+                        let one = v1::TopicPartitions {
+                            topic: result.topic,
+                            partitions: vec![result.partition],
+                        };
+                        refused.push((one, PageError::from(error)));
+                    } else {
+                        report.changed += 1;
+                        report.clamped += i64::from(result.offset != offset);
+                    }
                 }
             }
-        }
-        Err(error) => {
-            for one in partitions {
-                let label = format!("{} {}", one.topic, listed(&one.partitions, 1, 1));
-                report.failed.push((label, error.clone()));
+            Err(error) => {
+                let all = request.partitions.into_iter();
+                refused.extend(all.map(|one| (one, error.clone())));
             }
         }
+        let may_wait = Instant::now() + TIME_MAX < deadline + ELECTION_WAIT_MAX;
+        for (one, error) in refused {
+            if may_wait && error.is_handover() {
+                waiting.push(one);
+            } else {
+                let label = format!("{} {}", one.topic, listed(&one.partitions, 1, 1));
+                report.failed.push((label, error));
+            }
+        }
+        if waiting.is_empty() {
+            return report;
+        }
+        sleep(ELECTION_PAUSE).await;
     }
-    report
 }
 
 impl ResetReport {

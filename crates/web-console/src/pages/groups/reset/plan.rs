@@ -191,7 +191,7 @@ pub(super) async fn reset_once(
 }
 
 /// Whether a partition has met a moving leader.
-pub(super) fn lacks_leader(answer: &v1::ResetOffsetsResponse) -> bool {
+fn lacks_leader(answer: &v1::ResetOffsetsResponse) -> bool {
     let mut errors = answer.results.iter().filter_map(|one| one.error.clone());
     errors.any(|error| PageError::from(error).is_handover())
 }
