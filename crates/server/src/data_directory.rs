@@ -5,6 +5,7 @@
 //! <data>/strandline.lock   locked by the running broker, holds its process id
 //! <data>/closed            exists while the cluster is closed
 //! <data>/loopback          exists after a start on loopback without `--insecure`
+//! <data>/exposed           exists after any other start
 //! <data>/damaged/<n>/      the files that the n-th offline repair has replaced, and its report
 //! <data>/admin.sock        the admin socket of the running broker
 //! <data>/…                 votes, logs, journals: replication's and segment-log's
@@ -226,7 +227,8 @@ fn refuse_foreign(path: &Path) -> Result<(), DirectoryError> {
         let name = name.to_string_lossy().into_owned();
         match name.as_str() {
             IDENTITY_FILE => return Ok(()),
-            "lost+found" | LOCK_FILE | loopback::LOOPBACK_FILE | "strandline.tmp" => {}
+            "lost+found" | LOCK_FILE | "strandline.tmp" => {}
+            loopback::LOOPBACK_FILE | loopback::EXPOSED_FILE => {}
             _ => strangers.push(name),
         }
     }

@@ -86,8 +86,8 @@ pub(crate) fn check_start(
     if let Some(&ExposedListener { setting, address }) = exposed.first()
         && !assume_closed
         && !insecure
-        && (directory.is_kept_to_loopback()?
-            || leaves_registered_loopback(settings, directory, exposed))
+        && (directory.is_kept_to_loopback()?)
+            .unwrap_or_else(|| leaves_registered_loopback(settings, directory, exposed))
     {
         return Err(ExposureError::LeavesLoopback { setting, address }.into());
     }

@@ -90,6 +90,7 @@ fn a_directory_without_the_loopback_file_is_judged_by_the_addresses_that_it_has_
     Running::start(settings(data, &EXPOSED)).stop().unwrap();
     let flags = ["--grpc", "0.0.0.0:0", "--insecure"];
     for flags in [&flags[..], &flags[..2]] {
+        std::fs::remove_file(data.join("exposed")).unwrap();
         Running::start(settings(data, flags)).stop().unwrap();
     }
 }
