@@ -198,7 +198,8 @@ impl Cluster {
         self.running().next().context("no broker runs")
     }
 
-    fn broker(&self, id: usize) -> Result<&Broker> {
+    /// A running broker.
+    pub(crate) fn broker(&self, id: usize) -> Result<&Broker> {
         let broker = self.brokers.get(id).and_then(Option::as_ref);
         broker.with_context(|| format!("broker {id} does not run"))
     }

@@ -1,8 +1,10 @@
 //! R21: a broker with 1 GiB of memory at its limits and beyond them, and the CPU time of ten times the usual counts.
 
+mod clients;
 mod growth;
 mod management;
 mod memory;
+mod queues;
 mod requests;
 
 use std::path::Path;
@@ -30,11 +32,18 @@ const REPLICAS: usize = 4_096;
 /// Measures one limit or count on brokers of its own, whose data goes into the directory.
 type LimitLoad = fn(&Setup, &Path) -> Result<Vec<Figure>>;
 
-const LOADS: [(&str, LimitLoad); 11] = [
+const LOADS: &[(&str, LimitLoad)] = &[
     ("memory of offsets and ids", memory::offsets_and_ids),
+    ("memory of a follower", memory::returning_follower),
     ("memory of groups", memory::groups),
     ("memory of members", memory::members),
     ("memory of topics", memory::topics),
+    ("memory of producers", clients::producers),
+    ("memory of subscriptions", clients::subscriptions),
+    ("memory of permissions", clients::permissions),
+    ("memory of queues", queues::queues),
+    ("memory of bindings", queues::bindings),
+    ("memory of selectors", queues::selectors),
     ("memory of definitions", management::definitions),
     ("memory of unread responses", management::unread_responses),
     ("cpu of topics", growth::topics),
@@ -46,7 +55,7 @@ const LOADS: [(&str, LimitLoad); 11] = [
 
 pub(super) fn measure(setup: &Setup) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
-    for (name, load) in LOADS {
+    for (name, load) in LOADS.iter().copied() {
         if setup.only.is_empty() || setup.only.iter().any(|text| name.contains(text)) {
             eprintln!("  {name}");
             let scratch = Scratch::new()?;
@@ -61,15 +70,19 @@ fn scaled(setup: &Setup, full: usize) -> usize {
     (full * setup.percent / 100).max(1)
 }
 
+/// A broker's budget of memory at `--percent`.
+fn budget(setup: &Setup, bytes: usize) -> usize {
+    scaled(setup, bytes).max(1 << 20)
+}
+
 /// Starts a broker with the settings that it would choose in a container of 1 GiB. They are variables, because an older
 /// build refuses a flag that it does not know.
 fn start_small(setup: &Setup, data: &Path, more: &[String]) -> Result<Broker> {
-    let budget = |bytes| scaled(setup, bytes).max(1 << 20);
     let mut command = vec![
         "env".to_owned(),
         "STRAND_WORKERS=1".to_owned(),
-        format!("STRAND_OFFSETS_MEMORY_MAX={}", budget(OFFSETS_BYTES)),
-        format!("STRAND_MEMBERS_MEMORY_MAX={}", budget(MEMBERS_BYTES)),
+        format!("STRAND_OFFSETS_MEMORY_MAX={}", budget(setup, OFFSETS_BYTES)),
+        format!("STRAND_MEMBERS_MEMORY_MAX={}", budget(setup, MEMBERS_BYTES)),
         format!("STRAND_REPLICAS_MAX={}", scaled(setup, REPLICAS)),
     ];
     command.extend(BUDGETS.map(|(name, mebibytes)| format!("STRAND_{name}={mebibytes}MiB")));

@@ -6,8 +6,9 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 
 use super::requests::{Addition, Additions, create_committed_topic};
-use super::{Setup, peak_memory, response_time, scaled, start_small};
+use super::{OFFSETS_BYTES, Setup, budget, peak_memory, response_time, scaled, start_small};
 use crate::broker::Broker;
+use crate::cluster::Cluster;
 use crate::harness::Figure;
 use crate::wire::KafkaConnection;
 
@@ -19,12 +20,7 @@ const BEYOND_ALL: usize = 1_000_000;
 /// Offsets with the longest metadata, then the longest transactional ids beside them, then a restart.
 pub(super) fn offsets_and_ids(setup: &Setup, data: &Path) -> Result<Vec<Figure>> {
     let broker = start_small(setup, data, &[])?;
-    let partitions = 8;
-    let group = Addition::Group {
-        topic: create_committed_topic(&broker, partitions)?,
-        partitions,
-        metadata_bytes: 4_096,
-    };
+    let group = large_group(&broker)?;
     let mut figures = fill(&broker, group, "groups with 8 offsets of 4 KiB", 0)?;
     let count = scaled(setup, IDS);
     let added = Addition::TransactionalId.add_all(&broker, 0..count)?;
@@ -36,6 +32,44 @@ pub(super) fn offsets_and_ids(setup: &Setup, data: &Path) -> Result<Vec<Figure>>
     Addition::TransactionalId.add_all(&broker, count..count + 100)?;
     figures.push(peak_memory(&broker, "a start with all of them")?);
     Ok(figures)
+}
+
+/// A follower that has all offsets and ids misses as many new ids, so that every coordinator sends it a snapshot.
+pub(super) fn returning_follower(setup: &Setup, data: &Path) -> Result<Vec<Figure>> {
+    let offsets = format!("--offsets-memory-max={}", budget(setup, OFFSETS_BYTES));
+    let mut cluster = Cluster::start_with(&setup.broker, data, &[offsets])?;
+    let add = |cluster: &Cluster, addition: Addition, numbers| {
+        let servers = Vec::from_iter(cluster.running().map(Broker::kafka_address));
+        addition.add_all_at(&servers, numbers)
+    };
+    add(&cluster, large_group(cluster.any()?)?, 0..BEYOND_ALL)?;
+    let count = scaled(setup, IDS);
+    add(&cluster, Addition::TransactionalId, 0..count)?;
+    cluster.kill(0)?;
+    add(&cluster, Addition::TransactionalId, count..2 * count)?;
+    cluster.restart(0)?;
+    // Without broker 1, a coordinator commits only once broker 0 has caught up.
+    cluster.kill(1)?;
+    add(
+        &cluster,
+        Addition::TransactionalId,
+        2 * count..2 * count + 100,
+    )?;
+    let follower = peak_memory(
+        cluster.broker(0)?,
+        "a follower that gets all their snapshots",
+    )?;
+    let sender = peak_memory(cluster.broker(2)?, "the broker that sends them")?;
+    Ok(vec![follower, sender])
+}
+
+fn large_group(broker: &Broker) -> Result<Addition> {
+    let partitions = 8;
+    Ok(Addition::Group {
+        topic: create_committed_topic(broker, partitions)?,
+        partitions,
+        metadata_bytes: 4_096,
+    })
 }
 
 pub(super) fn groups(setup: &Setup, data: &Path) -> Result<Vec<Figure>> {
@@ -67,9 +101,9 @@ pub(super) fn topics(setup: &Setup, data: &Path) -> Result<Vec<Figure>> {
 fn fill(broker: &Broker, addition: Addition, what: &str, first: usize) -> Result<Vec<Figure>> {
     let added = addition.add_all(broker, first..first + BEYOND_ALL)?;
     let refused = added.refused.context("the broker has refused nothing")?;
-    let mut connection = KafkaConnection::open(broker.kafka_address())?;
+    let connection = KafkaConnection::open(broker.kafka_address())?;
     let began = Instant::now();
-    let refusal = addition.add(&mut connection, refused)?;
+    let refusal = addition.add(&mut [connection], refused)?;
     let seconds = began.elapsed().as_secs_f64();
     let refusal = refusal.context("the broker takes what it has refused")?;
     Ok(vec![

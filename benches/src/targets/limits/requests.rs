@@ -1,5 +1,6 @@
 //! Numbered Kafka requests that each add something to a broker, and the loop that sends them until it is full.
 
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -62,9 +63,19 @@ struct KafkaOutcome {
 impl Addition {
     /// Sends the requests with these numbers, until they run out or the broker is full.
     pub(super) fn add_all(self, broker: &Broker, numbers: Range<usize>) -> Result<Additions> {
-        let (server, next) = (broker.kafka_address(), AtomicUsize::new(numbers.start));
+        self.add_all_at(&[broker.kafka_address()], numbers)
+    }
+
+    /// Like `add_all`, in a cluster with these Kafka ports.
+    pub(super) fn add_all_at(
+        self,
+        servers: &[SocketAddr],
+        numbers: Range<usize>,
+    ) -> Result<Additions> {
+        let next = AtomicUsize::new(numbers.start);
         let parts = concurrently(0..self.connections(), |_| {
-            let mut connection = KafkaConnection::open(server)?;
+            let connections = servers.iter().map(|server| KafkaConnection::open(*server));
+            let mut connections = connections.collect::<Result<Vec<_>>>()?;
             let (mut added, mut refusals) = (Additions::default(), 0);
             loop {
                 let number = next.fetch_add(1, Ordering::Relaxed);
@@ -72,7 +83,7 @@ impl Addition {
                     return Ok(added);
                 }
                 let began = Instant::now();
-                match self.add(&mut connection, number)? {
+                match self.add(&mut connections, number)? {
                     None => (added.accepted, refusals) = (added.accepted + 1, 0),
                     Some(_) => (added.refused, refusals) = (Some(number), refusals + 1),
                 }
@@ -86,10 +97,10 @@ impl Addition {
         })
     }
 
-    /// Sends one request, again while its coordinator is not ready. Returns the refusal if it meets its limit.
+    /// Sends one request to each broker in turn, until its coordinator responds. Returns the refusal if it meets its limit.
     pub(super) fn add(
         self,
-        connection: &mut KafkaConnection,
+        connections: &mut [KafkaConnection],
         number: usize,
     ) -> Result<Option<String>> {
         let not_ready = [
@@ -98,8 +109,9 @@ impl Addition {
             ErrorCode::NotCoordinator,
         ];
         let give_up = Instant::now() + RETRIED_FOR;
+        let mut asked = 0;
         loop {
-            let KafkaOutcome { code, message } = self.send(connection, number)?;
+            let KafkaOutcome { code, message } = self.send(&mut connections[asked], number)?;
             let is = |known: &ErrorCode| i16::from(*known) == code;
             let message = message.unwrap_or_default();
             if code == 0 {
@@ -112,7 +124,10 @@ impl Addition {
                 bail!("request {number} failed with error {code} {message}");
             }
             ensure!(Instant::now() < give_up, "error {code} for {RETRIED_FOR:?}");
-            thread::sleep(RETRY_INTERVAL);
+            asked = (asked + 1) % connections.len();
+            if asked == 0 {
+                thread::sleep(RETRY_INTERVAL);
+            }
         }
     }
 
