@@ -75,6 +75,8 @@ pub(crate) struct GroupContext {
     pub(crate) home_cores: Arc<HomeCores>,
     /// Limits concurrent elections after a broker is lost.
     pub(crate) campaigns: Arc<Semaphore>,
+    /// The turn to install a large snapshot. A state is in memory twice while its snapshot is decoded.
+    pub(crate) installing: Arc<Semaphore>,
     pub(crate) peers: Arc<dyn Peers>,
 }
 

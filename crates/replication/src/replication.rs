@@ -80,6 +80,7 @@ impl Replication {
             pulses: Pulses::open(peers.clone(), &settings),
             home_cores: Arc::default(),
             campaigns: Arc::new(Semaphore::new(CAMPAIGNS_MAX)),
+            installing: Arc::new(Semaphore::new(1)),
             directory,
             clock,
             votes,

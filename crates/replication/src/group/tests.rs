@@ -92,6 +92,7 @@ pub(crate) fn surroundings(disk: Arc<dyn Disk>) -> GroupContext {
         pulses: Pulses::open(Arc::new(NoPeers), &settings),
         home_cores: Arc::default(),
         campaigns: Arc::new(tokio::sync::Semaphore::new(1)),
+        installing: Arc::new(tokio::sync::Semaphore::new(1)),
         settings,
         peers: Arc::new(NoPeers),
     }
