@@ -243,7 +243,7 @@ pub(crate) static INITIAL_BROKERS: Setting<Count> = Setting {
     placeholder: "N",
     kind: Count::within(1..=INITIAL_BROKERS_MAX),
     default: Default::Unset(
-        "as many as cluster_peers lists; 2 if that is one other broker; 1 without it",
+        "as many as cluster_peers lists; 2 for one IP address of another broker; 1 without it",
     ),
     help: "How many brokers form the cluster, numbered from 0: the same for all of them. Brokers of higher \
            numbers join later.",
