@@ -357,7 +357,7 @@ fn the_remedy_of_a_refusal_names_the_queue_or_exchange_and_works() {
             "read --queue mail --vhost eu",
         ),
         (
-            "exchange publish amq.direct hello",
+            "exchange publish amq.direct hello --drop-unrouted",
             "write --exchange amq.direct",
         ),
     ] {
