@@ -33,6 +33,8 @@ const NO_PROPERTIES: &[u8] = &[0, 0];
 
 /// The most bytes of a Kafka record's headers that a message gets, so that they fit the usual frame of 128 KiB.
 const FOREIGN_HEADER_BYTES_MAX: usize = 120 << 10;
+/// The header that counts those that did not fit.
+const OMITTED_HEADERS: &str = "x-strandline-omitted-headers";
 /// The lengths and the type of a table's entry.
 const ENTRY_OVERHEAD_BYTES: usize = 6;
 
@@ -150,18 +152,25 @@ fn foreign_properties(record: &Record) -> Bytes {
         .headers
         .iter()
         .map(|header| (&*header.key, header.value.as_ref()));
-    let mut bytes_left = FOREIGN_HEADER_BYTES_MAX;
-    let table: FieldTable = headers
+    let (mut bytes_left, mut omitted) = (FOREIGN_HEADER_BYTES_MAX, 0);
+    let mut table: FieldTable = headers
         .chain(key.map(|key| (PARTITION_KEY.as_bytes(), Some(key))))
         .filter_map(|(name, value)| {
             let bytes = name.len() + value.map_or(0, Bytes::len) + ENTRY_OVERHEAD_BYTES;
-            bytes_left = bytes_left.checked_sub(bytes)?;
+            if bytes > bytes_left {
+                omitted += 1;
+                return None;
+            }
+            bytes_left -= bytes;
             Some((
                 name,
                 value.cloned().map_or(FieldValue::Void, FieldValue::Text),
             ))
         })
         .collect();
+    if omitted > 0 {
+        table = table.with(OMITTED_HEADERS, FieldValue::I64(omitted));
+    }
     if table.is_empty() {
         return Bytes::from_static(NO_PROPERTIES);
     }

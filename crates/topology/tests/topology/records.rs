@@ -180,3 +180,24 @@ fn a_copy_key_or_a_delay_that_cannot_be_followed_is_refused() {
     let elsewhere = message("", "s", &[("x-delay", "soon".into())]);
     assert_eq!(topology.reached(&elsewhere), "s");
 }
+
+#[test]
+fn the_headers_of_a_record_that_do_not_fit_a_frame_are_counted() {
+    let large = RecordHeader {
+        key: "large".into(),
+        value: Some(vec![0; 121 << 10].into()),
+    };
+    let record = record_of(&Publication {
+        value: Some("body".into()),
+        headers: vec![large, record_header("a", Some("1"))],
+        ..Publication::default()
+    });
+    let headers = [
+        ("a", "1".into()),
+        ("x-strandline-omitted-headers", FieldValue::I64(1)),
+    ];
+    assert_eq!(
+        AmqpMessage::from_record(&record, "q"),
+        message("", "q", &headers)
+    );
+}
