@@ -109,7 +109,9 @@ impl Addition {
             ErrorCode::NotCoordinator,
         ];
         let give_up = Instant::now() + RETRIED_FOR;
-        let mut asked = 0;
+        // Every connection gets requests, or its broker would close it.
+        let first = number % connections.len();
+        let mut asked = first;
         loop {
             let KafkaOutcome { code, message } = self.send(&mut connections[asked], number)?;
             let is = |known: &ErrorCode| i16::from(*known) == code;
@@ -125,7 +127,7 @@ impl Addition {
             }
             ensure!(Instant::now() < give_up, "error {code} for {RETRIED_FOR:?}");
             asked = (asked + 1) % connections.len();
-            if asked == 0 {
+            if asked == first {
                 thread::sleep(RETRY_INTERVAL);
             }
         }
