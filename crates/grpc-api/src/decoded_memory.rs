@@ -24,7 +24,7 @@ impl DecodedMemory {
         Self(ByteBudget::new(settings.decoded_bytes_max))
     }
 
-    /// Reserves the memory of a read of so many partitions.
+    /// Reserves the memory of a read with this number of partitions.
     pub(crate) fn hold_partitions(&self, partitions: usize) -> Result<ByteShare, v1::Error> {
         self.try_hold(partitions * PARTITION_BYTES).ok_or_else(|| {
             let limit = self.0.bytes_max() / PARTITION_BYTES as u64;

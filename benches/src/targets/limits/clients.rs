@@ -22,7 +22,7 @@ use crate::wire::KafkaConnection;
 const TOPIC: &str = "limit";
 /// The `producers_max` of a broker with 1 GiB.
 const PRODUCERS: usize = 524_288;
-/// So many that none reaches its own limit, at which it would evict producers.
+/// Enough partitions that none reaches its own limit, at which it would evict producers.
 const PARTITIONS: i32 = 64;
 /// As many as a partition remembers of a producer.
 const BATCHES_EACH: i32 = 6;
