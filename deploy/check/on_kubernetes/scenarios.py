@@ -147,6 +147,8 @@ def grown_release(release: Release) -> None:
     """A single broker gets two more. Then it loses its volume, and rejoins them instead of founding another cluster."""
     with step("helm install one broker, and add two"):
         release.apply(Overlay(CURRENT, replicas=1, values={"initialBrokers": 1}))
+        release.check_refused(Overlay(CURRENT), "first upgrade with replicas=1 and initialBrokers=3")
+        release.apply(Overlay(CURRENT, replicas=1))
         first = release.apply(Overlay(CURRENT))[0]
         security.log_in_as_new_admin(release)
         release.create_topic("numbers", "--replication-factor=3")

@@ -7,6 +7,11 @@
 {{- end }}
 {{- $name := include "strandline.name" . }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
+{{- /* An update restarts broker 0 only once the others are ready, and they join only once it has restarted. */}}
+{{- $runningSettings := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "strand.toml" "" }}
+{{- if and (eq (int $running) 1) (gt (int .Values.replicas) 1) (contains "\ninitial_brokers = 1\n" $runningSettings) }}
+{{- fail (printf "no broker joins before broker 0 has restarted: first upgrade with replicas=1 and initialBrokers=%d, then raise replicas" (int .Values.initialBrokers)) }}
+{{- end }}
 {{- range $id := untilStep (int .Values.replicas) (int $running) 1 }}
 {{- if not (has (toString $id) (toStrings $.Values.decommissioned)) }}
 {{- fail (printf "replicas=%d would stop broker %d: raise replicas, or run `strand cluster decommission %[2]d --wait` and list it in the value decommissioned" (int $.Values.replicas) $id) }}
