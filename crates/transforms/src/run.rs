@@ -8,10 +8,10 @@ use broker::Caller;
 use model::TopicName;
 use parking_lot::Mutex;
 use registry::{ReadableSchemas, of_worker};
-use rpc::{Reason, Retry};
+use rpc::{Reason, Retry, v1};
 use workers::{
-    KnownSchema, RecordPart, SchemaDirectory, SchemaSource, SchemaTag, TransformInput,
-    TransformJob, TransformObstacle, TransformOutcome,
+    DerivedLookup, DerivedSchema, DerivedVersions, KnownSchema, RecordPart, SchemaDirectory,
+    SchemaSource, SchemaTag, TransformInput, TransformJob, TransformObstacle, TransformOutcome,
 };
 
 use crate::definition::{StoredTransform, resource_name};
@@ -28,8 +28,14 @@ type AdoptedSchema = (usize, RecordPart, u32);
 struct DestinationSchemas {
     readable: ReadableSchemas,
     topics: Vec<Option<TopicName>>,
+    /// The subject of the source's values.
+    origin: String,
     /// The answers to this run's registrations.
     verdicts: Mutex<BTreeMap<AdoptedSchema, Result<bool, String>>>,
+    /// The same for derived schemas, by destination and text.
+    derived: Mutex<BTreeMap<(usize, String), Result<u32, String>>>,
+    /// The derived schemas of a preview, which only its worker knows. Their ids are above all that a registry gives.
+    previewed: Mutex<BTreeMap<u32, (KnownSchema, SchemaSource)>>,
 }
 
 impl TransformService {
@@ -53,7 +59,10 @@ impl TransformService {
                 .iter()
                 .map(|it| it.topic_name().cloned())
                 .collect(),
+            origin: RecordPart::Value.subject(&transform.source.name),
             verdicts: Mutex::default(),
+            derived: Mutex::default(),
+            previewed: Mutex::default(),
         });
         let tenant = if is_preview {
             caller.principal().to_string()
@@ -72,32 +81,77 @@ impl TransformService {
             };
             let outcome = workers.transform(&tenant, job, schemas.clone()).await;
             let outcome = outcome.map_err(|error| of_worker(error, Reason::InvalidProgram))?;
-            let Some(TransformObstacle::Unregistered(to, part, id)) = outcome
-                .obstacle
-                .filter(|_| schemas.verdicts.lock().len() < ADOPTIONS_MAX)
-            else {
-                return Ok(outcome);
-            };
-            let subject = schemas.subject(to, part);
-            let origin = output_subject(&transform.spec).filter(|_| part == RecordPart::Value);
-            let origin = origin.map_or_else(|| part.subject(&transform.source.name), str::to_owned);
-            let verdict = match self
-                .registry
-                .adopt(caller, &subject, id, &origin, is_preview)
-                .await
-            {
-                Err(error)
-                    if error.retry() != Retry::Never
-                        || error.known_reason() == Some(Reason::NotAllowed) =>
-                {
-                    return Err(error);
+            let registrations = schemas.verdicts.lock().len() + schemas.derived.lock().len();
+            match outcome.obstacle {
+                _ if registrations >= ADOPTIONS_MAX => return Ok(outcome),
+                Some(TransformObstacle::Unregistered(to, part, id)) => {
+                    let subject = schemas.subject(to, part);
+                    let origin =
+                        output_subject(&transform.spec).filter(|_| part == RecordPart::Value);
+                    let origin =
+                        origin.map_or_else(|| part.subject(&transform.source.name), str::to_owned);
+                    let adopted = self
+                        .registry
+                        .adopt(caller, &subject, id, &origin, is_preview);
+                    let verdict = verdict_on(adopted.await, &subject, &format!("the schema {id}"))?;
+                    schemas
+                        .verdicts
+                        .lock()
+                        .insert((to, part, id), verdict.map(|()| true));
                 }
-                adopted => adopted.map(|()| true).map_err(|error| {
-                    format!("the subject `{subject}` does not take the schema {id}: {error}")
-                }),
-            };
-            schemas.verdicts.lock().insert((to, part, id), verdict);
+                Some(TransformObstacle::Underived(to, versions)) => {
+                    self.add_derived(caller, &schemas, to, &versions, is_preview)
+                        .await?;
+                }
+                _ => return Ok(outcome),
+            }
         }
+    }
+
+    async fn add_derived(
+        &self,
+        caller: &Caller,
+        schemas: &DestinationSchemas,
+        to: usize,
+        versions: &DerivedVersions,
+        is_preview: bool,
+    ) -> TransformResult<()> {
+        let (subject, needed) = (
+            schemas.subject(to, RecordPart::Value),
+            &versions.schemas[versions.needed],
+        );
+        let added = self
+            .registry
+            .add_derived(caller, &subject, versions, is_preview);
+        let verdict = verdict_on(
+            added.await,
+            &subject,
+            "the schema that follows from the program",
+        )?;
+        let verdict = verdict.map(|id| if is_preview { schemas.lend(needed) } else { id });
+        schemas
+            .derived
+            .lock()
+            .insert((to, needed.normalized.clone()), verdict);
+        Ok(())
+    }
+}
+
+/// A subject's refusal fails the records that need the schema. Any other error stalls the transform.
+fn verdict_on<T>(
+    registered: Result<T, v1::Error>,
+    subject: &str,
+    schema: &str,
+) -> TransformResult<Result<T, String>> {
+    match registered {
+        Err(error)
+            if error.retry() != Retry::Never
+                || error.known_reason() == Some(Reason::NotAllowed) =>
+        {
+            Err(error)
+        }
+        _ => Ok(registered
+            .map_err(|error| format!("the subject `{subject}` does not take {schema}: {error}"))),
     }
 }
 
@@ -106,20 +160,54 @@ impl DestinationSchemas {
         let topic = self.topics.get(to).and_then(Option::as_ref);
         part.subject(topic.map_or("", TopicName::as_str))
     }
+
+    /// Gives a schema an id for this preview. The random revision tells it from other previews' in a worker's cache.
+    fn lend(&self, schema: &DerivedSchema) -> u32 {
+        let mut previewed = self.previewed.lock();
+        let (id, revision) = (u32::MAX - previewed.len() as u32, rand::random());
+        previewed.insert(id, (KnownSchema { id, revision }, schema.source.clone()));
+        id
+    }
+
+    fn lent(&self, id: u32) -> Option<(KnownSchema, SchemaSource)> {
+        self.previewed.lock().get(&id).cloned()
+    }
 }
 
 impl SchemaDirectory for DestinationSchemas {
     fn find(&self, tag: SchemaTag) -> Result<Option<KnownSchema>, String> {
-        self.readable.find(tag)
+        match tag {
+            SchemaTag::Id(id) if let Some((known, _)) = self.lent(id) => Ok(Some(known)),
+            _ => self.readable.find(tag),
+        }
     }
 
     fn source(&self, schema: KnownSchema) -> Result<SchemaSource, String> {
-        self.readable.source(schema)
+        (self.lent(schema.id))
+            .map_or_else(|| self.readable.source(schema), |(_, source)| Ok(source))
     }
 
     fn is_registered(&self, to: usize, part: RecordPart, id: u32) -> Result<bool, String> {
         let verdict = self.verdicts.lock().get(&(to, part, id)).cloned();
-        let catalog = &self.readable.catalog;
-        verdict.unwrap_or_else(|| Ok(catalog.state().has_schema(&self.subject(to, part), id)))
+        let has_schema = || {
+            self.readable
+                .catalog
+                .state()
+                .has_schema(&self.subject(to, part), id)
+        };
+        verdict.unwrap_or_else(|| Ok(has_schema() || self.lent(id).is_some()))
+    }
+
+    fn find_derived(&self, to: usize, schema: &DerivedSchema) -> Result<DerivedLookup, String> {
+        let key = (to, schema.normalized.clone());
+        if let Some(verdict) = self.derived.lock().get(&key) {
+            return verdict.clone().map(DerivedLookup::Found);
+        }
+        let subject = self.subject(to, RecordPart::Value);
+        Ok(self
+            .readable
+            .catalog
+            .state()
+            .find_derived(&subject, schema, &self.origin))
     }
 }

@@ -91,6 +91,9 @@ impl WorkerChild {
                 WorkerMessage::Question(SchemaQuestion::IsRegistered(to, part, id)) => {
                     send(&self.link, &schemas.is_registered(to, part, id))?
                 }
+                WorkerMessage::Question(SchemaQuestion::FindDerived(to, schema)) => {
+                    send(&self.link, &schemas.find_derived(to, &schema))?
+                }
             }
         }
     }

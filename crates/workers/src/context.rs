@@ -5,11 +5,12 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use formats::framing::{FramedBytes, RecordPart, SchemaTag};
-use formats::{CompiledSchema, Misfit, Val};
+use formats::{CompiledSchema, Misfit, UNKNOWN_FIELDS, Val, ValueMarks, json};
 
 use crate::jq::JqProgram;
 use crate::protocol::{JobCulprit, JobHistory};
 use crate::serve::BrokerLink;
+use crate::transform::derived::Derivation;
 use crate::{KnownSchema, PlainRecord, SchemaDirectory};
 
 /// A job returns what it has after this long, so that others get their turn.
@@ -23,6 +24,8 @@ const ENTRY_BYTES: usize = 8 << 10;
 pub(crate) struct WorkerCaches {
     schemas: BTreeMap<KnownSchema, Result<Rc<CompiledSchema>, Misfit>>,
     programs: BTreeMap<String, Rc<JqProgram>>,
+    /// By the input's schema, its message indexes and the program.
+    derivations: BTreeMap<(KnownSchema, Vec<usize>, String), Rc<Derivation>>,
     bytes: usize,
 }
 
@@ -47,20 +50,26 @@ pub(crate) struct JobContext<'a> {
 pub(crate) struct FramingSchema {
     pub(crate) id: u32,
     pub(crate) schema: Rc<CompiledSchema>,
-    indexes: Vec<usize>,
+    pub(crate) indexes: Vec<usize>,
 }
 
 impl WorkerCaches {
     /// For a thread that serves several clusters, whose ids differ.
     pub(crate) fn without_schemas(&mut self) -> &mut Self {
         self.schemas.clear();
+        self.derivations.clear();
         self
     }
 }
 
 impl FramingSchema {
-    pub(crate) fn encode(&self, value: &Val) -> Result<Vec<u8>, Misfit> {
-        self.schema.encode(self.id, &self.indexes, value)
+    pub(crate) fn encode(
+        &self,
+        value: &Val,
+        marks: Option<&ValueMarks>,
+    ) -> Result<Vec<u8>, Misfit> {
+        self.schema
+            .encode_marked(self.id, &self.indexes, value, marks)
     }
 }
 
@@ -161,25 +170,53 @@ impl<'a> JobContext<'a> {
         })
     }
 
+    /// What follows from a program and the schema with this id. Finding that out does not count as a record's time.
+    pub(crate) fn derivation(
+        &mut self,
+        program: &str,
+        id: u32,
+        indexes: &[usize],
+    ) -> Result<Rc<Derivation>, Misfit> {
+        let tag = SchemaTag::Id(id);
+        let known = self.find(tag)?.ok_or_else(|| unknown(tag))?;
+        let key = (known, indexes.to_vec(), program.to_owned());
+        if let Some(derivation) = self.caches.derivations.get(&key) {
+            return Ok(derivation.clone());
+        }
+        let (input, record_bytes) = (self.framing(id, "")?.schema, self.record_bytes);
+        self.time(None);
+        let derivation = Derivation::new(program, &input, indexes).map(Rc::new);
+        self.time(record_bytes);
+        let derivation = derivation?;
+        self.caches.bytes += ENTRY_BYTES + program.len() + derivation.bytes();
+        self.caches.derivations.insert(key, derivation.clone());
+        Ok(derivation)
+    }
+
     /// `None` unless this part is framed with a known schema.
     pub(crate) fn decode(
         &mut self,
         record: &PlainRecord,
         part: RecordPart,
     ) -> Result<Option<(Val, FramingSchema)>, Misfit> {
-        record
-            .framed_among(part, &self.key_ids)
-            .map_or(Ok(None), |framed| self.decode_framed(framed))
+        let framed = record.framed_among(part, &self.key_ids);
+        let decoded = framed.map_or(Ok(None), |framed| self.decode_framed(framed, None))?;
+        // Many binary keys would pass for Protobuf fields that their schema lacks.
+        Ok(decoded.filter(|(value, _)| match (part, value) {
+            (RecordPart::Key, Val::Obj(key)) => !key.contains_key(&json::string(UNKNOWN_FIELDS)),
+            _ => true,
+        }))
     }
 
     pub(crate) fn decode_framed(
         &mut self,
         framed: FramedBytes<'_>,
+        marks: Option<&mut ValueMarks>,
     ) -> Result<Option<(Val, FramingSchema)>, Misfit> {
         let Some((id, schema)) = self.schema(framed.tag)? else {
             return Ok(None);
         };
-        let (value, indexes) = schema.decode(framed)?;
+        let (value, indexes) = schema.decode_marked(framed, marks)?;
         Ok(Some((
             value,
             FramingSchema {
@@ -195,12 +232,20 @@ impl<'a> JobContext<'a> {
         Some(self.decode(record, RecordPart::Key).ok()??.0)
     }
 
-    fn schema(&mut self, tag: SchemaTag) -> Result<Option<(u32, Rc<CompiledSchema>)>, Misfit> {
+    fn find(&mut self, tag: SchemaTag) -> Result<Option<KnownSchema>, Misfit> {
         let found = self
             .found
             .entry(tag)
             .or_insert_with(|| self.directory.find(tag));
-        let Some(known) = *found.as_ref().map_err(Misfit::new)? else {
+        found.as_ref().copied().map_err(Misfit::new)
+    }
+
+    /// The schema that a record names, with its id.
+    pub(crate) fn schema(
+        &mut self,
+        tag: SchemaTag,
+    ) -> Result<Option<(u32, Rc<CompiledSchema>)>, Misfit> {
+        let Some(known) = self.find(tag)? else {
             return Ok(None);
         };
         if !self.caches.schemas.contains_key(&known) {

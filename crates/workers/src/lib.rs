@@ -24,5 +24,7 @@ pub use formats::framing::{RecordPart, SchemaTag};
 pub use formats::{Misfit, SchemaSource};
 pub use plan::*;
 pub use pool::{WorkerError, WorkerPool, WorkerSettings};
-pub use protocol::{KnownSchema, PlainRecord, RecordView, SchemaDirectory, WorkerDeath};
+pub use protocol::{
+    DerivedLookup, KnownSchema, PlainRecord, RecordView, SchemaDirectory, WorkerDeath,
+};
 pub use serve::{WORKER_COMMAND, serve};

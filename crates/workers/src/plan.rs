@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
-use formats::Misfit;
 use formats::framing::RecordPart;
+use formats::{Misfit, SchemaSource};
 use model::{Offset, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -36,8 +36,10 @@ pub struct TransformPlan {
     pub source: String,
     pub source_partitions: u32,
     pub is_source_compacted: bool,
-    /// The ids of the source's subject for keys.
+    /// The ids with which the source's keys count as framed.
     pub key_ids: Vec<u32>,
+    /// Whether they are those of the source's own subject for keys.
+    pub has_key_subject: bool,
     pub program: String,
     pub hash_key: Bytes,
     pub input: ValueInput,
@@ -119,6 +121,8 @@ pub struct DestinationLimits {
     pub timestamps: (Timestamp, Timestamp),
     /// The parts that must fit a schema of its subject.
     pub validated: Vec<RecordPart>,
+    /// Those of them whose payloads are checked too.
+    pub fully_validated: Vec<RecordPart>,
 }
 
 /// Batches of one partition.
@@ -171,12 +175,32 @@ pub struct InputProgress {
 }
 
 /// Why a job has stopped at a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum TransformObstacle {
     /// This destination's subject lacks the schema with this id.
     Unregistered(usize, RecordPart, u32),
+    /// This destination's subject lacks the schema that is derived for the record's output.
+    Underived(usize, DerivedVersions),
     /// It has failed, and cannot go to an error topic.
     Failed(FailureStage),
+}
+
+/// The schema of a program's outputs, as it follows from one schema of its inputs.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct DerivedSchema {
+    /// It has no references.
+    pub source: SchemaSource,
+    /// The text by which the registry recognises it.
+    pub normalized: String,
+}
+
+/// The schemas that follow from neighbouring versions of the source's subject.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct DerivedVersions {
+    /// In the order of those versions.
+    pub schemas: Vec<DerivedSchema>,
+    /// The index of the one that a record needs.
+    pub needed: usize,
 }
 
 /// Where a record has failed.

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::{TransformJob, TransformOutcome};
+use crate::{DerivedSchema, TransformJob, TransformOutcome};
 
 const FRAME_BYTES_MAX: usize = 128 << 20;
 
@@ -33,6 +33,24 @@ pub trait SchemaDirectory: Send + Sync {
     ) -> Result<bool, String> {
         Ok(true)
     }
+
+    /// Looks a derived schema up in the subject of a transform's destination. An error says why that refuses it.
+    fn find_derived(
+        &self,
+        _destination: usize,
+        _schema: &DerivedSchema,
+    ) -> Result<DerivedLookup, String> {
+        Err("only a transform can register a schema".to_owned())
+    }
+}
+
+/// What a destination's subject has of a derived schema.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum DerivedLookup {
+    /// It has the schema, with this id.
+    Found(u32),
+    /// It lacks it. These are the ids in the source's subject, in the order of their versions.
+    Missing(Vec<u32>),
 }
 
 /// A registered schema.
@@ -86,6 +104,8 @@ pub enum WorkerDeath {
 #[derive(Serialize, Deserialize)]
 pub(crate) enum WorkerJob {
     Inspect(SchemaSource),
+    InlineAvro(SchemaSource),
+    RecordNames(SchemaSource),
     Compare {
         reader: SchemaSource,
         writer: SchemaSource,
@@ -113,6 +133,8 @@ pub(crate) enum WorkerJob {
 #[derive(Serialize, Deserialize)]
 pub(crate) enum JobOutput {
     Inspected(SchemaForms),
+    Inlined(String),
+    RecordNames(Vec<String>),
     Compared(Vec<Misfit>),
     /// The first record that is not checked yet, if any.
     Validated(Option<usize>),
@@ -149,11 +171,12 @@ pub(crate) enum WorkerMessage {
 }
 
 /// The answer is the result of the method of [`SchemaDirectory`].
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum SchemaQuestion {
     Find(SchemaTag),
     Source(KnownSchema),
     IsRegistered(usize, RecordPart, u32),
+    FindDerived(usize, DerivedSchema),
 }
 
 impl PlainRecord {

@@ -20,7 +20,7 @@ use serde::de::DeserializeOwned;
 use self::memory::limit_heap;
 use crate::context::{JobContext, WorkerCaches};
 use crate::protocol::{SchemaQuestion, WorkerMessage, receive, send};
-use crate::{KnownSchema, SchemaDirectory, jobs};
+use crate::{DerivedLookup, DerivedSchema, KnownSchema, SchemaDirectory, jobs};
 
 /// The first argument that makes the program a worker. [`serve`] takes the others.
 pub const WORKER_COMMAND: &str = "worker";
@@ -174,5 +174,13 @@ impl SchemaDirectory for BrokerLink {
 
     fn is_registered(&self, destination: usize, part: RecordPart, id: u32) -> Result<bool, String> {
         self.ask(SchemaQuestion::IsRegistered(destination, part, id))
+    }
+
+    fn find_derived(
+        &self,
+        destination: usize,
+        schema: &DerivedSchema,
+    ) -> Result<DerivedLookup, String> {
+        self.ask(SchemaQuestion::FindDerived(destination, schema.clone()))
     }
 }

@@ -1,6 +1,8 @@
 //! Transforms the records of a job. Each has all of its outputs, or one error record.
 
 mod batches;
+pub(crate) mod derived;
+mod envelope;
 mod errors;
 mod record;
 
@@ -58,9 +60,10 @@ pub(crate) fn run(
                 && it.header().base_offset() < input.offsets.end
         });
         let ended = wanted.try_for_each(|batch| run.take_batch(input, &batch));
-        let next = ended
-            .map_or(run.progress.next, |()| input.offsets.end)
-            .min(input.offsets.end);
+        let next = match ended {
+            Ok(()) => input.offsets.end,
+            Err(_) => run.progress.next.min(input.offsets.end),
+        };
         run.outcome.progress.push(InputProgress {
             next,
             ..run.progress
