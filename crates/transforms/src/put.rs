@@ -38,7 +38,10 @@ impl TransformService {
         check_topic(caller, operation, &resource_name(&spec.name))?;
         catalog.catch_up().await?;
         let mut transform = self.draft(caller, spec, &request).await?;
-        let (before, route) = (transform.clone(), self.route(&transform, caller)?);
+        let (before, mut route) = (transform.clone(), self.route(&transform, caller)?);
+        if request.compact {
+            expect_compaction(&mut route)?;
+        }
         transform.written = route
             .targets
             .iter()
@@ -71,7 +74,7 @@ impl TransformService {
             .await
             .map_err(|error| failure::change(&error))?;
         for target in &route.targets {
-            self.create_missing(client, &transform, target, &route.source)
+            self.create_missing(client, &transform, target, &route.source, request.compact)
                 .await?;
         }
         if is_new {
@@ -193,6 +196,7 @@ impl TransformService {
         transform: &StoredTransform,
         target: &RouteTarget,
         source: &Topic,
+        compacts: bool,
     ) -> TransformResult<()> {
         match target {
             RouteTarget::Topic(_) => Ok(()),
@@ -217,7 +221,8 @@ impl TransformService {
                 change.finish_with(declared.map(drop).map_err(failure::queue))
             }
             RouteTarget::MissingTopic(name) => {
-                let wanted = like(source, name, name.as_str() == transform.errors.name);
+                let is_for_errors = name.as_str() == transform.errors.name;
+                let wanted = like(source, name, is_for_errors, compacts);
                 client.charge_topic_change(wanted.partitions.unwrap_or(1))?;
                 let change = client.begin_change(format!("created topic `{name}`"));
                 change.finish_with(match self.broker.create_topic(wanted).await {
@@ -249,6 +254,22 @@ fn replaced(
         (_, found) => return found.map(Some),
     };
     Err(v1::Error::new(Reason::TransformExists, message))
+}
+
+/// Checks that the destination topics are compacted, and plans for the missing ones to be.
+fn expect_compaction(route: &mut TransformRoute) -> TransformResult<()> {
+    for (limits, target) in route.plan.destinations.iter_mut().zip(&route.targets) {
+        if matches!(target, RouteTarget::MissingTopic(_)) {
+            limits.needs_keys = true;
+        } else if !limits.is_queue && !limits.needs_keys {
+            let message = format!(
+                "the topic `{}` exists and is not compacted; set its cleanup.policy to compact, or choose another name",
+                limits.name
+            );
+            return Err(invalid("compact", true, message));
+        }
+    }
+    Ok(())
 }
 
 /// Lists what must be created, and checks that the caller may do so.
@@ -286,13 +307,16 @@ fn keeping_dead_letters() -> FieldTable {
 }
 
 /// A topic like the source, without what would refuse its outputs. An error topic has only as many replicas.
-fn like(source: &Topic, name: &TopicName, is_for_errors: bool) -> CreateTopic {
+fn like(source: &Topic, name: &TopicName, is_for_errors: bool, compacts: bool) -> CreateTopic {
     let mut configs = source.overrides().clone();
     configs.retain(|name, _| {
         !name.starts_with("schema.")
             && !name.ends_with(".throttled.replicas")
             && name != "message.timestamp.before.max.ms"
     });
+    if compacts {
+        configs.insert("cleanup.policy".to_owned(), "compact".to_owned());
+    }
     let mut partitions = source.partition_count();
     if is_for_errors {
         (partitions, configs) = (1, errors::configs().collect());

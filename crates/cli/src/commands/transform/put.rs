@@ -64,6 +64,10 @@ pub(super) struct TransformSpecArgs {
     #[arg(long, value_name = "TOPICS", value_delimiter = ',')]
     to: Vec<String>,
 
+    /// Create those topics as compacted ones, which keep the last value of each key
+    #[arg(long)]
+    compact: bool,
+
     /// The queues to write to; missing ones are created. This and --to together replace all destinations
     #[arg(long, value_name = "QUEUES", value_delimiter = ',')]
     to_queue: Vec<String>,
@@ -197,6 +201,7 @@ async fn put(
 
 impl TransformSpecArgs {
     async fn apply(self, request: &mut v1::PutTransformRequest) -> Result<(), CliError> {
+        request.compact = self.compact;
         let spec = request.spec.get_or_insert_default();
         if let Some(file) = &self.file {
             spec.program = read_text(file).await?;
