@@ -13,7 +13,7 @@ use crate::stage::{ORDER, Stage, broker, jq, parsed};
 const TRANSFORMS: &str = include_str!("../../deploy/TRANSFORMS.md");
 const SCHEMAS: &str = include_str!("../../deploy/SCHEMAS.md");
 
-fn example(page: &str, index: usize) -> &str {
+pub(crate) fn example(page: &str, index: usize) -> &str {
     page.split("```sh\n")
         .nth(index + 1)
         .unwrap()
@@ -22,7 +22,7 @@ fn example(page: &str, index: usize) -> &str {
         .unwrap()
 }
 
-fn run_example(broker: &Broker, script: &str) -> Ran {
+pub(crate) fn run_example(broker: &Broker, script: &str) -> Ran {
     let (mut shell, home) = (Command::new("sh"), tempfile::tempdir().unwrap());
     shell
         .arg("-ec")
