@@ -1,13 +1,27 @@
 //! jq programs, run by jaq. They are pure: nothing reads the clock, the environment or a file, or writes a log.
 //!
-//! Where jaq differs from jq in common programs, `prelude.jq` and `rewrite.rs` restore jq's meaning.
+//! A program means what it means in jq 1.8. Where jaq differs, `syntax` and `rewrite` change the program before jaq
+//! compiles it, and `language.jq`, `prelude.jq` and the functions in Rust replace jaq's. `beside_jq` compares the two.
 
+#[cfg(test)]
+mod beside_jq;
+mod bindings;
 mod fields;
 mod functions;
+mod index;
 mod keys;
+mod numbers;
+mod operators;
+mod order;
 mod paths;
 mod patterns;
 mod rewrite;
+pub(crate) mod shapes;
+mod streams;
+mod syntax;
+mod terms;
+#[cfg(test)]
+mod tests;
 mod times;
 
 use bytes::Bytes;
@@ -25,9 +39,9 @@ pub(crate) use self::functions::{set_hash_key, split_emitted};
 use crate::PlainRecord;
 
 const VARIABLES: [&str; 5] = ["$key", "$headers", "$timestamp", "$partition", "$offset"];
-const IMPURE: &str = "env $ENV now input inputs input_filename input_line_number localtime strflocaltime halt halt_error debug stderr";
+const IMPURE: &str = "env $ENV now input inputs input_filename input_line_number localtime strflocaltime halt halt_error debug stderr get_search_list get_jq_origin get_prog_origin modulemeta";
 /// jaq's definitions that need what it has only with its own regular expressions, time zones and mathematics.
-const UNAVAILABLE: &str = "logb significand drem nexttoward gamma capture_of_match test scan_ scan match capture split splits sub gsub todate @html @htmld";
+const UNAVAILABLE: &str = "capture_of_match scan_ scan split splits sub gsub todate @htmld";
 
 type JqData = JustLut<Val>;
 type JqFunction = jaq_core::native::Filter<jaq_core::RunPtr<JqData>>;
@@ -47,68 +61,28 @@ pub(crate) struct JqProgram {
 impl JqProgram {
     /// An error begins with its line and column.
     pub(crate) fn compile(text: &str) -> Result<Self, Misfit> {
-        let (mut body, mut names) = (parse(text)?, Vec::new());
+        let text = &syntax::for_jaq(text);
+        let mut body = parse(text)?;
         if let Err(name) = rewrite::emits(&mut body, true, &mut vec!["emit"]) {
             let reason =
                 format!("`{name}` must be the last step, since nothing can change what is emitted");
             return Err(first(text, [(name, reason)]));
         }
+        patterns::check(&mut body).map_err(|error| first(text, [error]))?;
         let fields = fields::used_by(&body);
         let may_replace_key = keys::may_replace(&mut body);
         let may_hide_key = may_replace_key || keys::may_choose_by(&mut body);
-        rewrite::as_in_jq(&mut body, &mut names);
-        let own = [
-            functions::all(),
-            paths::all(),
-            patterns::all(),
-            times::all(),
-        ]
-        .concat();
-        let is_kept = |name: &str| !lists(IMPURE, name) && own.iter().all(|(own, ..)| *own != name);
-        let definitions = jaq_core::defs()
-            .chain(jaq_std::defs())
-            .chain(jaq_json::defs())
-            .filter(|it| is_kept(it.name) && !lists(UNAVAILABLE, it.name));
-        let mut definitions: Vec<Def<&str>> = definitions.collect();
-        definitions.extend(
-            jaq_core::load::parse(include_str!("jq/prelude.jq"), |parser| parser.defs())
-                .unwrap_or_default(),
-        );
-        definitions.push(Def {
-            name: "_program",
-            args: Vec::new(),
-            body,
+        let [emits, reads_key, reads_headers] = ["emit", "$key", "$headers"].map(|wanted| {
+            let is_use = |it: &Term<&str>| matches!(it, Term::Call(name, _) | Term::Var(name) if *name == wanted);
+            terms::contains(&mut body, &is_use)
         });
-        let natives = jaq_core::funs::<JqData>()
-            .chain(jaq_std::base_funs())
-            .chain(jaq_json::funs())
-            .filter(|(name, ..)| is_kept(name));
-        let natives = natives
-            .chain(own.iter().cloned().map(jaq_core::native::run::<JqData>))
-            .chain([paths::or_object()]);
-        let arena = Arena::default();
-        let main = File {
-            code: "_program",
-            path: (),
-        };
-        let modules = Loader::new(definitions)
-            .load(&arena, main)
-            .map_err(|_| Misfit::new("the program does not load"))?;
-        let filter = Compiler::default()
-            .with_funs(natives)
-            .with_global_vars(VARIABLES)
-            .compile(modules)
-            .map_err(|errors| {
-                let all = errors.into_iter().flat_map(|(_, errors)| errors);
-                first(text, all.map(|(name, kind)| (name, undefined(name, &kind))))
-            })?;
         Ok(Self {
-            filter,
-            emits: names.contains(&"emit"),
-            reads_key: names.contains(&"$key"),
+            filter: link(text, body)?,
+            emits,
+            reads_key,
             may_replace_key,
             may_hide_key,
-            reads_headers: names.contains(&"$headers"),
+            reads_headers,
             fields,
         })
     }
@@ -149,16 +123,93 @@ impl JqProgram {
             Ctx::<JqData>::new(&self.filter.lut, Vars::new(variables)),
             value,
         ));
-        outputs.map(|output| {
+        let unmarked = |reason: &str| Misfit::new(reason.replace(formats::decimal::MARK, ""));
+        outputs.map(move |output| {
             output.map_err(
                 |exception| match exception.get_err().map(jaq_json::Error::into_val) {
-                    Ok(Val::TStr(text)) => Misfit::new(String::from_utf8_lossy(&text)),
-                    Ok(other) => Misfit::new(other),
+                    Ok(Val::TStr(text)) => unmarked(&String::from_utf8_lossy(&text)),
+                    Ok(other) => unmarked(&other.to_string()),
                     Err(_) => Misfit::new("`break` outside its label"),
                 },
             )
         })
     }
+}
+
+/// Compiles the body of the program `text` together with all functions. Each of ours hides jaq's of the same name.
+fn link<'a>(text: &'a str, body: Term<&'a str>) -> Result<Filter<JqData>, Misfit> {
+    let own = [
+        functions::all(),
+        index::all(),
+        numbers::all(),
+        operators::all(),
+        order::all(),
+        paths::all(),
+        patterns::all(),
+        streams::all(),
+        times::all(),
+    ];
+    let own = own
+        .into_iter()
+        .flatten()
+        .map(jaq_core::native::run::<JqData>);
+    let own: Vec<_> = own
+        .chain(index::with_paths())
+        .chain(streams::with_paths())
+        .collect();
+    let is_kept = |name: &str| !lists(IMPURE, name) && own.iter().all(|(own, ..)| *own != name);
+    let mut definitions: Vec<Def<&str>> = std::iter::once(rewrite::to_text())
+        .chain(jaq_core::defs())
+        .chain(jaq_std::defs())
+        .chain(jaq_json::defs())
+        .filter(|it| is_kept(it.name) && !lists(UNAVAILABLE, it.name))
+        .collect();
+    for own in [
+        include_str!("jq/language.jq"),
+        include_str!("jq/prelude.jq"),
+    ] {
+        let own = jaq_core::load::parse(own, |parser| parser.defs());
+        definitions.extend(own.unwrap_or_default());
+    }
+    definitions.push(Def {
+        name: "_program",
+        args: Vec::new(),
+        body,
+    });
+    definitions.iter_mut().for_each(rewrite::as_in_jq);
+    let natives: Vec<_> = jaq_core::funs::<JqData>()
+        .chain(jaq_std::base_funs())
+        .chain(jaq_json::funs())
+        .filter(|(name, ..)| is_kept(name))
+        .collect();
+    let arena = Arena::default();
+    let main = File {
+        code: "_program",
+        path: (),
+    };
+    let modules = Loader::new(definitions)
+        .load(&arena, main)
+        .map_err(|_| Misfit::new("the program does not load"))?;
+    Compiler::default()
+        .with_funs(own.into_iter().chain(natives))
+        .with_global_vars(VARIABLES)
+        .compile(modules)
+        .map_err(|errors| {
+            let all = errors.into_iter().flat_map(|(_, errors)| errors);
+            let mut all: Vec<_> = all
+                .map(|(name, kind)| (name, undefined(name, &kind)))
+                .collect();
+            // Rewriting has changed the order of operands.
+            all.sort_by_key(|(name, _)| name.as_ptr());
+            first(text, all)
+        })
+}
+
+/// Marks a step whose result may differ from jq's on purpose, such as exact arithmetic. The comparison with jq counts
+/// such runs apart.
+fn exceeds_jq() {
+    #[cfg(test)]
+    beside_jq::EXCEEDS_JQ.set(true);
 }
 
 pub(crate) fn text_or_bytes(bytes: &Bytes) -> Val {

@@ -4,7 +4,7 @@
 use jaq_core::load::lex::StrPart;
 use jaq_core::load::parse::{BinaryOp, Term};
 
-use super::rewrite::children;
+use super::terms::children;
 
 /// Whether the program can emit another key than the input's.
 pub(super) fn may_replace(term: &mut Term<&str>) -> bool {

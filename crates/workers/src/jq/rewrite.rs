@@ -1,29 +1,188 @@
 //! Changes a parsed program so that jaq runs it as jq would.
+//!
+//! A construct whose meaning differs becomes a call of one of our functions, and stays as it is where the difference
+//! cannot show. The functions and variables that this adds have names that no program can write.
 
 use std::mem::take;
 
 use jaq_core::load::lex::StrPart;
-use jaq_core::load::parse::{BinaryOp, Pattern, Term};
+use jaq_core::load::parse::{BinaryOp, Def, Term};
 use jaq_core::path::{Opt, Part, Path};
 
-use super::paths::OR_OBJECT;
+use super::terms::{
+    JqTerm, bind, call, children, contains, is_keyword_value, is_single, is_text, pipe, string,
+};
+use super::{bindings, index, operators, paths, streams};
 
-/// Also collects the names of all functions and variables that it uses.
-pub(super) fn as_in_jq<'a>(term: &mut Term<&'a str>, names: &mut Vec<&'a str>) {
+const OPERAND: &str = "$!operand";
+const TO_TEXT: &str = "!text";
+
+/// Comes before all other definitions. Interpolation calls it, since jaq's own writes `2.0` for `sqrt` of 4.
+pub(super) fn to_text<'a>() -> Def<&'a str> {
+    Def {
+        name: TO_TEXT,
+        args: Vec::new(),
+        body: call("tostring", []),
+    }
+}
+
+pub(super) fn as_in_jq(definition: &mut Def<&str>) {
+    let breaks = contains(&mut definition.body, &|it| matches!(it, Term::Break(_)));
+    bindings::parameters(definition);
+    rewrite(&mut definition.body, breaks);
+}
+
+/// It goes from the outside in, so that each rule sees its operands as they were written.
+fn rewrite(term: &mut JqTerm<'_>, breaks: bool) {
+    use BinaryOp::{Assign, Update, UpdateAlt, UpdateMath};
     match term {
-        Term::Call(name, _) | Term::Var(name) => names.push(name),
-        // jaq's own interpolation writes `2.0` for `4 / 2`.
-        Term::Str(format, _) => *format = format.or(Some("@text")),
-        Term::BinOp(
-            target,
-            BinaryOp::Assign | BinaryOp::Update | BinaryOp::UpdateMath(_) | BinaryOp::UpdateAlt,
-            _,
-        ) => create_missing_objects(target),
+        Term::BinOp(target, Assign | Update | UpdateMath(_) | UpdateAlt, _) => as_target(target),
+        Term::Call("del" | "path" | "pick", targets) => targets.iter_mut().for_each(as_target),
         _ => {}
     }
+    *term = match take(term) {
+        Term::BinOp(left, operator, right) => binary(*left, operator, *right),
+        Term::Neg(number) if !matches!(*number, Term::Num(digits) if !digits.starts_with('0')) => {
+            pipe(*number, call(operators::NEGATE, []))
+        }
+        Term::Path(start, Path(parts)) => path(*start, parts),
+        Term::Obj(fields) => object(fields),
+        Term::Str(format, parts) => interpolation(format.unwrap_or(TO_TEXT), parts),
+        Term::Fold(kind, source, pattern, steps) => bindings::fold(kind, source, pattern, steps),
+        Term::TryCatch(body, handler) if breaks => {
+            Term::TryCatch(call(streams::BREAK_AS_ERROR, [*body]).into(), handler)
+        }
+        Term::Def(mut definitions, body) => {
+            definitions.iter_mut().for_each(bindings::parameters);
+            Term::Def(definitions, body)
+        }
+        other => other,
+    };
     for child in children(term) {
-        as_in_jq(child, names);
+        rewrite(child, breaks);
     }
+}
+
+/// jaq takes no variable at the start of a path, as in `. as $order | $order.total = 0`.
+fn as_target(target: &mut JqTerm<'_>) {
+    match target {
+        Term::Var(_) => *target = call(index::VARIABLE, [take(target)]),
+        Term::Path(start, _) | Term::BinOp(start, BinaryOp::Pipe(None), _) => as_target(start),
+        Term::BinOp(left, BinaryOp::Comma, right) => {
+            as_target(left);
+            as_target(right);
+        }
+        _ => {}
+    }
+}
+
+fn binary<'a>(left: JqTerm<'a>, operator: BinaryOp<&'a str>, right: JqTerm<'a>) -> JqTerm<'a> {
+    let with_operand = |target, operator, operand| {
+        let update = Term::BinOp(Term::Id.into(), operator, Term::Var(OPERAND).into());
+        bind(operand, OPERAND, call(paths::REPLACE, [target, update]))
+    };
+    let is_no_number = |term: &JqTerm<'_>| {
+        is_text(term)
+            || is_keyword_value(term)
+            || matches!(term, Term::Arr(None))
+            || matches!(term, Term::Obj(fields) if fields.is_empty())
+    };
+    match operator {
+        BinaryOp::Math(math) => call(math.as_str(), [right, left]),
+        BinaryOp::Cmp(test) if !is_no_number(&left) && !is_no_number(&right) => {
+            call(test.as_str(), [right, left])
+        }
+        BinaryOp::Assign => call(paths::ASSIGN, [right, left]),
+        BinaryOp::Update if is_single(&right) => call(paths::REPLACE, [left, right]),
+        BinaryOp::Update => call(paths::UPDATE, [left, right]),
+        BinaryOp::UpdateMath(math) => with_operand(left, BinaryOp::Math(math), right),
+        BinaryOp::UpdateAlt => with_operand(left, BinaryOp::Alt, right),
+        // If one of the left side's values is true, jaq takes the paths of all.
+        BinaryOp::Alt if !is_single(&left) => {
+            let if_true = call(streams::IF_TRUE, []);
+            Term::BinOp(pipe(left, if_true).into(), operator, right.into())
+        }
+        BinaryOp::Pipe(Some(pattern)) => bindings::destructure(left, pattern, right),
+        _ => Term::BinOp(left.into(), operator, right.into()),
+    }
+}
+
+/// jaq keeps `.name` and `.[]`. Any other step is computed before the term that it indexes.
+fn path<'a>(start: JqTerm<'a>, mut parts: Vec<(Part<JqTerm<'a>>, Opt)>) -> JqTerm<'a> {
+    let is_computed = |(part, _): &(Part<JqTerm<'_>>, Opt)| match part {
+        Part::Index(name) => !is_text(name),
+        Part::Range(from, to) => from.is_some() || to.is_some(),
+    };
+    let follow = |start, parts: Vec<_>| match parts[..] {
+        [] => start,
+        _ => Term::Path(Box::new(start), Path(parts)),
+    };
+    let Some(last) = parts.iter().rposition(is_computed) else {
+        return Term::Path(start.into(), Path(parts));
+    };
+    let after = parts.split_off(last + 1);
+    let (part, optional) = parts.remove(last);
+    let before = follow(start, parts);
+    let function = match optional {
+        Opt::Essential => index::INDEX,
+        Opt::Optional => index::TRY_INDEX,
+    };
+    let step = match part {
+        Part::Index(step) => step,
+        Part::Range(from, to) => {
+            let bounds = [from, to].map(|it| it.unwrap_or_else(|| call("null", [])));
+            call(index::SLICE, bounds)
+        }
+    };
+    let indexed = match (before, step) {
+        (before @ Term::Id, step) | (before, step @ (Term::Num(_) | Term::Var(_))) => {
+            pipe(before, call(function, [step]))
+        }
+        (before, step) => {
+            let body = pipe(before, call(function, [Term::Var(OPERAND)]));
+            bind(step, OPERAND, body)
+        }
+    };
+    follow(indexed, after)
+}
+
+/// jaq takes any value as a name, and forgets a field's error if a later field has no output.
+fn object<'a>(fields: Vec<(JqTerm<'a>, Option<JqTerm<'a>>)>) -> JqTerm<'a> {
+    let is_plain = |field: &(JqTerm<'_>, Option<JqTerm<'_>>)| match field {
+        (Term::Var(_), None) => true,
+        (name, value) => is_text(name) && value.iter().all(is_single),
+    };
+    if fields.iter().all(is_plain) {
+        return Term::Obj(fields);
+    }
+    let fields = fields.into_iter();
+    fields.fold(Term::Obj(Vec::new()), |object, field| {
+        let (name, value) = match field {
+            (name, Some(value)) => (name, value),
+            (Term::Var(name), None) => (string(&name[1..]), Term::Var(name)),
+            (name, None) => {
+                let field = Path::from(Part::Index(name.clone()));
+                (name, Term::Path(Term::Id.into(), field))
+            }
+        };
+        call(operators::INSERT, [object, name, value])
+    })
+}
+
+/// jq's outer loop is over the last interpolated term, and jaq's over the first.
+fn interpolation<'a>(format: &'a str, parts: Vec<StrPart<&'a str, JqTerm<'a>>>) -> JqTerm<'a> {
+    let terms = parts.iter().filter_map(|part| match part {
+        StrPart::Term(term) => Some(term),
+        _ => None,
+    });
+    if terms.clone().count() < 2 || terms.clone().all(is_single) {
+        let format = terms.clone().next().map(|_| format);
+        return Term::Str(format, parts);
+    }
+    let texts = parts.into_iter();
+    let texts = texts.map(|part| Term::Str(Some(format), vec![part]));
+    let sum = texts.reduce(|left, right| call("+", [right, left]));
+    sum.unwrap_or_default()
 }
 
 /// Whether a term calls one of the functions that emit. An error is such a call whose result is no output of the program.
@@ -64,98 +223,4 @@ pub(super) fn emits<'a>(
         found |= emits(child, is_last && passes(index, last), emitting)?;
     }
     Ok(found)
-}
-
-/// jaq's `.a.b = 1` fails if `.a` is missing.
-fn create_missing_objects(target: &mut Term<&str>) {
-    match target {
-        Term::BinOp(left, BinaryOp::Pipe(None) | BinaryOp::Comma, right) => {
-            create_missing_objects(left);
-            create_missing_objects(right);
-        }
-        Term::Path(start, Path(parts)) => {
-            create_missing_objects(start);
-            let mut path = take(&mut **start);
-            for part in take(parts) {
-                if matches!(&part, (Part::Index(index), Opt::Essential) if !matches!(index, Term::Num(_) | Term::Neg(_)))
-                {
-                    path = Term::BinOp(
-                        path.into(),
-                        BinaryOp::Pipe(None),
-                        Term::Call(OR_OBJECT, Vec::new()).into(),
-                    );
-                }
-                path = Term::Path(path.into(), Path(vec![part]));
-            }
-            *target = path;
-        }
-        _ => {}
-    }
-}
-
-pub(super) fn children<'t, 'a>(term: &'t mut Term<&'a str>) -> Vec<&'t mut Term<&'a str>> {
-    match term {
-        Term::Id
-        | Term::Recurse
-        | Term::Num(_)
-        | Term::Break(_)
-        | Term::Var(_)
-        | Term::Arr(None) => Vec::new(),
-        Term::Arr(Some(only)) | Term::Neg(only) | Term::Label(_, only) => vec![only],
-        Term::Str(_, parts) => parts
-            .iter_mut()
-            .filter_map(|part| match part {
-                StrPart::Term(term) => Some(term),
-                _ => None,
-            })
-            .collect(),
-        Term::Obj(fields) => fields
-            .iter_mut()
-            .flat_map(|(name, value)| value.iter_mut().chain([name]))
-            .collect(),
-        Term::BinOp(left, BinaryOp::Pipe(Some(pattern)), right) => in_pattern(pattern)
-            .into_iter()
-            .chain([&mut **left, right])
-            .collect(),
-        Term::BinOp(left, _, right) => vec![left, right],
-        Term::Fold(_, source, pattern, steps) => steps
-            .iter_mut()
-            .chain([&mut **source])
-            .chain(in_pattern(pattern))
-            .collect(),
-        Term::TryCatch(body, handler) => handler
-            .as_deref_mut()
-            .into_iter()
-            .chain([&mut **body])
-            .collect(),
-        Term::IfThenElse(cases, otherwise) => cases
-            .iter_mut()
-            .flat_map(|(test, then)| [test, then])
-            .chain(otherwise.as_deref_mut())
-            .collect(),
-        Term::Def(definitions, body) => definitions
-            .iter_mut()
-            .map(|it| &mut it.body)
-            .chain([&mut **body])
-            .collect(),
-        Term::Call(_, arguments) => arguments.iter_mut().collect(),
-        Term::Path(start, Path(parts)) => {
-            let indexes = parts.iter_mut().flat_map(|(part, _)| match part {
-                Part::Index(index) => [Some(index), None],
-                Part::Range(from, to) => [from.as_mut(), to.as_mut()],
-            });
-            indexes.flatten().chain([&mut **start]).collect()
-        }
-    }
-}
-
-fn in_pattern<'t, 'a>(pattern: &'t mut Pattern<&'a str>) -> Vec<&'t mut Term<&'a str>> {
-    match pattern {
-        Pattern::Var(_) => Vec::new(),
-        Pattern::Arr(items) => items.iter_mut().flat_map(in_pattern).collect(),
-        Pattern::Obj(fields) => fields
-            .iter_mut()
-            .flat_map(|(name, inner)| in_pattern(inner).into_iter().chain([name]))
-            .collect(),
-    }
 }
