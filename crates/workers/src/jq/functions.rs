@@ -1,27 +1,23 @@
-//! `emit`, `hash` and `mask`, and jq's functions for text and mathematics.
+//! `emit`, `hash` and `mask`, and what jq's functions for text and mathematics share.
+
+mod encodings;
+mod maths;
+mod reading;
 
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::LazyLock;
 
-use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use bytes::Bytes;
 use formats::{Val, json};
+use jaq_core::box_iter::flat_map_then_with;
 use jaq_core::native::{bome, unary, v};
+use jaq_core::{Bind, Cv, ValXs};
 use jaq_json::{Error, Map, ValR};
 use jaq_std::ValT;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode, percent_encode};
 use ring::hmac;
 
-use super::{JqFunction, text_of, text_or_bytes};
-
-/// What RFC 3986 reserves.
-const URI_ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
-    .remove(b'-')
-    .remove(b'_')
-    .remove(b'.')
-    .remove(b'~');
+use super::{JqData, JqFunction, text_of};
 
 /// The only key of `emit`'s result. It is random, so that no record can route itself.
 static EMITTED: LazyLock<[u8; 16]> = LazyLock::new(rand::random);
@@ -30,73 +26,40 @@ thread_local! {
     static HASH_KEY: RefCell<Option<hmac::Key>> = const { RefCell::new(None) };
 }
 
-macro_rules! real {
-    ($name:literal, $function:expr) => {
-        ($name, v(0), |(_, value)| {
-            bome(number(&value).map($function).map(Val::from))
-        })
-    };
-}
-
 pub(super) fn all() -> Vec<JqFunction> {
-    vec![
+    let own: Vec<JqFunction> = vec![
         ("emit", v(1), |call| unary(call, emit)),
         ("hash", v(0), |(_, value)| bome(hash(value))),
         ("mask", v(1), |call| unary(call, mask)),
-        ("tostring", v(0), |(_, value)| {
-            bome(bytes_of(value).map(Val::utf8_str))
-        }),
-        ("tojson", v(0), |(_, value)| {
-            bome(json::to_text(&value).map(Val::utf8_str).map_err(Error::str))
-        }),
         ("fromjson", v(0), |(_, value)| {
-            bome(
-                value
-                    .try_as_bytes_owned()
-                    .and_then(|text| json::parse(&text).map_err(Error::str)),
-            )
+            bome(reading::from_json(&value))
         }),
-        ("tonumber", v(0), |(_, value)| bome(to_number(value))),
-        ("encode_base64", v(0), |(_, value)| {
-            bome(bytes_of(value).map(|it| Val::utf8_str(STANDARD.encode(it))))
+        ("tonumber", v(0), |(_, value)| {
+            bome(reading::to_number(value))
         }),
-        ("decode_base64", v(0), |(_, value)| {
-            let decoded = text_of(&value).and_then(|text| {
-                STANDARD_NO_PAD
-                    .decode(text.trim_end_matches('='))
-                    .map_err(Error::str)
-            });
-            bome(decoded.map(|bytes| text_or_bytes(&bytes.into())))
-        }),
-        ("encode_uri", v(0), |(_, value)| {
-            bome(
-                bytes_of(value)
-                    .map(|it| Val::utf8_str(percent_encode(&it, URI_ESCAPED).to_string())),
-            )
-        }),
-        ("decode_uri", v(0), |(_, value)| {
-            bome(bytes_of(value).map(|it| text_or_bytes(&percent_decode(&it).collect())))
-        }),
-        ("pow", v(2), |(mut arguments, _)| {
-            let (exponent, base) = (arguments.pop_var(), arguments.pop_var());
-            bome(number(&base).and_then(|base| Ok(base.powf(number(&exponent)?).into())))
-        }),
-        real!("sqrt", f64::sqrt),
-        real!("fabs", f64::abs),
-        real!("trunc", f64::trunc),
-        real!("log", f64::ln),
-        real!("log2", f64::log2),
-        real!("log10", f64::log10),
-        real!("exp", f64::exp),
-        real!("exp2", f64::exp2),
-        real!("exp10", |it| 10_f64.powf(it)),
-        real!("sin", f64::sin),
-        real!("cos", f64::cos),
-        real!("tan", f64::tan),
-        real!("asin", f64::asin),
-        real!("acos", f64::acos),
-        real!("atan", f64::atan),
-    ]
+    ];
+    [own, encodings::all(), maths::all()].concat()
+}
+
+/// The parameters of a function that runs its two arguments itself, by [`with_pairs`].
+pub(super) fn two_filters() -> Box<[Bind]> {
+    [Bind::Fun(()), Bind::Fun(())].into()
+}
+
+/// Calls `function` with the input and each pair of the arguments' outputs. In jq's native functions the last argument
+/// changes slowest, and in jaq's the first.
+pub(super) fn with_pairs<'a>(
+    (mut arguments, input): Cv<'a, JqData>,
+    function: impl Fn(&Val, Val, Val) -> ValXs<'a, Val> + Copy + 'a,
+) -> ValXs<'a, Val> {
+    let ((last, last_scope), (first, first_scope)) = (arguments.pop_fun(), arguments.pop_fun());
+    let lasts = last.run((last_scope, input.clone()));
+    flat_map_then_with(lasts, (first_scope, input), move |last, (scope, input)| {
+        let firsts = first.run((scope, input.clone()));
+        flat_map_then_with(firsts, (input, last), move |first, (input, last)| {
+            function(&input, first, last)
+        })
+    })
 }
 
 /// Sets the secret of `hash` for the following runs on this thread.
@@ -144,8 +107,9 @@ fn hash(value: Val) -> ValR {
 
 fn mask(value: Val, kept: Val) -> ValR {
     let kept = kept
-        .as_isize()
-        .and_then(|it| usize::try_from(it).ok())
+        .as_f64()
+        .filter(|it| *it >= 0.0 && it.fract() == 0.0)
+        .map(|it| it as usize)
         .ok_or_else(|| Error::typ(kept.clone(), "number of characters"))?;
     let text = match value {
         Val::Null => return Ok(value),
@@ -167,22 +131,11 @@ fn bytes_of(value: Val) -> Result<Bytes, Error> {
     }
 }
 
-/// Unlike JSON, it takes `007` and `+1`.
-fn to_number(value: Val) -> ValR {
-    match &value {
-        Val::Num(_) => Ok(value),
-        text => {
-            let digits = text_of(text)
-                .ok()
-                .map(str::trim)
-                .filter(|it| it.parse::<f64>().is_ok_and(f64::is_finite));
-            jaq_core::ValT::from_num(digits.ok_or_else(|| Error::typ(text.clone(), "number"))?)
-        }
-    }
-}
-
 pub(super) fn number(value: &Val) -> Result<f64, Error> {
     value
         .as_f64()
         .ok_or_else(|| Error::typ(value.clone(), "number"))
 }
+
+#[cfg(test)]
+pub(super) mod tests;

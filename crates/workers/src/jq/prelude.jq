@@ -1,52 +1,66 @@
-# What jq 1.7 has and jaq lacks, or defines otherwise. Names that begin with `_` are in the Rust files beside this one.
+# jq 1.8's functions for collections, text and dates, where jaq lacks one or defines it otherwise.
+# Names that begin with `_` are in the Rust files beside this one, or keep one of jaq's functions that is defined again.
 
-def del(f): delpaths([path(f)]);
-def leaf_paths: paths(scalars);
-def tostream:
-  def at($path):
-    if (isarray or isobject) and length > 0
-    then (keys_unsorted[] as $name | .[$name] | at($path + [$name])), [$path + [keys_unsorted[-1]]]
-    else [$path, .] end;
-  at([]);
-def from_entries:
-  reduce .[] as $entry ({};
-    .[$entry | [.key, .k, .name, .Name, .K, .Key | values][0] | tostring] =
-      ($entry | if has("value") then .value elif has("v") then .v else .Value end));
-def with_entries(f): to_entries | map(f) | from_entries;
+def have_decnum: true;
+def have_literal_numbers: true;
+def isfinite: isnumber and (isinfinite | not);
+def finites: select(isfinite);
+def normals: select(isnormal);
+def fma(factor; other; term): term as $term | other as $other | _fma(factor; $other; $term);
+
 def IN(choices): . as $value | isempty(choices | select(. == $value)) | not;
-def IN(given; choices): any(given; IN(choices));
+def IN(given; choices): isempty(select(given == choices)) | not;
 def INDEX(rows; name): [rows | {(name | tostring): .}] | add // {};
 def INDEX(name): INDEX(.[]; name);
+def JOIN($index; rows; name): rows | [., $index[name]];
+def JOIN($index; rows; name; combine): JOIN($index; rows; name) | combine;
+def JOIN($index; name): [JOIN($index; .[]; name)];
 
-def _jaq_join($between): join($between);
-def join($between): [.[] | if . == null then "" end] | _jaq_join($between);
-def _jaq_ltrimstr($start): ltrimstr($start);
-def ltrimstr($start): if isstring then _jaq_ltrimstr($start) end;
-def _jaq_rtrimstr($suffix): rtrimstr($suffix);
-def rtrimstr($suffix): if isstring then _jaq_rtrimstr($suffix) end;
+def _contains($part): contains($part);
+def contains($part):
+  if type == ($part | type) and ((isboolean | not) or . == $part) then _contains($part)
+  else error("\(type) cannot contain \($part | type)") end;
+def inside(whole): . as $part | whole | contains($part);
+def _indices($part): indices($part);
+def indices($part): if isarray or (isstring and ($part | isstring)) then _indices($part) else .[$part] end;
+def index($part): indices($part)[0];
+def rindex($part): indices($part)[-1:][0];
+def bsearch($wanted):
+  def within($from; $to):
+    if $from == $to then -1 - $from else
+      (($from + $to) / 2 | floor) as $middle
+      | if $wanted == .[$middle] then $middle
+        elif $wanted < .[$middle] then within($from; $middle)
+        else within($middle + 1; $to) end
+    end;
+  if isarray then within(0; length) else error("bsearch takes an array, not \(type)") end;
 
-def test($pattern; $flags): _test($pattern; $flags);
-def match($pattern; $flags): _matches($pattern; $flags)[];
-def capture($pattern; $flags): _pieces($pattern; $flags) | .[range(1; length; 2)];
-def split($pattern; $flags): _pieces($pattern; "g" + $flags) | [.[range(0; length; 2)]];
-def splits($pattern; $flags): split($pattern; $flags)[];
-def scan($pattern; $flags): match($pattern; "g" + $flags) | if .captures == [] then .string else [.captures[].string] end;
-def sub($pattern; text; $flags): reduce _pieces($pattern; $flags)[] as $piece (""; . + ($piece | if isstring then . else text end));
-def gsub($pattern; text; $flags): sub($pattern; text; "g" + $flags);
-def test($pattern): _test($pattern; null);
-def match($pattern): match($pattern; null);
-def capture($pattern): capture($pattern; null);
-def splits($pattern): splits($pattern; null);
-def scan($pattern): scan($pattern; null);
-def sub($pattern; text): sub($pattern; text; null);
-def gsub($pattern; text): sub($pattern; text; "g");
+def _reverse: reverse;
+def reverse: if length == 0 then [] else _reverse end;
+def _leaves($depth): .[] | if isarray and $depth != 0 then _leaves($depth - 1) end;
+def flatten: [_leaves(-1)];
+def flatten($depth): if $depth >= 0 then [_leaves($depth)] else error("flatten takes no negative depth") end;
+def transpose: [range([0, (.[] | length)] | max) as $column | map(.[$column])];
+def combinations:
+  . as $lists
+  | def completed: if length < ($lists | length) then $lists[length][] as $next | . + [$next] | completed end;
+  [] | completed;
+def combinations(count): [range(count) as $_ | .] | combinations;
+
+def toboolean:
+  if isboolean then . elif . == "true" or . == "false" then . == "true"
+  else error("\(tojson) is neither true nor false") end;
+def trimstr($affix): ltrimstr($affix) | rtrimstr($affix);
+
+def scan($pattern; $flags): _scan($pattern; $flags);
+def scan($pattern): _scan($pattern; null);
+def splits($pattern; $flags): _splits($pattern; $flags);
+def splits($pattern): _splits($pattern; null);
+def split($pattern; $flags): [_splits($pattern; $flags)];
+def sub($pattern; text; $flags): _sub($pattern; $flags; text);
+def sub($pattern; text): _sub($pattern; null; text);
+def gsub($pattern; text; flags): _sub($pattern; flags + "g"; text);
+def gsub($pattern; text): _sub($pattern; "g"; text);
 
 def todateiso8601: strftime("%FT%TZ");
 def todate: todateiso8601;
-
-def _replace($pairs): reduce $pairs[] as [$old, $new] (.; . / $old | _jaq_join($new));
-def _cells(text): map(if isstring then text elif isarray or isobject then error("\(type) is not valid in a row") end);
-def @text: tostring;
-def @csv: _cells("\"" + _replace([["\"", "\"\""]]) + "\"") | join(",");
-def @tsv: _cells(_replace([["\\", "\\\\"], ["\t", "\\t"], ["\n", "\\n"], ["\r", "\\r"]])) | join("\t");
-def @html: tostring | _replace([["&", "&amp;"], ["<", "&lt;"], [">", "&gt;"], ["'", "&#39;"], ["\"", "&quot;"]]);
