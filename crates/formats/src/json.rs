@@ -13,7 +13,7 @@ use hifijson::{Error, Expect, SliceLexer};
 use jaq_json::{Map, Num, Val};
 
 pub use self::fields::parse_fields;
-use crate::{Misfit, scalar};
+use crate::{Misfit, decimal, scalar};
 
 /// How deep arrays and objects may nest.
 pub const DEPTH_MAX: usize = 256;
@@ -113,8 +113,8 @@ fn value(next: u8, lexer: &mut SliceLexer<'_>, text: &Bytes, depth: usize) -> Re
         b'"' => shared(quoted(lexer)?, text),
         b'0'..=b'9' | b'-' => {
             let (digits, parts) = lexer.num_string().validated()?;
-            let whole = parts
-                .is_int()
+            // An integer has no negative zero.
+            let whole = (parts.is_int() && digits != "-0")
                 .then(|| Num::from_str_radix(digits, 10))
                 .flatten();
             Val::Num(whole.unwrap_or_else(|| Num::Dec(digits.to_owned().into())))
@@ -253,6 +253,7 @@ fn write_number(number: &Num, out: &mut Vec<u8>) -> Result<(), Misfit> {
         Num::Dec(digits) if serde_json::from_str::<serde::de::IgnoredAny>(digits).is_err() => {
             return write_number(&Num::from_dec_str(digits), out);
         }
+        Num::Dec(digits) => out.write_all(decimal::unmarked(digits).as_bytes()),
         other => write!(out, "{other}"),
     }
     .map_err(Misfit::new)

@@ -2,11 +2,11 @@
 
 use apache_avro::BigDecimal;
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use jaq_json::{Map, Num, Val};
 
-use crate::Misfit;
 use crate::json::{as_str, string};
+use crate::{Misfit, decimal};
 
 const NOT_FINITE: [(&str, f64); 3] = [
     ("NaN", f64::NAN),
@@ -18,6 +18,7 @@ pub(crate) fn expected(wanted: &str, found: &Val) -> Misfit {
     let found = match found {
         Val::Null => "null",
         Val::Bool(_) => "a boolean",
+        Val::Num(Num::Dec(digits)) => decimal::unmarked(digits),
         Val::Num(number) => &number.to_string(),
         Val::TStr(_) => "a string",
         Val::BStr(_) => "bytes",
@@ -47,17 +48,11 @@ pub(crate) fn as_object(value: &Val) -> Result<&Map, Misfit> {
     }
 }
 
-/// Converts each element of an array.
-pub(crate) fn map_array<T>(
-    value: &Val,
-    convert: impl Fn(&Val) -> Result<T, Misfit>,
-) -> Result<Vec<T>, Misfit> {
-    let Val::Arr(items) = value else {
-        return Err(expected("an array", value));
-    };
-    let each = items.iter().enumerate();
-    each.map(|(index, item)| convert(item).map_err(|it| it.in_element(index)))
-        .collect()
+pub(crate) fn as_array(value: &Val) -> Result<&[Val], Misfit> {
+    match value {
+        Val::Arr(items) => Ok(items),
+        other => Err(expected("an array", other)),
+    }
 }
 
 pub(crate) fn as_bool(value: &Val) -> Result<bool, Misfit> {
@@ -90,6 +85,10 @@ pub(crate) fn as_integer<T: TryFrom<i128>>(value: &Val, wanted: &str) -> Result<
         .ok_or_else(|| expected(wanted, value))
 }
 
+pub(crate) fn put_zigzag(number: i64, out: &mut Vec<u8>) {
+    prost::encoding::encode_varint(((number << 1) ^ (number >> 63)) as u64, out);
+}
+
 pub(crate) fn as_decimal(value: &Val) -> Result<BigDecimal, Misfit> {
     let number = matches!(value, Val::Num(_)).then(|| value.to_string().parse::<BigDecimal>().ok());
     // Scaling `1e999999999` would compute all its digits.
@@ -109,7 +108,9 @@ pub(crate) fn from_double(number: f64) -> Val {
 
 /// With the fewest digits that name it, so that 0.1 stays 0.1.
 pub(crate) fn from_float(number: f32) -> Val {
-    from_double(number.to_string().parse().unwrap_or(number.into()))
+    // By way of a double, 7.038531e-26 would be rounded twice and name the next float.
+    let short = number.to_string().parse::<f64>().ok();
+    from_double((short.filter(|it| *it as f32 == number)).unwrap_or(number.into()))
 }
 
 pub(crate) fn as_double(value: &Val) -> Result<f64, Misfit> {
@@ -147,4 +148,14 @@ pub(crate) fn as_bytes(value: &Val) -> Result<Vec<u8>, Misfit> {
         _ => None,
     };
     bytes.ok_or_else(|| expected("bytes in base64", value))
+}
+
+/// Protobuf's standard JSON may also have the alphabet for URLs, and no padding.
+pub(crate) fn as_any_base64(value: &Val) -> Result<Vec<u8>, Misfit> {
+    as_bytes(value).or_else(|misfit| {
+        let text = as_str(value).map_err(|_| misfit.clone())?;
+        let mut alphabets = [STANDARD_NO_PAD, URL_SAFE_NO_PAD].into_iter();
+        let bytes = alphabets.find_map(|it| it.decode(text.trim_end_matches('=')).ok());
+        bytes.ok_or(misfit)
+    })
 }

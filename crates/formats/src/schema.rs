@@ -1,5 +1,7 @@
 //! A schema of any of the three formats.
 
+pub(crate) mod derive;
+
 use std::sync::Arc;
 
 use jaq_json::Val;
@@ -8,14 +10,11 @@ use serde::{Deserialize, Serialize};
 use crate::avro::AvroSchema;
 use crate::framing::{self, FramedBytes};
 use crate::json_schema::JsonSchema;
-use crate::protobuf::ProtobufSchema;
-use crate::{Misfit, json};
+use crate::protobuf::{ProtobufPurpose, ProtobufSchema};
+use crate::{Misfit, ValueMarks, json};
 
 /// The most incompatibilities that one comparison reports.
 pub(crate) const INCOMPATIBILITIES_MAX: usize = 20;
-
-/// Every decoder reads a value this deep. Avro's counts up to three levels for each, and Protobuf's stops at 100.
-const SAFE_DEPTH: usize = 64;
 
 /// A schema's format.
 #[allow(missing_docs)]
@@ -46,6 +45,8 @@ pub struct SchemaForms {
     pub text: String,
     /// Equal for two schemas that differ only in layout or spelling.
     pub normalized: String,
+    /// What clients get in place of `normalized`, which for Protobuf need not be valid.
+    pub printed: Option<String>,
     /// Protobuf's file descriptor in base64.
     pub serialized: Option<String>,
 }
@@ -86,62 +87,75 @@ impl CompiledSchema {
     /// `text` is that of its source.
     pub fn forms(&self, text: &str) -> Result<SchemaForms, Misfit> {
         let normalized = match &self.0 {
-            AnySchema::Avro(schema) => schema.normalized.clone(),
+            AnySchema::Avro(schema) => return schema.forms(text),
             AnySchema::Json(schema) => schema.normalized(),
             AnySchema::Protobuf(schema) => return schema.forms(text),
         };
-        // Serializers send a primitive type in either form, and expect the short one.
-        let text = if normalized.starts_with('"') {
-            normalized.clone()
-        } else {
-            json::to_text(&json::parse_text(text)?)?
-        };
         Ok(SchemaForms {
-            text,
+            text: json::to_text(&crate::avro::text::parse(text)?)?,
             normalized,
+            printed: None,
             serialized: None,
         })
     }
 
     /// Reads a whole payload. Also returns Protobuf's message indexes.
     pub fn decode(&self, framed: FramedBytes<'_>) -> Result<(Val, Vec<usize>), Misfit> {
+        self.decode_marked(framed, None)
+    }
+
+    /// Like [`Self::decode`], and fills in the marks that [`Self::encode_marked`] needs.
+    pub fn decode_marked(
+        &self,
+        framed: FramedBytes<'_>,
+        marks: Option<&mut ValueMarks>,
+    ) -> Result<(Val, Vec<usize>), Misfit> {
         Ok(match &self.0 {
-            AnySchema::Avro(schema) => (schema.decode(framed.rest)?, Vec::new()),
+            AnySchema::Avro(schema) => (schema.decode(framed.rest, marks)?, Vec::new()),
             AnySchema::Json(schema) => (schema.decode(framed.rest)?, Vec::new()),
             AnySchema::Protobuf(schema) => {
                 let (indexes, payload) = framed.split_indexes()?;
-                (schema.decode(&indexes, payload)?, indexes)
+                let purpose = ProtobufPurpose::Decoding(marks);
+                (schema.decode(&indexes, payload, purpose)?, indexes)
             }
         })
     }
 
-    /// Fails if decoding a payload and encoding it again would change its meaning.
-    pub fn check_rewritable(&self, framed: FramedBytes<'_>) -> Result<(), Misfit> {
+    /// Fails unless a payload fits. Decoding alone takes any JSON, and Protobuf fields that the schema lacks.
+    pub fn validate(&self, framed: FramedBytes<'_>) -> Result<(), Misfit> {
         match &self.0 {
-            AnySchema::Avro(schema) => schema.check_rewritable(framed.rest),
-            _ => Ok(()),
+            AnySchema::Avro(schema) => schema.decode(framed.rest, None).map(drop),
+            AnySchema::Json(schema) => schema.check(framed.rest),
+            AnySchema::Protobuf(schema) => {
+                let (indexes, payload) = framed.split_indexes()?;
+                (schema.decode(&indexes, payload, ProtobufPurpose::Validation)).map(drop)
+            }
         }
     }
 
-    /// Writes a value, framed with this id and, for Protobuf, these message indexes.
+    /// Writes a value, framed with this id and, for Protobuf, these message indexes. The value is spelled as it is decoded, or
+    /// as in its format's standard JSON.
     pub fn encode(&self, id: u32, indexes: &[usize], value: &Val) -> Result<Vec<u8>, Misfit> {
-        let mut out = Vec::new();
+        self.encode_marked(id, indexes, value, None)
+    }
+
+    /// Like [`Self::encode`], for a value that a program has made from the one with these marks, which may have another schema.
+    pub fn encode_marked(
+        &self,
+        id: u32,
+        indexes: &[usize],
+        value: &Val,
+        marks: Option<&ValueMarks>,
+    ) -> Result<Vec<u8>, Misfit> {
+        let (mut out, marks) = (Vec::new(), marks.filter(|it| it.is_binary));
         framing::put_id(id, &mut out);
         match &self.0 {
-            AnySchema::Avro(schema) => schema.encode(value, &mut out)?,
+            AnySchema::Avro(schema) => schema.encode(value, marks, &mut out)?,
             AnySchema::Json(schema) => schema.encode(value, &mut out)?,
             AnySchema::Protobuf(schema) => {
                 framing::put_indexes(indexes, &mut out);
-                schema.encode(indexes, value, &mut out)?;
+                schema.encode(indexes, value, marks, &mut out)?;
             }
-        }
-        if is_deeper(value, SAFE_DEPTH)
-            && let Some(Err(misfit)) = FramedBytes::of(&out, None).map(|it| self.decode(it))
-        {
-            return Err(Misfit::new(format!(
-                "nested too deeply to be read again: {}",
-                misfit.reason
-            )));
         }
         Ok(out)
     }
@@ -172,15 +186,6 @@ impl CompiledSchema {
         };
         found.truncate(INCOMPATIBILITIES_MAX);
         found
-    }
-}
-
-fn is_deeper(value: &Val, depth: usize) -> bool {
-    let goes_on = |inner| depth == 0 || is_deeper(inner, depth - 1);
-    match value {
-        Val::Arr(items) => items.iter().any(goes_on),
-        Val::Obj(fields) => fields.values().any(goes_on),
-        _ => false,
     }
 }
 

@@ -1,9 +1,10 @@
 //! From JSON to payloads and back.
 
-use formats::SchemaSource;
+use formats::framing::FramedBytes;
+use formats::{SchemaKind, SchemaSource, Val};
 use rand::prelude::*;
 
-use crate::fixture::{assert_refused, avro, compiled, decode, encode, json, protobuf};
+use crate::fixture::{assert_refused, avro, compiled, decode, encode, json, protobuf, source};
 
 const DECIMAL: &str = r#"{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}"#;
 const RECORDS: &str = r#"[
@@ -29,6 +30,7 @@ fn examples() -> Vec<(SchemaSource, &'static str, &'static [u8])> {
         (protobuf("required E a = 1; enum E { X = 3; }"), r#""X""#, b"\0\x08\x03"),
         (protobuf("map<sint32, bytes> a = 1;"), r#"{"-1":"/w=="}"#, b"\0\x0a\x05\x08\x01\x12\x01\xff"),
         (json(r#"{"type":"number"}"#), "1.10", br#"{"a":1.10}"#),
+        (json(r#"{"type":"number"}"#), "-0", br#"{"a":-0}"#),
     ]
 }
 
@@ -39,6 +41,14 @@ fn values_have_the_bytes_of_the_specifications() {
         assert_eq!(encode(&schema, value).unwrap(), payload, "{value}");
         assert_eq!(decode(&schema, payload), Ok(format!(r#"{{"a":{value}}}"#)));
     }
+}
+
+#[test]
+fn a_schema_of_bytes_alone_has_no_length_as_in_confluents_serializers() {
+    let schema = compiled(&source(SchemaKind::Avro, r#""bytes""#));
+    assert_eq!(decode(&schema, b"\x04hi").unwrap(), r#""BGhp""#);
+    let framed = schema.encode(7, &[], &formats::json::string("BGhp"));
+    assert_eq!(framed.unwrap(), b"\0\0\0\0\x07\x04hi");
 }
 
 #[test]
@@ -89,17 +99,25 @@ fn a_value_that_does_not_fit_is_refused_with_its_path() {
 #[test]
 fn a_hostile_payload_is_refused() {
     let huge = b"\xfe\xff\xff\xff\xff\x0f\0";
+    let wide = format!(
+        "repeated M a = 1; repeated bool {} = 2;",
+        "x".repeat(10_000)
+    );
     #[rustfmt::skip]
     let cases: [(_, &[u8], _); _] = [
-        (avro(r#"{"type":"array","items":"null"}"#), huge, ".a: malformed Avro"),
+        (avro(r#"{"type":"array","items":"null"}"#), huge, ".a: decoded, the value takes more than 64 MiB"),
+        (avro(r#"{"type":"array","items":{"type":"record","name":"E","fields":[]}}"#), huge, "more than 64 MiB"),
+        (avro(r#"{"type":"map","values":"null"}"#), huge, ".a: malformed Avro"),
+        (avro(r#""R""#), b"", "nested more than 256 levels"),
+        (avro(DECIMAL), &[&b"\x82\x80\x08"[..], &[1; 65_537]].concat(), "the limit is 65536"),
         (avro(r#""bytes""#), huge, ".a: malformed Avro"),
         (avro(r#""string""#), b"\x02\xff", ".a: malformed Avro"),
         (avro(r#""int""#), b"\0\0\0", "2 bytes follow"),
         (avro(r#"["null","R"]"#), b"\x02\x04", ".a.a: malformed Avro"),
-        (avro(r#"["null","R"]"#), &[2; 100_000], "malformed Avro"),
+        (avro(r#"["null","R"]"#), &[2; 100_000], "nested more than 256 levels"),
         (protobuf("optional bytes a = 1;"), b"\0\x0a\xff\xff\xff\xff\x0f", ".a: "),
-        (protobuf(""), &[&[0][..], &[0x0b; 100_000]].concat(), "recursion limit"),
-        (protobuf(""), b"\0\x10\x01", "no field number 2"),
+        (protobuf(""), &[&[0][..], &[0x0b; 100_000]].concat(), "nested more than 100 messages"),
+        (protobuf(&wide), &[&[0][..], &b"\x0a\0".repeat(10_000)].concat(), "more than 65 MiB"),
         (protobuf(""), b"\x02\x02", "no message at the indexes [1]"),
         // As KafkaJS writes it.
         (protobuf("optional string a = 1;"), b"\x0a\x03tea", "missing or malformed"),
@@ -117,10 +135,19 @@ fn a_hostile_payload_is_refused() {
 fn a_value_is_written_only_if_it_can_be_read_again() {
     let nested = |depth| r#"{"a":"#.repeat(depth) + "null" + &"}".repeat(depth);
     on_a_large_stack(|| {
-        for source in [avro(r#"["null","R"]"#), protobuf("optional M a = 1;")] {
+        for (source, depth) in [
+            (avro(r#"["null","R"]"#), 255),
+            (protobuf("optional M a = 1;"), 100),
+        ] {
             let schema = compiled(&source);
-            decode(&schema, &encode(&schema, &nested(80)).unwrap()).unwrap();
-            assert_refused(encode(&schema, &nested(150)), "nested too deeply");
+            decode(&schema, &encode(&schema, &nested(depth)).unwrap()).unwrap();
+            let deepest = formats::json::parse(&nested(depth + 1).into()).unwrap();
+            let deeper = Val::obj(
+                [(formats::json::string("a"), deepest)]
+                    .into_iter()
+                    .collect(),
+            );
+            assert_refused(schema.encode(7, &[], &deeper), "nested more than");
         }
     });
 }
@@ -129,6 +156,17 @@ fn a_value_is_written_only_if_it_can_be_read_again() {
 fn on_a_large_stack(check: impl FnOnce() + Send) {
     let thread = std::thread::Builder::new().stack_size(64 << 20);
     std::thread::scope(|scope| drop(thread.spawn_scoped(scope, check).unwrap()));
+}
+
+#[test]
+fn a_field_that_the_schema_lacks_is_shown_but_fails_validation() {
+    let schema = compiled(&protobuf(""));
+    assert_eq!(
+        decode(&schema, b"\0\x10\x01").unwrap(),
+        r#"{"@unknown":"EAE="}"#
+    );
+    let framed = FramedBytes::of(b"\0\0\0\0\x07\0\x10\x01", None).unwrap();
+    assert_refused(schema.validate(framed), "no field number 2");
 }
 
 #[test]

@@ -6,10 +6,11 @@ use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
 use formats::framing::RecordPart;
-use formats::{Misfit, Val, json};
+use formats::{Misfit, Val, ValueMarks, json};
 use model::partitioner::partition_for_key;
 
 use super::batches::OutputBatches;
+use super::derived::{DerivedOutputs, OutputSchema};
 use crate::FailureStage::{self, Input, Limit, Output, Program};
 use crate::context::{self, FramingSchema, JobContext};
 use crate::jq::{self, JqProgram};
@@ -23,6 +24,7 @@ pub(super) struct RecordTransformer<'a> {
     program: Rc<JqProgram>,
     /// `None` writes a value as its input was.
     output: Option<ValueFormat>,
+    derived: DerivedOutputs<'a>,
     registered: BTreeMap<(usize, RecordPart, u32), Result<bool, String>>,
 }
 
@@ -36,6 +38,15 @@ enum ValueFormat {
     Json,
     Text,
     Framed(FramingSchema),
+}
+
+/// What is kept of a record's value while the program has it.
+struct DecodedInput {
+    format: ValueFormat,
+    witness: InputWitness,
+    marks: ValueMarks,
+    /// The size of its record.
+    bytes: usize,
 }
 
 /// Recognises an input among the outputs. A strong reference would make the program copy an object before it changes it.
@@ -79,6 +90,7 @@ impl<'a> RecordTransformer<'a> {
             plan,
             program,
             output,
+            derived: DerivedOutputs::new(plan),
             registered: BTreeMap::new(),
         })
     }
@@ -96,8 +108,8 @@ impl<'a> RecordTransformer<'a> {
         let is_obsolete = age == Some(RetriedAge::Replaced)
             && self.plan.is_source_compacted
             && self.plan.destinations.iter().all(|it| it.needs_keys);
-        let (mut outputs, schema) = match self.plan.tombstones {
-            _ if is_obsolete => (Vec::new(), None),
+        let (mut outputs, is_framed) = match self.plan.tombstones {
+            _ if is_obsolete => (Vec::new(), false),
             None | Some(TombstoneRule::Pass) if record.value.is_none() => {
                 let topics = self
                     .plan
@@ -107,9 +119,9 @@ impl<'a> RecordTransformer<'a> {
                     .filter(|(_, it)| !it.is_queue);
                 let copies: Vec<_> = topics.map(|(to, _)| (to, record.clone())).collect();
                 check_limits(copies.len(), copies.len() * record.bytes())?;
-                (copies, None)
+                (copies, false)
             }
-            Some(TombstoneRule::Drop) if record.value.is_none() => (Vec::new(), None),
+            Some(TombstoneRule::Drop) if record.value.is_none() => (Vec::new(), false),
             _ => self.evaluate(record, context)?,
         };
         context.time(None);
@@ -125,8 +137,8 @@ impl<'a> RecordTransformer<'a> {
             output.partition = self
                 .place(*to, record, output, batches)
                 .map_err(at(Output))?;
-            self.check_schema(*to, output, RecordPart::Key, None, context)?;
-            self.check_schema(*to, output, RecordPart::Value, schema, context)?;
+            self.check_schema(*to, output, RecordPart::Key, false, context)?;
+            self.check_schema(*to, output, RecordPart::Value, is_framed, context)?;
         }
         Ok(TransformedRecord {
             outputs,
@@ -177,61 +189,77 @@ impl<'a> RecordTransformer<'a> {
         }
     }
 
-    /// Also returns the id of the values' schema.
+    /// Also returns whether the values are framed.
     fn evaluate(
-        &self,
+        &mut self,
         record: &PlainRecord,
         context: &mut JobContext<'_>,
-    ) -> Result<(RecordOutputs, Option<u32>), RecordFailure> {
-        let (value, own) = self.decode(record, context).map_err(at(Input))?;
-        let format = self.output.as_ref().unwrap_or(&own);
-        let witness = InputWitness::of(&value);
-        let key = self
-            .program
-            .reads_key
-            .then(|| context.decode_key(record))
-            .flatten();
+    ) -> Result<(RecordOutputs, bool), RecordFailure> {
+        let mut marks = ValueMarks::default();
+        let (value, format) = (self.decode(record, &mut marks, context)).map_err(at(Input))?;
+        let input = DecodedInput {
+            witness: InputWitness::of(&value),
+            format,
+            marks,
+            bytes: record.bytes(),
+        };
+        let program = self.program.clone();
+        let key = (program.reads_key.then(|| context.decode_key(record))).flatten();
         let (mut outputs, mut bytes) = (Vec::new(), 0);
-        let mut unchecked = record.framed(RecordPart::Value);
-        for result in self.program.run(value, record, key.clone()) {
+        for result in program.run(value, record, key.clone()) {
             let (value, options) = jq::split_emitted(result.map_err(at(Program))?);
             let mut output = record.clone();
-            let is_untouched =
-                (self.output.is_none() || record.value.is_none()) && witness.is(&value);
-            if options.as_deref().is_some_and(asks_for_tombstone) {
-                output.value = None;
-                output
-                    .headers
-                    .retain(|(name, _)| name != RecordPart::Value.header());
-            } else if !is_untouched {
-                if let (ValueFormat::Framed(input), ValueFormat::Framed(_), Some(framed)) =
-                    (&own, format, unchecked.take())
-                {
-                    input.schema.check_rewritable(framed).map_err(at(Output))?;
-                }
-                output.value = Some(format.encode(&value, record.bytes()).map_err(at(Output))?);
-                output
-                    .headers
-                    .retain(|(name, _)| name != RecordPart::Value.header());
-            }
+            let is_tombstone = options.as_deref().is_some_and(asks_for_tombstone);
             let to = options
                 .map_or(Ok(0), |options| {
                     self.emit(&options, key.as_ref(), &mut output)
                 })
                 .map_err(at(Program))?;
+            let is_untouched =
+                (self.output.is_none() || record.value.is_none()) && input.witness.is(&value);
+            if is_tombstone || !is_untouched {
+                output.value = match is_tombstone {
+                    true => None,
+                    false => self.encode(&input, &value, to, context)?,
+                };
+                (output.headers).retain(|(name, _)| name != RecordPart::Value.header());
+            }
             bytes += output.bytes();
             outputs.push((to, output));
             check_limits(outputs.len(), bytes)?;
         }
-        match format {
-            ValueFormat::Framed(schema) => Ok((outputs, Some(schema.id))),
-            _ => Ok((outputs, None)),
-        }
+        let format = self.output.as_ref().unwrap_or(&input.format);
+        Ok((outputs, matches!(format, ValueFormat::Framed(_))))
+    }
+
+    /// `None` is a tombstone.
+    fn encode(
+        &mut self,
+        input: &DecodedInput,
+        value: &Val,
+        to: usize,
+        context: &mut JobContext<'_>,
+    ) -> Result<Option<Bytes>, RecordFailure> {
+        let marks = Some(&input.marks);
+        let encoded = match (&self.output, &input.format) {
+            (None, ValueFormat::Framed(own)) => {
+                match self.derived.choose(own, value, to, context)? {
+                    OutputSchema::Input => own.encode(value, marks),
+                    OutputSchema::Derived(schema) => schema.encode(value, marks),
+                    OutputSchema::Tombstone => return Ok(None),
+                }
+                .map(Bytes::from)
+                .map_err(|misfit| self.derived.explain(own, misfit))
+            }
+            (Some(format), _) | (None, format) => format.encode(value, marks, input.bytes),
+        };
+        encoded.map(Some).map_err(at(Output))
     }
 
     fn decode(
         &self,
         record: &PlainRecord,
+        marks: &mut ValueMarks,
         context: &mut JobContext<'_>,
     ) -> Result<(Val, ValueFormat), Misfit> {
         Ok(match (self.plan.input, &record.value) {
@@ -244,8 +272,9 @@ impl<'a> RecordTransformer<'a> {
             }
             (ValueInput::Auto, Some(bytes)) => match record.framed(RecordPart::Value) {
                 Some(framed) => {
+                    let is_marked = matches!(self.output, None | Some(ValueFormat::Framed(_)));
                     let (value, schema) = context
-                        .decode_framed(framed)?
+                        .decode_framed(framed, is_marked.then_some(marks))?
                         .ok_or_else(|| context::unknown(framed.tag))?;
                     (value, ValueFormat::Framed(schema))
                 }
@@ -260,7 +289,7 @@ impl<'a> RecordTransformer<'a> {
         })
     }
 
-    /// Applies the options of `emit`, and returns the destination. An AMQP envelope goes with the key or the headers, which it holds too.
+    /// Applies the options of `emit`, and returns the destination. An AMQP envelope is replaced with the other headers.
     fn emit(
         &self,
         options: &jaq_json::Map,
@@ -269,10 +298,10 @@ impl<'a> RecordTransformer<'a> {
     ) -> Result<usize, Misfit> {
         let nullable = |value: &Val| {
             (!matches!(value, Val::Null))
-                .then(|| ValueFormat::Text.encode(value, 0))
+                .then(|| ValueFormat::Text.encode(value, None, 0))
                 .transpose()
         };
-        let mut to = 0;
+        let (mut to, mut has_new_key) = (0, false);
         for (name, value) in options {
             match (json::as_str(name)?, value) {
                 ("to", _) => {
@@ -289,16 +318,15 @@ impl<'a> RecordTransformer<'a> {
                 ("key", _) if framed_key == Some(value) => {}
                 ("key", _) => {
                     output.key = nullable(value)?;
-                    output.headers.retain(|(name, _)| {
-                        name != RecordPart::Key.header() && !jq::is_envelope(name)
-                    });
+                    (output.headers).retain(|(name, _)| name != RecordPart::Key.header());
+                    has_new_key = true;
                 }
                 ("headers", Val::Obj(headers)) => {
                     output
                         .headers
                         .retain(|(name, _)| jq::is_hidden_header(name) && !jq::is_envelope(name));
                     for (name, value) in headers.iter() {
-                        let bytes = ValueFormat::Text.encode(name, 0)?;
+                        let bytes = ValueFormat::Text.encode(name, None, 0)?;
                         if jq::is_hidden_header(&bytes) {
                             return Err(Misfit::new(format!(
                                 "emit: the header {name} is reserved"
@@ -313,6 +341,9 @@ impl<'a> RecordTransformer<'a> {
                     )));
                 }
             }
+        }
+        if has_new_key {
+            super::envelope::follow_key(output)?;
         }
         Ok(to)
     }
@@ -363,25 +394,33 @@ impl<'a> RecordTransformer<'a> {
         })
     }
 
-    /// Checks that the destination's subject has the schema of a framed part. `known` spares decoding it.
+    /// Checks that the destination's subject has the schema of a framed part. `is_framed` spares decoding it.
     fn check_schema(
         &mut self,
         to: usize,
         output: &PlainRecord,
         part: RecordPart,
-        known: Option<u32>,
+        is_framed: bool,
         context: &mut JobContext<'_>,
     ) -> Result<(), RecordFailure> {
         let limits = &self.plan.destinations[to];
         if limits.is_intake || output.part(part).is_none() {
             return Ok(());
         }
-        let framed = match limits.validated.contains(&part) {
-            true => output.framed(part),
-            false => output.framed_among(part, &self.plan.key_ids),
+        let is_validated = limits.validated.contains(&part);
+        // A key of the strategies that go by records' names is found under its name, whichever topic holds it.
+        let key_ids = match self.plan.has_key_subject {
+            true => &self.plan.key_ids[..],
+            false => &[],
         };
-        let Some(id) = known.or_else(|| Some(context.decode_framed(framed?).ok()??.1.id)) else {
-            return match limits.validated.contains(&part) {
+        let framed = match is_validated {
+            true => output.framed(part),
+            false => output.framed_among(part, key_ids),
+        };
+        let found = framed.and_then(|it| Some((it, context.schema(it.tag).ok()??)));
+        let found = found.filter(|(it, (_, schema))| is_framed || schema.decode(*it).is_ok());
+        let Some((framed, (id, schema))) = found else {
+            return match is_validated {
                 true => Err(at(Output)(Misfit::new(format!(
                     "`{}` validates schemas, and the {part} fits none",
                     limits.name
@@ -389,6 +428,12 @@ impl<'a> RecordTransformer<'a> {
                 false => Ok(()),
             };
         };
+        if limits.fully_validated.contains(&part) {
+            schema.validate(framed).map_err(|mut misfit| {
+                misfit.reason += &format!("; `{}` validates every {part}", limits.name);
+                at(Output)(misfit)
+            })?;
+        }
         match self
             .registered
             .entry((to, part, id))
@@ -404,9 +449,14 @@ impl<'a> RecordTransformer<'a> {
 }
 
 impl ValueFormat {
-    fn encode(&self, value: &Val, expected_bytes: usize) -> Result<Bytes, Misfit> {
+    fn encode(
+        &self,
+        value: &Val,
+        marks: Option<&ValueMarks>,
+        expected_bytes: usize,
+    ) -> Result<Bytes, Misfit> {
         match (self, value) {
-            (Self::Framed(schema), _) => schema.encode(value).map(Bytes::from),
+            (Self::Framed(schema), _) => schema.encode(value, marks).map(Bytes::from),
             (Self::Text, Val::TStr(bytes) | Val::BStr(bytes)) => Ok((**bytes).clone()),
             _ => {
                 let mut text = Vec::with_capacity(64 + expected_bytes.min(4 << 10));
@@ -460,3 +510,6 @@ fn check_limits(count: usize, bytes: usize) -> Result<(), RecordFailure> {
 fn at(stage: FailureStage) -> impl Fn(Misfit) -> RecordFailure {
     move |misfit| RecordFailure::At(stage, misfit)
 }
+
+#[cfg(test)]
+mod tests;
