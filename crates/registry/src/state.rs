@@ -8,6 +8,7 @@ use bytes::Bytes;
 use model::Offset;
 use rpc::{Reason, v1};
 use uuid::Uuid;
+use workers::RecordPart;
 
 use crate::error::RegistryResult;
 use crate::lookup::FoundVersion;
@@ -52,10 +53,33 @@ pub struct CatalogState {
 
 impl CatalogState {
     /// The ids with which a topic's keys count as framed. A binary number may begin like a frame with any other.
+    ///
+    /// They are those of `TOPIC-key`. Without it they are those of the record-name strategies: `TOPIC-NAME` and `some.Name`.
     pub fn key_ids(&self, topic: &str) -> Vec<u32> {
-        self.versions(&workers::RecordPart::Key.subject(topic), true)
-            .map(|it| it.id)
+        if let Some(own) = self.subjects.get(&RecordPart::Key.subject(topic)) {
+            return own.values().map(|it| it.id).collect();
+        }
+        let is_record_name = |name: &str| {
+            let is_word = |it: &str| it.chars().all(|it| it.is_alphanumeric() || it == '_');
+            // The subjects of references are often named after files.
+            let is_file = [".proto", ".json", ".avsc"]
+                .iter()
+                .any(|it| name.ends_with(it));
+            name.split('.').all(is_word) && !is_file
+        };
+        let prefix = format!("{topic}-");
+        let named = (self.subjects.iter()).filter(|(name, _)| match name.strip_prefix(&prefix) {
+            Some(rest) => rest != "value" && is_record_name(rest),
+            None => name.contains('.') && is_record_name(name),
+        });
+        named
+            .flat_map(|(_, versions)| versions.values().map(|it| it.id))
             .collect()
+    }
+
+    /// Whether `TOPIC-key` exists, even if it is deleted softly.
+    pub fn has_key_subject(&self, topic: &str) -> bool {
+        self.subjects.contains_key(&RecordPart::Key.subject(topic))
     }
 
     /// The number of versions in all subjects, and the memory that counts towards the limit.
