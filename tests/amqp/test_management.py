@@ -3,6 +3,7 @@
 import json
 import ssl
 import tempfile
+import time
 import tomllib
 import unittest
 from urllib.parse import quote
@@ -52,7 +53,7 @@ CREATIONS = [
     *(("POST bindings/a%2Fb/e/h/q/c%20%C3%A4", {"routing_key": key}) for key in ("3", "no weight")),
     ("POST bindings/a%2Fb/e/x/q/none", {}),
     ("POST exchanges/a%2Fb/x/publish", publication("k", headers={"k": [1, "a"]}, delivery_mode=2, timestamp=5, type="t")),
-    ("POST exchanges/a%2Fb/amq.default/publish", publication("c ä", "/wA=", "base64", message_id="m")),
+    ("POST exchanges/a%2Fb/amq.default/publish", publication("c ä", "/wA=", "base64", message_id="m", cluster_id="c", unknown=1)),
     ("POST exchanges/a%2Fb/x/publish", publication("unbound")),
     ("POST exchanges/a%2Fb/none/publish", publication("k")),
     ("POST queues/a%2Fb/c%20%C3%A4/get", GET | {"ackmode": "ack_requeue_true", "truncate": 3}),
@@ -341,6 +342,7 @@ class ThreeBrokers(unittest.TestCase):
             with connection.socket:
                 [listed] = api.do("GET", "connections")
                 self.assertEqual((listed["node"], listed["port"]), ("strand@broker-2", brokers[2].amqp_port))
+                self.assertAlmostEqual(listed["connected_at"] / 1000, time.time(), delta=600)
                 api.do("DELETE", f"connections/{quote(listed['name'])}")
                 self.assertEqual(connection.read_method()["code"], 320)
 

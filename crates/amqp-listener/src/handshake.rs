@@ -106,6 +106,7 @@ impl AmqpHandshake<'_, '_> {
             vhost: vhost.to_string(),
             peer_address: self.peer.to_string(),
             client_properties: properties.clone(),
+            connected_at: self.listener.broker.clock().now(),
         };
         let registration = self.listener.queues.open_queue_connection(details);
         let client = Arc::new(AmqpClient {

@@ -37,14 +37,17 @@ pub(crate) struct ExportedVhost {
     pub(crate) fields: Value,
 }
 
-/// The settings of a vhost, which versions write beside its name or in its `metadata`.
+/// A setting of a vhost, which versions write beside its name or in its `metadata`.
+pub(crate) fn vhost_setting<'a>(vhost: &'a Value, key: &str) -> &'a Value {
+    vhost
+        .get(key)
+        .filter(|it| !it.is_null())
+        .unwrap_or(&vhost["metadata"][key])
+}
+
+/// The settings of a vhost that exist here.
 pub fn vhost_options(vhost: &Value) -> VhostOptions {
-    let field = |key: &str| {
-        vhost
-            .get(key)
-            .filter(|it| !it.is_null())
-            .unwrap_or(&vhost["metadata"][key])
-    };
+    let field = |key| vhost_setting(vhost, key);
     let mut options = VhostOptions::default();
     field("description")
         .as_str()

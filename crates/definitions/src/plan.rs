@@ -13,7 +13,7 @@ use strandline_client::{
 
 use crate::file::{
     DefinitionsFile, ExportedBinding, ExportedDestinationType, ExportedExchange, ExportedParameter,
-    ExportedPolicy, ExportedQueue, vhost_options,
+    ExportedPolicy, ExportedQueue, vhost_options, vhost_setting,
 };
 use crate::names::{binding_text, type_and_name};
 use crate::omissions::{ImportKind, ImportOmissions};
@@ -214,6 +214,14 @@ impl ImportPlanner<'_> {
                 vhost.to_owned(),
                 &reason,
                 remedy,
+            );
+        }
+        if vhost_setting(fields, "protected_from_deletion") == true {
+            self.omissions.leave_out(
+                ImportKind::DeletionProtections,
+                vhost.to_owned(),
+                "a vhost has no setting protected_from_deletion here",
+                "only those who may alter the cluster can delete a vhost; give that right to few",
             );
         }
         // RabbitMQ's own description is no reason to raise the metadata's format.

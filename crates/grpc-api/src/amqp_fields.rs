@@ -203,7 +203,7 @@ pub fn read_properties(given: v1::AmqpProperties) -> Result<Bytes, InvalidField>
         kind: text("type", given.r#type)?,
         user_id: text("user_id", given.user_id)?,
         app_id: text("app_id", given.app_id)?,
-        cluster_id: None,
+        cluster_id: text("cluster_id", given.cluster_id)?,
     };
     let encoded = properties.encode();
     check_size("properties", &encoded)?;
@@ -231,6 +231,7 @@ pub(crate) fn show_properties(encoded: &Bytes) -> Option<v1::AmqpProperties> {
         r#type: text(properties.kind),
         user_id: text(properties.user_id),
         app_id: text(properties.app_id),
+        cluster_id: text(properties.cluster_id),
     })
 }
 

@@ -23,7 +23,7 @@ use tonic::service::Routes;
 use crate::call::ManagementCall;
 use crate::rates::QueueReadings;
 use crate::reply::{ApiResult, ManagementError};
-use crate::{import, parsed_size, routes};
+use crate::{form, import, parsed_size, routes};
 
 /// Requests in progress at once.
 const REQUESTS_MAX: usize = 32;
@@ -137,7 +137,8 @@ impl ManagementApi {
                 .await
                 .map_err(busy)?;
             let file = read(body, DEFINITIONS_BYTES_MAX, "use `strand exchange import`").await?;
-            return import::run(&call, &file, vhost.first().copied()).await;
+            let file = form::file_in(&head.headers, &file)?;
+            return import::run(&call, file, vhost.first().copied()).await;
         }
         if head.method.is_safe() && routes::is_long_list(&path) {
             let _slot = timeout(SLOT_WAIT_MAX, self.lists.acquire())

@@ -17,12 +17,22 @@ use crate::{connections, exchanges, listing, queues};
 /// The RabbitMQ whose API this follows.
 pub(crate) const RABBITMQ_VERSION: &str = "4.3.0";
 
-const FEATURE_FLAGS: [&str; 5] = [
-    "implicit_default_bindings",
-    "quorum_queue",
-    "stream_filtering",
-    "stream_queue",
-    "virtual_host_metadata",
+/// Names and descriptions.
+const FEATURE_FLAGS: [(&str, &str); 5] = [
+    (
+        "implicit_default_bindings",
+        "The default exchange reaches every queue without a binding",
+    ),
+    ("quorum_queue", "Queues may have the type quorum"),
+    (
+        "stream_filtering",
+        "Consumers of a stream may filter its messages",
+    ),
+    ("stream_queue", "Queues may have the type stream"),
+    (
+        "virtual_host_metadata",
+        "Vhosts have a description and tags",
+    ),
 ];
 
 pub(crate) fn node_name(broker: impl Display) -> String {
@@ -98,11 +108,17 @@ fn exchange_types() -> Value {
 }
 
 pub(crate) fn feature_flags(call: &ManagementCall) -> ApiResult {
-    listing::answer(
-        call,
-        &FEATURE_FLAGS
-            .map(|name| json!({"name": name, "state": "enabled", "stability": "required"})),
-    )
+    let flags = FEATURE_FLAGS.map(|(name, description)| {
+        json!({
+            "name": name,
+            "desc": description,
+            "doc_url": "",
+            "state": "enabled",
+            "stability": "required",
+            "provided_by": "rabbit",
+        })
+    });
+    listing::answer(call, &flags)
 }
 
 pub(crate) async fn nodes(call: &ManagementCall, name: Option<&str>) -> ApiResult {
@@ -131,7 +147,13 @@ pub(crate) async fn health(call: &ManagementCall, check: &[&str]) -> ApiResult {
         .unzip();
     let no_listener = || Some("No active listener".to_owned());
     match *check {
-        ["alarms" | "local-alarms"] => verdict((settings.alarm)(), json!({})),
+        ["alarms" | "local-alarms"] => match (settings.alarm)() {
+            None => verdict(None, json!({})),
+            alarm => {
+                let alarms = json!([{"node": node_name(settings.broker), "resource": "disk"}]);
+                verdict(alarm, json!({"alarms": alarms}))
+            }
+        },
         ["virtual-hosts" | "is-in-service" | "ready-to-serve-clients"]
         | ["metadata-store", "initialized", ..] => readiness(call),
         ["port-listener", port] => match port
@@ -173,7 +195,8 @@ pub(crate) async fn health(call: &ManagementCall, check: &[&str]) -> ApiResult {
                         it.needed_by + i64::from(it.is_needed_by_metadata)
                     )
                 }),
-                json!({}),
+                // rabbitmqadmin reads a failure only with this list. A log holds many queues, so it names none.
+                needed.map_or(json!({}), |_| json!({"queues": []})),
             )
         }
         _ => Err(ManagementError::not_built(

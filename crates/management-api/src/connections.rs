@@ -93,6 +93,7 @@ fn shown((broker, connection): &(i32, v1::ConnectionInfo)) -> Value {
         "node": cluster::node_name(broker),
         "user": connection.user,
         "vhost": connection.vhost,
+        "connected_at": connection.connected_at_ms,
         "protocol": "AMQP 0-9-1",
         "type": "network",
         "host": own.map(|it| it.ip()),

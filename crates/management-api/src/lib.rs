@@ -3,7 +3,7 @@
 //! ```text
 //! api ── one request: who may ask, who asks, the body; then routes
 //!   ├─ cluster, connections, vhosts, users, exchanges, bindings, queues, messages, export, import
-//!   └─ call, listing, parsed_size, rates, reply ── what they share
+//!   └─ call, form, listing, parsed_size, rates, reply ── what they share
 //! ```
 //! Like the console it is a gRPC client inside the process, and knows neither the broker nor sockets. So every right and
 //! limit is that of gRPC. It stores nothing; it only remembers recent counts, for rates.
@@ -15,6 +15,7 @@ mod cluster;
 mod connections;
 mod exchanges;
 mod export;
+mod form;
 mod import;
 mod listing;
 mod messages;

@@ -190,11 +190,8 @@ fn shown(message: v1::QueueMessage, queue: &str, truncate: usize, prefers_text: 
 
 macro_rules! properties {
     ($($key:literal $field:ident $read:ident,)*) => {
+        /// As in RabbitMQ, a name that is no property of AMQP is ignored.
         fn read_properties(given: &Value) -> ApiResult<v1::AmqpProperties> {
-            let known = ["headers", $($key),*];
-            if given.as_object().is_some_and(|given| !given.keys().all(|key| known.contains(&&**key))) {
-                return Err(mistyped("properties", &format!("an object of {}", known.join(", "))));
-            }
             Ok(v1::AmqpProperties { headers: table(given, "headers")?, $($field: $read(given, $key)?),* })
         }
 
@@ -219,4 +216,5 @@ properties! {
     "type" r#type text,
     "user_id" user_id text,
     "app_id" app_id text,
+    "cluster_id" cluster_id text,
 }

@@ -174,6 +174,40 @@ async fn definitions_in_utf_16_are_measured_as_their_text() {
 }
 
 #[tokio::test]
+async fn definitions_come_as_a_form_too_and_a_vhosts_protection_is_reported() {
+    let api = api(vec![("CreateVhost", Vec::new()), ("ListUsers", Vec::new())]);
+    let file = r#"{"vhosts": [{"name": "v", "metadata": {"protected_from_deletion": true}}]}"#;
+    let form =
+        format!("--b\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\n{file}\r\n--b--");
+    let request = Request::post("/api/definitions")
+        .header("host", "localhost")
+        .header("content-type", "multipart/form-data; boundary=b");
+    let request = request.body(Body::from(form)).unwrap();
+    let (status, text) = read(api.respond(Extensions::new(), false, request).await).await;
+    assert_eq!(status, StatusCode::OK, "{text}");
+    assert!(
+        text.contains(r#""kind":"deletion_protections","names":["v"]"#),
+        "{text}"
+    );
+}
+
+#[tokio::test]
+async fn a_feature_flag_has_the_fields_that_rabbitmqadmin_requires() {
+    let (_, text) = read(ask(&api(Vec::new()), "GET", "feature-flags", "").await).await;
+    let flags: serde_json::Value = text.parse().unwrap();
+    for field in [
+        "name",
+        "state",
+        "desc",
+        "doc_url",
+        "stability",
+        "provided_by",
+    ] {
+        assert!(flags[0][field].is_string(), "{field}");
+    }
+}
+
+#[tokio::test]
 async fn few_lists_are_built_at_once_and_other_requests_pass_them() {
     let (stalled, mut begun) = unbounded_channel();
     let api = api_with_stalled(Vec::new(), Some(stalled));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use boxed::boxed;
+use model::Timestamp;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 use topology::{AmqpMessage, ConnectionOwner, FieldTable};
@@ -33,6 +34,8 @@ pub struct QueueConnectionDetails {
     pub peer_address: String,
     /// What the client says of itself.
     pub client_properties: FieldTable,
+    /// When it has opened the virtual host.
+    pub connected_at: Timestamp,
 }
 
 /// What the broker asks of a connection.

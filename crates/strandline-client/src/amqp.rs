@@ -176,6 +176,7 @@ impl AmqpProperties {
             r#type: self.kind,
             user_id: self.user_id,
             app_id: self.app_id,
+            cluster_id: None,
         }
     }
 }

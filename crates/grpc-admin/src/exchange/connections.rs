@@ -49,6 +49,7 @@ impl ExchangeService {
             vhost: details.vhost,
             peer_address: details.peer_address,
             client_properties: amqp_fields::show_table(&details.client_properties),
+            connected_at_ms: details.connected_at.as_millis(),
         };
         Ok(v1::ListConnectionsResponse {
             connections: found.into_iter().map(info).collect(),
