@@ -20,6 +20,8 @@ pub(crate) fn run(job: &WorkerJob, context: &mut JobContext<'_>) -> Result<JobOu
         WorkerJob::Inspect(source) => {
             JobOutput::Inspected(CompiledSchema::new(source)?.forms(&source.text)?)
         }
+        WorkerJob::InlineAvro(source) => JobOutput::Inlined(source.inlined_avro()?),
+        WorkerJob::RecordNames(source) => JobOutput::RecordNames(source.record_names()?),
         WorkerJob::Compare { reader, writer } => {
             let [reader, writer] = [reader, writer]
                 .map(|source| CompiledSchema::new(source).inspect(|_| context.time(None)));
@@ -82,9 +84,9 @@ fn validate(
             let checked = begin(context, bytes.len()).and_then(|()| {
                 let framed = FramedBytes::of(bytes, record.header(part.header()))
                     .ok_or_else(|| Misfit::new("it is not framed"))?;
-                context
-                    .decode_framed(framed)?
-                    .ok_or_else(|| unknown(framed.tag))
+                let found = context.schema(framed.tag)?;
+                let (_, schema) = found.ok_or_else(|| unknown(framed.tag))?;
+                schema.validate(framed)
             });
             checked.map_err(|misfit| {
                 Misfit::new(format!(
@@ -169,7 +171,8 @@ fn encode(
     let schema = context.framing(id, message)?;
     let (mut encoded, mut bytes) = (Vec::new(), 0);
     for text in values {
-        let framed = begin(context, text.len()).and_then(|()| schema.encode(&json::parse(text)?));
+        let framed =
+            begin(context, text.len()).and_then(|()| schema.encode(&json::parse(text)?, None));
         match framed.and_then(|it| check_size(it.len()).map(|()| it)) {
             Ok(framed) => {
                 bytes += framed.len();

@@ -162,6 +162,26 @@ impl WorkerPool {
         run!(self, tenant, WorkerJob::Inspect(source), Arc::new(NoSchemas), JobOutput::Inspected(forms) => forms)
     }
 
+    /// See [`SchemaSource::inlined_avro`].
+    #[boxed]
+    pub async fn inline_avro(
+        &self,
+        tenant: &str,
+        source: SchemaSource,
+    ) -> Result<String, WorkerError> {
+        run!(self, tenant, WorkerJob::InlineAvro(source), Arc::new(NoSchemas), JobOutput::Inlined(text) => text)
+    }
+
+    /// See [`SchemaSource::record_names`].
+    #[boxed]
+    pub async fn record_names(
+        &self,
+        tenant: &str,
+        source: SchemaSource,
+    ) -> Result<Vec<String>, WorkerError> {
+        run!(self, tenant, WorkerJob::RecordNames(source), Arc::new(NoSchemas), JobOutput::RecordNames(names) => names)
+    }
+
     /// Whether a program may give an output another key than its input's.
     #[boxed]
     pub async fn may_replace_keys(

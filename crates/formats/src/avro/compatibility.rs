@@ -4,8 +4,10 @@ use std::collections::HashMap;
 
 use apache_avro::Schema;
 use apache_avro::schema::RecordSchema;
+use serde_json::Value;
 
-use super::normalize::DEFAULT;
+use super::adapt::ALIASES;
+use super::normalize::{DEFAULT, split_name};
 use super::{AvroSchema, fixed_size, type_name};
 use crate::Misfit;
 use crate::schema::{INCOMPATIBILITIES_MAX, broken};
@@ -164,17 +166,14 @@ fn is_promoted(from: &str, to: &str) -> bool {
 }
 
 fn names_match(reader: &Schema, writer: &Schema) -> bool {
-    reader
-        .name()
-        .zip(writer.name())
-        .is_none_or(|(own, written)| {
-            own.name() == written.name()
-                || reader
-                    .aliases()
-                    .into_iter()
-                    .flatten()
-                    .any(|alias| alias.fullname(None) == written.fullname(None))
-        })
+    let Some((own, written)) = reader.name().zip(writer.name()) else {
+        return true;
+    };
+    let attributes = reader.custom_attributes();
+    let aliases = attributes.and_then(|it| it.get(ALIASES)?.as_array());
+    let mut aliases = aliases.into_iter().flatten().filter_map(Value::as_str);
+    split_name(own.name()).1 == split_name(written.name()).1
+        || aliases.any(|alias| alias.trim_start_matches('.') == written.name())
 }
 
 fn described(schema: &Schema) -> String {

@@ -1,79 +1,90 @@
-//! Gives an Avro schema one spelling, and then adapts it to the library.
+//! Gives an Avro schema one spelling: every name is qualified, and a type is defined where it is first used.
 //!
 //! Clients rewrite a schema before they look it up, so its identity must not depend on how names are qualified. Avro's
-//! Parsing Canonical Form will not do: it drops defaults and logical types.
+//! Parsing Canonical Form will not do: it drops defaults and logical types. The registry stores digests of this spelling,
+//! so it must never change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use apache_avro::AvroResult;
-use apache_avro::validator::{SchemaNameValidator, SchemaNamespaceValidator};
 use serde_json::{Map, Value, json};
 
-use crate::Misfit;
+use crate::{Misfit, json};
 
-/// The attribute that holds a field's default. The library would refuse defaults that other registries have accepted.
+/// The attribute that holds a field's default for the library, which would refuse some that other registries have accepted.
 pub(super) const DEFAULT: &str = "the default";
 const PRIMITIVES: [&str; 8] = [
     "null", "boolean", "int", "long", "float", "double", "bytes", "string",
 ];
+/// All qualified names together. One long namespace can be repeated in thousands of them.
+const NAME_BYTES_MAX: usize = 32 << 20;
 
-/// The named types of a schema and of its references, each with the layout of its values.
+/// The named types of a schema and of its references.
 #[derive(Default)]
 pub(super) struct AvroNames {
-    defined: BTreeMap<String, Value>,
-    /// Those of the references. Some clients send a schema with their definitions in it again.
-    inherited: BTreeMap<String, Value>,
+    /// `None` while the type's fields are read.
+    types: BTreeMap<String, Option<NamedType>>,
+    /// The types that the normalized texts so far define.
+    written: BTreeSet<String>,
+    name_bytes: usize,
+    /// The last schema, with each named type replaced by its full name.
+    root: Value,
+    /// Whether the last schema defines a type late or twice, which Java takes and other clients do not.
+    pub(super) is_rearranged: bool,
 }
 
-/// Leaves the names of types to [`AvroNames`], which takes hyphens, as connectors derive them from topics.
-pub(super) struct CheckedNames;
+struct NamedType {
+    /// Its fields have the full names of named types, and no definitions.
+    attributes: Map<String, Value>,
+    /// What the encoding and the meaning of its values depend on.
+    layout: Value,
+}
+
+/// Writes each named type's definition at its first use.
+struct DefinitionWriter<'a> {
+    types: &'a BTreeMap<String, Option<NamedType>>,
+    written: &'a mut BTreeSet<String>,
+    depth: usize,
+}
 
 impl AvroNames {
-    /// Returns the normalized text, and leaves what the library parses. References come first.
-    pub(super) fn normalize(&mut self, schema: &mut Value) -> Result<String, Misfit> {
-        self.qualify(schema, "")?;
-        self.inherited.append(&mut self.defined);
-        let text = schema.to_string();
-        adapt(schema);
-        Ok(text)
+    /// References come first. Some clients send a schema with the references' definitions in it again; those become names.
+    pub(super) fn normalize(&mut self, mut schema: Value) -> Result<Value, Misfit> {
+        self.is_rearranged = false;
+        self.qualify(&mut schema, "")?;
+        self.root = schema;
+        DefinitionWriter::spell(&self.root, &self.types, &mut self.written)
     }
 
-    /// Returns what the encoding and the meaning of its values depend on, with the names of named types.
+    /// The last schema with the definitions of its references: what `normalize` makes of a text that has them inside.
+    pub(super) fn inlined(&self) -> Result<Value, Misfit> {
+        DefinitionWriter::spell(&self.root, &self.types, &mut BTreeSet::new())
+    }
+
+    /// Takes the definitions out of a schema, and returns its layout.
     fn qualify(&mut self, schema: &mut Value, namespace: &str) -> Result<Value, Misfit> {
         Ok(match schema {
             Value::String(name) if !PRIMITIVES.contains(&name.as_str()) => {
-                let candidates = [full_name(name, namespace), full_name(name, "")];
-                let known = candidates
-                    .into_iter()
-                    .find(|it| self.defined.contains_key(it) || self.inherited.contains_key(it));
-                *name = known.ok_or_else(|| {
-                    Misfit::new(format!(
-                        "the type `{name}` is not defined; define it first, or add a reference"
-                    ))
-                })?;
+                let (inside, outside) = (self.qualified(name, namespace)?, full_name(name, ""));
+                let is_outside =
+                    !self.types.contains_key(&inside) && self.types.contains_key(&outside);
+                *name = if is_outside { outside } else { inside };
+                self.is_rearranged |= !self.types.contains_key(name.as_str());
                 schema.clone()
             }
             Value::Array(branches) => branches
                 .iter_mut()
                 .map(|branch| self.qualify(branch, namespace))
                 .collect::<Result<_, _>>()?,
+            Value::Object(attributes) if is_named(attributes) => {
+                *schema = self.define(std::mem::take(attributes), namespace)?.into();
+                schema.clone()
+            }
             Value::Object(attributes) => {
-                let key = match attributes.get("type").and_then(Value::as_str) {
-                    Some("record" | "error" | "enum" | "fixed") => {
-                        let name = self.define(attributes, namespace)?;
-                        if self.inherited.contains_key(&name) {
-                            *schema = name.clone().into();
-                        }
-                        return Ok(name.into());
-                    }
-                    Some("array") => "items",
-                    Some("map") => "values",
-                    _ => "type",
-                };
                 // Java's parser drops these from a type that defines no name.
                 attributes
                     .retain(|key, _| !matches!(&**key, "name" | "namespace" | "aliases" | "doc"));
                 let (is_alone, logical) = (attributes.len() == 1, logical_type(attributes));
+                let key = inner_key(attributes);
                 let inner = attributes
                     .get_mut(key)
                     .ok_or_else(|| Misfit::new(format!("a type lacks `{key}`")))?;
@@ -83,7 +94,7 @@ impl AvroNames {
                 }
                 match logical {
                     None if key == "type" => layout,
-                    _ => json!([key, layout, logical]),
+                    _ => Value::Array(vec![key.into(), layout, logical.into()]),
                 }
             }
             other => other.clone(),
@@ -93,7 +104,7 @@ impl AvroNames {
     /// Returns the type's full name.
     fn define(
         &mut self,
-        attributes: &mut Map<String, Value>,
+        mut attributes: Map<String, Value>,
         outer: &str,
     ) -> Result<String, Misfit> {
         let own = attributes.remove("namespace");
@@ -101,75 +112,174 @@ impl AvroNames {
             .get("name")
             .and_then(Value::as_str)
             .ok_or_else(|| Misfit::new("a record, enum or fixed lacks its `name`"))?;
-        let name = full_name(name, own.as_ref().and_then(Value::as_str).unwrap_or(outer));
-        let (namespace, short) = name.rsplit_once('.').unwrap_or(("", &name));
+        let name = self.qualified(name, own.as_ref().and_then(Value::as_str).unwrap_or(outer))?;
+        let (namespace, short) = split_name(&name);
+        // Connectors derive names from topics, so hyphens are taken. Confluent's registry takes any namespace.
         let is_valid = short.starts_with(|it: char| it.is_alphabetic() || it == '_')
-            && name
+            && short
                 .chars()
-                .all(|it| it.is_alphanumeric() || "_-.$".contains(it));
+                .all(|it| it.is_alphanumeric() || "_-$".contains(it));
         if !is_valid || PRIMITIVES.contains(&name.as_str()) {
             return Err(Misfit::new(format!(
                 "`{name}` cannot name a type; use letters, digits and `_`"
             )));
         }
-        let is_new = !self.inherited.contains_key(&name);
-        if is_new && self.defined.insert(name.clone(), Value::Null).is_some() {
-            return Err(Misfit::new(format!("the type `{name}` is defined twice")));
-        }
+        let is_new = match self.types.get(&name) {
+            Some(None) => return Err(defined_twice(&name)),
+            known => known.is_none(),
+        };
+        self.types.entry(name.clone()).or_default();
         attributes.insert("name".to_owned(), short.into());
-        if namespace != outer {
-            attributes.insert("namespace".to_owned(), namespace.into());
+        let layout = self.qualify_members(&mut attributes, namespace)?;
+        let is_inherited = self.written.contains(&name);
+        self.is_rearranged |= !is_new && !is_inherited;
+        let slot = self.types.entry(name.clone()).or_default();
+        match slot {
+            None => *slot = Some(NamedType { attributes, layout }),
+            Some(first) if first.layout == layout => {}
+            Some(_) if is_inherited => {
+                return Err(Misfit::new(format!(
+                    "the type `{name}` differs from its definition in a reference; register that first, and name its new version"
+                )));
+            }
+            Some(_) => return Err(defined_twice(&name)),
         }
+        Ok(name)
+    }
+
+    /// Qualifies a named type's aliases and fields, and returns its layout.
+    fn qualify_members(
+        &mut self,
+        attributes: &mut Map<String, Value>,
+        namespace: &str,
+    ) -> Result<Value, Misfit> {
         drop_empty(attributes);
         for alias in elements(attributes, "aliases") {
             if let Value::String(alias) = alias
                 && !alias.contains('.')
             {
-                *alias = full_name(alias, namespace);
+                *alias = self.qualified(alias, namespace)?;
             }
         }
         let mut fields = Vec::new();
         for field in elements(attributes, "fields").filter_map(Value::as_object_mut) {
             drop_empty(field);
-            let qualified = field
+            let layout = field
                 .get_mut("type")
                 .map_or(Ok(Value::Null), |schema| self.qualify(schema, namespace));
-            let name = field
-                .get("name")
-                .and_then(Value::as_str)
-                .unwrap_or_default();
-            fields.push(json!([name, qualified.map_err(|it| it.in_field(name))?]));
+            let name = name_of(field);
+            fields.push(json!([name, layout.map_err(|it| it.in_field(name))?]));
         }
-        let layout = json!([
+        Ok(json!([
             fields,
             attributes.get("symbols"),
             attributes.get("size"),
             logical_type(attributes)
-        ]);
-        if is_new {
-            self.defined.insert(name.clone(), layout);
-        } else if self.inherited.get(&name) != Some(&layout) {
-            return Err(Misfit::new(format!(
-                "the type `{name}` differs from its definition in a reference; register that first, and name its new version"
-            )));
+        ]))
+    }
+
+    fn qualified(&mut self, name: &str, namespace: &str) -> Result<String, Misfit> {
+        let name = full_name(name, namespace);
+        self.name_bytes += name.len();
+        match self.name_bytes <= NAME_BYTES_MAX {
+            true => Ok(name),
+            false => Err(Misfit::new(format!(
+                "with their namespaces, its names exceed {} MiB; shorten the namespaces",
+                NAME_BYTES_MAX >> 20
+            ))),
         }
-        Ok(name)
     }
 }
 
-fn logical_type(attributes: &Map<String, Value>) -> Option<Value> {
-    let scale = attributes.get("scale").filter(|it| **it != 0);
-    Some(json!([attributes.get("logicalType")?, scale]))
+impl<'a> DefinitionWriter<'a> {
+    fn spell(
+        root: &Value,
+        types: &'a BTreeMap<String, Option<NamedType>>,
+        written: &'a mut BTreeSet<String>,
+    ) -> Result<Value, Misfit> {
+        let mut writer = Self {
+            types,
+            written,
+            depth: 0,
+        };
+        let mut schema = root.clone();
+        writer.expand(&mut schema, "").map(|()| schema)
+    }
+
+    fn expand(&mut self, schema: &mut Value, outer: &str) -> Result<(), Misfit> {
+        // Names can chain deeper than a text may nest.
+        if self.depth > json::DEPTH_MAX {
+            return Err(json::too_deep());
+        }
+        self.depth += 1;
+        match schema {
+            Value::String(name) if PRIMITIVES.contains(&name.as_str()) => {}
+            Value::String(name) if self.written.contains(name.as_str()) => {}
+            Value::String(name) => *schema = self.definition(name, outer)?.into(),
+            Value::Array(branches) => branches
+                .iter_mut()
+                .try_for_each(|branch| self.expand(branch, outer))?,
+            Value::Object(attributes) => {
+                if let Some(inner) = attributes.get_mut(inner_key(attributes)) {
+                    self.expand(inner, outer)?;
+                }
+            }
+            _ => {}
+        }
+        self.depth -= 1;
+        Ok(())
+    }
+
+    fn definition(&mut self, name: &str, outer: &str) -> Result<Map<String, Value>, Misfit> {
+        let Some(Some(known)) = self.types.get(name) else {
+            return Err(Misfit::new(format!(
+                "the type `{name}` is not defined; define it, or add a reference"
+            )));
+        };
+        self.written.insert(name.to_owned());
+        let (mut attributes, (namespace, _)) = (known.attributes.clone(), split_name(name));
+        if namespace != outer {
+            attributes.insert("namespace".to_owned(), namespace.into());
+        }
+        for field in elements(&mut attributes, "fields").filter_map(Value::as_object_mut) {
+            let expanded = field
+                .get_mut("type")
+                .map_or(Ok(()), |schema| self.expand(schema, namespace));
+            expanded.map_err(|it| it.in_field(name_of(field)))?;
+        }
+        Ok(attributes)
+    }
 }
 
-fn full_name(name: &str, namespace: &str) -> String {
+pub(super) fn is_named(attributes: &Map<String, Value>) -> bool {
+    matches!(
+        attributes.get("type").and_then(Value::as_str),
+        Some("record" | "error" | "enum" | "fixed")
+    )
+}
+
+/// The attribute in which a type without a name has its inner type.
+pub(super) fn inner_key(attributes: &Map<String, Value>) -> &'static str {
+    match attributes.get("type").and_then(Value::as_str) {
+        Some("array") => "items",
+        Some("map") => "values",
+        _ => "type",
+    }
+}
+
+pub(super) fn full_name(name: &str, namespace: &str) -> String {
     match name.contains('.') || namespace.is_empty() {
         true => name.trim_start_matches('.').to_owned(),
         false => format!("{namespace}.{name}"),
     }
 }
 
-fn elements<'a>(
+/// The namespace and the short name.
+pub(super) fn split_name(name: &str) -> (&str, &str) {
+    name.rsplit_once('.').unwrap_or(("", name))
+}
+
+pub(super) fn elements<'a>(
     attributes: &'a mut Map<String, Value>,
     name: &str,
 ) -> impl Iterator<Item = &'a mut Value> + use<'a> {
@@ -180,6 +290,16 @@ fn elements<'a>(
         .flatten()
 }
 
+fn name_of(field: &Map<String, Value>) -> &str {
+    let name = field.get("name").and_then(Value::as_str);
+    name.unwrap_or_default()
+}
+
+fn logical_type(attributes: &Map<String, Value>) -> Option<Value> {
+    let scale = attributes.get("scale").filter(|it| **it != 0);
+    Some(json!([attributes.get("logicalType")?, scale]))
+}
+
 fn drop_empty(attributes: &mut Map<String, Value>) {
     attributes.retain(|name, value| match name.as_str() {
         "doc" | "aliases" => !value.is_null() && !value.as_array().is_some_and(Vec::is_empty),
@@ -188,38 +308,8 @@ fn drop_empty(attributes: &mut Map<String, Value>) {
     });
 }
 
-/// Removes the logical types whose values the library would change or refuse, such as a UUID in capitals.
-fn adapt(schema: &mut Value) {
-    match schema {
-        Value::Array(branches) => branches.iter_mut().for_each(adapt),
-        Value::Object(attributes) => {
-            attributes.retain(|name, value| name != "logicalType" || value == "decimal");
-            for field in elements(attributes, "fields").filter_map(Value::as_object_mut) {
-                match field.remove("default") {
-                    Some(default) => field.insert(DEFAULT.to_owned(), default),
-                    None => field.remove(DEFAULT),
-                };
-            }
-            for name in ["type", "items", "values", "fields"] {
-                match attributes.get_mut(name) {
-                    Some(kind) if name == "type" && kind == "error" => *kind = "record".into(),
-                    Some(inner) => adapt(inner),
-                    None => {}
-                }
-            }
-        }
-        _ => {}
-    }
-}
-
-impl SchemaNameValidator for CheckedNames {
-    fn validate(&self, name: &str) -> AvroResult<usize> {
-        Ok(name.rfind('.').map_or(0, |dot| dot + 1))
-    }
-}
-
-impl SchemaNamespaceValidator for CheckedNames {
-    fn validate(&self, _: &str) -> AvroResult<()> {
-        Ok(())
-    }
+fn defined_twice(name: &str) -> Misfit {
+    Misfit::new(format!(
+        "the type `{name}` is defined twice, in different ways"
+    ))
 }
