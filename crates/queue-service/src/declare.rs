@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use boxed::boxed;
@@ -24,6 +25,10 @@ use crate::operate::{is_stream, not_enabled_here};
 use crate::{QueueError, QueueService};
 
 const LOCK_RETRY: Duration = Duration::from_millis(200);
+
+/// Counting the partitions of all windows visits every topic, so a broker admits one part in this many of the spare ones
+/// without counting again.
+const UNCOUNTED_SHARE: usize = 64;
 
 impl QueueService {
     /// Creates a queue, or checks that the existing one is equivalent. Also returns whether it is new.
@@ -68,7 +73,7 @@ impl QueueService {
                 found => drop(found?),
             },
             Some(WantedStorage::Window { topic, .. } | WantedStorage::Stream { topic, .. }) => {
-                self.partitions_of(&topic).await?;
+                self.admit_reader(&topic).await?;
             }
         }
         rehearsal.add_queue(declaration)?;
@@ -174,7 +179,7 @@ impl QueueService {
                 QueueStorage::List { log }
             }
             WantedStorage::Window { topic, start } => {
-                let (id, logs) = self.partitions_of(&topic).await?;
+                let (id, logs) = self.admit_reader(&topic).await?;
                 let starts = logs.iter().map(|log| self.window_start(log, &start));
                 let starts = try_join_all(starts).await?;
                 QueueStorage::Window { topic, id, starts }
@@ -186,7 +191,7 @@ impl QueueService {
             } => {
                 let id = match is_own {
                     true => self.provide_stream_topic(&topic, configs).await?,
-                    false => self.partitions_of(&topic).await?.0,
+                    false => self.admit_reader(&topic).await?.0,
                 };
                 QueueStorage::Stream { topic, id, is_own }
             }
@@ -205,6 +210,25 @@ impl QueueService {
             WindowStart::Ago(age) => LogPoint::Time(self.broker.clock().now().minus(*age)),
         };
         self.offset_in(log, point).await
+    }
+
+    /// The partitions of an existing topic, unless one more window or stream on it is too many.
+    async fn admit_reader(
+        &self,
+        topic: &TopicName,
+    ) -> Result<(TopicId, Vec<QueueLogId>), QueueError> {
+        let (id, logs) = self.partitions_of(topic).await?;
+        let credit = &self.uncounted_partitions;
+        let spend = |left: usize| left.checked_sub(logs.len());
+        if credit.fetch_update(Relaxed, Relaxed, spend).is_err() {
+            let readers = self.topology(|known| known.topic_readers().clone());
+            let spare = self.broker.state(|state| {
+                let partitions = |id| state.topic(id).map_or(0, |it| it.partition_count());
+                readers.admit(id, &partitions)
+            })?;
+            credit.store(spare / UNCOUNTED_SHARE, Relaxed);
+        }
+        Ok((id, logs))
     }
 
     async fn partitions_of(

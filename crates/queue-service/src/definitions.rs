@@ -56,6 +56,7 @@ impl QueueService {
             Box::pin(self.spread_topology()).await;
             return Ok(outcome);
         }
+        self.topology(|known| known.admit_pattern(&change))?;
         if change.needs_second_format() {
             let raised = self.broker.require_format(RABBITMQ_SINCE).await;
             raised.map_err(QueueError::FormatNotRaised)?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::atomic::AtomicU32;
+use std::sync::atomic::{AtomicU32, AtomicUsize};
 use std::sync::{Arc, Weak};
 
 use broker::{Broker, StartingBroker};
@@ -36,6 +36,8 @@ pub struct QueueService {
     pub(crate) freshness: TopologyFreshness,
     /// Spreads keyless messages and takes over a topic's partitions.
     pub(crate) turn: AtomicU32,
+    /// How many partitions new windows and streams may have before those of all are counted again.
+    pub(crate) uncounted_partitions: AtomicUsize,
     /// The brokers that hold queue logs, as of the last scan.
     pub(crate) hosts: RwLock<BTreeSet<ReplicaId>>,
     /// Memory for the read-ahead of streams. No cursor waits for it, so idle cursors can slow the others down but not stop them.
@@ -55,6 +57,7 @@ impl QueueService {
             consumers: ConsumerRegistry::default(),
             freshness: TopologyFreshness::default(),
             turn: AtomicU32::default(),
+            uncounted_partitions: AtomicUsize::default(),
             hosts: RwLock::default(),
             read_ahead: ByteBudget::new(READ_AHEAD_BYTES_MAX),
         });

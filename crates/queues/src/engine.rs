@@ -296,7 +296,7 @@ impl QueueEngine {
         };
         let mut queue = EngineQueue {
             revision,
-            settings: settings.clone(),
+            settings: settings.clone().into(),
             window,
             used_at: position.now,
             ..EngineQueue::default()

@@ -30,6 +30,7 @@ mod records;
 mod runs;
 mod session;
 mod settings;
+mod shared_settings;
 mod status;
 mod step;
 #[cfg(test)]
@@ -48,6 +49,7 @@ pub use id::{
     QueueSessionId,
 };
 pub use settings::{DeadLetterPolicy, DeathReason, MessageSource, QueueOverflow, QueueSettings};
+pub use shared_settings::SharedQueueSettings;
 pub use status::{
     ConsumerLoad, DeadRun, IdleQueue, LivingState, LocatedRun, MessageFacts, PeekPosition,
     QueueCounts,

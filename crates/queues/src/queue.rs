@@ -10,7 +10,7 @@ use crate::consumers::ConsumerTable;
 use crate::message::{DeadState, DelayedState, HeldState, LeaseTrigger, QueuedMessage};
 use crate::ready::{ReadyLevels, ReadyRun};
 use crate::runs::{ALL_IDS, RunMap, StateRun, saturate};
-use crate::{DropCounts, LeaseClaim, QueueCounts, QueueSessionId, QueueSettings};
+use crate::{DropCounts, LeaseClaim, QueueCounts, QueueSessionId, SharedQueueSettings};
 
 /// The limit of a window's dead messages. The lowest offsets are dropped first.
 pub(crate) const WINDOW_DEAD_MAX: u64 = 100_000;
@@ -19,7 +19,7 @@ pub(crate) const WINDOW_DEAD_MAX: u64 = 100_000;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct EngineQueue {
     pub(crate) revision: u64,
-    pub(crate) settings: QueueSettings,
+    pub(crate) settings: SharedQueueSettings,
     /// `None` for a list.
     pub(crate) window: Option<WindowCursor>,
     pub(crate) ready: ReadyLevels,

@@ -164,7 +164,7 @@ impl QueueStep<'_> {
                 self.queue.used_at = self.now;
             }
             self.queue.revision = revision;
-            self.queue.settings = settings.clone();
+            self.queue.settings = settings.clone().into();
             self.queue.consumers.line_up(settings.is_single_active);
             self.dispatch();
             self.drop_head();

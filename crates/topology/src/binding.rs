@@ -1,7 +1,6 @@
 //! Bindings, and the index of those that leave one exchange.
 //!
-//! A binding is one allocation of 80 bytes, which shares its names with its two ends and its key with the other
-//! bindings of that key.
+//! A binding is one allocation of 56 bytes. It shares its target, its source and its key with the other bindings that have them.
 
 use std::cmp::Ordering;
 use std::collections::btree_map::Entry;
@@ -72,9 +71,9 @@ impl BindingStart {
 
     pub(crate) fn of(binding: &StoredBinding) -> Self {
         Self {
-            source: binding.source.clone(),
+            source: binding.source.name.clone(),
             key: binding.key.clone(),
-            target: binding.target.clone(),
+            target: BindingTarget::clone(&binding.target),
         }
     }
 }
@@ -82,11 +81,23 @@ impl BindingStart {
 /// A binding within a virtual host. It sorts by target first, so the bindings to one target are adjacent.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct StoredBinding {
-    pub(crate) target: BindingTarget,
-    pub(crate) source: Arc<str>,
+    pub(crate) target: Arc<BindingTarget>,
+    pub(crate) source: Arc<BindingSource>,
     pub(crate) key: Arc<str>,
     /// `None` if there are none.
     arguments: Option<Box<BindingArguments>>,
+}
+
+/// A pointer to it takes half as much as one to the name.
+#[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BindingSource {
+    pub(crate) name: Arc<str>,
+}
+
+impl BindingSource {
+    pub(crate) fn named(name: &Arc<str>) -> Arc<Self> {
+        Arc::new(Self { name: name.clone() })
+    }
 }
 
 /// Compares by its table, from which the filter follows.
@@ -113,8 +124,8 @@ impl StoredBinding {
             })
         });
         Self {
-            target: binding.target.clone(),
-            source: binding.source.name.clone(),
+            target: Arc::new(binding.target.clone()),
+            source: BindingSource::named(&binding.source.name),
             key: binding.key.clone(),
             arguments,
         }
@@ -123,7 +134,7 @@ impl StoredBinding {
     /// The lower bound of the bindings to `target`.
     pub(crate) fn first_to(target: &BindingTarget) -> Self {
         Self {
-            target: target.clone(),
+            target: Arc::new(target.clone()),
             source: Arc::default(),
             key: Arc::default(),
             arguments: None,
@@ -133,7 +144,7 @@ impl StoredBinding {
     /// The lower bound of the bindings at `start`.
     pub(crate) fn first_at(start: &BindingStart) -> Self {
         Self {
-            source: start.source.clone(),
+            source: BindingSource::named(&start.source),
             key: start.key.clone(),
             ..Self::first_to(&start.target)
         }
@@ -170,8 +181,8 @@ impl StoredBinding {
     pub(crate) fn in_vhost(&self, vhost: &Arc<str>) -> ExchangeBinding {
         let arguments = self.arguments.as_ref().map(|own| own.sorted.clone());
         ExchangeBinding {
-            source: ExchangePath::new(vhost.clone(), self.source.clone()),
-            target: self.target.clone(),
+            source: ExchangePath::new(vhost.clone(), self.source.name.clone()),
+            target: BindingTarget::clone(&self.target),
             key: self.key.clone(),
             arguments: arguments.unwrap_or_default(),
         }
@@ -226,7 +237,7 @@ impl KeyBindings {
         &'a self,
         target: &BindingTarget,
     ) -> impl Iterator<Item = &'a Arc<StoredBinding>> + use<'a> {
-        let least = (self.least.target >= *target).then_some(&self.least);
+        let least = (*self.least.target >= *target).then_some(&self.least);
         let others = self
             .others
             .as_ref()

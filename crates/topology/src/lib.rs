@@ -27,6 +27,7 @@ mod route;
 mod selector;
 mod share_group;
 mod state;
+mod topic_readers;
 mod vhost;
 
 pub use amqp_wire::{BasicProperties, FieldTable, FieldValue, RoutingKey};
@@ -50,4 +51,5 @@ pub use share_group::{
 };
 pub use state::Topology;
 pub use state::rehearsal::TopologyRehearsal;
+pub use topic_readers::TopicReaders;
 pub use vhost::VhostSettings;

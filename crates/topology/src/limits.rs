@@ -27,9 +27,24 @@ pub(crate) const BYTES: TopologyLimit = TopologyLimit::new(
     128 << 20,
 );
 
+// Only proposers check these two, so a topology may exceed them.
+pub(crate) const PATTERN_BYTES: TopologyLimit = TopologyLimit::new(
+    "bytes of compiled patterns of policies, where `x{100}` counts as 100 characters",
+    32 << 20,
+);
+pub(crate) const READ_PARTITIONS: TopologyLimit = TopologyLimit::new(
+    "partitions of windows, share groups and streams together",
+    500_000,
+);
+
 impl TopologyLimit {
     const fn new(what: &'static str, most: usize) -> Self {
         Self { what, most }
+    }
+
+    /// How many more fit beside `total`.
+    pub(crate) fn spare(&self, total: usize) -> usize {
+        self.most.saturating_sub(total)
     }
 
     /// Refuses a change after which there would be `total`.

@@ -1,21 +1,19 @@
 //! Policies: settings for all queues or exchanges whose names match a pattern.
 
 mod look_around;
+mod pattern;
+pub(crate) mod ranking;
 mod stored_form;
 
 use std::sync::Arc;
 
-use regex::bytes::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
 
 use crate::exchange::ALTERNATE_EXCHANGE;
 use crate::limits::{check_argument_bytes, check_name};
 use crate::queue::arguments::{KnownArgument, QueueType};
 use crate::{FieldTable, TopologyError};
-
-const PATTERN_BYTES_MAX: usize = 1024;
-/// Bounds a compiled pattern, and its cache.
-const REGEX_BYTES_MAX: usize = 128 << 10;
+use pattern::PolicyPattern;
 
 const APPLY_TO: [&str; 6] = [
     "all",
@@ -48,11 +46,10 @@ pub struct TopologyPolicy {
 }
 
 /// A validated policy.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(crate) struct CompiledPolicy {
     pub(crate) policy: TopologyPolicy,
-    included: Regex,
-    excluded: Option<Regex>,
+    pub(crate) pattern: PolicyPattern,
 }
 
 impl CompiledPolicy {
@@ -72,16 +69,12 @@ impl CompiledPolicy {
             )));
         }
         check_definition(&policy.definition).map_err(invalid)?;
-        let (included, excluded) = compile(&policy.pattern).map_err(invalid)?;
-        Ok(Self {
-            policy,
-            included,
-            excluded,
-        })
+        let pattern = PolicyPattern::new(&policy.pattern).map_err(invalid)?;
+        Ok(Self { policy, pattern })
     }
 
     pub(crate) fn matches_exchange(&self, name: &str) -> bool {
-        matches!(self.policy.apply_to.as_str(), "all" | "exchanges") && self.matches(name)
+        matches!(self.policy.apply_to.as_str(), "all" | "exchanges") && self.pattern.matches(name)
     }
 
     /// As in RabbitMQ, a policy with a key that the queue's type does not take does not match at all.
@@ -96,13 +89,8 @@ impl CompiledPolicy {
         let takes =
             |key: &[u8]| KnownArgument::of_policy_key(key).is_none_or(|known| known.is_for(kind));
         is_addressed
-            && self.matches(name)
+            && self.pattern.matches(name)
             && self.policy.definition.iter().all(|(key, _)| takes(&key))
-    }
-
-    fn matches(&self, name: &str) -> bool {
-        let found = |regex: &Regex| regex.is_match(name.as_bytes());
-        found(&self.included) && !self.excluded.as_ref().is_some_and(found)
     }
 }
 
@@ -134,38 +122,4 @@ fn check_definition(definition: &FieldTable) -> Result<(), String> {
         }
     }
     Ok(())
-}
-
-/// The expression that a name must match, and the one that it must not.
-fn compile(pattern: &str) -> Result<(Regex, Option<Regex>), String> {
-    if pattern.len() > PATTERN_BYTES_MAX {
-        let bytes = pattern.len();
-        return Err(format!(
-            "the pattern has {bytes} bytes; use at most {PATTERN_BYTES_MAX}"
-        ));
-    }
-    // `^(?!amq\.).*` is a common policy, and `regex` has no look-ahead. The group ends at the first parenthesis
-    // that gives a valid expression.
-    let split = pattern.strip_prefix("^(?!").and_then(|rest| {
-        rest.match_indices(')').find_map(|(at, _)| {
-            let (group, after) = rest.split_at(at + 1);
-            Some((build(&format!("^(?:{group}")).ok()?, after))
-        })
-    });
-    match split {
-        // An alternative after the group would be free of it.
-        Some((excluded, after)) if !after.contains('|') => {
-            Ok((build(&format!("^(?:{after})"))?, Some(excluded)))
-        }
-        _ => Ok((build(pattern)?, None)),
-    }
-}
-
-fn build(pattern: &str) -> Result<Regex, String> {
-    RegexBuilder::new(pattern)
-        .unicode(false)
-        .size_limit(REGEX_BYTES_MAX)
-        .dfa_size_limit(REGEX_BYTES_MAX)
-        .build()
-        .map_err(|error| format!("the pattern is not a supported regular expression: {error}"))
 }

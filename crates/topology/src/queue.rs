@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{ReplicaId, TopicId, TopicName};
-use queues::{QueueNumber, QueueSettings};
+use queues::{QueueNumber, SharedQueueSettings};
 use serde::{Deserialize, Serialize};
 
 use crate::equivalence::{check_same_argument, check_same_field};
@@ -56,7 +56,7 @@ pub struct QueueDefinition {
     /// Where its messages are.
     pub storage: QueueStorage,
     /// The settings in force.
-    pub settings: QueueSettings,
+    pub settings: SharedQueueSettings,
     /// The default length of a timed lease.
     pub lease: Duration,
     /// Where dead letters are forwarded.
@@ -64,7 +64,7 @@ pub struct QueueDefinition {
     /// The name of the policy that applies.
     pub policy: Option<Arc<str>>,
     /// Set in the hidden queue that holds a delayed exchange's messages until they are due.
-    pub delays_for: Option<ExchangePath>,
+    pub delays_for: Option<Box<ExchangePath>>,
 }
 
 /// Where a queue's dead letters go.

@@ -228,7 +228,7 @@ impl<'a> RouteWalk<'a> {
         for binding in bindings {
             is_routed = true;
             self.record(exchange, &binding.target, Some(&binding.key));
-            match &binding.target {
+            match &*binding.target {
                 BindingTarget::Queue(name) => {
                     self.queues.extend(self.host.queues.get(name).cloned())
                 }

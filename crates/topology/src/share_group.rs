@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::{Isolation, TopicName};
-use queues::{DeadLetterPolicy, QueueSettings};
+use queues::{DeadLetterPolicy, QueueSettings, SharedQueueSettings};
 
 use crate::{DeadLetterTarget, QueueDefinition, TopologyError, WindowStart};
 
@@ -151,7 +151,7 @@ impl QueueDefinition {
             name,
             copies_record: COPY_RECORD.value_in(configs).eq_ignore_ascii_case("true"),
         });
-        self.settings = QueueSettings {
+        self.settings = SharedQueueSettings::from(QueueSettings {
             failures_max: number(DELIVERY_LIMIT),
             held_max: number(LOCKS_MAX),
             dead_letters: match self.dead_letter_target {
@@ -159,7 +159,7 @@ impl QueueDefinition {
                 None => DeadLetterPolicy::Keep,
             },
             ..QueueSettings::default()
-        };
+        });
     }
 }
 

@@ -16,10 +16,10 @@ use std::sync::Arc;
 use queues::QueueNumber;
 
 use crate::binding::{BindingIndex, StoredBinding};
-use crate::policy::CompiledPolicy;
+use crate::policy::ranking::RankedPolicies;
 use crate::{
     BindingTarget, ConnectionOwner, DEFAULT_VHOST, ExchangeDefinition, ExchangeKind,
-    QueueDefinition, TopologyAnswer, TopologyChange, TopologyError, TopologyOutcome,
+    QueueDefinition, TopicReaders, TopologyAnswer, TopologyChange, TopologyError, TopologyOutcome,
     TopologyPolicy, VhostSettings,
 };
 use plan::TopologyPlan;
@@ -41,6 +41,7 @@ pub struct Topology {
     by_owner: BTreeMap<ConnectionOwner, BTreeSet<QueueNumber>>,
     by_share_group: BTreeMap<Arc<str>, BTreeSet<QueueNumber>>,
     on_topics: BTreeSet<QueueNumber>,
+    topic_readers: TopicReaders,
     totals: TopologyTotals,
 }
 
@@ -61,7 +62,7 @@ pub(crate) struct VirtualHost {
     pub(crate) exchanges: BTreeMap<Arc<str>, StoredExchange>,
     /// The bindings of all exchanges again, by target.
     bindings: BTreeSet<Arc<StoredBinding>>,
-    policies: BTreeMap<Arc<str>, CompiledPolicy>,
+    policies: RankedPolicies,
 }
 
 /// An exchange, ready for routing.
@@ -94,6 +95,7 @@ impl Topology {
             by_owner: BTreeMap::new(),
             by_share_group: BTreeMap::new(),
             on_topics: BTreeSet::new(),
+            topic_readers: TopicReaders::default(),
             totals: TopologyTotals::default(),
         }
     }
@@ -165,6 +167,17 @@ impl Topology {
         self.by_number.get(&number)
     }
 
+    /// The queues whose numbers follow `after`, ascending, hidden ones too.
+    pub fn queues_by_number(
+        &self,
+        after: QueueNumber,
+    ) -> impl Iterator<Item = &Arc<QueueDefinition>> {
+        let later = self
+            .by_number
+            .range((Bound::Excluded(after), Bound::Unbounded));
+        later.map(|(_, queue)| queue)
+    }
+
     /// Whether the number was issued and its queue deleted. False for a number that this replica has not seen yet.
     pub fn was_deleted(&self, number: QueueNumber) -> bool {
         (1..=self.last_queue).contains(&number.0) && !self.by_number.contains_key(&number)
@@ -199,6 +212,11 @@ impl Topology {
         self.on_topics
             .iter()
             .filter_map(|number| self.by_number.get(number))
+    }
+
+    /// How many of them each topic has.
+    pub fn topic_readers(&self) -> &TopicReaders {
+        &self.topic_readers
     }
 
     /// A share group's queues, one for each topic, oldest first.
@@ -246,14 +264,14 @@ impl Topology {
     }
 
     pub(crate) fn stored_policies(&self) -> impl Iterator<Item = &TopologyPolicy> {
-        let compiled = self.vhosts.values().flat_map(|host| host.policies.values());
+        let compiled = self.vhosts.values().flat_map(|host| host.policies.iter());
         compiled.map(|compiled| &compiled.policy)
     }
 
     /// A virtual host's policies as they were given, by name.
     pub fn policies(&self, vhost: &str) -> Vec<TopologyPolicy> {
-        let policies = self.vhosts.get(vhost).map(|host| &host.policies);
-        values_after(policies, None)
+        let host = self.vhosts.get(vhost).into_iter();
+        host.flat_map(|host| host.policies.iter())
             .map(|compiled| compiled.policy.clone().into_given_form())
             .collect()
     }
@@ -274,25 +292,15 @@ impl VirtualHost {
 
     fn bindings_to(&self, target: &BindingTarget) -> impl Iterator<Item = &Arc<StoredBinding>> {
         let from = self.bindings.range(StoredBinding::first_to(target)..);
-        from.take_while(move |binding| binding.target == *target)
-    }
-
-    /// The matching policy with the highest priority.
-    fn policy(&self, matches: impl Fn(&CompiledPolicy) -> bool) -> Option<&TopologyPolicy> {
-        // `max_by_key` returns the last of equals.
-        let matching = self
-            .policies
-            .values()
-            .rev()
-            .filter(|policy| matches(policy));
-        matching
-            .map(|compiled| &compiled.policy)
-            .max_by_key(|policy| policy.priority)
+        from.take_while(move |binding| *binding.target == *target)
     }
 
     fn alternate_of(&self, exchange: &ExchangeDefinition) -> Option<Arc<str>> {
         let name = &exchange.path.name;
-        exchange.alternate(self.policy(|policy| !name.is_empty() && policy.matches_exchange(name)))
+        exchange.alternate(
+            self.policies
+                .best(|policy| !name.is_empty() && policy.matches_exchange(name)),
+        )
     }
 }
 

@@ -493,6 +493,6 @@ pub(super) fn configure(
     Some(QueueOperation::Configure {
         revision: queue.revision,
         source,
-        settings: Box::new(queue.settings.clone()),
+        settings: Box::new((*queue.settings).clone()),
     })
 }

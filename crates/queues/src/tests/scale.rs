@@ -85,7 +85,7 @@ fn measure_memory() {
         }
     });
     println!("{} bytes per empty queue", bytes / 20_000);
-    assert!(bytes / 20_000 < 600);
+    assert!(bytes / 20_000 < 450);
 
     let bytes = growth(|| {
         for _ in 0..10_000 {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use queues::{DeadLetterPolicy, QueueNumber, QueueOverflow, QueueSettings};
+use queues::{DeadLetterPolicy, QueueNumber, QueueOverflow, QueueSettings, SharedQueueSettings};
 
 use super::arguments::{DEFAULTS, QueueType, policy_key};
 use crate::{
@@ -31,7 +31,7 @@ impl QueueDefinition {
             revision: 1,
             declared,
             storage,
-            settings: QueueSettings::default(),
+            settings: SharedQueueSettings::default(),
             lease: LEASE_DEFAULT,
             dead_letter_target: None,
             policy: None,
@@ -48,16 +48,16 @@ impl QueueDefinition {
         let name = format!("amq.delayed.{}", exchange.name);
         let declared = QueueDeclaration::plain(QueuePath::new(exchange.vhost.clone(), name));
         Self {
-            settings: QueueSettings {
+            settings: SharedQueueSettings::from(QueueSettings {
                 message_ttl: Some(Duration::ZERO),
                 dead_letters: DeadLetterPolicy::Forward,
                 ..QueueSettings::default()
-            },
+            }),
             dead_letter_target: Some(DeadLetterTarget::Exchange {
                 name: exchange.name.clone(),
                 routing_key: None,
             }),
-            delays_for: Some(exchange.clone()),
+            delays_for: Some(Box::new(exchange.clone())),
             ..Self::new(number, declared, storage)
         }
     }
@@ -78,7 +78,7 @@ impl QueueDefinition {
             _ => DeadLetterPolicy::Discard,
         };
         let (backoff, backoff_max) = values.backoff();
-        self.settings = QueueSettings {
+        self.settings = SharedQueueSettings::from(QueueSettings {
             failures_max: values.failures_max(kind),
             backoff,
             backoff_max,
@@ -91,7 +91,7 @@ impl QueueDefinition {
                 QueueStorage::List { .. } => values.list_settings(kind),
                 _ => QueueSettings::default(),
             }
-        };
+        });
     }
 }
 

@@ -79,7 +79,11 @@ fn queues_from<'a>(
 
 fn targets_of(exchange: &StoredExchange, key: Option<&str>) -> Vec<BindingTarget> {
     let (bindings, no_headers) = (&exchange.bindings, FieldTable::default());
-    let bound_with = |key| bindings.with_key(key).map(|it| it.target.clone());
+    let bound_with = |key| {
+        bindings
+            .with_key(key)
+            .map(|it| BindingTarget::clone(&it.target))
+    };
     let (mut targets, is_certain): (Vec<_>, _) = match (exchange.routing_kind, key) {
         (ExchangeKind::Direct, Some(key)) => (bound_with(key).collect(), true),
         (ExchangeKind::Topic, Some(key)) => {
@@ -88,7 +92,10 @@ fn targets_of(exchange: &StoredExchange, key: Option<&str>) -> Vec<BindingTarget
             (patterns.into_iter().flat_map(bound_with).collect(), true)
         }
         (kind, _) => (
-            bindings.iter().map(|it| it.target.clone()).collect(),
+            bindings
+                .iter()
+                .map(|it| BindingTarget::clone(&it.target))
+                .collect(),
             kind == ExchangeKind::Fanout,
         ),
     };

@@ -1,6 +1,7 @@
 //! Performs plans, keeping the indexes and totals in step.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::sync::Arc;
 
 use queues::QueueNumber;
@@ -8,6 +9,7 @@ use queues::QueueNumber;
 use super::plan::TopologyPlan;
 use super::{StoredExchange, Topology, VirtualHost};
 use crate::binding::{BindingIndex, StoredBinding};
+use crate::policy::CompiledPolicy;
 use crate::{BindingTarget, ExchangeDefinition, QueueDefinition};
 
 impl Topology {
@@ -49,16 +51,14 @@ impl Topology {
             }
             TopologyPlan::PutPolicy(policy) => {
                 let vhost = policy.policy.vhost.clone();
-                if let Some(host) = self.vhosts.get_mut(&vhost) {
-                    host.policies.insert(policy.policy.name.clone(), policy);
-                }
-                self.apply_policies(&vhost);
+                let host = self.vhosts.get_mut(&vhost);
+                let replaced = host.and_then(|host| host.policies.insert(policy.clone()));
+                self.apply_policies(&vhost, &[Some(policy), replaced]);
             }
             TopologyPlan::RemovePolicy(vhost, name) => {
-                if let Some(host) = self.vhosts.get_mut(&vhost) {
-                    host.policies.remove(&name);
-                }
-                self.apply_policies(&vhost);
+                let host = self.vhosts.get_mut(&vhost);
+                let removed = host.and_then(|host| host.policies.remove(&name));
+                self.apply_policies(&vhost, &[removed]);
             }
             TopologyPlan::PutShareConfigs { group, configs } => {
                 let queues = self.share_queues(&group);
@@ -105,8 +105,9 @@ impl Topology {
                 .or_default()
                 .insert(number);
         }
-        if queue.topic().is_some() {
+        if let Some((_, topic)) = queue.topic() {
             self.on_topics.insert(number);
+            self.topic_readers.add(topic);
         }
         self.put_definition(queue);
     }
@@ -153,7 +154,10 @@ impl Topology {
             queue.declared.share_group.as_ref(),
             number,
         );
-        self.on_topics.remove(&number);
+        if let Some((_, topic)) = queue.topic() {
+            self.on_topics.remove(&number);
+            self.topic_readers.remove(topic);
+        }
         if queue.delays_for.is_some() {
             return;
         }
@@ -204,7 +208,7 @@ impl Topology {
 
     pub(super) fn add_binding(&mut self, vhost: &str, binding: StoredBinding) {
         if let Some(host) = self.vhosts.get_mut(vhost)
-            && let Some(source) = host.exchanges.get_mut(&binding.source)
+            && let Some(source) = host.exchanges.get_mut(&binding.source.name)
         {
             self.totals.bindings += 1;
             self.totals.bytes += binding.stored_bytes();
@@ -218,10 +222,10 @@ impl Topology {
         let binding = host.bindings.take(binding)?;
         self.totals.bindings -= 1;
         self.totals.bytes -= binding.stored_bytes();
-        let source = host.exchanges.get_mut(&binding.source)?;
+        let source = host.exchanges.get_mut(&binding.source.name)?;
         source.bindings.remove(&binding);
         (source.definition.is_auto_delete && source.bindings.is_empty())
-            .then(|| binding.source.clone())
+            .then(|| binding.source.name.clone())
     }
 
     /// Returns the auto-delete exchanges that have lost their last binding.
@@ -237,18 +241,27 @@ impl Topology {
             .collect()
     }
 
-    fn apply_policies(&mut self, vhost: &str) {
-        self.reconfigure(self.queues(vhost, None).cloned().collect());
+    /// Derives the settings of the queues and exchanges that the `changed` policies match. The first change derives those
+    /// of all, as earlier versions do at each change, so that replicas give the same revisions.
+    fn apply_policies(&mut self, vhost: &str, changed: &[Option<Arc<CompiledPolicy>>]) {
         let Some(host) = self.vhosts.get_mut(vhost) else {
             return;
         };
-        let exchanges = host.exchanges.values();
+        let is_first = !mem::replace(&mut host.policies.have_been_applied, true);
+        let is_affected =
+            |name: &str| is_first || changed.iter().flatten().any(|it| it.pattern.matches(name));
+        let exchanges = host.exchanges.iter().filter(|(name, _)| is_affected(name));
         let alternates: Vec<_> = exchanges
-            .map(|exchange| host.alternate_of(&exchange.definition))
+            .map(|(name, exchange)| (name.clone(), host.alternate_of(&exchange.definition)))
             .collect();
-        for (exchange, alternate) in host.exchanges.values_mut().zip(alternates) {
-            exchange.alternate = alternate;
+        for (name, alternate) in alternates {
+            if let Some(exchange) = host.exchanges.get_mut(&name) {
+                exchange.alternate = alternate;
+            }
         }
+        let queues = host.queues.iter().filter(|(name, _)| is_affected(name));
+        let queues = queues.map(|(_, queue)| queue.clone()).collect();
+        self.reconfigure(queues);
     }
 
     /// Gives a new revision to those of `queues` whose settings have changed.
@@ -271,7 +284,7 @@ impl Topology {
         let (path, kind) = (queue.path(), queue.queue_type());
         let host = self.vhosts.get(&path.vhost);
         let policy = host.and_then(|host| {
-            host.policy(|policy| {
+            host.policies.best(|policy| {
                 policy.matches_queue(&path.name, kind)
                     && !(queue.topic().is_some() && policy.policy.is_kept_from_topics())
             })

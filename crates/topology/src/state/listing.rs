@@ -37,7 +37,7 @@ impl Topology {
         };
         let later = host.bindings.range(StoredBinding::first_at(&first)..);
         host.step(
-            later.take_while(|binding| binding.target == first.target),
+            later.take_while(|binding| *binding.target == first.target),
             start,
             count,
         )

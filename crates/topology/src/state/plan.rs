@@ -8,7 +8,7 @@ use model::group::GROUP_NAME_BYTES_MAX;
 use queues::QueueNumber;
 
 use super::{Topology, VirtualHost};
-use crate::binding::StoredBinding;
+use crate::binding::{BindingSource, StoredBinding};
 use crate::exchange::{RESERVED_PREFIX, check_not_default};
 use crate::limits::{self, check_argument_bytes, check_name, check_name_within, check_short};
 use crate::policy::CompiledPolicy;
@@ -35,7 +35,7 @@ pub(super) enum TopologyPlan {
     RemoveExchange(ExchangePath),
     AddBinding(Arc<str>, StoredBinding),
     RemoveBinding(Arc<str>, StoredBinding),
-    PutPolicy(CompiledPolicy),
+    PutPolicy(Arc<CompiledPolicy>),
     RemovePolicy(Arc<str>, Arc<str>),
     PutShareConfigs {
         group: Arc<str>,
@@ -79,6 +79,23 @@ impl Topology {
         Ok(None)
     }
 
+    /// Refuses a policy whose pattern would exceed the memory for all patterns. Only a proposer asks: replicas apply what
+    /// earlier versions have accepted.
+    pub fn admit_pattern(&self, change: &TopologyChange) -> Result<(), TopologyError> {
+        let TopologyChange::SetPolicy(policy) = change else {
+            return Ok(());
+        };
+        let replaced = self.vhost(&policy.vhost)?.policies.get(&policy.name);
+        let freed = replaced.map_or(0, |it| it.pattern.memory());
+        let added = CompiledPolicy::new(policy.clone())?.pattern.memory();
+        if added <= freed {
+            return Ok(());
+        }
+        let all = self.vhosts.values().flat_map(|host| host.policies.iter());
+        let used: usize = all.map(|it| it.pattern.memory()).sum();
+        limits::PATTERN_BYTES.admit(used - freed + added)
+    }
+
     pub(super) fn plan(&self, change: &TopologyChange) -> PlanResult {
         match change {
             TopologyChange::CreateVhost(name) => self.plan_vhost(name),
@@ -118,7 +135,7 @@ impl Topology {
             }
             TopologyChange::SetPolicy(policy) => self.plan_policy(policy),
             TopologyChange::DeletePolicy { vhost, name } => {
-                if !self.vhost(vhost)?.policies.contains_key(name) {
+                if self.vhost(vhost)?.policies.get(name).is_none() {
                     return NOTHING;
                 }
                 Ok(TopologyPlan::RemovePolicy(vhost.clone(), name.clone()))
@@ -242,11 +259,16 @@ impl Topology {
             Some(current) if current.policy == *policy => return NOTHING,
             Some(_) => {}
             None => {
-                let count: usize = self.vhosts.values().map(|host| host.policies.len()).sum();
+                let count: usize = self
+                    .vhosts
+                    .values()
+                    .map(|host| host.policies.iter().len())
+                    .sum();
                 limits::POLICIES.admit(count + 1)?;
             }
         }
-        CompiledPolicy::new(policy.clone()).map(TopologyPlan::PutPolicy)
+        let compiled = CompiledPolicy::new(policy.clone())?;
+        Ok(TopologyPlan::PutPolicy(Arc::new(compiled)))
     }
 
     fn plan_share_configs(
@@ -292,9 +314,24 @@ impl VirtualHost {
         check_short("binding key", binding.key.as_bytes())?;
         check_argument_bytes(&binding.arguments)?;
         let mut stored = StoredBinding::new(binding, source.routing_kind)?;
-        stored.source = source.definition.path.name.clone();
-        stored.target = target;
-        Ok((!self.bindings.contains(&stored)).then_some(stored))
+        stored.source = match source.bindings.iter().next() {
+            Some(sibling) => sibling.source.clone(),
+            None => BindingSource::named(&source.definition.path.name),
+        };
+        // If the target has bindings, one of them is adjacent to the new one.
+        let next = self.bindings.range::<StoredBinding, _>(&stored..).next();
+        if next.is_some_and(|next| **next == stored) {
+            return Ok(None);
+        }
+        let previous = || {
+            self.bindings
+                .range::<StoredBinding, _>(..&stored)
+                .next_back()
+        };
+        let has_target = |other: &&Arc<StoredBinding>| other.target == stored.target;
+        let sibling = (next.filter(has_target)).or_else(|| previous().filter(has_target));
+        stored.target = sibling.map_or_else(|| Arc::new(target), |it| it.target.clone());
+        Ok(Some(stored))
     }
 }
 

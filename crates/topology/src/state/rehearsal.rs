@@ -28,7 +28,8 @@ impl TopologyRehearsal {
         match real.answer_without_change(&change) {
             Some(Ok(_)) => return Ok(false),
             Some(Err(error)) if !is_absence(&error) => return Err(error),
-            Some(Err(_)) | None => {}
+            Some(Err(_)) => {}
+            None => real.admit_pattern(&change)?,
         }
         match &change {
             TopologyChange::SetPolicy(policy) => self.copy_vhost(real, &policy.vhost)?,

@@ -47,7 +47,7 @@ impl Topology {
                 let item = TopologyItem::VhostSettings(host.name.clone(), host.settings.clone());
                 out = put(out, &item);
             }
-            for compiled in host.policies.values() {
+            for compiled in host.policies.iter() {
                 out = put(out, &TopologyItem::Policy(compiled.policy.clone()));
             }
             for exchange in host.exchanges.values() {
@@ -104,8 +104,7 @@ impl Topology {
                 let host = self.vhosts.get_mut(&policy.vhost);
                 let host = host.ok_or_else(|| TopologyError::no_vhost(&policy.vhost))?;
                 require(host.exchanges.is_empty(), "a policy follows an exchange")?;
-                host.policies
-                    .insert(policy.name.clone(), CompiledPolicy::new(policy)?);
+                host.policies.insert(Arc::new(CompiledPolicy::new(policy)?));
             }
             TopologyItem::Exchange(exchange) => {
                 let exchanges = &self.vhost(&exchange.path.vhost)?.exchanges;

@@ -174,10 +174,10 @@ fn arguments_become_settings() {
         is_auto_delete: false,
         unused_after: Some(millis(4)),
     };
-    assert_eq!((&defined.settings, defined.lease), (&settings, millis(8)));
+    assert_eq!((&*defined.settings, defined.lease), (&settings, millis(8)));
     let plain = Topology::default().add_queue("q", &[]);
     assert_eq!(
-        (&plain.settings, plain.lease),
+        (&*plain.settings, plain.lease),
         (&QueueSettings::default(), millis(30_000))
     );
 }

@@ -115,3 +115,28 @@ fn the_work_of_routing_a_message_is_limited() {
     let cheap = message("amq.headers", "", &[("a4999", 1.into())]);
     assert_eq!(topology.reached(&cheap), "q");
 }
+
+#[test]
+fn a_proposer_limits_the_memory_of_all_patterns() {
+    let set = |name: usize, pattern| {
+        SetPolicy(policy(&name.to_string(), pattern, &[("expires", 1.into())]))
+    };
+    let mut topology = Topology::default();
+    topology.admit_pattern(&set(0, "x{3000}")).unwrap();
+    (0..240).for_each(|name| topology.change(set(name, "x{3000}")));
+    let refusal = topology.admit_pattern(&set(999, "x{3000}")).unwrap_err();
+    assert_eq!(refusal.kind, OverLimit);
+    topology.admit_pattern(&set(0, "x")).unwrap();
+}
+
+#[test]
+fn a_proposer_limits_the_partitions_of_all_windows() {
+    let mut topology = Topology::default();
+    let [first, _] =
+        ["a", "b"].map(|name| topology.add_queue(name, &[("x-strandline-topic", "t".into())]));
+    let (_, topic) = first.topic().unwrap();
+    let admit = |topology: &Topology| topology.topic_readers().admit(topic, &|_| 250_000);
+    assert_eq!(admit(&topology).unwrap_err().kind, OverLimit);
+    topology.change(DeleteQueues(vec![first.number]));
+    admit(&topology).unwrap();
+}

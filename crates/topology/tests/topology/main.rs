@@ -10,6 +10,8 @@ mod fixture;
 mod formats;
 mod hashing;
 mod limits;
+#[cfg(target_os = "linux")]
+mod memory;
 mod policies;
 mod records;
 mod routing;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use queues::{DeadLetterPolicy, QueueSettings};
+use rand::Rng;
 use topology::TopologyChange::{DeletePolicy, SetPolicy};
 use topology::*;
 
@@ -41,7 +42,7 @@ fn the_lower_limit_applies_and_other_arguments_override_the_policy() {
         dead_letters: DeadLetterPolicy::Forward,
         ..QueueSettings::default()
     };
-    assert_eq!(defined.settings, settings);
+    assert_eq!(*defined.settings, settings);
     let target = DeadLetterTarget::Exchange {
         name: "mine".into(),
         routing_key: Some("k".into()),
@@ -196,5 +197,33 @@ fn a_policy_that_is_kept_from_topics_matches_every_list_and_no_window() {
         );
         assert_eq!(topology.policies("/"), std::slice::from_ref(&given));
         assert_eq!(topology.untyped_policies().count(), 0);
+    }
+}
+
+/// A restored topology derives the settings of all queues and exchanges at its first change, as earlier versions always do.
+#[test]
+fn visiting_only_the_matching_queues_gives_the_same_revisions() {
+    let mut random = seeded();
+    let mut topology = with_queues(&["a", "ab", "b"]);
+    topology.add_queue("ac", &[("x-queue-type", "quorum".into())]);
+    topology.add_exchange("ax", ExchangeKind::Fanout, &[]);
+    for _ in 0..100 {
+        let name = random.random_range(0..4).to_string();
+        let pattern = ["^a", "b", "x|c", "^(?!a)", ""][random.random_range(0..5)];
+        let definition = match random.random_range(0..3) {
+            0 => ("alternate-exchange", name.as_str().into()),
+            1 => ("delivery-limit", 1.into()),
+            _ => ("max-length", random.random_range(1..3_i64).into()),
+        };
+        let change = match random.random_range(0..4) {
+            0 => delete(&name),
+            priority => SetPolicy(TopologyPolicy {
+                priority,
+                ..policy(&name, pattern, &[definition])
+            }),
+        };
+        let mut restored = Topology::decode(&topology.encode()).unwrap();
+        assert_eq!(topology.apply(&change), restored.apply(&change));
+        assert_eq!(topology, restored);
     }
 }
