@@ -73,7 +73,7 @@ fn an_import_keeps_ids_references_deletions_and_levels() {
         new.feed("schema add next - --type avro --json", "\"int\"")
             .ok()
             .json()["id"],
-        4
+        2_000_000
     );
     let page = Login::default().header("origin", "https://example.com");
     assert_eq!(
@@ -293,11 +293,16 @@ fn the_catalog_takes_more_replicas() {
     });
 }
 
-/// Posts a version of the subject `s`, and returns the whole response.
+/// Posts a version of the subject `s`.
 fn register(broker: &Broker, body: &str) -> String {
+    post(broker, "/subjects/s/versions", body)
+}
+
+/// Returns the whole response.
+pub(crate) fn post(broker: &Broker, path: &str, body: &str) -> String {
     let mut socket = TcpStream::connect(broker.registry()).unwrap();
     socket.set_read_timeout(Some(TIMEOUT)).unwrap();
-    let head = "POST /subjects/s/versions HTTP/1.1\r\nHost: localhost\r\nConnection: close";
+    let head = format!("POST {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close");
     let length = body.len();
     write!(socket, "{head}\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
     std::io::read_to_string(socket).unwrap()

@@ -290,7 +290,7 @@ fn validation(setup: &Setup, scratch: &Scratch) -> Result<Vec<Figure>> {
     };
     let request = v1::AddSchemaRequest {
         schema: Some(schema),
-        dry_run: false,
+        ..Default::default()
     };
     connected(broker.address(), async |channel| {
         Ok(SchemaClient::new(channel).add_schema(request).await?)

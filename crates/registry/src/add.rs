@@ -2,7 +2,11 @@
 //!
 //! The same format, normalized text, references, metadata and rules have one id in all subjects.
 
-use std::collections::BTreeSet;
+mod derived;
+mod import;
+mod inlined;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use boxed::boxed;
@@ -18,7 +22,7 @@ use workers::WorkerError;
 use crate::error::RegistryFault::{Incompatible, InvalidSubject, NotPermitted, OtherId, TooLarge};
 use crate::error::{RegistryResult, invalid_schema};
 use crate::lookup::{FoundVersion, REFERENCES_MAX, too_many_references};
-use crate::records::{StoredSchema, SubjectVersion};
+use crate::records::{StoredSchema, SubjectVersion, VersionReference};
 use crate::settings::{CompatibilityLevel, SubjectMode};
 use crate::{CatalogChange, CatalogState, SchemaRegistry, of_worker, rights};
 
@@ -42,8 +46,12 @@ pub(crate) struct SchemaDraft {
     /// Whether an import needs no mode.
     pub(crate) is_forced: bool,
     pub(crate) is_dry_run: bool,
+    /// Set if it is imported from a registry that is still in use, which keeps the ids below this one.
+    pub(crate) first_own_id: Option<u32>,
     /// The subject that a transform takes it from.
     pub(crate) origin: Option<String>,
+    /// If a transform has derived it, the order of the schemas that follow from the source's versions, by content.
+    pub(crate) derived_order: BTreeMap<Uuid, u32>,
 }
 
 impl SchemaRegistry {
@@ -85,6 +93,11 @@ impl SchemaRegistry {
         }
         check_subject(subject)?;
         self.complete(caller, subject, &mut draft).await?;
+        self.restore_references(caller, subject, &mut draft, false)
+            .await?;
+        if let Some(id) = draft.first_own_id.filter(|_| !draft.is_dry_run) {
+            self.leave_ids_below(caller, id).await?;
+        }
         self.commit(caller, subject, &draft).await
     }
 
@@ -120,7 +133,7 @@ impl SchemaRegistry {
         let normalized = match self.inspectors.inspect(&tenant, source).await {
             Ok(forms) => {
                 schema.text = match normalizes {
-                    true => forms.normalized.as_str().into(),
+                    true => forms.printed.as_deref().unwrap_or(&forms.normalized).into(),
                     false => forms.text.into(),
                 };
                 schema.serialized = forms.serialized;
@@ -135,9 +148,7 @@ impl SchemaRegistry {
             Err(WorkerError::Invalid(reason)) => return Err(invalid_schema(reason)),
             Err(error) => return Err(of_worker(error, Reason::InvalidSchema)),
         };
-        let mut references = schema.references.clone();
-        references.sort_unstable();
-        schema.content = digest_of(&json!([schema.kind, normalized, references]));
+        schema.content = content_of(schema.kind, &normalized, &schema.references);
         Ok(())
     }
 
@@ -179,7 +190,7 @@ impl SchemaRegistry {
             }
             let (later, earlier): (Vec<_>, Vec<_>) = {
                 let state = self.catalog.state();
-                let own = draft.id.and_then(|id| draft.number_in_origin(&state, id));
+                let own = draft.own_number_in_origin(&state);
                 let is_later = |old: &FoundVersion| {
                     own.is_some() && draft.number_in_origin(&state, old.id) > own
                 };
@@ -213,7 +224,7 @@ impl SchemaDraft {
         subject: &str,
         with_deleted: bool,
     ) -> Option<FoundVersion> {
-        let own = &self.schema;
+        let (own, number) = (&self.schema, self.number_in(state, subject));
         let ids = state.with_digest(own.content).map(|(id, _)| id);
         let versions = ids.flat_map(|id| state.versions_with(subject, id));
         let same = versions.filter(|known| {
@@ -226,7 +237,7 @@ impl SchemaDraft {
                 && extras
                     .iter()
                     .all(|(own, known)| own.is_none() || own == known)
-                && self.number.is_none_or(|number| number == known.number)
+                && number.is_none_or(|number| number == known.number)
                 && self.id.is_none_or(|id| id == known.id)
         });
         same.max_by_key(|it| it.number)
@@ -236,8 +247,17 @@ impl SchemaDraft {
         self.id.is_some() && self.origin.is_none()
     }
 
+    fn own_number_in_origin(&self, state: &CatalogState) -> Option<u32> {
+        let derived = self.derived_order.get(&self.schema.content).copied();
+        derived.or_else(|| self.number_in_origin(state, self.id?))
+    }
+
     fn number_in_origin(&self, state: &CatalogState, id: u32) -> Option<u32> {
-        let versions = state.versions_with(self.origin.as_deref()?, id);
+        let Some(origin) = &self.origin else {
+            let content = state.schema(id).ok()?.content;
+            return self.derived_order.get(&content).copied();
+        };
+        let versions = state.versions_with(origin, id);
         versions.map(|it| it.number).max()
     }
 
@@ -247,7 +267,7 @@ impl SchemaDraft {
         }
         let versions = state.binding_versions(subject);
         let number_of = |id| self.number_in_origin(state, id);
-        let own = match (&versions[..], self.id.and_then(number_of)) {
+        let own = match (&versions[..], self.own_number_in_origin(state)) {
             ([latest], Some(own)) if number_of(latest.id).is_some() => own,
             _ => return versions,
         };
@@ -292,7 +312,10 @@ impl SchemaDraft {
         let next = versions
             .and_then(|it| it.last_key_value())
             .map_or(1, |(last, _)| last + 1);
-        let (number, is_deleted) = (self.number.unwrap_or(next), self.is_deleted);
+        let (number, is_deleted) = (
+            self.number_in(state, subject).unwrap_or(next),
+            self.is_deleted,
+        );
         if id.max(number) > NUMBER_MAX {
             return Err(NotPermitted.said(format!("ids and versions end at {NUMBER_MAX}")));
         } else if let Some(other) = versions
@@ -482,6 +505,17 @@ fn check_size(schema: &StoredSchema) -> RegistryResult<()> {
     } else {
         Ok(())
     }
+}
+
+/// The digest by which a schema is recognised in any spelling.
+pub(crate) fn content_of(
+    kind: SchemaKind,
+    normalized: &str,
+    references: &[VersionReference],
+) -> Uuid {
+    let mut references = references.to_vec();
+    references.sort_unstable();
+    digest_of(&json!([kind, normalized, references]))
 }
 
 fn digest_of(value: &Value) -> Uuid {

@@ -18,10 +18,12 @@ use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::error::RegistryResult;
-use crate::{CatalogChange, CatalogState};
+use crate::{CatalogChange, CatalogState, issued_ids};
 
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(8);
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(20);
+/// The catalog may have a quorum while the metadata has none, and must go on.
+const NOTE_TIME_MAX: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const READ_BYTES: u64 = 1 << 20;
 /// Tombstones stay for a day. A broker that has read nothing for this long reads everything again.
@@ -46,6 +48,8 @@ pub struct Catalog {
     reader: Mutex<CatalogReader>,
     /// Spares this broker's writers from racing each other.
     writer: Mutex<()>,
+    /// Held while the issued ids are noted, so that no lower number overtakes a higher one.
+    noter: Mutex<()>,
 }
 
 #[derive(Default)]
@@ -70,6 +74,7 @@ impl Catalog {
             reads: AtomicU64::new(0),
             reader: Mutex::default(),
             writer: Mutex::default(),
+            noter: Mutex::default(),
         }
     }
 
@@ -132,14 +137,14 @@ impl Catalog {
                 "too many changes of schemas or transforms are in progress; try again",
             )
         };
-        let _turn = timeout_at(deadline, self.writer.lock())
+        let turn = timeout_at(deadline, self.writer.lock())
             .await
             .map_err(|_| busy())?;
         while Instant::now() < deadline {
             self.catch_up().await?;
-            let (changes, offset) = {
+            let (changes, offset, next_id) = {
                 let state = self.state();
-                (plan(&state)?, state.end)
+                (plan(&state)?, state.end, state.next_id)
             };
             if changes.is_empty() {
                 return Ok(());
@@ -149,10 +154,10 @@ impl Catalog {
                 .ensure_service_topic(ServiceTopic::Catalog)
                 .await;
             created.map_err(|error| grpc_api::failure::change(&error))?;
-            if offset == Offset::ZERO
-                && let Some(id) = self.first_id()
-            {
-                self.append(&[CatalogChange::NextId(id)], offset, deadline)
+            let first_id = self.first_id().filter(|_| offset == Offset::ZERO);
+            let unused = issued_ids::noted_end(&self.broker).max(first_id.unwrap_or(0));
+            if unused > next_id {
+                self.append(&[CatalogChange::NextId(unused)], offset, deadline)
                     .await?;
                 continue;
             }
@@ -168,6 +173,13 @@ impl Catalog {
                 caller.audit(description);
                 // The change stands in any case, and the copy gets it later.
                 let _ = self.catch_up().await;
+                drop(turn);
+                if changes
+                    .iter()
+                    .any(|it| matches!(it, CatalogChange::NextId(_)))
+                {
+                    self.note_issued_ids().await;
+                }
                 return Ok(());
             }
         }
@@ -180,6 +192,16 @@ impl Catalog {
         let replaced = self.broker.state(|state| state.replaced_disk_count());
         let range = 1 + replaced.checked_sub(1)? % (ID_RANGES - 1);
         Some(range as u32 * IDS_PER_RANGE)
+    }
+
+    /// Concurrent calls share a change of the metadata.
+    async fn note_issued_ids(&self) {
+        let noting = async {
+            let _turn = self.noter.lock().await;
+            let end = self.state().next_id;
+            issued_ids::note_end(&self.broker, end).await;
+        };
+        let _ = timeout(NOTE_TIME_MAX, noting).await;
     }
 
     /// False if another writer has taken the offset.
@@ -261,8 +283,11 @@ impl Catalog {
             self.is_current
                 .send_if_modified(|it| std::mem::replace(it, was_readable) != was_readable);
             let end = self.state().end;
-            if self.broker.wait_for_log(&self.log, end).await.is_err() {
-                sleep(RETRY_PAUSE).await;
+            match self.broker.wait_for_log(&self.log, end).await {
+                Ok(true) => {}
+                // The broker that has issued the last ids may be older, or may have failed to note them.
+                Ok(false) => self.note_issued_ids().await,
+                Err(_) => sleep(RETRY_PAUSE).await,
             }
         }
     }

@@ -127,8 +127,10 @@ fn plan(
             .filter(|id| is_permanent && !stays(id))
             .map(|id| CatalogChange::Schema(id, None)),
     );
-    if state.settings.contains_key(subject)
-        && state.versions(subject, is_permanent).count() == versions.len()
+    // As in Confluent's registry, the level and the mode stay until the last version is deleted permanently.
+    if is_permanent
+        && state.settings.contains_key(subject)
+        && state.versions(subject, true).count() == versions.len()
     {
         changes.push(CatalogChange::Settings(subject.to_owned(), None));
     }

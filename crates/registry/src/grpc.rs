@@ -132,6 +132,7 @@ impl SchemaService {
             is_deleted: given.is_deleted && given.id > 0,
             is_forced: true,
             is_dry_run: request.dry_run,
+            first_own_id: positive(request.first_own_id).filter(|_| given.id > 0),
             ..SchemaDraft::default()
         };
         let (found, is_new) = self

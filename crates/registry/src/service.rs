@@ -6,6 +6,7 @@ use broker::{Broker, StartingBroker};
 use workers::{WorkerPool, WorkerSettings};
 
 use crate::Catalog;
+use crate::outlines::SchemaOutlines;
 
 /// The schema registry as one broker serves it.
 pub struct SchemaRegistry {
@@ -18,6 +19,7 @@ pub struct SchemaRegistry {
     pub inspectors: WorkerPool,
     /// Apart from those, so that no program or new schema delays a producer.
     pub(crate) validators: WorkerPool,
+    pub(crate) outlines: SchemaOutlines,
 }
 
 impl SchemaRegistry {
@@ -42,6 +44,7 @@ impl SchemaRegistry {
             inspectors: WorkerPool::new(single.clone(), 0),
             validators: WorkerPool::new(single, 0),
             workers: WorkerPool::new(workers, 10),
+            outlines: SchemaOutlines::default(),
         });
         starting.set_validator(Arc::<Self>::downgrade(&registry));
         let running = registry.clone();

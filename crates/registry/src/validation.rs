@@ -1,9 +1,13 @@
 //! Checks the batches of topics with `schema.validation.key` or `.value`. Ids are checked here, payloads in a worker.
+//!
+//! A topic that has the subject `TOPIC-value` takes only its schemas. Any other takes a schema that is registered under the
+//! name of its record, as `NAME` or `TOPIC-NAME`. The same holds for keys. These are the three strategies of serializers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker::{BatchValidator, ProduceBatchError};
-use formats::framing::{FramedBytes, RecordPart};
+use formats::framing::{FramedBytes, RecordPart, SchemaTag};
 use futures_util::future::BoxFuture;
 use metadata::Topic;
 use metadata::config::SchemaValidation;
@@ -20,6 +24,13 @@ struct UnfitRecord {
     reason: String,
     /// Whether a schema that another broker has just registered would mend it.
     is_unknown: bool,
+}
+
+/// The first record that names a schema in a topic without a subject of its own.
+struct NamedRecord {
+    part: RecordPart,
+    index: usize,
+    tag: SchemaTag,
 }
 
 impl BatchValidator for SchemaRegistry {
@@ -68,15 +79,33 @@ impl BatchValidator for SchemaRegistry {
 }
 
 impl SchemaRegistry {
-    /// Decompresses on a blocking thread, a few batches at a time.
     async fn find_unfit(
         &self,
         topic: &TopicName,
         batch: &Batch,
         parts: ValidatedParts,
     ) -> Result<Option<UnfitRecord>, ProduceBatchError> {
+        let named = match self.scan(topic, batch, parts).await? {
+            Ok(named) => named,
+            Err(unfit) => return Ok(Some(unfit)),
+        };
+        for record in named {
+            if !self.is_under_its_name(topic, record.tag).await? {
+                return Ok(Some(record.unregistered(topic)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Decompresses on a blocking thread, a few batches at a time.
+    async fn scan(
+        &self,
+        topic: &TopicName,
+        batch: &Batch,
+        parts: ValidatedParts,
+    ) -> Result<Result<Vec<NamedRecord>, UnfitRecord>, ProduceBatchError> {
         if batch.header().codec() == Ok(Codec::None) {
-            return Ok(first_unfit(&self.catalog, topic, batch, parts));
+            return Ok(check_ids(&self.catalog, topic, batch, parts));
         }
         let permit = self
             .broker
@@ -87,31 +116,51 @@ impl SchemaRegistry {
         let (catalog, topic, batch) = (self.catalog.clone(), topic.clone(), batch.clone());
         let search = blocking(move || {
             let _permit = permit;
-            first_unfit(&catalog, &topic, &batch, parts)
+            check_ids(&catalog, &topic, &batch, parts)
         });
         search
             .await
             .map_err(|_| not_validated("the broker is shutting down"))
     }
+
+    async fn is_under_its_name(
+        &self,
+        topic: &TopicName,
+        tag: SchemaTag,
+    ) -> Result<bool, ProduceBatchError> {
+        let ids = self.catalog.state().ids_of(tag);
+        for id in ids {
+            let names = self.record_names(topic.as_str(), id).await;
+            let names = names.map_err(|error| not_validated(error.message))?;
+            let state = self.catalog.state();
+            let is_subject = |name: &String| {
+                state.has_schema(name, id) || state.has_schema(&format!("{topic}-{name}"), id)
+            };
+            if names.iter().any(is_subject) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
 }
 
-fn first_unfit(
+/// Returns the records whose schemas' names are still to be checked.
+fn check_ids(
     catalog: &Catalog,
     topic: &TopicName,
     batch: &Batch,
     parts: ValidatedParts,
-) -> Option<UnfitRecord> {
-    let Some(batch) = KeyedBatch::of(batch) else {
-        return Some(UnfitRecord {
-            reason: "its records cannot be read".to_owned(),
-            is_unknown: false,
-        });
-    };
+) -> Result<Vec<NamedRecord>, UnfitRecord> {
+    let batch = KeyedBatch::of(batch).ok_or_else(|| UnfitRecord {
+        reason: "its records cannot be read".to_owned(),
+        is_unknown: false,
+    })?;
+    let mut named = Vec::new();
     for (part, _) in parts
         .into_iter()
         .filter(|(_, how)| *how != SchemaValidation::None)
     {
-        let (subject, mut passed) = (part.subject(topic.as_str()), None);
+        let (subject, mut last, mut passed) = (part.subject(topic.as_str()), None, BTreeSet::new());
         for (index, record) in batch.records().enumerate() {
             let Some(bytes) = part.of(record.key, record.value) else {
                 continue;
@@ -121,27 +170,48 @@ fn first_unfit(
                 let reason = format!(
                     "the {part} of record {index} names no schema; write it with a serializer of the registry, or `strand produce --schema`"
                 );
-                return Some(UnfitRecord {
+                return Err(UnfitRecord {
                     reason,
                     is_unknown: false,
                 });
             };
-            if passed.replace(tag) != Some(tag) {
-                let state = catalog.state();
-                let ids = state.ids_of(tag);
-                if !ids.iter().any(|id| state.has_schema(&subject, *id)) {
-                    let reason = format!(
-                        "the {part} of record {index} names the schema {tag}, which the subject `{subject}` does not have"
-                    );
-                    return Some(UnfitRecord {
-                        reason,
-                        is_unknown: true,
-                    });
-                }
+            if last.replace(tag) == Some(tag) || passed.contains(&tag) {
+                continue;
             }
+            let state = catalog.state();
+            let ids = state.ids_of(tag);
+            if ids.iter().any(|id| state.has_schema(&subject, *id)) {
+                continue;
+            }
+            let record = NamedRecord { part, index, tag };
+            // Also a subject that is deleted softly counts, so that a deletion opens the topic to no other schema.
+            if state.subjects.contains_key(&subject) {
+                return Err(record.refused(&format!("the subject `{subject}` does not have; while that exists, no other subject counts")));
+            } else if ids.is_empty() {
+                return Err(record.unregistered(topic));
+            }
+            passed.insert(tag);
+            named.push(record);
         }
     }
-    None
+    Ok(named)
+}
+
+impl NamedRecord {
+    fn unregistered(&self, topic: &TopicName) -> UnfitRecord {
+        let subject = self.part.subject(topic.as_str());
+        self.refused(&format!(
+            "the subject `{subject}` does not have, nor `NAME` or `{topic}-NAME` for the name of its record"
+        ))
+    }
+
+    fn refused(&self, clause: &str) -> UnfitRecord {
+        let Self { part, index, tag } = self;
+        UnfitRecord {
+            reason: format!("the {part} of record {index} names the schema {tag}, which {clause}"),
+            is_unknown: true,
+        }
+    }
 }
 
 fn not_validated(reason: impl ToString) -> ProduceBatchError {

@@ -107,7 +107,7 @@ fn registering(subject_of: fn(usize) -> String) -> Creation {
                 };
                 let request = AddSchemaRequest {
                     schema: Some(schema),
-                    dry_run: false,
+                    ..Default::default()
                 };
                 let added = registry.add_schema(request).await?.into_inner();
                 ensure!(added.is_new, "schema {number} was there already");

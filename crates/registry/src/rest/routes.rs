@@ -48,10 +48,10 @@ pub(super) async fn answer(
         ("DELETE", ["subjects", subject]) => json!(call.delete(subject, All).await?),
         ("GET", ["subjects", subject, "metadata"]) => call.latest_with_metadata(subject).await?,
         ("GET", ["subjects", subject, "versions"]) => return call.list_versions(subject).await,
-        ("POST", ["subjects", subject, "versions"]) => call.version_json(
-            subject,
-            &registry.add(caller, subject, call.draft()?).await?.0,
-        ),
+        ("POST", ["subjects", subject, "versions"]) => {
+            let (added, _) = registry.add(caller, subject, call.draft()?).await?;
+            call.formatted_version(subject, added).await?
+        }
         ("GET", ["subjects", subject, "versions", number, rest @ ..]) => {
             return call.get_version(subject, version(number)?, rest).await;
         }

@@ -6,15 +6,17 @@ use std::sync::Arc;
 use formats::SchemaKind;
 use formats::framing::SchemaTag;
 use model::access::Operation;
+use rpc::Reason;
 use serde_json::{Value, json};
+use workers::WorkerError;
 
 use super::call::RestCall;
 use super::routes::not_found;
 use crate::delete::DeletedVersions;
-use crate::error::{RegistryResult, no_schema, no_version};
+use crate::error::{RegistryResult, invalid_schema, no_schema, no_version};
 use crate::lookup::FoundVersion;
 use crate::records::StoredSchema;
-use crate::rights;
+use crate::{of_worker, rights};
 
 impl RestCall<'_> {
     pub(super) async fn list_subjects(&self) -> RegistryResult<String> {
@@ -71,8 +73,10 @@ impl RestCall<'_> {
             .find_version(&self.caller, subject, number, self.flag("deleted"))
             .await?;
         match rest {
-            [] => Ok(self.version_json(subject, &found).to_string()),
-            ["schema"] => Ok(self.text_of(&found.schema).to_owned()),
+            [] => Ok(self.formatted_version(subject, found).await?.to_string()),
+            ["schema"] => Ok(self
+                .text_of(&*self.formatted(found.schema).await?)
+                .to_owned()),
             ["referencedby"] => {
                 let catalog = &self.registry.catalog;
                 catalog.catch_up().await?;
@@ -89,6 +93,7 @@ impl RestCall<'_> {
             self.registry.catalog.catch_up().await?;
         }
         let (id, schema) = self.registry.find_schema(&self.caller, tag).await?;
+        let schema = self.formatted(schema).await?;
         let (state, shows) = (self.registry.catalog.state(), self.shows());
         let uses = state
             .uses_of(id)
@@ -130,8 +135,12 @@ impl RestCall<'_> {
         self.registry
             .complete(&self.caller, subject, &mut draft)
             .await?;
+        self.registry
+            .restore_references(&self.caller, subject, &mut draft, with_deleted)
+            .await?;
         let found = draft.find(&self.registry.catalog.state(), subject, with_deleted);
-        Ok(self.version_json(subject, &found.ok_or_else(no_schema)?))
+        self.formatted_version(subject, found.ok_or_else(no_schema)?)
+            .await
     }
 
     pub(super) async fn latest_with_metadata(&self, subject: &str) -> RegistryResult<Value> {
@@ -144,14 +153,14 @@ impl RestCall<'_> {
             .state()
             .versions(subject, self.flag("deleted"))
             .collect();
-        for version in versions.iter().rev() {
+        for version in versions.into_iter().rev() {
             let metadata = parsed(&version.schema.metadata);
             if self
                 .parameters("key")
                 .zip(self.parameters("value"))
                 .all(|(key, value)| metadata["properties"][&*key] == *value)
             {
-                return Ok(self.version_json(subject, version));
+                return self.formatted_version(subject, version).await;
             }
             tokio::task::yield_now().await;
         }
@@ -204,7 +213,35 @@ impl RestCall<'_> {
         Ok(answer)
     }
 
-    pub(super) fn version_json(&self, subject: &str, found: &FoundVersion) -> Value {
+    pub(super) async fn formatted_version(
+        &self,
+        subject: &str,
+        mut found: FoundVersion,
+    ) -> RegistryResult<Value> {
+        found.schema = self.formatted(found.schema).await?;
+        Ok(self.version_json(subject, &found))
+    }
+
+    /// With `format=resolved`, an Avro schema's text has the definitions of its references inside.
+    async fn formatted(&self, schema: Arc<StoredSchema>) -> RegistryResult<Arc<StoredSchema>> {
+        let has_references = schema.kind == SchemaKind::Avro && !schema.references.is_empty();
+        if !has_references || self.parameter("format") != "resolved" {
+            return Ok(schema);
+        }
+        let source = self.registry.catalog.state().source_of(&schema)?;
+        let tenant = self.caller.principal().to_string();
+        let text = match self.registry.inspectors.inline_avro(&tenant, source).await {
+            Ok(text) => text.into(),
+            Err(WorkerError::Invalid(reason)) => return Err(invalid_schema(reason)),
+            Err(error) => return Err(of_worker(error, Reason::InvalidSchema)),
+        };
+        Ok(Arc::new(StoredSchema {
+            text,
+            ..Arc::unwrap_or_clone(schema)
+        }))
+    }
+
+    fn version_json(&self, subject: &str, found: &FoundVersion) -> Value {
         let mut answer = self.schema_json(&found.schema);
         (answer["subject"], answer["version"], answer["id"]) =
             (subject.into(), found.number.into(), found.id.into());

@@ -95,6 +95,7 @@ pub(super) async fn add(
         .add_schema(v1::AddSchemaRequest {
             schema: Some(schema),
             dry_run,
+            ..Default::default()
         })
         .await?;
     let (subject, version) = (escaped(&args.subject), added.version);

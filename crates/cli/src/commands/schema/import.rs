@@ -1,6 +1,6 @@
 //! `strand schema import`: copies another registry with its ids. This process reads it, so no broker holds its password.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use rpc::v1;
+use rpc::{Reason, v1};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -21,7 +21,10 @@ use crate::session::CliSession;
 
 const AFTER_HELP: &str = "\
 It keeps ids, version numbers, references, deleted versions and compatibility levels, and changes nothing at the source. \
-Import before any client registers a schema here: an id that is taken stops it. Run it again to add what is new.";
+Schemas that are registered here from then on get ids far above the source's, so both registries can be in use. \
+Run it again to add what is new.";
+/// The source can issue at least this many ids before it reaches those of this registry.
+const ID_GAP: u32 = 1_000_000;
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Copy the subjects of another registry, with the same ids
@@ -45,6 +48,17 @@ struct ForeignRegistry {
     client: HttpGet,
 }
 
+/// A subject, and the number of a version at the source.
+type ForeignVersionKey = (String, u32);
+
+#[derive(Default)]
+struct CopiedVersions {
+    added: u64,
+    /// The numbers that versions have here instead of theirs.
+    renumbered: BTreeMap<ForeignVersionKey, u32>,
+    refused: BTreeSet<ForeignVersionKey>,
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct ForeignVersion {
@@ -66,15 +80,13 @@ struct ForeignReference {
 }
 
 pub(super) async fn run(args: ImportSchemasArgs, session: &CliSession) -> Result<(), CliError> {
-    let (source, admin) = (ForeignRegistry::open(args).await?, session.admin());
+    let source = ForeignRegistry::open(args).await?;
     let mut subjects: Vec<String> = source.require("/subjects?deleted=true").await?;
     let skipped: Vec<_> = subjects
         .extract_if(.., |name| name.starts_with(":."))
         .collect();
-    let (mut versions, mut levels) = (
-        BTreeMap::new(),
-        vec![(String::new(), source.level("").await?)],
-    );
+    let default_level = source.level("").await?;
+    let (mut versions, mut levels) = (BTreeMap::new(), Vec::new());
     for subject in &subjects {
         versions.extend(
             source
@@ -85,49 +97,22 @@ pub(super) async fn run(args: ImportSchemasArgs, session: &CliSession) -> Result
         );
         levels.push((subject.clone(), source.level(subject).await?));
     }
-    let (total, mut added, mut pending) = (versions.len() as u64, 0, Vec::new());
-    while let Some(version) = pending.pop().or_else(|| Some(versions.pop_first()?.1)) {
-        if let Some(named) = take_reference(&version, &mut versions) {
-            pending.extend([version, named]);
-            continue;
-        }
-        let place = escaped(&format!(
-            "version {} of {}",
-            version.version, version.subject
-        ));
-        let stored = admin
-            .add_schema(v1::AddSchemaRequest {
-                schema: Some(version),
-                dry_run: false,
-            })
-            .await;
-        let stored = stored.map_err(|error| {
-            CliError::from(error).followed_by(&format!("the import has stopped at {place}"))
-        })?;
-        if !stored.unreadable.is_empty() {
-            notice(&format!(
-                "warning: clients get {place}, but the broker cannot read it: {}",
-                escaped(&stored.unreadable)
-            ));
-        }
-        added += u64::from(stored.is_new);
-    }
-    for (subject, compatibility) in levels
-        .into_iter()
-        .filter_map(|(subject, level)| Some((subject, level?)))
-    {
-        admin
-            .set_compatibility(v1::SetCompatibilityRequest {
-                subject,
-                compatibility,
-            })
-            .await?;
-    }
+    copy_levels(default_level, levels, session).await?;
+    let total = versions.len() as u64;
+    let CopiedVersions { added, refused, .. } = copy(versions, session).await?;
     for name in &skipped {
         notice(&format!(
             "warning: {} is left out: there is only the default context",
             escaped(name)
         ));
+    }
+    if !refused.is_empty() {
+        let message = format!(
+            "the import has left out {} of {total}, and copied the others; see the warnings",
+            quantity(refused.len() as u64, "version")
+        );
+        let reason = Reason::SchemaChangeRefused.as_str();
+        return Err(CliError::new(ExitKind::Refused, reason, message));
     }
     let line = format!(
         "imported {} with {}, {added} of them new",
@@ -137,10 +122,121 @@ pub(super) async fn run(args: ImportSchemasArgs, session: &CliSession) -> Result
     session.write(&json!({"subjects": subjects.len(), "versions": total, "added": added, "left_out": skipped}), &line)
 }
 
+/// A subject that is here already keeps its level, which may have been chosen here. The default is copied only while none of
+/// the source's subjects is here.
+async fn copy_levels(
+    default: Option<String>,
+    levels: Vec<(String, Option<String>)>,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    let known = super::show::subjects("", session).await?.into_iter();
+    let known = BTreeMap::from_iter(known.map(|it| (it.subject, it.compatibility)));
+    let is_first = levels
+        .iter()
+        .all(|(subject, _)| !known.contains_key(subject));
+    let of_all = is_first.then(|| (String::new(), default.clone()));
+    for (subject, level) in of_all.into_iter().chain(levels) {
+        if let Some(here) = known.get(&subject) {
+            if let Some(there) = level.or(default.clone()).filter(|it| it != here) {
+                notice(&escaped(&format!(
+                    "warning: {subject} keeps its level {here}, and has {there} at the source; see `strand schema compatibility`"
+                )));
+            }
+        } else if let Some(compatibility) = level {
+            let request = v1::SetCompatibilityRequest {
+                subject,
+                compatibility,
+            };
+            session.admin().set_compatibility(request).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Stores each version after those that it names. A version whose id is taken here spares the others.
+async fn copy(
+    mut versions: BTreeMap<ForeignVersionKey, v1::SchemaVersion>,
+    session: &CliSession,
+) -> Result<CopiedVersions, CliError> {
+    let first_own_id = first_own_id(versions.values().map(|it| it.id).max().unwrap_or(0));
+    let (mut copied, mut pending) = (CopiedVersions::default(), Vec::new());
+    while let Some(mut version) = pending.pop().or_else(|| Some(versions.pop_first()?.1)) {
+        if let Some(named) = take_reference(&version, &mut versions) {
+            pending.extend([version, named]);
+            continue;
+        }
+        let key = (version.subject.clone(), version.version);
+        let place = escaped(&format!("version {} of {}", key.1, key.0));
+        let mut names_refused = false;
+        for named in &mut version.references {
+            let key = (named.subject.clone(), named.version);
+            names_refused |= copied.refused.contains(&key);
+            named.version = copied.renumbered.get(&key).copied().unwrap_or(key.1);
+        }
+        let request = v1::AddSchemaRequest {
+            schema: Some(version),
+            dry_run: false,
+            first_own_id,
+        };
+        let stored = match names_refused {
+            true => Err("it names a version that is left out".to_owned()),
+            false => add(request, &place, session).await?,
+        };
+        let stored = match stored {
+            Ok(stored) => stored,
+            Err(reason) => {
+                notice(&format!("warning: {place} is left out: {reason}"));
+                copied.refused.insert(key);
+                continue;
+            }
+        };
+        if !stored.unreadable.is_empty() {
+            notice(&format!(
+                "warning: clients get {place}, but the broker cannot read it: {}",
+                escaped(&stored.unreadable)
+            ));
+        }
+        if stored.version != key.1 {
+            if stored.is_new {
+                notice(&format!(
+                    "warning: {place} is version {} here, since its number is taken; it is now the latest, and was not checked for compatibility",
+                    stored.version
+                ));
+            }
+            copied.renumbered.insert(key, stored.version);
+        }
+        copied.added += u64::from(stored.is_new);
+    }
+    Ok(copied)
+}
+
+/// The inner error says why this version alone is refused.
+async fn add(
+    request: v1::AddSchemaRequest,
+    place: &str,
+    session: &CliSession,
+) -> Result<Result<v1::AddSchemaResponse, String>, CliError> {
+    let added = session.admin().add_schema(request).await;
+    match added.map_err(CliError::from) {
+        Ok(stored) => Ok(Ok(stored)),
+        Err(error) if error.reason() == Reason::SchemaChangeRefused.as_str() => {
+            Ok(Err(escaped(error.message())))
+        }
+        Err(error) => Err(error.followed_by(&format!("the import has stopped at {place}"))),
+    }
+}
+
+/// A round number, so that most later runs leave it as it is. If the ids end before it, there is no gap.
+fn first_own_id(highest: u32) -> u32 {
+    let round = (highest / ID_GAP + 2).checked_mul(ID_GAP);
+    let has_room = |id: &u32| *id < i32::MAX as u32 - ID_GAP;
+    round.filter(has_room).unwrap_or(highest)
+}
+
 /// A version that must be stored before this one.
 fn take_reference(
     version: &v1::SchemaVersion,
-    left: &mut BTreeMap<(String, u32), v1::SchemaVersion>,
+    left: &mut BTreeMap<ForeignVersionKey, v1::SchemaVersion>,
 ) -> Option<v1::SchemaVersion> {
     version.references.iter().find_map(|named| {
         let last = if named.version == 0 {

@@ -36,19 +36,28 @@ pub(super) struct ShowSchemaArgs {
     id: Option<u32>,
 }
 
-pub(super) async fn list(args: ListSubjectsArgs, session: &CliSession) -> Result<(), CliError> {
+/// The subjects with this prefix, of all pages.
+pub(super) async fn subjects(
+    prefix: &str,
+    session: &CliSession,
+) -> Result<Vec<v1::SubjectInfo>, CliError> {
     let (mut subjects, mut next) = (Vec::new(), Some(String::new()));
     while let Some(page_token) = next {
         let page = session
             .admin()
             .list_subjects(v1::ListSubjectsRequest {
-                prefix: args.prefix.clone().unwrap_or_default(),
+                prefix: prefix.to_owned(),
                 page_token,
             })
             .await?;
         subjects.extend(page.subjects);
         next = Some(page.next_page_token).filter(|it| !it.is_empty());
     }
+    Ok(subjects)
+}
+
+pub(super) async fn list(args: ListSubjectsArgs, session: &CliSession) -> Result<(), CliError> {
+    let subjects = subjects(args.prefix.as_deref().unwrap_or_default(), session).await?;
     if session.json() {
         let each = subjects.iter().map(|it| json!({"subject": it.subject, "type": it.r#type, "versions": it.versions, "id": it.id, "compatibility": it.compatibility}));
         return write_json(&Value::from_iter(each));
