@@ -17,6 +17,7 @@ mod groups;
 mod listing;
 mod previews;
 mod queues;
+mod round_table;
 mod series;
 mod topics;
 mod transactions;

@@ -15,7 +15,7 @@ mod transactions;
 mod transforms;
 
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use ::peers::PeerStats;
 use grpc_admin::GroupLag;
@@ -63,7 +63,7 @@ impl Metrics {
             broker::render(&mut text, &broker.stats());
             queues::render(
                 &mut text,
-                &service.queue_stats(),
+                service.queue_stats(),
                 service.dropped_with_queues(),
             );
             transactions::render(&mut text, broker);
@@ -87,7 +87,7 @@ impl Metrics {
 }
 
 /// Renders the per-partition and per-queue series.
-pub(crate) fn render_partitions(service: &QueueService, lags: &[GroupLag]) -> PartitionsPage {
+pub(crate) fn render_partitions(service: &Arc<QueueService>, lags: &[GroupLag]) -> PartitionsPage {
     let mut text = String::new();
     broker::render_partitions(&mut text, &service.broker().stats());
     groups::render_partitions(&mut text, lags);

@@ -43,6 +43,8 @@ pub(super) struct BrokerSamples {
     history: Mutex<own::BrokerHistory>,
     /// Held during reads from the disk, so only blocking threads take it.
     records: Mutex<records::RecordCounts>,
+    /// Held while all queues are counted, so only blocking threads take it.
+    waits: Mutex<queues::QueueHistory>,
     disk: SampleCache<Option<v1::DiskSpace>>,
     own: SampleCache<v1::GetBrokerSampleResponse>,
     merged: SampleCache<MergedBrokers>,
@@ -58,6 +60,7 @@ impl BrokerSamples {
             page_bytes: settings.message_bytes_max.min(PAGE_BYTES_MAX),
             history: Mutex::default(),
             records: Mutex::default(),
+            waits: Mutex::default(),
             disk: SampleCache::default(),
             own: SampleCache::default(),
             merged: SampleCache::default(),

@@ -25,9 +25,6 @@ use super::cache::SampleCache;
 use super::series::history_span;
 use sums::QueueSums;
 
-/// How many queues are looked up in their logs at once.
-const QUEUES_AT_ONCE: usize = 4_096;
-
 #[derive(Default)]
 pub(super) struct QueueFlowSamples {
     history: Mutex<flows::FlowHistory>,
@@ -42,12 +39,17 @@ struct SampledQueues {
 }
 
 impl MonitorService {
-    /// Adds a round, in which the engines have reported `stats`.
-    pub(super) fn record_flows(&self, stats: Vec<QueueStats>, now_ms: i64, taken: Instant) {
+    /// Adds a round, with `stats` by queue number and partition.
+    pub(super) fn record_flows(
+        &self,
+        stats: impl Iterator<Item = QueueStats>,
+        now_ms: i64,
+        taken: Instant,
+    ) {
         let readings = self.readings(stats);
         let mut history = self.flows.history.lock();
         history.retain(|number| !self.queues.topology(|it| it.was_deleted(number)));
-        history.record(&readings, now_ms, taken);
+        history.record(readings, now_ms, taken);
     }
 
     pub(super) async fn queue_sample(
@@ -69,20 +71,14 @@ impl MonitorService {
         } else if request.queue.is_none() {
             let (sample, mut bytes) = (self.own_queues().await, 0);
             response.as_of_ms = sample.coverage.as_of_ms;
-            for (number, queue) in sample
-                .sums
-                .by_number
-                .range(first.unwrap_or(0)..)
-                .filter(|(it, _)| visible(**it).is_some())
-            {
-                let queue = v1::LedQueueSample {
-                    queue: *number,
-                    ..v1::LedQueueSample::clone(queue)
-                };
+            for queue in sample.sums.iter_from(first.unwrap_or(0)) {
+                if visible(queue.queue).is_none() {
+                    continue;
+                }
                 // An idle queue takes far more in memory than on the wire.
                 bytes += queue.encoded_len() + size_of_val(&queue);
                 if bytes > self.brokers.page_bytes && !response.queues.is_empty() {
-                    response.next_page_token = page::token(number);
+                    response.next_page_token = page::token(&queue.queue);
                     break;
                 }
                 response.queues.push(queue);
@@ -111,15 +107,11 @@ impl MonitorService {
         }
     }
 
-    fn readings(&self, stats: Vec<QueueStats>) -> Vec<flows::FlowReading> {
-        let reading =
-            |it: QueueStats| Some(flows::FlowReading::of(&it, self.partitions_of(&it.queue)?));
-        let mut readings: Vec<_> = stats.into_iter().filter_map(reading).collect();
-        for queues in self.queue_definitions(None).chunks(QUEUES_AT_ONCE) {
-            let others = self.queues.stats_without_engine(queues);
-            readings.extend(others.into_iter().filter_map(reading));
-        }
-        readings
+    fn readings(
+        &self,
+        stats: impl Iterator<Item = QueueStats>,
+    ) -> impl Iterator<Item = flows::FlowReading> {
+        stats.filter_map(|it| Some(flows::FlowReading::of(&it, self.partitions_of(&it.queue)?)))
     }
 
     async fn own_queues(&self) -> Arc<SampledQueues> {
@@ -130,7 +122,7 @@ impl MonitorService {
                     .flows
                     .history
                     .lock()
-                    .samples(&readings, as_of_ms, Instant::now()),
+                    .samples(readings, as_of_ms, Instant::now()),
                 coverage: v1::SampleCoverage {
                     as_of_ms,
                     ..Default::default()

@@ -1,21 +1,22 @@
 //! The counts of the queues in the logs led here, with their ages as of now. A window with only markers, aborted records or gaps
 //! left has no ready message.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Isolation, Offset, PartitionIndex, Timestamp};
+use model::{Isolation, Offset, PartitionIndex, Timestamp, TopicId};
 use queues::{QueueCounts, QueueEngine, QueueNumber};
 use replication::process::spawn_on;
 use topology::{QueueDefinition, QueueStorage, share_group_isolation};
 
+use super::QueueLogId;
 use super::leader::{LedLog, ServedLog, time_between};
 use super::protocol::{LeaderReply, LeaderResult};
 use crate::QueueService;
 
-/// How many queues are counted under one lock of the engine.
+/// How many queues are read under one lock of the engine or the topology.
 const QUEUES_AT_ONCE: usize = 512;
 
 /// A queue's counts in one log.
@@ -31,6 +32,8 @@ pub struct QueueStats {
     pub arrivals: u64,
     /// When its oldest message there arrived.
     pub oldest: Option<Timestamp>,
+    /// False for a stream, and for a queue that was never used in this log.
+    pub is_in_engine: bool,
 }
 
 /// How far the search for a window's oldest record has come.
@@ -44,101 +47,150 @@ pub(super) struct WindowSearch {
     time: Option<Timestamp>,
 }
 
+/// Counts one queue after the other, because the counts of all would take 100 MB.
+struct QueueStatsScan {
+    service: Arc<QueueService>,
+    /// The next queues, and the last that was taken.
+    queues: VecDeque<Arc<QueueDefinition>>,
+    after: QueueNumber,
+    /// The counts of that queue which are not returned yet.
+    found: VecDeque<QueueStats>,
+    /// Those that are led here.
+    logs: BTreeMap<LogsOfQueue, Vec<ScannedLog>>,
+}
+
+/// Queues with equal values have the same logs.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum LogsOfQueue {
+    QueueLog(PartitionIndex),
+    Topic(TopicId),
+}
+
+struct ScannedLog {
+    served: ServedLog,
+    /// `None` if the log has no engine, or its term has only begun.
+    led: Option<Arc<LedLog>>,
+    /// The searches that need the disk. They start when the scan ends.
+    cold: Vec<(QueueNumber, WindowSearch)>,
+}
+
 impl QueueService {
-    /// The counts of the queues in the logs that this broker leads. Does not block: if a window's oldest record is not
-    /// in memory, its time is that of the previous call.
-    pub fn queue_stats(&self) -> Vec<QueueStats> {
-        let logs: Vec<_> = self.queue_logs.led.lock().values().cloned().collect();
-        let mut stats = Vec::new();
-        for led in logs
-            .iter()
-            .filter(|led| led.served.partition.group.serves())
-        {
-            let numbers: Option<Vec<_>> =
-                (led.served).engine(|engine| engine.queues().map(|(number, _)| number).collect());
-            let numbers = numbers.unwrap_or_default();
-            let mut cold = Vec::new();
-            for (&number, counts) in numbers.iter().zip(counts_of(led, &numbers)) {
-                let queue = self.topology(|topology| topology.queue_by_number(number).cloned());
-                let (Some(queue), Some(mut counts)) = (queue, counts) else {
-                    continue;
-                };
-                let read = |it: &QueueEngine| {
-                    Some((
-                        it.arrivals(number)?,
-                        it.counts(number)?.oldest_age.map(|age| it.now().minus(age)),
-                    ))
-                };
-                let (arrivals, mut oldest) = led.served.engine(read).flatten().unwrap_or_default();
-                if let Some(mut search) = led.search_in_memory(number, &counts) {
-                    if !led.is_over(&search) {
-                        cold.push((number, search));
-                        search.time = led
-                            .window_searches
-                            .lock()
-                            .get(&number)
-                            .and_then(|it| it.time);
-                    }
-                    led.complete(&mut counts, &search);
-                    oldest = search.time;
-                }
-                let partition = led.served.id.partition;
-                stats.push(QueueStats {
-                    queue,
-                    partition,
-                    counts,
-                    arrivals,
-                    oldest,
-                });
-            }
-            let exists =
-                |number: &QueueNumber| self.topology(|it| it.queue_by_number(*number).is_some());
-            led.window_searches
-                .lock()
-                .retain(|number, _| exists(number));
-            if !cold.is_empty() {
-                let (home, led) = (led.served.partition.group.runtime(), led.clone());
-                spawn_on(home, async move {
-                    for (number, search) in cold {
-                        led.search_on_disk(number, search).await;
-                    }
-                });
-            }
+    /// The counts of the queues in the logs that this broker leads, by queue number and partition. Each queue is counted
+    /// when its turn comes. Does not block: if a window's oldest record is not in memory, its time is that of the
+    /// previous call.
+    pub fn all_queue_stats(self: &Arc<Self>) -> impl Iterator<Item = QueueStats> + use<> {
+        QueueStatsScan {
+            service: self.clone(),
+            queues: VecDeque::new(),
+            after: QueueNumber(0),
+            found: VecDeque::new(),
+            logs: BTreeMap::new(),
         }
-        stats
     }
 
-    /// What [`Self::queue_stats`] lacks of these queues in the logs led here: streams, and queues that were never used.
-    pub fn stats_without_engine(
-        self: &Arc<Self>,
-        queues: &[Arc<QueueDefinition>],
-    ) -> Vec<QueueStats> {
-        let (mut stats, mut logs) = (Vec::new(), BTreeMap::new());
-        for queue in queues {
-            for log in self.logs_of(queue).unwrap_or_default() {
-                if let Some(served) = logs
-                    .entry(log.key())
-                    .or_insert_with(|| ServedLog::find(self, &log).ok())
-                    && served
-                        .engine(|it| it.arrivals(queue.number))
-                        .flatten()
-                        .is_none()
-                {
-                    let unread = served.unread_without_engine(queue);
-                    stats.push(QueueStats {
-                        queue: queue.clone(),
-                        partition: log.partition,
-                        counts: QueueCounts {
-                            ready: unread.end.since(unread.start),
-                            ..QueueCounts::default()
-                        },
-                        arrivals: unread.end.get(),
-                        oldest: None,
-                    });
-                }
+    /// The same without streams, and without queues that were never used.
+    pub fn queue_stats(self: &Arc<Self>) -> impl Iterator<Item = QueueStats> + use<> {
+        self.all_queue_stats().filter(|stats| stats.is_in_engine)
+    }
+}
+
+impl Iterator for QueueStatsScan {
+    type Item = QueueStats;
+
+    fn next(&mut self) -> Option<QueueStats> {
+        while self.found.is_empty() {
+            if self.queues.is_empty() {
+                self.service.topology(|known| {
+                    let next = known.queues_by_number(self.after).take(QUEUES_AT_ONCE);
+                    self.queues.extend(next.cloned());
+                });
             }
+            let queue = self.queues.pop_front()?;
+            self.after = queue.number;
+            let key = match queue.storage {
+                QueueStorage::List { log } => LogsOfQueue::QueueLog(log),
+                QueueStorage::Window { id, .. } | QueueStorage::Stream { id, .. } => {
+                    LogsOfQueue::Topic(id)
+                }
+            };
+            let logs = self.logs.entry(key).or_insert_with(|| {
+                let logs = self.service.logs_of(&queue).unwrap_or_default();
+                let led = logs
+                    .iter()
+                    .filter_map(|log| ScannedLog::find(&self.service, log));
+                led.collect()
+            });
+            (self.found).extend(logs.iter_mut().filter_map(|log| log.stats(&queue)));
         }
-        stats
+        self.found.pop_front()
+    }
+}
+
+impl ScannedLog {
+    fn find(service: &Arc<QueueService>, log: &QueueLogId) -> Option<Self> {
+        let served = ServedLog::find(service, log).ok()?;
+        let led = service.queue_logs.led.lock().get(&log.key()).cloned();
+        let cold = Vec::new();
+        Some(Self { served, led, cold })
+    }
+
+    fn stats(&mut self, queue: &Arc<QueueDefinition>) -> Option<QueueStats> {
+        let (number, partition) = (queue.number, self.served.id.partition);
+        let read = |it: &QueueEngine| Some((it.counts(number)?, it.arrivals(number)?, it.now()));
+        let Some((mut counts, arrivals, engine_time)) = self.served.engine(read).flatten() else {
+            let unread = self.served.unread_without_engine(queue);
+            return Some(QueueStats {
+                queue: queue.clone(),
+                partition,
+                counts: QueueCounts {
+                    ready: unread.end.since(unread.start),
+                    ..QueueCounts::default()
+                },
+                arrivals: unread.end.get(),
+                oldest: None,
+                is_in_engine: false,
+            });
+        };
+        let led = self.led.as_ref()?;
+        let mut oldest = counts.oldest_age.map(|age| engine_time.minus(age));
+        // The engine's time stands still between commands.
+        counts.oldest_age =
+            (counts.oldest_age).map(|age| age + time_between(engine_time, led.now()));
+        if let Some(mut search) = led.search_in_memory(number, &counts) {
+            if !led.is_over(&search) {
+                self.cold.push((number, search));
+                search.time = (led.window_searches.lock().get(&number)).and_then(|it| it.time);
+            }
+            led.complete(&mut counts, &search);
+            oldest = search.time;
+        }
+        Some(QueueStats {
+            queue: queue.clone(),
+            partition,
+            counts,
+            arrivals,
+            oldest,
+            is_in_engine: true,
+        })
+    }
+}
+
+impl Drop for ScannedLog {
+    fn drop(&mut self) {
+        let Some(led) = self.led.take() else {
+            return;
+        };
+        let service = &self.served.service;
+        let exists = |number| service.topology(|it| it.queue_by_number(number).is_some());
+        (led.window_searches.lock()).retain(|number, _| exists(*number));
+        let cold = std::mem::take(&mut self.cold);
+        if !cold.is_empty() {
+            spawn_on(self.served.partition.group.runtime(), async move {
+                for (number, search) in cold {
+                    led.search_on_disk(number, search).await;
+                }
+            });
+        }
     }
 }
 

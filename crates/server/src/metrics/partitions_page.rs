@@ -18,9 +18,8 @@ pub(crate) struct PartitionsPage {
 
 impl PartitionsPage {
     pub(super) fn new(partitions: String, queues: QueueSeries) -> Self {
-        let of_queues: usize = queues.clone().map(|part| part.len()).sum();
         Self {
-            bytes_left: partitions.len() + of_queues,
+            bytes_left: partitions.len() + queues.bytes(),
             partitions: Some(partitions),
             queues,
         }

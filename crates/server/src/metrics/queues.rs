@@ -2,12 +2,12 @@
 //!
 //! A broker reports the queues in the logs that it leads, so a sum over brokers counts each message once.
 
-use std::sync::Arc;
+use std::fmt::Write as _;
 
 use queue_service::{DropCounts, DropReason, QueueCounts, QueueStats};
 use readable::visible_metrics;
 
-use super::text::{MetricWriter, label, write_heading, write_series};
+use super::text::{MetricWriter, label, write_heading};
 
 /// A count: names, type, help and accessor.
 type QueueMetric = (
@@ -102,19 +102,49 @@ const COUNTS: [QueueMetric; 9] = [
 const DROPPED_HELP: &str = "Messages that a rule has dropped.";
 const AGE_HELP: &str = "The age of the oldest message that is ready or held.";
 
+/// The counts, the dropped messages by reason, and the age.
+const COLUMNS: usize = COUNTS.len() + DropReason::ALL.len() + 1;
+
 /// How many queues one part of [`QueueSeries`] covers.
 const QUEUES_AT_ONCE: usize = 512;
 
+/// The counts of partitions or queues together.
+#[derive(Default)]
+struct CountSums {
+    counts: [u64; COUNTS.len()],
+    dropped: DropCounts,
+    oldest_seconds: f64,
+    /// Whether a part has messages whose age is not known yet.
+    lacks_age: bool,
+}
+
+impl CountSums {
+    fn add(&mut self, part: &QueueCounts) {
+        for (sum, (.., of)) in self.counts.iter_mut().zip(COUNTS) {
+            *sum += of(part);
+        }
+        self.dropped = self.dropped.plus(&part.dropped);
+        match part.oldest_age {
+            Some(age) => self.oldest_seconds = self.oldest_seconds.max(age.as_secs_f64()),
+            None => self.lacks_age |= part.ready + part.held > 0,
+        }
+    }
+}
+
 /// Renders the totals over all queues.
-pub(super) fn render(text: &mut String, stats: &[QueueStats], dropped_with_queues: u64) {
-    for ([name, _], kind, help, of) in COUNTS {
-        let total: u64 = stats.iter().map(|part| of(&part.counts)).sum();
+pub(super) fn render(
+    text: &mut String,
+    stats: impl Iterator<Item = QueueStats>,
+    dropped_with_queues: u64,
+) {
+    let mut sums = CountSums::default();
+    stats.for_each(|part| sums.add(&part.counts));
+    for (([name, _], kind, help, _), total) in COUNTS.into_iter().zip(sums.counts) {
         MetricWriter::begin(text, name, kind, help).add("", total);
     }
-    let dropped = dropped_in(stats.iter().map(|part| &part.counts));
     let name = "strandline_queues_dropped_total";
     let mut series = MetricWriter::begin(text, name, "counter", DROPPED_HELP);
-    let reasons = DropReason::ALL.map(|reason| (reason.name(), dropped.of(reason)));
+    let reasons = DropReason::ALL.map(|reason| (reason.name(), sums.dropped.of(reason)));
     for (reason, count) in reasons
         .into_iter()
         .chain([("queue_unused", dropped_with_queues)])
@@ -123,112 +153,187 @@ pub(super) fn render(text: &mut String, stats: &[QueueStats], dropped_with_queue
     }
     drop(series);
     let name = "strandline_queues_oldest_age_seconds";
-    let oldest = oldest_seconds(stats.iter().map(|part| &part.counts));
     let mut series = MetricWriter::begin(text, name, "gauge", AGE_HELP);
-    if let Some(oldest) = oldest {
-        series.add("", oldest);
+    if !sums.lacks_age {
+        series.add("", sums.oldest_seconds);
     }
 }
 
-/// The text of each queue's series, in parts.
-#[derive(Clone, Default)]
+/// The text of each queue's series, in parts. It is a table with a row for each queue, and is written column by column.
 pub(super) struct QueueSeries {
-    queues: Arc<Vec<QueueValues>>,
-    /// The index in [`COUNTS`], after which come the drops and the age.
-    metric: usize,
-    /// The index of that metric's next queue.
+    columns: Vec<SeriesColumn>,
+    /// A line for each queue: each column's value and a space, then the labels. An empty value has no series.
+    rows: String,
+    /// Where the lines start, in the order of their series.
+    starts: Vec<usize>,
+    /// The column that is being written, and its next row.
+    column: usize,
     next: usize,
 }
 
-/// A queue, summed over its partitions.
-struct QueueValues {
-    labels: Box<str>,
-    counts: [u64; COUNTS.len()],
-    dropped: Box<[(DropReason, u64)]>,
-    oldest_seconds: Option<f64>,
+/// A metric, or one reason of the dropped messages.
+struct SeriesColumn {
+    /// The text before its series.
+    heading: String,
+    name: &'static str,
+    /// What follows the labels of a queue.
+    more_labels: String,
+    /// The size of its series.
+    bytes: usize,
 }
 
 impl QueueSeries {
-    pub(super) fn new(mut stats: Vec<QueueStats>) -> Self {
-        stats.sort_unstable_by(|one, other| one.queue.path().cmp(other.queue.path()));
-        let queues = stats.chunk_by(|one, other| one.queue.path() == other.queue.path());
-        let queues = queues.filter_map(|parts| {
-            let (path, counts) = (
-                parts.first()?.queue.path(),
-                parts.iter().map(|part| &part.counts),
+    /// The parts of a queue must be adjacent in `stats`.
+    pub(super) fn new(stats: impl Iterator<Item = QueueStats>) -> Self {
+        let (mut series, mut queues) = (Self::empty(), Vec::new());
+        let mut stats = stats.peekable();
+        while let Some(QueueStats { queue, counts, .. }) = stats.next() {
+            let mut sums = CountSums::default();
+            sums.add(&counts);
+            while let Some(part) = stats.next_if(|part| part.queue.number == queue.number) {
+                sums.add(&part.counts);
+            }
+            let path = queue.path();
+            let labels = [label("vhost", &path.vhost), label("queue", &path.name)].join(",");
+            let start = series.add_row(&visible_metrics(&labels), &sums);
+            queues.push((queue, start));
+        }
+        queues.sort_unstable_by(|(one, _), (other, _)| one.path().cmp(other.path()));
+        // A name that was declared again during the scan must not have two series.
+        queues.dedup_by(|(one, _), (other, _)| one.path() == other.path());
+        series.starts = queues.iter().map(|(_, start)| *start).collect();
+        series.measure();
+        series
+    }
+
+    /// The size of all parts.
+    pub(super) fn bytes(&self) -> usize {
+        let columns = self.columns.iter();
+        columns.map(|it| it.heading.len() + it.bytes).sum()
+    }
+
+    fn empty() -> Self {
+        let mut columns = Vec::new();
+        let mut add = |name, kind, help, more_labels| {
+            let mut heading = String::new();
+            match columns.last() {
+                Some(SeriesColumn { name: last, .. }) if *last == name => {}
+                Some(_) => {
+                    heading.push('\n');
+                    write_heading(&mut heading, name, kind, help);
+                }
+                None => write_heading(&mut heading, name, kind, help),
+            }
+            columns.push(SeriesColumn {
+                heading,
+                name,
+                more_labels,
+                bytes: 0,
+            });
+        };
+        for ([_, name], kind, help, _) in COUNTS {
+            add(name, kind, help, String::new());
+        }
+        for reason in DropReason::ALL {
+            let reason = format!(",{}", label("reason", reason.name()));
+            add(
+                "strandline_queue_dropped_total",
+                "counter",
+                DROPPED_HELP,
+                reason,
             );
-            let labels = format!(
-                "{},{}",
-                label("vhost", &path.vhost),
-                label("queue", &path.name)
-            );
-            Some(QueueValues {
-                labels: Box::from(&*visible_metrics(&labels)),
-                counts: COUNTS.map(|(.., of)| counts.clone().map(of).sum()),
-                dropped: dropped_in(counts.clone()).iter().collect(),
-                oldest_seconds: oldest_seconds(counts),
-            })
-        });
+        }
+        add(
+            "strandline_queue_oldest_age_seconds",
+            "gauge",
+            AGE_HELP,
+            String::new(),
+        );
         Self {
-            queues: Arc::new(queues.collect()),
-            ..Self::default()
+            columns,
+            rows: String::new(),
+            starts: Vec::new(),
+            column: 0,
+            next: 0,
         }
     }
+
+    /// Returns where the row starts.
+    fn add_row(&mut self, labels: &str, sums: &CountSums) -> usize {
+        let (start, rows) = (self.rows.len(), &mut self.rows);
+        // Writing to a string does not fail.
+        for count in sums.counts {
+            let _ = write!(rows, "{count} ");
+        }
+        for count in DropReason::ALL.map(|reason| sums.dropped.of(reason)) {
+            if count > 0 {
+                let _ = write!(rows, "{count}");
+            }
+            rows.push(' ');
+        }
+        if !sums.lacks_age {
+            let _ = write!(rows, "{}", sums.oldest_seconds);
+        }
+        let _ = writeln!(rows, " {labels}");
+        start
+    }
+
+    fn measure(&mut self) {
+        for start in &self.starts {
+            let (values, labels) = row_at(&self.rows, *start);
+            for (column, value) in self.columns.iter_mut().zip(values) {
+                if !value.is_empty() {
+                    column.bytes += column
+                        .line(labels, value)
+                        .map(str::len)
+                        .iter()
+                        .sum::<usize>();
+                }
+            }
+        }
+    }
+}
+
+impl SeriesColumn {
+    /// The pieces of one series.
+    fn line<'a>(&'a self, labels: &'a str, value: &'a str) -> [&'a str; 7] {
+        [self.name, "{", labels, &self.more_labels, "} ", value, "\n"]
+    }
+}
+
+/// The values and the labels of a row.
+fn row_at(rows: &str, start: usize) -> ([&str; COLUMNS], &str) {
+    let mut rest = &rows[start..];
+    let values = std::array::from_fn(|_| {
+        let length = rest.bytes().position(|byte| byte == b' ').unwrap_or(0);
+        let value = &rest[..length];
+        rest = &rest[length + 1..];
+        value
+    });
+    (values, rest.split('\n').next().unwrap_or_default())
 }
 
 impl Iterator for QueueSeries {
     type Item = String;
 
     fn next(&mut self) -> Option<String> {
-        const DROPPED: usize = COUNTS.len();
-        let others = [
-            ("strandline_queue_dropped_total", "counter", DROPPED_HELP),
-            ("strandline_queue_oldest_age_seconds", "gauge", AGE_HELP),
-        ];
-        let counts = COUNTS
-            .iter()
-            .map(|&([_, name], kind, help, _)| (name, kind, help));
-        let (name, kind, help) = counts.chain(others).nth(self.metric)?;
-        let mut text = String::new();
-        if self.next == 0 {
-            write_heading(&mut text, name, kind, help);
-        }
-        for queue in self.queues.iter().skip(self.next).take(QUEUES_AT_ONCE) {
-            let labels = &queue.labels;
-            match self.metric {
-                ..DROPPED => write_series(&mut text, name, labels, queue.counts[self.metric]),
-                DROPPED => {
-                    for (reason, count) in &queue.dropped {
-                        let labels = format!("{labels},{}", label("reason", reason.name()));
-                        write_series(&mut text, name, &labels, count);
-                    }
-                }
-                _ => {
-                    if let Some(seconds) = queue.oldest_seconds {
-                        write_series(&mut text, name, labels, seconds);
-                    }
-                }
+        let column = self.columns.get(self.column)?;
+        let mut text = match self.next {
+            0 => column.heading.clone(),
+            _ => String::new(),
+        };
+        for start in self.starts.iter().skip(self.next).take(QUEUES_AT_ONCE) {
+            let (values, labels) = row_at(&self.rows, *start);
+            if !values[self.column].is_empty() {
+                text.extend(column.line(labels, values[self.column]));
             }
         }
         self.next += QUEUES_AT_ONCE;
-        if self.next >= self.queues.len() {
-            text.push('\n');
-            (self.metric, self.next) = (self.metric + 1, 0);
+        if self.next >= self.starts.len() || column.bytes == 0 {
+            (self.column, self.next) = (self.column + 1, 0);
         }
         Some(text)
     }
-}
-
-fn dropped_in<'a>(parts: impl Iterator<Item = &'a QueueCounts>) -> DropCounts {
-    parts.fold(DropCounts::default(), |sum, part| sum.plus(&part.dropped))
-}
-
-/// `None` if a part has messages whose age is not known yet.
-fn oldest_seconds<'a>(mut parts: impl Iterator<Item = &'a QueueCounts>) -> Option<f64> {
-    parts.try_fold(0.0_f64, |oldest, counts| match counts.oldest_age {
-        Some(age) => Some(oldest.max(age.as_secs_f64())),
-        None => (counts.ready + counts.held == 0).then_some(oldest),
-    })
 }
 
 #[cfg(test)]
@@ -236,21 +341,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_series_of_many_queues_come_in_small_parts_under_one_heading_each() {
-        let queues = (0..5_000).map(|number| QueueValues {
-            labels: label("queue", &number.to_string()).into(),
-            counts: [number; COUNTS.len()],
-            dropped: Box::new([(DropReason::Expired, 1)]),
-            oldest_seconds: Some(0.5),
-        });
-        let series = QueueSeries {
-            queues: Arc::new(queues.collect()),
-            ..QueueSeries::default()
-        };
-        assert!(series.clone().all(|part| part.len() < 64 << 10));
-        let text: String = series.collect();
+    fn the_series_of_many_queues_are_kept_in_few_bytes_and_come_in_small_parts() {
+        let mut series = QueueSeries::empty();
+        for number in 0..5_000 {
+            let mut sums = CountSums {
+                counts: [number % 10; COUNTS.len()],
+                oldest_seconds: 0.5,
+                lacks_age: number == 0,
+                ..CountSums::default()
+            };
+            sums.dropped.add(DropReason::Expired, number);
+            let start = series.add_row(&label("queue", &format!("q {number}")), &sums);
+            series.starts.push(start);
+        }
+        series.measure();
+        assert!(series.rows.len() < 50 * 5_000);
+        let bytes = series.bytes();
+        let parts: Vec<_> = series.collect();
+        assert!(parts.iter().all(|part| part.len() < 64 << 10));
+        let text = parts.concat();
+        assert_eq!(text.len(), bytes);
         assert_eq!(text.matches("# TYPE").count(), 11);
-        assert_eq!(text.matches("{queue=").count(), 11 * 5_000);
-        assert!(text.contains("strandline_queue_held_messages{queue=\"4999\"} 4999\n\n# HELP"));
+        assert_eq!(text.matches("{queue=").count(), 11 * 5_000 - 2);
+        assert!(text.contains("strandline_queue_held_messages{queue=\"q 4999\"} 9\n\n# HELP"));
+        assert!(text.contains("_dropped_total{queue=\"q 17\",reason=\"expired\"} 17\n"));
+        assert!(text.ends_with("_age_seconds{queue=\"q 4999\"} 0.5\n"));
     }
 }

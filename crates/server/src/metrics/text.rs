@@ -15,14 +15,6 @@ pub(super) fn write_heading(text: &mut String, name: &str, kind: &str, help: &st
     let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
 }
 
-/// `labels` is comma-separated output of [`label`].
-pub(super) fn write_series(text: &mut String, name: &str, labels: &str, value: impl Display) {
-    let _ = match labels {
-        "" => writeln!(text, "{name} {value}"),
-        labels => writeln!(text, "{name}{{{labels}}} {value}"),
-    };
-}
-
 /// Writes the series of one metric.
 pub(super) struct MetricWriter<'a> {
     text: &'a mut String,
@@ -43,7 +35,11 @@ impl<'a> MetricWriter<'a> {
 
     /// Adds a series. `labels` is comma-separated output of [`label`].
     pub(super) fn add(&mut self, labels: &str, value: impl Display) {
-        write_series(self.text, self.name, labels, value);
+        let name = self.name;
+        let _ = match labels {
+            "" => writeln!(self.text, "{name} {value}"),
+            labels => writeln!(self.text, "{name}{{{labels}}} {value}"),
+        };
     }
 }
 

@@ -12,7 +12,6 @@ use rpc::{v1, wire_offset, wire_partition};
 use tokio::time::Instant;
 
 use super::disk::{DiskHistory, disk_space};
-use super::queues::QueueHistory;
 use super::records::RecordCounts;
 use super::traffic::TrafficHistory;
 use crate::monitor::MonitorService;
@@ -26,7 +25,6 @@ const STOPPED_MAX: usize = 1_000;
 pub(super) struct BrokerHistory {
     traffic: TrafficHistory,
     disk: DiskHistory,
-    queues: QueueHistory,
     stopped_since_ms: BTreeMap<(TopicName, PartitionIndex), i64>,
 }
 
@@ -57,15 +55,16 @@ impl MonitorService {
         self.off_thread(move |this| {
             let (taken, traffic) = (Instant::now(), this.broker.take_traffic());
             let failures = this.broker.replica_failures();
-            let queues = this.named_queues();
             let mut history = this.brokers.history.lock();
             history.traffic.record(now_ms, taken, traffic);
             history.stopped(failures, now_ms);
-            history.queues.observe(&queues, now_ms);
             if let Some(disk) = disk {
                 history.disk.record(now_ms, disk);
             }
             drop(history);
+            let mut waits = this.brokers.waits.lock();
+            let mut waiting = waits.sample(now_ms);
+            let queues = this.named_queues().inspect(|stats| waiting.observe(stats));
             this.record_flows(queues, now_ms, taken);
         })
         .await;
@@ -86,7 +85,7 @@ impl MonitorService {
         let now_ms = self.now_ms();
         let local = self.broker.local_replicas(None);
         let failures = self.broker.replica_failures();
-        let queues = self.named_queues();
+        let queues = self.waiting_queues(now_ms);
         let mut counts = self.brokers.records.lock();
         counts.advance(&self.broker, &local);
         let mut history = self.brokers.history.lock();
@@ -96,7 +95,7 @@ impl MonitorService {
             rates: history.traffic.rates(Instant::now()),
             stopped: history.stopped(failures, now_ms),
             uncleaned: uncleaned(&local, now_ms),
-            queues: Some(history.queues.observe(&queues, now_ms)),
+            queues: Some(queues),
             ..v1::GetBrokerSampleResponse::default()
         };
         for topic in &local {
@@ -109,18 +108,18 @@ impl MonitorService {
         sample
     }
 
+    fn waiting_queues(&self, now_ms: i64) -> v1::QueueSamples {
+        let mut waits = self.brokers.waits.lock();
+        let mut waiting = waits.sample(now_ms);
+        self.named_queues()
+            .for_each(|stats| waiting.observe(&stats));
+        waiting.finish()
+    }
+
     /// The queues in the logs led here, without hidden ones, which no command can name.
-    pub(in crate::monitor) fn named_queues(&self) -> Vec<QueueStats> {
-        let mut stats = self.queues.queue_stats();
-        stats.retain(|QueueStats { queue, .. }| {
-            let path = queue.path();
-            self.queues.topology(|known| {
-                known
-                    .queue(&path.vhost, &path.name)
-                    .is_ok_and(|named| named.number == queue.number)
-            })
-        });
-        stats
+    pub(in crate::monitor) fn named_queues(&self) -> impl Iterator<Item = QueueStats> + use<> {
+        let stats = self.queues.all_queue_stats();
+        stats.filter(|stats| stats.queue.delays_for.is_none())
     }
 
     /// A current sample with only the broker's rates.

@@ -1,19 +1,29 @@
 //! Finds the queues whose messages or dead letters wait, among those in the logs led here. Pure: the time is an argument.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use grpc_api::numbers::count;
-use model::PartitionIndex;
 use queue_service::{DeadLetterPolicy, QueueCounts, QueueNumber, QueuePath, QueueStats};
 use rpc::v1;
+
+use crate::monitor::round_table::{RoundTable, TableRound};
 
 /// The most queues in a sample.
 const WAITING_MAX: usize = 1_000;
 
 /// Holds only the queues that waited in the last sample.
 #[derive(Default)]
-pub(super) struct QueueHistory(HashMap<(QueueNumber, PartitionIndex), QueueWaits>);
+pub(super) struct QueueHistory(RoundTable<QueueWaits>);
+
+/// A sample that is being taken.
+pub(super) struct WaitingQueues<'a> {
+    history: TableRound<'a, QueueWaits>,
+    now_ms: i64,
+    longest: Vec<v1::QueueSample>,
+    /// The sum of the parts of the current queue.
+    current: Option<(QueueNumber, v1::QueueSample)>,
+}
 
 /// Since when a queue has made no progress in one log, each with the count that would show some.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,46 +53,62 @@ impl QueueWaits {
 }
 
 impl QueueHistory {
-    pub(super) fn observe(&mut self, stats: &[QueueStats], now_ms: i64) -> v1::QueueSamples {
-        let earlier = std::mem::take(&mut self.0);
-        let (mut waiting, mut on_topics) = (Vec::new(), BTreeMap::new());
-        for QueueStats {
-            queue,
-            partition,
-            counts,
-            ..
-        } in stats
-        {
-            let forwards_dead = queue.settings.dead_letters == DeadLetterPolicy::Forward;
-            let only_delays = forwards_dead && queue.settings.message_ttl.is_some();
-            let needs_consumer = queue.declared.share_group.is_none() && !only_delays;
-            let key = (queue.number, *partition);
-            let waits = earlier.get(&key).copied().unwrap_or_default();
-            let waits = waits.next(counts, needs_consumer, now_ms);
-            if waits == QueueWaits::default() {
-                continue;
-            }
-            self.0.insert(key, waits);
-            let part = v1::QueueSample {
-                vhost: queue.path().vhost.to_string(),
-                name: queue.path().name.to_string(),
-                ready: count(counts.ready),
-                held: count(counts.held),
-                dead: count(counts.dead),
-                unconsumed_since_ms: waits.unconsumed.map(|(_, since_ms)| since_ms),
-                dead_since_ms: waits.dead.map(|(_, since_ms)| since_ms),
-                forwards_dead,
-            };
-            // A list has only one part, so a short one need not be kept.
-            match queue.topic() {
-                Some(_) => add_queue_sample(&mut on_topics, &part),
-                None => waiting.push(part),
-            }
-            if waiting.len() == 2 * WAITING_MAX {
-                keep_longest(&mut waiting);
+    pub(super) fn sample(&mut self, now_ms: i64) -> WaitingQueues<'_> {
+        WaitingQueues {
+            history: self.0.round(),
+            now_ms,
+            longest: Vec::new(),
+            current: None,
+        }
+    }
+}
+
+impl WaitingQueues<'_> {
+    /// The queues must come by number and partition.
+    pub(super) fn observe(&mut self, stats: &QueueStats) {
+        let QueueStats { queue, counts, .. } = stats;
+        if !stats.is_in_engine {
+            return;
+        }
+        let forwards_dead = queue.settings.dead_letters == DeadLetterPolicy::Forward;
+        let only_delays = forwards_dead && queue.settings.message_ttl.is_some();
+        let needs_consumer = queue.declared.share_group.is_none() && !only_delays;
+        let mut waits = QueueWaits::default();
+        let key = (queue.number.0, stats.partition.get());
+        self.history.replace(key, |earlier| {
+            waits = earlier
+                .unwrap_or_default()
+                .next(counts, needs_consumer, self.now_ms);
+            (waits != QueueWaits::default()).then_some(waits)
+        });
+        if waits == QueueWaits::default() {
+            return;
+        }
+        let part = v1::QueueSample {
+            vhost: queue.path().vhost.to_string(),
+            name: queue.path().name.to_string(),
+            ready: count(counts.ready),
+            held: count(counts.held),
+            dead: count(counts.dead),
+            unconsumed_since_ms: waits.unconsumed.map(|(_, since_ms)| since_ms),
+            dead_since_ms: waits.dead.map(|(_, since_ms)| since_ms),
+            forwards_dead,
+        };
+        match &mut self.current {
+            Some((number, sum)) if *number == queue.number => add_part(sum, &part),
+            current => {
+                let complete = current.replace((queue.number, part));
+                self.longest.extend(complete.map(|(_, sum)| sum));
             }
         }
-        waiting.extend(on_topics.into_values());
+        if self.longest.len() == 2 * WAITING_MAX {
+            keep_longest(&mut self.longest);
+        }
+    }
+
+    pub(super) fn finish(self) -> v1::QueueSamples {
+        let mut waiting = self.longest;
+        waiting.extend(self.current.map(|(_, sum)| sum));
         keep_longest(&mut waiting);
         v1::QueueSamples { waiting }
     }
@@ -97,24 +123,27 @@ fn keep_longest(queues: &mut Vec<v1::QueueSample>) {
     queues.truncate(WAITING_MAX);
 }
 
-/// Adds a part of a queue to the sums by vhost and name. A delivery in any part ends the wait for a consumer.
+/// Adds a part of a queue to the sums by vhost and name.
 pub(in crate::monitor) fn add_queue_sample(
     sums: &mut BTreeMap<(String, String), v1::QueueSample>,
     part: &v1::QueueSample,
 ) {
     let entry = sums.entry((part.vhost.clone(), part.name.clone()));
-    let entry = entry.and_modify(|sum| {
-        sum.ready += part.ready;
-        sum.held += part.held;
-        sum.dead += part.dead;
-        sum.unconsumed_since_ms = sum.unconsumed_since_ms.max(part.unconsumed_since_ms);
-        sum.dead_since_ms = sum
-            .dead_since_ms
-            .into_iter()
-            .chain(part.dead_since_ms)
-            .min();
-    });
+    let entry = entry.and_modify(|sum| add_part(sum, part));
     entry.or_insert_with(|| part.clone());
+}
+
+/// A delivery in any part ends the wait for a consumer.
+fn add_part(sum: &mut v1::QueueSample, part: &v1::QueueSample) {
+    sum.ready += part.ready;
+    sum.held += part.held;
+    sum.dead += part.dead;
+    sum.unconsumed_since_ms = sum.unconsumed_since_ms.max(part.unconsumed_since_ms);
+    sum.dead_since_ms = sum
+        .dead_since_ms
+        .into_iter()
+        .chain(part.dead_since_ms)
+        .min();
 }
 
 /// The topic name that stands for the queue in rules.

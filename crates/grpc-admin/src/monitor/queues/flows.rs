@@ -3,7 +3,6 @@
 use std::array;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use grpc_api::queue::describe;
 use queue_service::{QueueNumber, QueueStats};
@@ -12,6 +11,7 @@ use tokio::time::Instant;
 
 use super::sums::{QueueSums, add_flows};
 use crate::monitor::brokers::traffic::RATES_AGE_MAX;
+use crate::monitor::round_table::{QueuePart, RoundTable};
 use crate::monitor::series::{SampleHistory, SeriesPoint};
 
 /// A history takes up to 16 KB.
@@ -19,8 +19,7 @@ const HISTORIES_MAX: usize = 1_000;
 
 /// A queue in one log.
 pub(super) struct FlowReading {
-    /// The queue's number and the partition.
-    key: (u64, u32),
+    key: QueuePart,
     /// Messages sent, delivered and acknowledged.
     totals: [u64; 3],
     counts: v1::MessageCounts,
@@ -32,7 +31,7 @@ pub(super) struct FlowReading {
 #[derive(Default)]
 pub(super) struct FlowHistory {
     last_round: Option<Instant>,
-    last: BTreeMap<(u64, u32), MeasuredFlow>,
+    last: RoundTable<MeasuredFlow>,
     /// Each with the time of its last traffic. It stays when the leadership moves.
     histories: BTreeMap<u64, (i64, SampleHistory<FlowPoint>)>,
 }
@@ -50,6 +49,12 @@ struct FlowPoint {
     held: f32,
     /// The fraction of the partitions that it lacks.
     lacking: f32,
+}
+
+impl FlowPoint {
+    fn has_traffic(&self) -> bool {
+        self.rates != [0.0; 3]
+    }
 }
 
 /// The mean.
@@ -86,48 +91,79 @@ impl FlowHistory {
             .retain(|number, _| exists(QueueNumber(*number)));
     }
 
-    pub(super) fn record(&mut self, readings: &[FlowReading], now_ms: i64, taken: Instant) {
+    /// The readings must come by queue number and partition.
+    pub(super) fn record(
+        &mut self,
+        readings: impl Iterator<Item = FlowReading>,
+        now_ms: i64,
+        taken: Instant,
+    ) {
         let seconds = self
             .last_round
             .replace(taken)
             .map_or(0.0, |last| (taken - last).as_secs_f32());
-        let mut points = BTreeMap::<_, (i32, FlowPoint)>::new();
-        let measure = |reading: &FlowReading| {
-            let (key, totals, counts) = (reading.key, reading.totals, reading.counts);
-            let before = self.last.get(&key).map(|it| it.totals);
-            // A total starts again when a replica is reopened.
-            let before = before
-                .filter(|before| seconds > 0.0 && before.iter().zip(&totals).all(|(a, b)| a <= b));
-            let rates = before
-                .map(|before| array::from_fn(|at| (totals[at] - before[at]) as f32 / seconds));
-            if let Some(rates) = rates {
-                let (measured, point) = points.entry(key.0).or_default();
-                *measured += 1;
-                point.lacking = 1.0 - *measured as f32 / reading.partitions as f32;
-                point.rates = array::from_fn(|at| point.rates[at] + rates[at]);
-                point.ready += counts.ready as f32;
-                point.held += counts.held as f32;
-            }
-            (key, MeasuredFlow { totals, rates })
-        };
-        // The old map goes first, because sorting the new one takes twice its size.
-        let measured: Vec<_> = readings.iter().map(measure).collect();
-        self.last.clear();
-        self.last = BTreeMap::from_iter(measured);
+        let points = self.measure(readings, seconds);
         self.choose_histories(&points, now_ms);
         for (number, (_, history)) in &mut self.histories {
-            if let Some((_, point)) = points.get(number) {
+            if let Some(point) = points.get(number) {
                 history.record(now_ms, *point);
             }
         }
     }
 
+    /// Replaces the last totals and rates. Returns the points of the queues that have a history or may get one.
+    fn measure(
+        &mut self,
+        readings: impl Iterator<Item = FlowReading>,
+        seconds: f32,
+    ) -> BTreeMap<u64, FlowPoint> {
+        let (mut readings, mut round) = (readings.peekable(), self.last.round());
+        let (mut points, mut new_idle, mut new_busy) = (BTreeMap::new(), 0, 0);
+        // The current queue's measured partitions, and their sum.
+        let mut sum: Option<(i32, FlowPoint)> = None;
+        while let Some(reading) = readings.next() {
+            let (number, totals, mut rates) = (reading.key.0, reading.totals, None);
+            round.replace(reading.key, |before| {
+                // A total starts again when a replica is reopened.
+                let before = before.map(|it| it.totals).filter(|before| {
+                    seconds > 0.0 && before.iter().zip(&totals).all(|(a, b)| a <= b)
+                });
+                rates = before
+                    .map(|before| array::from_fn(|at| (totals[at] - before[at]) as f32 / seconds));
+                Some(MeasuredFlow { totals, rates })
+            });
+            if let Some(rates) = rates {
+                let (measured, point) = sum.get_or_insert_default();
+                *measured += 1;
+                point.lacking = 1.0 - *measured as f32 / reading.partitions as f32;
+                point.rates = array::from_fn(|at| point.rates[at] + rates[at]);
+                point.ready += reading.counts.ready as f32;
+                point.held += reading.counts.held as f32;
+            }
+            if readings.peek().is_none_or(|next| next.key.0 != number)
+                && let Some((_, point)) = sum.take()
+            {
+                let new = if point.has_traffic() {
+                    &mut new_busy
+                } else {
+                    &mut new_idle
+                };
+                let is_new = !self.histories.contains_key(&number);
+                *new += usize::from(is_new);
+                if !is_new || *new <= HISTORIES_MAX {
+                    points.insert(number, point);
+                }
+            }
+        }
+        points
+    }
+
     /// Keeps those of the queues that had traffic last. Among equals, an existing one stays.
-    fn choose_histories(&mut self, points: &BTreeMap<u64, (i32, FlowPoint)>, now_ms: i64) {
+    fn choose_histories(&mut self, points: &BTreeMap<u64, FlowPoint>, now_ms: i64) {
         let traffic_ms = |number: &u64| {
             points
                 .get(number)
-                .filter(|(_, it)| it.rates != [0.0; 3])
+                .filter(|it| it.has_traffic())
                 .map(|_| now_ms)
         };
         let mut earlier = std::mem::take(&mut self.histories);
@@ -150,35 +186,36 @@ impl FlowHistory {
     }
 
     /// Current counts with the last round's rates, by queue.
-    pub(super) fn samples(&self, readings: &[FlowReading], now_ms: i64, now: Instant) -> QueueSums {
-        let mut samples = QueueSums::default();
+    pub(super) fn samples(
+        &self,
+        readings: impl Iterator<Item = FlowReading>,
+        now_ms: i64,
+        now: Instant,
+    ) -> QueueSums {
+        let (mut samples, mut previous) = (QueueSums::default(), None);
         for reading in readings {
-            let measured = self.last.get(&reading.key).filter(|_| self.is_current(now));
-            let part = v1::LedQueueSample {
-                queue: reading.key.0,
+            let queue = reading.key.0;
+            let measured = self.last.get(reading.key).filter(|_| self.is_current(now));
+            // A history covers all parts, so only the first carries it.
+            let is_first = previous.replace(queue) != Some(queue);
+            let history = self.histories.get(&queue).filter(|_| is_first);
+            let last_hour = history.map(|(_, it)| it.last_hour(now_ms, |point| point.rates[0]));
+            samples.add(v1::LedQueueSample {
+                queue,
                 partitions: 1,
                 counts: Some(reading.counts),
                 rates: measured.and_then(|it| it.rates).map(wire_rates),
                 oldest_ms: reading.oldest_ms,
-                last_hour: Vec::new(),
-            };
-            samples.add(part);
-        }
-        for (number, (_, history)) in &self.histories {
-            if let Some(sample) = samples.by_number.get_mut(number) {
-                Arc::make_mut(sample).last_hour = history.last_hour(now_ms, |point| point.rates[0]);
-            }
+                last_hour: last_hour.unwrap_or_default(),
+            });
         }
         samples
     }
 
     /// The last round's, and the number of partitions that they cover.
     pub(super) fn rates(&self, queue: u64, now: Instant) -> (Option<v1::QueueRates>, i32) {
-        let parts = self
-            .last
-            .range((queue, 0)..=(queue, u32::MAX))
-            .filter(|_| self.is_current(now));
-        let rates = parts.filter_map(|(_, it)| it.rates).map(wire_rates);
+        let parts = self.last.of_queue(queue).filter(|_| self.is_current(now));
+        let rates = parts.filter_map(|it| it.rates).map(wire_rates);
         (rates.clone().reduce(add_flows), rates.count() as i32)
     }
 
@@ -236,11 +273,7 @@ mod tests {
                 partitions: if queue == 1 { 2 } else { 1 },
             };
             now += Duration::from_secs(10);
-            history.record(
-                &parts.iter().map(reading).collect::<Vec<_>>(),
-                round * 10_000,
-                now,
-            );
+            history.record(parts.iter().map(reading), round * 10_000, now);
         }
         (history, now)
     }

@@ -67,17 +67,18 @@ impl MonitorService {
         merged: &SampledQueues,
     ) -> (Vec<Arc<QueueDefinition>>, v1::ListQueueSummariesResponse) {
         let (mut totals, mut entries) = (v1::QueueTotals::default(), Vec::new());
+        let sample_of = |queue: &QueueDefinition| {
+            let sample = merged.sums.get(queue.number.0);
+            sample.filter(|it| Some(it.partitions) == self.partitions_of(queue))
+        };
         for queue in self.queue_definitions(selection.vhost.clone()) {
             let path = queue.path();
             if !selection.search.matches(&path.name) || !caller.may_queue(Operation::Describe, path)
             {
                 continue;
             }
-            let sample = merged
-                .sums
-                .by_number
-                .get(&queue.number.0)
-                .filter(|it| Some(it.partitions) == self.partitions_of(&queue));
+            let sample = sample_of(&queue);
+            let sample = sample.as_ref();
             let counts = sample
                 .and_then(|it| it.counts)
                 .filter(|_| has_leases(&queue));
@@ -90,23 +91,24 @@ impl MonitorService {
                 totals.rates = totals.rates.into_iter().chain(rates).reduce(add_flows);
             }
             if matches(selection.filter, counts.unwrap_or_default()) {
-                entries.push((format!("{}\0{}", path.name, path.vhost), queue, sample));
+                let value = sample.and_then(|it| value_of(selection.order, &queue, it));
+                let name = [&*path.name, &*path.vhost].join("\0").into_boxed_str();
+                entries.push((value, name, queue));
             }
         }
+        let entries = entries.iter();
         let (page, position) =
-            selection
-                .page
-                .select(entries.iter().map(|(name, queue, sample)| {
-                    let value = sample.and_then(|it| value_of(selection.order, queue, it));
-                    ((value, name.as_str()), (queue, *sample))
-                }));
-        let summaries = page.iter().map(|(queue, sample)| v1::QueueSummary {
-            info: Some(v1::QueueInfo {
-                counts: sample.and_then(|it| it.counts),
-                ..short_info(queue, None)
-            }),
-            rates: sample.and_then(|it| Some(known_rates(queue, it.rates?))),
-            last_hour: sample.map(|it| it.last_hour.clone()).unwrap_or_default(),
+            (selection.page).select(entries.map(|(value, name, queue)| ((*value, &**name), queue)));
+        let summaries = page.iter().map(|queue| {
+            let sample = sample_of(queue).unwrap_or_default();
+            v1::QueueSummary {
+                info: Some(v1::QueueInfo {
+                    counts: sample.counts,
+                    ..short_info(queue, None)
+                }),
+                rates: sample.rates.map(|rates| known_rates(queue, rates)),
+                last_hour: sample.last_hour,
+            }
         });
         let response = v1::ListQueueSummariesResponse {
             queues: summaries.collect(),
@@ -114,10 +116,7 @@ impl MonitorService {
             totals: Some(totals),
             coverage: Some(merged.coverage.clone()),
         };
-        (
-            page.into_iter().map(|(queue, _)| queue.clone()).collect(),
-            response,
-        )
+        (page.into_iter().cloned().collect(), response)
     }
 }
 

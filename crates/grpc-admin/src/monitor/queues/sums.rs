@@ -1,35 +1,50 @@
 //! Adds up the parts of a queue, and queues.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::mem;
 use std::sync::Arc;
 
+use prost::Message;
 use queue_service::{QueueDefinition, QueueStorage};
 use rpc::v1;
 
 use crate::monitor::series::add_last_hour;
 
-/// The samples of queues by number. A clone shares them, and so do queues with equal ones, as most idle queues have. So
-/// their field `queue` is 0.
+/// The samples of queues by number. They are kept encoded, which takes a third of the memory.
 #[derive(Clone, Default)]
 pub(super) struct QueueSums {
-    pub(super) by_number: BTreeMap<u64, Arc<v1::LedQueueSample>>,
-    last: Arc<v1::LedQueueSample>,
+    /// A clone shares the samples, and so do queues with equal ones, as most idle queues have. So their field `queue` is 0.
+    by_number: BTreeMap<u64, Arc<[u8]>>,
+    last: Arc<[u8]>,
 }
 
 impl QueueSums {
     pub(super) fn add(&mut self, mut part: v1::LedQueueSample) {
-        match self.by_number.entry(mem::take(&mut part.queue)) {
-            Entry::Occupied(sum) => add_part(Arc::make_mut(sum.into_mut()), &part),
-            Entry::Vacant(entry) => {
-                if *self.last != part {
-                    self.last = Arc::new(part);
-                }
-                entry.insert(self.last.clone());
-            }
+        let number = mem::take(&mut part.queue);
+        if let Some(earlier) = self.get(number) {
+            add_part(&mut part, &earlier);
         }
+        let encoded = part.encode_to_vec();
+        if *self.last != *encoded {
+            self.last = encoded.into();
+        }
+        self.by_number.insert(number, self.last.clone());
     }
+
+    pub(super) fn get(&self, queue: u64) -> Option<v1::LedQueueSample> {
+        decoded(queue, self.by_number.get(&queue)?)
+    }
+
+    /// The samples from the queue `first` on, ascending.
+    pub(super) fn iter_from(&self, first: u64) -> impl Iterator<Item = v1::LedQueueSample> {
+        let samples = self.by_number.range(first..);
+        samples.filter_map(|(queue, encoded)| decoded(*queue, encoded))
+    }
+}
+
+fn decoded(queue: u64, encoded: &[u8]) -> Option<v1::LedQueueSample> {
+    let sample = v1::LedQueueSample::decode(encoded).ok()?;
+    Some(v1::LedQueueSample { queue, ..sample })
 }
 
 fn add_part(sum: &mut v1::LedQueueSample, part: &v1::LedQueueSample) {
@@ -99,7 +114,7 @@ mod tests {
         }
         assert!(Arc::ptr_eq(&sums.by_number[&1], &sums.by_number[&3]));
         assert_eq!(
-            [1, 2, 3].map(|queue| sums.by_number[&queue].partitions),
+            [1, 2, 3].map(|queue| sums.get(queue).unwrap().partitions),
             [1, 2, 1]
         );
     }

@@ -21,7 +21,7 @@ async fn messages_arrive_once_and_in_order_also_when_read_one_by_one() {
     received.extend(queue.consume(sent.len() - 20).await);
     assert!(received == sent);
     queue.reaches((0, 0, 0)).await;
-    let stats = node.queues.queue_stats();
+    let stats: Vec<_> = node.queues.queue_stats().collect();
     assert_eq!(stats[0].counts.accepted_total, 20_000);
     node.stop().await;
 }

@@ -123,7 +123,10 @@ async fn markers_and_aborted_records_alone_are_no_backlog() {
     for _ in 0..10 {
         producer.send(&brokers, "t", &["aborted"; 3]).await;
         // The last transaction's marker precedes this batch.
-        for counts in [window.counts().await, node.queues.queue_stats()[0].counts] {
+        for counts in [
+            window.counts().await,
+            node.queues.queue_stats().next().unwrap().counts,
+        ] {
             assert_eq!((counts.ready, counts.oldest_age), (0, None));
         }
         producer.end(&brokers, Abort).await;
@@ -174,7 +177,7 @@ async fn the_age_of_a_consumed_record_does_not_stand_in_for_a_later_one() {
         }
         write_after_gap(START).await;
         eventually("the new record is found", async || {
-            let age = node.queues.queue_stats()[0].counts.oldest_age;
+            let age = node.queues.queue_stats().next().unwrap().counts.oldest_age;
             assert!(age < Some(HOUR), "{age:?}");
             age.is_some()
         })
@@ -284,8 +287,11 @@ async fn counting_a_window_writes_nothing_to_a_partition_that_it_has_not_reached
     added.unwrap();
     let status = node.queues.queue_status(&queue.queue).await.unwrap();
     assert_eq!((status.total.ready, status.partitions.len()), (2, 2));
-    let stats = node.queues.queue_stats();
-    assert!(stats.iter().all(|one| one.partition.get() == 0));
+    assert!(
+        node.queues
+            .queue_stats()
+            .all(|one| one.partition.get() == 0)
+    );
     node.stop().await;
 }
 
