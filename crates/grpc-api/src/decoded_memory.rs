@@ -15,6 +15,9 @@ const UNCOUNTED_BYTES: usize = 16 << 10;
 /// What a read keeps for each of its partitions: 800 bytes, as measured, and the topic's name.
 const PARTITION_BYTES: usize = 1 << 10;
 
+/// What a consumer of a window keeps for each partition: its attachment, here and in the engine, and a long poll.
+const CONSUMED_PARTITION_BYTES: usize = 4 << 10;
+
 /// One service's budget. Clones share it.
 #[derive(Clone)]
 pub(crate) struct DecodedMemory(ByteBudget);
@@ -31,6 +34,18 @@ impl DecodedMemory {
             let message = format!(
                 "a read of {partitions} partitions exceeds the {limit} that all subscriptions and reads of this broker \
                  may have together; retry later, read fewer partitions, or raise the broker's request_bytes_max"
+            );
+            v1::Error::new(Reason::Overloaded, message).with("limit", limit)
+        })
+    }
+
+    /// Reserves the memory of a consumer of a window with this number of partitions.
+    pub(crate) fn hold_consumer(&self, partitions: usize) -> Result<ByteShare, v1::Error> {
+        self.try_hold(partitions * CONSUMED_PARTITION_BYTES).ok_or_else(|| {
+            let limit = self.0.bytes_max() / CONSUMED_PARTITION_BYTES as u64;
+            let message = format!(
+                "a consumer of {partitions} partitions exceeds the {limit} that all gRPC consumers of windows at this broker \
+                 may have together; retry later, use fewer consumers, or raise the broker's request_bytes_max"
             );
             v1::Error::new(Reason::Overloaded, message).with("limit", limit)
         })

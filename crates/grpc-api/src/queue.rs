@@ -27,6 +27,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::access::GrpcCaller;
 use crate::deadline::Deadline;
+use crate::decoded_memory::DecodedMemory;
 use crate::meters::Meter;
 use crate::permit_body::with_permit;
 use crate::served;
@@ -42,6 +43,7 @@ pub(crate) struct QueueRpcService {
     /// The limit for the messages of one response.
     response_bytes_max: usize,
     heartbeat_interval: Duration,
+    memory: DecodedMemory,
 }
 
 impl QueueRpcService {
@@ -56,6 +58,7 @@ impl QueueRpcService {
             stop,
             response_bytes_max: settings.message_bytes_max + RESPONSE_EXTRA_BYTES / 2,
             heartbeat_interval: settings.heartbeat_interval,
+            memory: DecodedMemory::new(settings),
         }
     }
 

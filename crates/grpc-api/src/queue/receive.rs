@@ -6,7 +6,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::FetchPermit;
+use broker::{ByteShare, FetchPermit};
 use futures_util::stream::{self, FuturesOrdered};
 use futures_util::{Stream, StreamExt};
 use model::access::{Operation, Principal, QuotaKey};
@@ -51,6 +51,7 @@ struct ReceiveSession {
     lease: Duration,
     messages: mpsc::Sender<ReceiveOutput>,
     results: mpsc::Sender<ReceiveOutput>,
+    _memory: ByteShare,
 }
 
 impl QueueRpcService {
@@ -100,6 +101,10 @@ impl QueueRpcService {
             is_pulling: false,
             lease: LeaseTerm::Timed(lease),
         };
+        let partitions = queue.topic().and_then(|(_, id)| {
+            (self.broker).state(|state| Some(state.topic(id)?.partition_count() as usize))
+        });
+        let memory = self.memory.hold_consumer(partitions.unwrap_or(1))?;
         let subscription = self.queues.subscribe_queue(&queue, terms).await;
         let subscription = subscription.map_err(failure::queue)?;
         let details = ConsumerDetails {
@@ -125,6 +130,7 @@ impl QueueRpcService {
             lease,
             messages,
             results,
+            _memory: memory,
         };
         Ok((session, subscription))
     }

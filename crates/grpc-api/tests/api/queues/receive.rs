@@ -1,5 +1,6 @@
 //! The stream Receive.
 
+use broker_fixture::eventually;
 use rpc::v1;
 use rpc::v1::receive_request::Request;
 use tokio::sync::mpsc;
@@ -7,7 +8,7 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::leases::{leases, reasons, without_backoff};
-use super::{of_q, texts};
+use super::{of_q, texts, window};
 use crate::stage::{Stage, reason};
 
 struct Worker {
@@ -139,4 +140,22 @@ async fn a_stream_ends_with_the_reason() {
     let mut stopped = Worker::start(&stage, 1).await;
     stage.stop.stop();
     assert_eq!(reason(stopped.read(1).await), "SHUTTING_DOWN");
+}
+
+#[tokio::test]
+async fn the_consumers_of_windows_share_a_limit_on_their_partitions() {
+    let stage = Stage::open_with(|_| {}, |api| api.decoded_bytes_max = 32 << 10).await;
+    stage.create("t", 5, &[]).await;
+    stage.create_queue(window("q", "t")).await.unwrap();
+    let start = || Request::Start(of_q!(ReceiveStart, max_held: 1));
+    let first = Worker::start(&stage, 1).await;
+    let refused = Worker::open(&stage, start()).await.err().unwrap();
+    let refusal = v1::Error::from_status(&refused);
+    assert_eq!(refusal.reason, "OVERLOADED");
+    assert!(refusal.message.contains("the 8 that"), "{refusal:?}");
+    drop(first);
+    eventually("another is admitted", async || {
+        Worker::open(&stage, start()).await.is_ok()
+    })
+    .await;
 }

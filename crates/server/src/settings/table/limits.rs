@@ -40,7 +40,8 @@ pub(crate) static REQUEST_BYTES_MAX: Setting<Bytes> = Setting {
     help: "The memory for incoming requests over all connections of a port; further requests wait. Half of it is for \
            messages, and must hold two; half for gRPC flow-control windows, for Kafka requests in \
            progress, AMQP transactions, and unsent responses. Open gRPC reads may take as much again, at 1 KiB for each \
-           of their partitions, and so may decoded gRPC records; beyond that, calls are refused.",
+           of their partitions, and so may decoded gRPC records, and the gRPC consumers of windows; \
+           beyond that, calls are refused.",
 };
 
 pub(crate) static PRODUCE_BYTES_IN_FLIGHT_MAX: Setting<Bytes> = Setting {
