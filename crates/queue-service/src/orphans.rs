@@ -7,7 +7,7 @@ use std::time::Duration;
 use model::ReplicaId;
 use queues::QueueNumber;
 use tokio::time::{Instant, timeout};
-use topology::ConnectionOwner;
+use topology::{ConnectionOwner, Topology};
 
 use crate::{QueueService, stream_limits};
 
@@ -42,6 +42,8 @@ async fn sweep(service: &Arc<QueueService>) {
     });
     let mut unreachable = BTreeMap::new();
     let unreachable_max = service.broker.settings().queue_session_timeout;
+    // The versions of the metadata and the topology at which windows and streams last needed nothing.
+    let mut settled = None;
     loop {
         let owners: Vec<_> = service.topology(|known| known.owners().collect());
         let leads = group.serves();
@@ -60,7 +62,10 @@ async fn sweep(service: &Arc<QueueService>) {
                 orphans.extend(service.topology(|known| known.owned_by(owner)));
             }
         }
-        if leads {
+        let metadata_version = *service.broker.watch_metadata().borrow();
+        let versions = Some((metadata_version, service.topology(Topology::version)));
+        let checks_topics = leads && settled != versions;
+        if checks_topics {
             orphans.extend(without_topic(service));
         }
         for some in orphans.chunks(DELETIONS_MAX) {
@@ -69,8 +74,14 @@ async fn sweep(service: &Arc<QueueService>) {
                 break;
             }
         }
-        if leads && let Err(error) = stream_limits::raise_defaults(service).await {
-            tracing::debug!(%error, "the size limit of a stream is not raised, retrying");
+        if checks_topics {
+            match stream_limits::raise_defaults(service).await {
+                Ok(0) if orphans.is_empty() => settled = versions,
+                Ok(_) => {}
+                Err(error) => {
+                    tracing::debug!(%error, "the size limit of a stream is not raised, retrying");
+                }
+            }
         }
         let orphaned = service.connections.orphaned.notified();
         let _ = timeout(SWEEP_INTERVAL, orphaned).await;

@@ -12,8 +12,8 @@ const CONFIG: &str = "max.message.bytes";
 /// The sweep that calls this has other work, which must not wait long.
 const TOPICS_AT_ONCE: usize = 16;
 
-/// Raises the limit of some streams' own topics that have none set. A limit that a user has set stays.
-pub(crate) async fn raise_defaults(service: &QueueService) -> Result<(), ChangeError> {
+/// Raises the limit of some streams' own topics that have none set, and returns their number. A limit that a user has set stays.
+pub(crate) async fn raise_defaults(service: &QueueService) -> Result<usize, ChangeError> {
     let own: Vec<_> = service.topology(|known| {
         let streams = known.topic_queues().filter(|it| it.own_topic().is_some());
         streams.filter_map(|it| Some(it.topic()?.1)).collect()
@@ -25,12 +25,12 @@ pub(crate) async fn raise_defaults(service: &QueueService) -> Result<(), ChangeE
         let names = limited.map(|it| it.name().clone());
         names.take(TOPICS_AT_ONCE).collect()
     });
-    for topic in limited {
+    for topic in &limited {
         let limit = QueueStorage::STREAM_BATCH_BYTES_MAX.to_string();
         let set = BTreeMap::from([(CONFIG.to_owned(), limit)]);
         broker
-            .update_topic(&topic, set, BTreeSet::new(), false)
+            .update_topic(topic, set, BTreeSet::new(), false)
             .await?;
     }
-    Ok(())
+    Ok(limited.len())
 }
