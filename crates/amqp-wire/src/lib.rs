@@ -13,6 +13,7 @@
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
 mod amqplain;
+mod envelope;
 mod error;
 mod frame;
 mod method;
@@ -24,6 +25,7 @@ mod short_text;
 mod table;
 
 pub use amqplain::parse_amqplain;
+pub use envelope::{ENVELOPE_HEADER, PARTITION_KEY, RecordEnvelope};
 pub use error::{AmqpDecodeError, AmqpFieldError};
 pub use frame::write::{
     body_frame_bytes_max, put_body_frame_start, put_content, put_content_header, put_frame_end,

@@ -3,7 +3,7 @@
 //! ```text
 //! key                 the header x-partition-key, if the message has one
 //! value               the body
-//! header amqp         u8 length, exchange; u8 length, routing key in UTF-8; the property flags and list as received
+//! header amqp         the exchange, the routing key and the properties: [`RecordEnvelope`]
 //! header amqp-key     the routing key as received, if that is not UTF-8
 //! header amqp-bcc     a field table with BCC, if the message may be routed again
 //! header amqp-deaths  a field table whose keys are the queues that it has died in since it was published or
@@ -13,20 +13,20 @@
 //! A record without a valid header `amqp` comes from Kafka or gRPC. Its headers become the message's, and its key
 //! becomes `x-partition-key`.
 
-use amqp_wire::{RoutingKey, SHORT_STRING_BYTES_MAX, ShortText};
+use amqp_wire::{
+    ENVELOPE_HEADER, PARTITION_KEY, RecordEnvelope, RoutingKey, SHORT_STRING_BYTES_MAX, ShortText,
+};
 use bytes::Bytes;
 use model::batch::{Record, RecordHeader};
 use serde::{Deserialize, Serialize};
 
 use crate::{BasicProperties, FieldTable, FieldValue};
 
-const ENVELOPE_HEADER: &[u8] = b"amqp";
 const KEY_HEADER: &[u8] = b"amqp-key";
 pub(crate) const BCC_HEADER: &[u8] = b"amqp-bcc";
 pub(crate) const DEATHS_HEADER: &[u8] = b"amqp-deaths";
 /// The record header that says how far a stream has been imported.
 pub const IMPORT_HEADER: &[u8] = b"amqp-import";
-pub(crate) const PARTITION_KEY: &str = "x-partition-key";
 
 /// Flags that announce no property.
 const NO_PROPERTIES: &[u8] = &[0, 0];
@@ -71,19 +71,15 @@ impl AmqpMessage {
         Self::unpack(record).is_some()
     }
 
-    /// All but the body. Any producer can write the header, and invalid bytes would break a consumer's decoder.
+    /// All but the body.
     fn unpack(record: &Record) -> Option<Self> {
-        let mut rest = header_of(record, ENVELOPE_HEADER)?.clone();
-        let exchange = split_text(&mut rest)?;
-        let key_text = split_text(&mut rest)?;
+        let envelope = RecordEnvelope::decode(header_of(record, ENVELOPE_HEADER)?)?;
         let received = header_of(record, KEY_HEADER);
         let received = received.filter(|key| key.len() <= SHORT_STRING_BYTES_MAX);
-        let routing_key = received.cloned().unwrap_or(key_text);
-        BasicProperties::decode(&rest).ok()?;
         Some(Self {
-            exchange,
-            routing_key,
-            properties: rest,
+            exchange: envelope.exchange,
+            routing_key: received.cloned().unwrap_or(envelope.routing_key),
+            properties: envelope.properties,
             body: Bytes::new(),
         })
     }
@@ -121,26 +117,15 @@ fn envelope(exchange: &[u8], routing_key: &[u8], properties: &[u8]) -> RecordHea
     } else {
         properties
     };
-    let lengths = ([exchange.len() as u8], [routing_key.len() as u8]);
-    let value = [&lengths.0, exchange, &lengths.1, routing_key, properties].concat();
     RecordHeader {
         key: Bytes::from_static(ENVELOPE_HEADER),
-        value: Some(value.into()),
+        value: Some(RecordEnvelope::encode(exchange, routing_key, properties)),
     }
 }
 
 pub(crate) fn header_of<'a>(record: &'a Record, key: &[u8]) -> Option<&'a Bytes> {
     let header = record.headers.iter().find(|header| header.key == key)?;
     header.value.as_ref()
-}
-
-fn split_text(input: &mut Bytes) -> Option<Bytes> {
-    let (length, rest) = input.split_first()?;
-    let (text, rest) = rest.split_at_checked((*length).into())?;
-    str::from_utf8(text).ok()?;
-    let text = input.slice_ref(text);
-    *input = input.slice_ref(rest);
-    Some(text)
 }
 
 fn foreign_properties(record: &Record) -> Bytes {

@@ -5,12 +5,13 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use amqp_wire::PARTITION_KEY;
 use bytes::Bytes;
 use model::batch::{Record, RecordHeader};
 
 use super::parsed::{BCC, ParsedMessage};
 use crate::limits::check_short;
-use crate::message::{BCC_HEADER, PARTITION_KEY, envelope_headers, is_amqp_record_header};
+use crate::message::{BCC_HEADER, envelope_headers, is_amqp_record_header};
 use crate::{AmqpMessage, BasicProperties, FieldTable, FieldValue, QueueDefinition, TopologyError};
 
 /// One record, and the queues that get it.
