@@ -34,6 +34,11 @@ pub struct GroupsMachine {
 }
 
 impl GroupsMachine {
+    #[cfg(test)]
+    pub(crate) fn with(groups: CoordinatorState) -> Self {
+        Self { groups }
+    }
+
     /// The groups as they are applied here.
     pub(crate) fn groups(&self) -> &CoordinatorState {
         &self.groups

@@ -179,8 +179,10 @@ impl CoordinatorTenure {
         let mut work = self.wake(now);
         work.append(&mut self.waiting);
         let mut work = work.into_iter();
+        // The timers visit every member. If their time counted, many members would leave none for requests.
+        let began = Instant::now();
         while !round.is_full()
-            && now.elapsed() < ROUND_TIME_MAX
+            && began.elapsed() < ROUND_TIME_MAX
             && let Some(one) = work.next()
         {
             self.decide_request(one, &mut round);

@@ -18,7 +18,7 @@ use super::super::state::{CoordinatorEntry, CoordinatorState, StoredGroup};
 use super::super::{CommitOffsets, JoinClassicGroup, JoinGroup, NewOffset, SyncClassicGroup};
 use super::classic::joining;
 use super::stage::{Stage, member, named_partition, settings};
-use crate::GroupError;
+use crate::{CoordinatorTenure, GroupError, GroupsMachine, RoundInputs, coordinator_work};
 
 fn name(text: &str) -> GroupName {
     GroupName::new(text).unwrap()
@@ -318,4 +318,28 @@ fn short_topic_names_count_with_their_memory_and_not_with_their_length() {
     request.settings = settings(&Vec::from_iter(names.iter().map(String::as_str)));
     admit(&stage, &mut state, request).unwrap();
     assert!(state.member_bytes > 1_000 * 48, "{}", state.member_bytes);
+}
+
+#[test]
+fn a_round_decides_requests_however_long_the_timers_of_its_members_take() {
+    let (stage, mut state) = (Stage::of(&[("t", 1)]), CoordinatorState::default());
+    let mut group = GroupRecord::default();
+    let one = Arc::new(ClassicMember {
+        session_timeout_ms: 1_800_000,
+        ..ClassicMember::default()
+    });
+    group.classic.members.insert(member("a"), one);
+    fill(&mut state, 30_000, &group);
+    let (caller, _response) = tokio::sync::oneshot::channel();
+    let mut tenure = CoordinatorTenure::begin(stage.now);
+    tenure.waiting.push(coordinator_work(commit("new"), caller));
+    tenure.decide(&RoundInputs {
+        machine: &GroupsMachine::with(state),
+        cluster: &stage.cluster,
+        time: stage.time,
+        offsets_retention: Duration::MAX,
+        offset_bytes_max: u64::MAX,
+        member_bytes_max: usize::MAX,
+    });
+    assert!(tenure.has_responses());
 }
