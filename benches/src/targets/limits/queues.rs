@@ -27,6 +27,7 @@ const JMS_EXCHANGE: &str = "jms";
 const CONNECTIONS: usize = 256;
 /// The broker samples all queues every 10 s.
 const SAMPLED_WITHIN: Duration = Duration::from_secs(12);
+const RECOVERED_WITHIN: Duration = Duration::from_secs(120);
 
 /// Queues with a message each, then their metrics, then a restart.
 pub(super) fn queues(setup: &Setup, data: &Path) -> Result<Vec<Figure>> {
@@ -144,9 +145,19 @@ fn sampled_peak(broker: &Broker, what: &str) -> Result<Figure> {
 fn restart(setup: &Setup, data: &Path, broker: Broker) -> Result<Figure> {
     broker.stop()?;
     let broker = start_small(setup, data, &[])?;
-    // The topology has recovered once it answers.
-    AmqpConnection::open(broker.amqp_address()?)?.ready(&queue_name(0))?;
-    sampled_peak(&broker, "a start with all of them")
+    let (server, began) = (broker.amqp_address()?, Instant::now());
+    // Clients are told to try again until the topology has recovered.
+    while let Err(error) = AmqpConnection::open(server).and_then(|mut it| it.ready(&queue_name(0)))
+    {
+        let is_recovering = error.to_string().contains("try again");
+        ensure!(
+            is_recovering && began.elapsed() < RECOVERED_WITHIN,
+            "after the restart: {error}"
+        );
+        thread::sleep(Duration::from_millis(100));
+    }
+    let note = format!("it answered after {:.1} s", began.elapsed().as_secs_f64());
+    Ok(sampled_peak(&broker, "a start with all of them")?.with_note(note))
 }
 
 /// Reads the series of all queues, and returns their size.
