@@ -215,6 +215,7 @@ impl SchemaOutline {
             _ if (&one.kind, one.origin) == (&other.kind, other.origin) => {
                 (one.kind.clone(), one.origin)
             }
+            _ if changed(one) == changed(other) => changed(one),
             (_, Nothing) => changed(one),
             (Nothing | Null, _) => changed(other),
             (_, Null) => changed(one),
