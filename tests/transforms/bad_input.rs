@@ -103,7 +103,7 @@ fn a_record_that_exceeds_a_limit_costs_only_itself() {
     let mut broker = Broker::with(&["--worker-record-time=500ms"]);
     let bad = [
         (r#""a" | test("a") | last(repeat(1))"#, "worker_record_time"),
-        (r#""x" * 4000000000"#, "worker_memory"),
+        (r#""x" * 2000000000"#, "worker_memory"),
         (r#""x" | until(false; . + .)"#, "(worker_"),
         ("(def f: 1 + f; f)", "recurses too deeply"),
         ("repeat(1)", "1000 outputs"),
@@ -168,7 +168,7 @@ fn ten_such_records_fail_their_transform_and_no_other() {
     let broker = broker();
     broker.feed("produce in", "1\n".repeat(30)).ok();
     broker
-        .create("bad --from in --to out", r#""x" * 4000000000"#)
+        .create("bad --from in --to out", r#""x" * 2000000000"#)
         .ok();
     broker.create("good --from in --to copy", ".").ok();
     broker.described("bad", |it| {
@@ -197,11 +197,11 @@ fn schema_bombs_are_refused_or_cost_only_their_record() {
             "INVALID_SCHEMA",
         );
     }
-    // Each level checks the next one twice.
-    let mut doubling = json!({"$ref": "#/definitions/0", "definitions": {"60": {}}});
+    // The last level takes nothing, and each level before it reports the errors of the next one twice.
+    let mut doubling = json!({"$ref": "#/definitions/0", "definitions": {"60": false}});
     for level in 0..60 {
         let next = json!({"$ref": format!("#/definitions/{}", level + 1)});
-        doubling["definitions"][level.to_string()] = json!({"allOf": [next, next]});
+        doubling["definitions"][level.to_string()] = json!({"anyOf": [next, next]});
     }
     broker
         .feed(
@@ -215,8 +215,16 @@ fn schema_bombs_are_refused_or_cost_only_their_record() {
             r#"{"type":"array","items":"null"}"#,
         )
         .ok();
+    broker
+        .feed(
+            "schema add pattern-value - --type json",
+            r#"{"pattern": "^(a+)+\\1$"}"#,
+        )
+        .ok();
+    let endless = format!("\0\0\0\0\x03\"{}!\"", "a".repeat(60));
     for (topic, record) in [
         ("doubling", &b"\0\0\0\0\x011"[..]),
+        ("pattern", endless.as_bytes()),
         ("nulls", b"\0\0\0\0\x02\xfe\xff\xff\xff\xff\x7f\0"),
     ] {
         broker.ok(&format!(
@@ -228,4 +236,5 @@ fn schema_bombs_are_refused_or_cost_only_their_record() {
         );
     }
     broker.feed("produce --schema nulls", "[null]").ok();
+    broker.feed("produce --schema pattern", r#""aa""#).ok();
 }

@@ -88,7 +88,7 @@ impl CompiledSchema {
     pub fn forms(&self, text: &str) -> Result<SchemaForms, Misfit> {
         let normalized = match &self.0 {
             AnySchema::Avro(schema) => return schema.forms(text),
-            AnySchema::Json(schema) => schema.normalized(),
+            AnySchema::Json(schema) => schema.normalized()?,
             AnySchema::Protobuf(schema) => return schema.forms(text),
         };
         Ok(SchemaForms {

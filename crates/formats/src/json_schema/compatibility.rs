@@ -21,6 +21,12 @@ pub(super) struct JsonInclusion {
 
 impl JsonSchema {
     pub(crate) fn cannot_read(&self, writer: &Self) -> Vec<Misfit> {
+        if let Err(invalid) = self.validator().and(writer.validator()) {
+            return vec![broken(
+                "UNDECIDED",
+                format!("a schema is invalid: {invalid}"),
+            )];
+        }
         JsonInclusion::default().compare(
             JsonSchemaNode::root(self),
             JsonSchemaNode::root(writer),

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::compatibility::{JsonInclusion, is_kept, undecided};
 use super::node::{ANY, ARRAY, INTEGER, JsonSchemaNode, KINDS, NUMBER, OBJECT, STRING, kind_of};
+use super::patterns;
 use crate::Misfit;
 use crate::schema::broken;
 
@@ -248,22 +249,10 @@ fn stricter_keywords(
         let mut steps = number(writer, "multipleOf")
             .into_iter()
             .chain((kinds & NUMBER == INTEGER).then(|| 1.into()));
-        // Validators divide in floating point, where 0.3 is no multiple of 0.1.
-        found.extend(
-            (!steps.any(|step| step == own || (own.is_integer() && (step / &own).is_integer())))
-                .then_some("multipleOf"),
-        );
+        found.extend((!steps.any(|step| step % &own == 0)).then_some("multipleOf"));
     }
-    for (keyword, concerns) in [
-        ("pattern", STRING),
-        ("format", STRING),
-        ("uniqueItems", ARRAY),
-    ] {
-        // From 2019 on, a format is only an annotation.
-        let [own, written] = [reader, writer].map(|it| {
-            it.get(keyword)
-                .filter(|value| **value != false && (keyword != "format" || it.draft <= 7))
-        });
+    for (keyword, concerns) in [("pattern", STRING), ("uniqueItems", ARRAY)] {
+        let [own, written] = [reader, writer].map(|it| it.get(keyword).filter(|it| **it != false));
         found.extend((kinds & concerns != 0 && own.is_some() && own != written).then_some(keyword));
     }
     found
@@ -301,11 +290,7 @@ fn items(node: JsonSchemaNode<'_>) -> (&[Value], JsonSchemaNode<'_>) {
 fn schemas_of<'a>(object: JsonSchemaNode<'a>, name: &str) -> Option<Vec<JsonSchemaNode<'a>>> {
     let mut found = Vec::from_iter(object.named("properties", name));
     for (pattern, schema) in object.entries("patternProperties") {
-        // ECMAScript's classes differ from these beyond ASCII.
-        let regex = regex::Regex::new(pattern)
-            .ok()
-            .filter(|_| name.is_ascii() || !pattern.contains('\\'))?;
-        found.extend(regex.is_match(name).then_some(schema));
+        found.extend(patterns::is_match(pattern, name)?.then_some(schema));
     }
     if found.is_empty() {
         found.push(object.child("additionalProperties"));

@@ -1,9 +1,9 @@
 //! One subschema, with the keywords that its draft knows.
 
-use boon::Draft;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
+use super::dialect::draft_of;
 use super::{JsonReferences, JsonSchema};
 
 /// The kinds of values, as bits of a set. A number is an integer or a fraction.
@@ -36,7 +36,7 @@ impl<'a> JsonSchemaNode<'a> {
             value,
             resource: value,
             schema,
-            draft: draft_of(value).unwrap_or(7),
+            draft: schema.references.draft_of(value),
         }
     }
 
@@ -219,14 +219,4 @@ pub(super) fn kind_of(value: &Value) -> u8 {
         Value::Array(_) => ARRAY,
         Value::Object(_) => OBJECT,
     }
-}
-
-fn draft_of(document: &Value) -> Option<u16> {
-    Some(match Draft::from_url(document.get("$schema")?.as_str()?) {
-        Some(Draft::V4) => 4,
-        Some(Draft::V6) => 6,
-        Some(Draft::V7) => 7,
-        Some(Draft::V2019_09) => 2019,
-        _ => 2020,
-    })
 }

@@ -19,10 +19,12 @@ fn an_invalid_schema_is_refused_with_a_reason() {
         // This file exists.
         (source(SchemaKind::Protobuf, r#"import "Cargo.toml";"#), "add a reference"),
         (json(r#"{"$ref":"Cargo.toml"}"#), "add a reference"),
+        (json(r#"{"$ref":"Cargo.toml#/package"}"#), "add a reference"),
         (json(r#"{"type":"text"}"#), "/properties/a/type"),
     ];
     for (source, words) in cases {
-        assert_refused(CompiledSchema::new(&source), words);
+        let forms = CompiledSchema::new(&source).and_then(|it| it.forms(&source.text));
+        assert_refused(forms, words);
     }
 }
 
