@@ -1,6 +1,7 @@
 """Random Protobuf schemas against Google's compiler and its Python library."""
 
 import base64
+import itertools
 import pathlib
 
 from google.protobuf.descriptor import FieldDescriptor as Field
@@ -65,6 +66,11 @@ def random_messages(rng, text):
     return [outer(**random_message(rng, outer.DESCRIPTOR)) for _ in range(10)]
 
 
+def counted(nested):
+    """The nested types that an index names or counts."""
+    return list(itertools.dropwhile(lambda it: it.options.map_entry, reversed(nested)))
+
+
 class RegistryProtobuf(RegistryCase):
     def test_protoc_reads_a_printed_descriptor_as_the_original(self):
         features = pathlib.Path(__file__).with_name("registry").joinpath("features.proto").read_text()
@@ -72,7 +78,14 @@ class RegistryProtobuf(RegistryCase):
             with self.subTest(text):
                 original = compiled(text).file[-1]
                 added = self.add("PROTOBUF", base64.b64encode(original.SerializeToString()).decode())
-                self.assertEqual(compiled(added["schema"]).file[-1], original)
+                # Java's clients need the entry of a map declared if a message follows it, but protoc refuses its option.
+                printed = compiled(added["schema"].replace("option map_entry = true;", "")).file[-1]
+                for own, known in zip(printed.message_type, original.message_type, strict=True):
+                    for entry in own.nested_type:
+                        if f"message {entry.name} {{\n    option map_entry = true;" in added["schema"]:
+                            entry.options.map_entry = True
+                    self.assertTrue(all(f" {it.name} " in added["schema"] for it in counted(known.nested_type)))
+                self.assertEqual(printed, original)
                 self.assertEqual(self.add("PROTOBUF", text)["id"], added["id"])
                 self.assertEqual(self.add("PROTOBUF", added["schema"])["id"], added["id"])
 

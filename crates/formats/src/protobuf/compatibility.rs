@@ -10,7 +10,7 @@ use crate::schema::broken;
 
 impl ProtobufSchema {
     pub(crate) fn cannot_read(&self, writer: &Self) -> Vec<Misfit> {
-        let (reads, writes) = (self.0.package_name(), writer.0.package_name());
+        let (reads, writes) = (self.file.package_name(), writer.file.package_name());
         if reads != writes {
             return vec![broken(
                 "PACKAGE_CHANGED",
@@ -19,13 +19,13 @@ impl ProtobufSchema {
         }
         let (mut found, mut pending, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
         let own = writer
-            .0
+            .file
             .parent_pool()
             .all_messages()
-            .filter(|it| it.parent_file() == writer.0 && !it.is_map_entry());
+            .filter(|it| it.parent_file() == writer.file && !it.is_map_entry());
         for written in own {
             match self
-                .0
+                .file
                 .parent_pool()
                 .get_message_by_name(written.full_name())
             {

@@ -2,7 +2,7 @@
 //!
 //! Messages keep their order, also beside the entries of maps, since records name them by index.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
@@ -12,14 +12,40 @@ use prost_reflect::{
 };
 
 use super::compatibility::oneof_of;
+use super::names;
 
 struct ProtobufPrinter {
     text: String,
     depth: usize,
     is_proto3: bool,
+    /// An option whose name begins with one of these needs a leading dot, or it may be looked for in an inner scope.
+    inner_names: BTreeSet<String>,
+    /// Whether the entry of a map is written as a message if another message follows it.
+    counts_entries: bool,
 }
 
-pub(super) fn file(file: &FileDescriptor) -> String {
+/// Equal for equal schemas. The registry stores its digest, so it must not change. It need not be valid.
+pub(super) fn for_comparison(file: &FileDescriptor) -> String {
+    print(file, BTreeSet::new(), false)
+}
+
+/// Java's clients count only the messages that a text declares. `counts_entries` says that the writer's indexes also count
+/// the entries of maps, as those of a descriptor do.
+pub(super) fn for_clients(file: &FileDescriptor, counts_entries: bool) -> String {
+    let (pool, mut inner_names) = (file.parent_pool(), BTreeSet::new());
+    let mut add = |name: &str| inner_names.extend(name.split('.').skip(1).map(str::to_owned));
+    pool.files().for_each(|it| add(it.package_name()));
+    pool.all_enums().for_each(|it| add(it.full_name()));
+    pool.all_extensions().for_each(|it| add(it.full_name()));
+    pool.services().for_each(|it| add(it.full_name()));
+    for message in pool.all_messages() {
+        add(message.full_name());
+        message.fields().for_each(|it| add(it.full_name()));
+    }
+    print(file, inner_names, counts_entries)
+}
+
+fn print(file: &FileDescriptor, inner_names: BTreeSet<String>, counts_entries: bool) -> String {
     let (proto, is_proto3) = (
         file.file_descriptor_proto(),
         file.syntax() == Syntax::Proto3,
@@ -28,6 +54,8 @@ pub(super) fn file(file: &FileDescriptor) -> String {
         text: String::new(),
         depth: 0,
         is_proto3,
+        inner_names,
+        counts_entries,
     };
     out.line(&format!(
         "syntax = \"proto{}\";",
@@ -79,9 +107,31 @@ impl ProtobufPrinter {
     }
 
     fn options(&mut self, given: &DynamicMessage) {
-        for option in options(given) {
+        for option in self.assignments(given) {
             self.line(&format!("option {option};"));
         }
+    }
+
+    fn assignments(&self, options: &DynamicMessage) -> Vec<String> {
+        assignments(options, " = ", &|name| {
+            let first = name.split('.').next().unwrap_or_default();
+            let dot = if self.inner_names.contains(first) {
+                "."
+            } else {
+                ""
+            };
+            format!("({dot}{name})")
+        })
+    }
+
+    /// Whether `map<…>` stands for this message.
+    fn is_implied(&self, message: &MessageDescriptor) -> bool {
+        let is_followed = |parent: MessageDescriptor| {
+            let mut later = parent.child_messages().skip_while(|it| it != message);
+            later.any(|it| !it.is_map_entry())
+        };
+        message.is_map_entry()
+            && !(self.counts_entries && message.parent_message().is_some_and(is_followed))
     }
 
     fn definitions(
@@ -101,7 +151,7 @@ impl ProtobufPrinter {
             self.field(
                 extension.field_descriptor_proto(),
                 &extension.kind(),
-                options(&extension.options()),
+                self.assignments(&extension.options()),
             );
             self.close();
         }
@@ -114,12 +164,10 @@ impl ProtobufPrinter {
     /// A map or a group defines a message where it stands.
     fn messages_before(&mut self, kind: &Kind, messages: &mut VecDeque<MessageDescriptor>) {
         if let Some(count) = messages.iter().position(|it| Some(it) == kind.as_message()) {
-            for message in messages
-                .drain(..=count)
-                .take(count)
-                .filter(|it| !it.is_map_entry())
-            {
-                self.message(&format!("message {}", message.name()), &message);
+            for message in messages.drain(..=count).take(count) {
+                if !self.is_implied(&message) {
+                    self.message(&format!("message {}", message.name()), &message);
+                }
             }
         }
     }
@@ -141,19 +189,20 @@ impl ProtobufPrinter {
                 Some(oneof) => oneof.fields().collect(),
                 None => vec![field],
             };
-            for field in together.iter().filter(|it| it.is_map() || it.is_group()) {
-                self.messages_before(&field.kind(), &mut nested);
+            for field in &together {
+                let kind = field.kind();
+                if field.is_group() || kind.as_message().is_some_and(|it| self.is_implied(it)) {
+                    self.messages_before(&kind, &mut nested);
+                }
             }
             if let Some(oneof) = &oneof {
                 self.open(&format!("oneof {}", oneof.name()));
                 self.options(&oneof.options());
             }
             for field in &together {
-                self.field(
-                    field.field_descriptor_proto(),
-                    &field.kind(),
-                    field_options(field),
-                );
+                let options = json_name(field).into_iter();
+                let options = options.chain(self.assignments(&field.options())).collect();
+                self.field(field.field_descriptor_proto(), &field.kind(), options);
             }
             if let Some(oneof) = oneof {
                 self.close();
@@ -169,7 +218,7 @@ impl ProtobufPrinter {
         for range in message.extension_ranges() {
             self.range("extensions", range.start.into(), i64::from(range.end) - 1);
         }
-        nested.retain(|it| !it.is_map_entry());
+        nested.retain(|it| !self.is_implied(it));
         self.definitions(
             nested,
             message.child_enums().collect(),
@@ -202,14 +251,14 @@ impl ProtobufPrinter {
             Label::Optional => "",
         };
         let (name, tail) = (
-            field.name(),
+            names::unpadded(field.name()),
             format!("= {}{}", field.number(), bracketed(&options)),
         );
         match kind {
             Kind::Message(group) if field.r#type() == Type::Group => {
                 self.message(&format!("{label}group {} {tail}", group.name()), group)
             }
-            Kind::Message(entry) if entry.is_map_entry() => {
+            Kind::Message(entry) if self.is_implied(entry) => {
                 let [key, value] = [entry.map_entry_key_field(), entry.map_entry_value_field()]
                     .map(|it| type_name(&it.kind()));
                 self.line(&format!("map<{key}, {value}> {name} {tail};"));
@@ -239,7 +288,7 @@ impl ProtobufPrinter {
                 "{} = {}{};",
                 value.name(),
                 value.number(),
-                bracketed(&options(&value.options()))
+                bracketed(&self.assignments(&value.options()))
             ));
         }
         for range in known.reserved_ranges() {
@@ -285,21 +334,11 @@ fn type_name(kind: &Kind) -> String {
     }
 }
 
-fn field_options(field: &FieldDescriptor) -> Vec<String> {
-    let mut parts = field.name().split('_');
-    let mut usual = parts.next().unwrap_or_default().to_owned();
-    for mut letters in parts.map(str::chars) {
-        usual.extend(
-            letters
-                .next()
-                .map(|first| first.to_ascii_uppercase())
-                .into_iter()
-                .chain(letters),
-        );
-    }
-    let own = (field.json_name() != usual)
-        .then(|| format!("json_name = {}", quoted(field.json_name().as_bytes())));
-    own.into_iter().chain(options(&field.options())).collect()
+/// The option, unless the field has the usual JSON name.
+fn json_name(field: &FieldDescriptor) -> Option<String> {
+    let name = names::unpadded(field.json_name());
+    (name != names::usual_json_name(names::declared(field)))
+        .then(|| format!("json_name = {}", quoted(name.as_bytes())))
 }
 
 fn bracketed(options: &[String]) -> String {
@@ -310,20 +349,21 @@ fn bracketed(options: &[String]) -> String {
     }
 }
 
-fn options(message: &DynamicMessage) -> Vec<String> {
-    assignments(message, " = ", ["(", ")"])
-}
-
-fn assignments(message: &DynamicMessage, sign: &str, [open, close]: [&str; 2]) -> Vec<String> {
-    let fields = message
-        .fields()
-        .map(|(field, value)| (field.name().to_owned(), constants(value, &field.kind())));
-    let extensions = message.extensions().map(|(field, value)| {
+/// `enclose` writes the name of an extension.
+fn assignments(
+    message: &DynamicMessage,
+    sign: &str,
+    enclose: &dyn Fn(&str) -> String,
+) -> Vec<String> {
+    let fields = message.fields().map(|(field, value)| {
         (
-            [open, field.full_name(), close].concat(),
+            names::declared(&field).to_owned(),
             constants(value, &field.kind()),
         )
     });
+    let extensions = message
+        .extensions()
+        .map(|(field, value)| (enclose(field.full_name()), constants(value, &field.kind())));
     fields
         .chain(extensions)
         .flat_map(|(name, values)| {
@@ -361,7 +401,7 @@ fn constants(value: &Value, kind: &Kind) -> Vec<String> {
         }
         (Value::Message(message), _) => format!(
             "{{ {} }}",
-            assignments(message, ": ", ["[", "]"]).join(", ")
+            assignments(message, ": ", &|name| format!("[{name}]")).join(", ")
         ),
         (Value::EnumNumber(number), Kind::Enum(known)) => known
             .get_value(*number)
