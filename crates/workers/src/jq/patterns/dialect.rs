@@ -94,7 +94,6 @@ pub(super) fn until<'a>(rest: &mut &'a str, end: &str) -> Result<&'a str, Patter
 struct PatternPart {
     text: String,
     may_be_empty: bool,
-    repeats: bool,
 }
 
 enum PatternAtom {
@@ -125,14 +124,12 @@ impl PatternPart {
         Self {
             text: text.into(),
             may_be_empty,
-            repeats: false,
         }
     }
 
     fn append(&mut self, next: &Self) {
         self.text.push_str(&next.text);
         self.may_be_empty &= next.may_be_empty;
-        self.repeats |= next.repeats;
     }
 }
 
@@ -147,7 +144,6 @@ impl<'a> PatternReader<'a> {
             let next = self.sequence()?;
             all.text.extend(["|", &next.text]);
             all.may_be_empty |= next.may_be_empty;
-            all.repeats |= next.repeats;
         }
         Ok(all)
     }
@@ -271,15 +267,17 @@ impl<'a> PatternReader<'a> {
         if self.cases.many_rounds || (has_empty_rounds && self.cases.empty_rounds) {
             // This makes the library backtrack through the loop, as Oniguruma does.
             part.text = format!("(?:{}|(*FAIL))", part.text);
-        } else if part.may_be_empty || part.repeats {
-            // The library repeats no bare assertion, and would merge nested repetitions, which changes their groups.
+        } else if part.may_be_empty {
+            // The library repeats no bare assertion.
             part.text = format!("(?:{}|{NOTHING})", part.text);
         }
-        PatternPart {
-            text: part.text + &repeat.text,
-            may_be_empty: part.may_be_empty || repeat.is_optional,
-            repeats: true,
+        part.text.push_str(&repeat.text);
+        if self.cases.several_lines {
+            // The library's optimizer would merge nested and neighbouring repetitions, which changes what they match.
+            part.text = format!("(?:{}|{NOTHING})", part.text);
         }
+        part.may_be_empty |= repeat.is_optional;
+        part
     }
 
     /// `None` at the end of a sequence.
@@ -350,6 +348,9 @@ impl<'a> PatternReader<'a> {
         let (letter, rest) = self.rest.split_at_checked(1).unwrap_or_default();
         let escaped = std::mem::replace(&mut self.rest, rest);
         Ok(PatternAtom::Part(match letter {
+            "K" if self.modes.finds_longest => {
+                return Err(PatternFault::Unsupported(r"\K and the flag l".into()));
+            }
             "A" | "z" | "G" | "K" => PatternPart::new(format!(r"\{letter}"), true),
             "Z" => self.end(),
             "b" | "B" => self.boundary(letter == "b"),

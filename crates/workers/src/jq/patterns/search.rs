@@ -11,8 +11,10 @@ use crate::jq::exceeds_jq;
 
 /// Each repetition of `\w` takes about 50 KB.
 const COMPILED_BYTES_MAX: usize = 48 << 20;
-/// A search gives up within a record's default CPU time, so that its worker lives on.
-const BACKTRACKS_MAX: usize = 1_000_000;
+/// A backtrack takes about 100 ns. A search gives up within a record's default CPU time, so that its worker lives on.
+const BACKTRACKS_MAX: usize = 400_000;
+/// The library also counts each position at which it tries a match.
+const BACKTRACKS_PER_BYTE_MAX: usize = 3;
 
 pub(super) type PatternMatch<'t> = Captures<'t, str>;
 
@@ -23,8 +25,14 @@ pub(super) struct JqPattern {
     meets: CornerCases,
     /// Of each group; null for none.
     pub(super) names: Vec<Val>,
-    /// A translation for each combination of corner cases that texts have had.
-    compiled: Vec<(CornerCases, Regex)>,
+    compiled: Vec<CompiledTranslation>,
+}
+
+/// A pattern has one for each kind of text that it has met.
+struct CompiledTranslation {
+    cases: CornerCases,
+    backtracks_max: usize,
+    regex: Regex,
 }
 
 impl JqPattern {
@@ -98,23 +106,27 @@ impl JqPattern {
             empty_rounds: self.meets.empty_rounds && shows_match,
             many_rounds: false,
         };
-        let known = self.compiled.iter().position(|(it, _)| *it == cases);
+        let backtracks_max = backtracks_max(text);
+        let mut all = self.compiled.iter();
+        let known = all.position(|it| it.cases == cases && it.backtracks_max == backtracks_max);
         let index = known.unwrap_or(self.compiled.len());
         if known.is_none() {
-            let regex = crate::serve::compiling(|| self.compile(cases));
+            let regex = crate::serve::compiling(|| self.compile(cases, backtracks_max));
             let regex = regex.map_err(|fault| Error::str(explain(&self.source, &fault)))?;
-            self.compiled.push((cases, regex));
+            self.compiled.push(CompiledTranslation { cases, backtracks_max, regex });
         }
-        Ok(&self.compiled[index].1)
+        Ok(&self.compiled[index].regex)
     }
 
-    fn compile(&self, cases: CornerCases) -> Result<Regex, PatternFault> {
+    fn compile(&self, cases: CornerCases, backtracks_max: usize) -> Result<Regex, PatternFault> {
         let translation = dialect::translate(&self.source, self.modes, cases)?;
         let built = RegexBuilder::new(&translation.text)
             .delegate_size_limit(COMPILED_BYTES_MAX)
-            .backtrack_limit(BACKTRACKS_MAX)
+            .backtrack_limit(backtracks_max)
             .find_not_empty(self.flags.contains('n'))
             .leftmost_longest(self.modes.finds_longest)
+            // Optimizing is needed only to match a last `$` without backtracking.
+            .optimize(cases.several_lines)
             .build();
         match built {
             Err(fancy_regex::Error::CompileError(error))
@@ -125,7 +137,8 @@ impl JqPattern {
             Err(fancy_regex::Error::CompileError(error))
                 if matches!(*error, CompileError::InnerError(_)) && !cases.many_rounds =>
             {
-                return self.compile(CornerCases { many_rounds: true, ..cases });
+                let cases = CornerCases { many_rounds: true, ..cases };
+                return self.compile(cases, backtracks_max);
             }
             other => other,
         }
@@ -139,9 +152,10 @@ impl JqPattern {
 
     fn endless(&self, text: &str) -> Error {
         Error::str(format!(
-            "the pattern `{}` backtracks more than {BACKTRACKS_MAX} times in {} bytes, which is the limit; \
+            "the pattern `{}` backtracks more than {} times in {} bytes, which is the limit; \
              search less text, or make nested repetitions possessive, as in `(a++)+`",
             self.source,
+            backtracks_max(text),
             text.len()
         ))
     }
@@ -161,6 +175,10 @@ pub(super) fn explain(source: &str, fault: &PatternFault) -> String {
 /// The bytes of the whole match.
 pub(super) fn span(found: &PatternMatch<'_>) -> std::ops::Range<usize> {
     found.get(0).map(|it| it.range()).unwrap_or_default()
+}
+
+fn backtracks_max(text: &str) -> usize {
+    BACKTRACKS_MAX.max(BACKTRACKS_PER_BYTE_MAX * text.len().next_power_of_two())
 }
 
 fn after_character(text: &str, start: usize) -> usize {

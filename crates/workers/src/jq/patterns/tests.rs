@@ -87,8 +87,19 @@ fn a_pattern_that_only_jq_can_match_is_refused() {
 #[test]
 fn a_pattern_that_backtracks_without_end_fails_only_its_text() {
     let found = outputs(r#"test("^(a|aa)+\\1$")"#, &format!(r#""{}!", "aa""#, "a".repeat(60)));
-    assert!(found.contains("backtracks more than 1000000 times"), "{found}");
+    assert!(found.contains("backtracks more than 400000 times"), "{found}");
     assert!(found.ends_with(" true"), "{found}");
+}
+
+#[test]
+fn a_long_text_may_backtrack_more() {
+    check(&[(r#""a" * 500000 + "=1" | scan("(?<==)1")"#, "null", r#""1""#)]);
+}
+
+#[test]
+fn neighbouring_repetitions_keep_their_groups() {
+    let program = r#"match("(b)+-?(b)+$").captures[1].string"#;
+    check(&[(program, r#""bb", "a\nbb\n""#, r#""b" "b""#)]);
 }
 
 #[test]
