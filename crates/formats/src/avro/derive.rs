@@ -33,7 +33,7 @@ struct AvroDefinition {
     kind: ShapeKind,
 }
 
-struct AvroWriter<'a> {
+struct AvroDeriver<'a> {
     input: &'a AvroDeclarations,
     outline: &'a SchemaOutline,
     names: DerivedNames,
@@ -59,7 +59,7 @@ impl AvroDeclarations {
         outline: &SchemaOutline,
         shape: &ValueShape,
     ) -> Result<String, Misfit> {
-        let mut writer = AvroWriter {
+        let mut writer = AvroDeriver {
             input: self,
             outline,
             names: DerivedNames::default(),
@@ -178,7 +178,7 @@ impl AvroDeclarations {
     }
 }
 
-impl AvroWriter<'_> {
+impl AvroDeriver<'_> {
     fn field(&mut self, name: &str, shape: &ValueShape) -> Result<Value, Misfit> {
         let ShapeOrigin::Kept(index) = shape.origin else {
             let schema = with_null(self.of_shape(shape)?);

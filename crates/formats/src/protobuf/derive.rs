@@ -67,7 +67,7 @@ struct DerivedMessage {
     oneofs: Vec<OneofDescriptorProto>,
 }
 
-struct ProtobufWriter<'a> {
+struct ProtobufDeriver<'a> {
     input: &'a ProtobufDeclarations,
     outline: &'a SchemaOutline,
     file: DerivedFile,
@@ -106,7 +106,7 @@ impl ProtobufDeclarations {
     ) -> Result<String, Misfit> {
         let original = self.messages[0].parent_file();
         let is_proto3 = original.syntax() == Syntax::Proto3;
-        let mut writer = ProtobufWriter {
+        let mut writer = ProtobufDeriver {
             input: self,
             outline,
             file: DerivedFile {
@@ -152,7 +152,7 @@ impl ProtobufDeclarations {
     }
 }
 
-impl ProtobufWriter<'_> {
+impl ProtobufDeriver<'_> {
     /// Returns the message's full name.
     fn message(&mut self, object: ObjectShape) -> Result<String, Misfit> {
         if let Some(index) = self.objects.iter().position(|it| *it == object) {

@@ -31,8 +31,8 @@ const INTEGER_FUNCTIONS: &str =
     "length utf8bytelength floor ceil round trunc fromdate fromdateiso8601 mktime";
 const NUMBER_FUNCTIONS: &str = "tonumber sqrt pow log log2 log10 exp";
 
-type JqTerm<'a> = Term<&'a str>;
-type PathStep<'a> = (Part<JqTerm<'a>>, Opt);
+type ParsedTerm<'a> = Term<&'a str>;
+type PathStep<'a> = (Part<ParsedTerm<'a>>, Opt);
 type ShapeChange<'a> = &'a dyn Fn(&ValueShape) -> ValueShape;
 
 /// A `null` between two steps of the program is not followed, so a field of `.after | {id}` is as required as its column.
@@ -62,11 +62,11 @@ struct ShapeRun<'a> {
 
 enum ShapeBinding<'a> {
     Variable(&'a str, ValueShape),
-    Functions(&'a [Def<&'a str, JqTerm<'a>>]),
+    Functions(&'a [Def<&'a str, ParsedTerm<'a>>]),
 }
 
 impl ShapeRun<'_> {
-    fn shape(&self, term: &JqTerm<'_>, input: &ValueShape) -> ValueShape {
+    fn shape(&self, term: &ParsedTerm<'_>, input: &ValueShape) -> ValueShape {
         match input.kind {
             Nothing => input.clone(),
             _ => self.step(|| self.evaluate(term, input)),
@@ -84,7 +84,7 @@ impl ShapeRun<'_> {
         shape
     }
 
-    fn evaluate(&self, term: &JqTerm<'_>, input: &ValueShape) -> ValueShape {
+    fn evaluate(&self, term: &ParsedTerm<'_>, input: &ValueShape) -> ValueShape {
         match term {
             Term::Id => input.clone(),
             Term::Num(digits) if digits.bytes().all(|it| it.is_ascii_digit()) => {
@@ -137,9 +137,9 @@ impl ShapeRun<'_> {
 
     fn combined(
         &self,
-        left: &JqTerm<'_>,
+        left: &ParsedTerm<'_>,
         operator: &BinaryOp<&str>,
-        right: &JqTerm<'_>,
+        right: &ParsedTerm<'_>,
         input: &ValueShape,
     ) -> ValueShape {
         let of = |term| self.shape(term, input);
@@ -183,7 +183,7 @@ impl ShapeRun<'_> {
         }
     }
 
-    fn call(&self, name: &str, arguments: &[JqTerm<'_>], input: &ValueShape) -> ValueShape {
+    fn call(&self, name: &str, arguments: &[ParsedTerm<'_>], input: &ValueShape) -> ValueShape {
         let of_input = |kind| ValueShape::of(kind).or_null(input.is_nullable);
         match (name, arguments) {
             ("empty" | "error", _) => ValueShape::of(Nothing),
@@ -240,7 +240,7 @@ impl ShapeRun<'_> {
     /// `None` if a field's name is computed.
     fn constructed(
         &self,
-        entries: &[(JqTerm<'_>, Option<JqTerm<'_>>)],
+        entries: &[(ParsedTerm<'_>, Option<ParsedTerm<'_>>)],
         input: &ValueShape,
     ) -> Option<ValueShape> {
         let mut object = self.emptied(input);
@@ -258,7 +258,7 @@ impl ShapeRun<'_> {
     /// Adds the fields that `target` names to `object`. Only the input's own fields are followed.
     fn picked(
         &self,
-        target: &JqTerm<'_>,
+        target: &ParsedTerm<'_>,
         input: &ValueShape,
         mut object: ObjectShape,
     ) -> ValueShape {
@@ -302,7 +302,7 @@ impl ShapeRun<'_> {
         }
     }
 
-    fn part_of(&self, parent: &ValueShape, part: &Part<JqTerm<'_>>) -> ValueShape {
+    fn part_of(&self, parent: &ValueShape, part: &Part<ParsedTerm<'_>>) -> ValueShape {
         match (part, &parent.kind) {
             (Part::Index(key), _) if let Some(name) = literal(key) => self.field_of(parent, &name),
             (Part::Range(None, None), List(element)) => (**element).clone(),
@@ -318,7 +318,7 @@ impl ShapeRun<'_> {
     /// The input after `target |= change`.
     fn updated(
         &self,
-        target: &JqTerm<'_>,
+        target: &ParsedTerm<'_>,
         input: &ValueShape,
         change: ShapeChange<'_>,
     ) -> ValueShape {
@@ -471,7 +471,7 @@ fn list_of(element: ValueShape) -> ValueShape {
     ValueShape::of(List(Rc::new(present(element))))
 }
 
-fn literal(term: &JqTerm<'_>) -> Option<String> {
+fn literal(term: &ParsedTerm<'_>) -> Option<String> {
     let Term::Str(None, parts) = term else {
         return None;
     };
@@ -483,8 +483,8 @@ fn literal(term: &JqTerm<'_>) -> Option<String> {
     pieces.collect()
 }
 
-fn asks_for_tombstone(options: &JqTerm<'_>) -> bool {
-    let is_asked = |(key, value): &(JqTerm<'_>, Option<JqTerm<'_>>)| {
+fn asks_for_tombstone(options: &ParsedTerm<'_>) -> bool {
+    let is_asked = |(key, value): &(ParsedTerm<'_>, Option<ParsedTerm<'_>>)| {
         literal(key).as_deref() == Some("tombstone") && matches!(value, Some(Term::Call("true", _)))
     };
     matches!(options, Term::Obj(entries) if entries.iter().any(is_asked))
