@@ -131,6 +131,8 @@ step_manual() {
 
 # The README's second command.
 step_rust() {
+  # Programs are compared with this version's results. Without it, those tests report that they are skipped.
+  ensure_tool jq jq=1.8.2 || true
   prepare_tests
   lengthen_tests
   alone cargo test --workspace --no-fail-fast

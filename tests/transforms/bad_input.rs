@@ -99,6 +99,25 @@ fn a_cycle_is_refused_also_through_errors_and_windows() {
 }
 
 #[test]
+fn a_pattern_that_backtracks_without_end_costs_only_its_records() {
+    // More than the ten that would fail the transform if each ended a worker.
+    const BAD: usize = 11;
+    let broker = Broker::with(&["--worker-record-time=5s"]);
+    let lines = format!("{}!\naa\n", "a".repeat(60)).repeat(BAD);
+    broker.feed("produce in", lines).ok();
+    broker
+        .create(
+            "t --from in --to out --input text",
+            r#"select(test("^(a|aa)+\\1$"))"#,
+        )
+        .ok();
+    assert_eq!(broker.drained("t")["outputs"], BAD);
+    let errors = broker.records("t.errors");
+    assert_eq!(errors.len(), BAD);
+    assert!(header(&errors[0], "transform.reason").contains("backtracks more than"));
+}
+
+#[test]
 fn a_record_that_exceeds_a_limit_costs_only_itself() {
     let mut broker = Broker::with(&["--worker-record-time=500ms"]);
     let bad = [

@@ -6,13 +6,14 @@
 #![allow(clippy::expect_used, clippy::unwrap_used)]
 
 mod bad_input;
-mod beside_jq;
+mod changes;
 mod erasures;
 mod errors;
 mod kills;
 mod operations;
 mod pages;
 mod records;
+mod registry;
 mod retries;
 mod rights;
 mod schema_files;

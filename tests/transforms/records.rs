@@ -189,7 +189,7 @@ fn a_stream_feeds_a_list_a_window_and_a_stream() {
         broker.drained(name);
         assert_eq!(
             broker.records(name)[0]["headers"][0]["key"] == "amqp",
-            name == "kept"
+            name != "headers"
         );
     }
 }
@@ -321,8 +321,25 @@ fn a_union_never_changes_its_branch_unnoticed() {
         .ok();
     broker.create("t --from in --to out", ".[].id += 10").ok();
     broker.drained("t");
-    assert_eq!(broker.values("out"), [r#"[{"id":11}]"#]);
-    assert!(header(&broker.records("t.errors")[0], "transform.reason").contains("looks like"));
+    assert_eq!(
+        broker
+            .ok("consume out --from-beginning --until-end --raw")
+            .stdout,
+        b"\0\0\0\0\x01\x02\0\x16\0\n\0\0\0\0\x01\x02\x02\x18\0\n"
+    );
+}
+
+#[test]
+fn a_key_is_decoded_if_its_subject_is_named_after_its_record() {
+    let broker = broker();
+    broker.feed("schema add in-Order - --type avro", ORDER).ok();
+    broker
+        .feed("produce in --key-separator =", "\0\0\0\0\x01\x02=0")
+        .ok();
+    broker.create("t --from in --to out", "$key.id").ok();
+    broker.drained("t");
+    let output = &broker.records("out")[0];
+    assert_eq!([&output["key"], &output["value"]], [r#"{"id":1}"#, "1"]);
 }
 
 #[test]

@@ -28,7 +28,7 @@ use crate::load::{KafkaOpenLoop, acknowledged, produce_frame};
 
 const WITHIN: Duration = Duration::from_secs(30);
 const BAD_PROGRAMS: [(&str, &str); 4] = [
-    ("beside a huge string", r#""x" * 4000000000"#),
+    ("beside a huge string", r#""x" * 2000000000"#),
     ("beside a doubling loop", r#""x" | until(false; . + .)"#),
     ("beside endless recursion", "def f: 1 + f; f"),
     ("beside an endless loop", "last(repeat(1))"),

@@ -110,12 +110,15 @@ impl TransformService {
                 limits.is_table_copy &= others.iter().all(|it| !it.written.contains(&limits.name));
             }
         }
+        let key_ids = catalog.state().key_ids(&transform.source.name);
+        let has_key_subject = catalog.state().has_key_subject(&transform.source.name);
         let plan = TransformPlan {
             version: transform.version,
             source: transform.source.name.clone(),
             source_partitions: source.partition_count(),
             is_source_compacted: source.config().cleanup.compact,
-            key_ids: catalog.state().key_ids(&transform.source.name),
+            key_ids,
+            has_key_subject,
             program: spec.program.clone(),
             hash_key: transform.hash_key.clone(),
             input: choices.input,
@@ -266,6 +269,7 @@ fn limits(
             Timestamp::from_millis(i64::MAX),
         ),
         validated: Vec::new(),
+        fully_validated: Vec::new(),
     };
     let topic = match target {
         RouteTarget::Topic(topic) => topic,
@@ -282,11 +286,10 @@ fn limits(
             (RecordPart::Key, config.key_validation),
             (RecordPart::Value, config.value_validation),
         ];
-        limits.validated = parts
-            .into_iter()
-            .filter(|(_, how)| *how != SchemaValidation::None)
-            .map(|(part, _)| part)
-            .collect();
+        for (part, how) in parts {
+            (limits.validated).extend((how != SchemaValidation::None).then_some(part));
+            (limits.fully_validated).extend((how == SchemaValidation::Full).then_some(part));
+        }
         if config.timestamp_type == TimestampType::CreateTime {
             // Records age on their way to the leader, which would refuse a batch of borderline ones again and again.
             if let Some(age) = config.timestamp_before_max {
