@@ -134,7 +134,8 @@ fn ids_that_a_repair_has_lost_are_not_issued_again() {
 
 #[test]
 fn an_avro_bomb_costs_only_its_own_request_or_record() {
-    let broker = broker();
+    // Its workers have the default limits.
+    let broker = Broker::start();
     // Each level has the one below twice, so the value has 2^40 parts and no bytes.
     let bomb = (0..40).fold(json!("null"), |inner, level| {
         let again = inner.get("name").unwrap_or(&inner).clone();
@@ -142,13 +143,13 @@ fn an_avro_bomb_costs_only_its_own_request_or_record() {
             .map(|(name, kind)| json!({"name": name, "type": kind, "default": if level > 0 { json!({}) } else { Value::Null }}));
         json!({"type": "record", "name": format!("R{level}"), "fields": fields})
     });
-    add(
-        &broker,
-        "s",
-        r#"{"type":"record","name":"R39","fields":[]}"#,
+    add(&broker, "s", ORDER);
+    let endless = ORDER.replace(
+        "}]",
+        r#"},{"name":"next","type":"Order","default":{"id":1}}]"#,
     );
-    let compared = broker.feed("schema add s - --type avro", bomb.to_string());
-    assert_refused(compared, "UNDECIDED");
+    let compared = broker.feed("schema add s - --type avro", endless);
+    assert_refused(compared.exits(4), "incompatible");
     let id = add(&broker, "t-value", &bomb.to_string());
     broker.ok("topic create t --config schema.validation.value=full");
     let record = format!("\0\0\0\0{}", char::from(id as u8));
