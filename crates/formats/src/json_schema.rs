@@ -60,7 +60,15 @@ impl JsonSchema {
             JsonReferences(references.collect::<Result<_, Misfit>>()?),
         );
         let mut dialect = JsonDialect::default();
-        let mut rewritten = |document| dialect.rewritten(document, references.draft_of(document));
+        let mut rewritten = |document: &Value| {
+            let mut rewritten = dialect.rewritten(document, references.draft_of(document));
+            // Only a meta-schema that chooses its keywords differs from its draft.
+            let own = references.meta_schema_of(document);
+            if own.is_some_and(|it| it.get("$vocabulary").is_some()) {
+                rewritten["$schema"] = document["$schema"].clone();
+            }
+            rewritten
+        };
         let (schema, missing) = (rewritten(&root), Arc::new(OnceLock::new()));
         let documents = references.0.iter();
         let documents = documents.map(|(name, it)| (name.clone(), rewritten(it)));
@@ -192,9 +200,12 @@ fn located(misfit: Misfit, value: &Val, mut steps: impl Iterator<Item = String>)
 impl JsonReferences {
     /// A meta-schema of the author's own counts as the draft that it is written in.
     fn draft_of(&self, document: &Value) -> u16 {
-        let own = || self.find(document.get("$schema")?.as_str()?.trim_end_matches('#'));
-        let named = draft_of(document).or_else(|| draft_of(own()?));
+        let named = draft_of(document).or_else(|| draft_of(self.meta_schema_of(document)?));
         named.unwrap_or(DEFAULT_DRAFT)
+    }
+
+    fn meta_schema_of(&self, document: &Value) -> Option<&Value> {
+        self.find(document.get("$schema")?.as_str()?.trim_end_matches('#'))
     }
 
     /// A reference's name is the text of the `$ref`, which may be relative to any base. The longest one wins.

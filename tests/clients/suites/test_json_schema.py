@@ -2,7 +2,9 @@
 
 import json
 
-from registry.case import RegistryCase
+from strandline.v1 import schema_pb2
+
+from registry.case import WAIT_S, RegistryCase
 from suites.program import installed
 
 DRAFTS = {
@@ -26,13 +28,14 @@ class JsonSchemaSuite(RegistryCase):
                     with self.subTest(draft=draft, file=file.name, group=group["description"]):
                         text = in_draft(group["schema"], url)
                         id = self.add("JSON", text, references=remotes if REMOTE in text else [])["id"]
-                        decoded = self.decode(id, [json.dumps(case["data"]).encode() for case in group["tests"]])
-                        wrong = [
-                            case for case, ours in zip(group["tests"], decoded, strict=True) if case["valid"] == bool(ours.error)
-                        ]
-                        self.assertEqual(wrong, [])
-                        count += len(decoded)
+                        self.assertEqual([case for case in group["tests"] if case["valid"] != self.fits(id, case["data"])], [])
+                        count += len(group["tests"])
         self.assertEqual(count, 4_836)
+
+    def fits(self, id, value):
+        """Writing validates a value, and reading does not."""
+        request = schema_pb2.EncodeValuesRequest(id=id, values=[json.dumps(value).encode()])
+        return not self.stub.EncodeValues(request, timeout=WAIT_S).error
 
     def import_remotes(self, directory, draft):
         """They name each other, so only an import takes them one by one."""

@@ -168,6 +168,20 @@ fn a_meta_schema_of_ones_own_counts_as_its_draft() {
 }
 
 #[test]
+fn a_meta_schema_may_switch_keywords_off() {
+    let text =
+        r#"{"$schema":"https://example.com/ours","properties":{"a":{"minimum":2,"items":false}}}"#;
+    let ours = r#"{"$schema":"https://json-schema.org/draft/2020-12/schema","$vocabulary":{
+        "https://json-schema.org/draft/2020-12/vocab/core":true,"https://json-schema.org/draft/2020-12/vocab/applicator":true}}"#;
+    let schema = compiled(&SchemaSource {
+        references: vec![("https://example.com/ours".into(), ours.into())],
+        ..source(SchemaKind::Json, text)
+    });
+    assert_eq!(validate(&schema, "1"), Ok(()));
+    assert_refused(validate(&schema, "[1]"), ".a[0]: ");
+}
+
+#[test]
 fn an_error_names_the_likeliest_alternative_and_quotes_no_value() {
     let keywords =
         r#"{"anyOf":[{"type":"null"},{"additionalProperties":{"items":{"maxLength":1}}}]}"#;
