@@ -332,7 +332,7 @@ fn a_union_never_changes_its_branch_unnoticed() {
 #[test]
 fn a_key_is_decoded_if_its_subject_is_named_after_its_record() {
     let broker = broker();
-    broker.feed("schema add in-Order - --type avro", ORDER).ok();
+    broker.feed("schema add a.Order - --type avro", ORDER).ok();
     broker
         .feed("produce in --key-separator =", "\0\0\0\0\x01\x02=0")
         .ok();

@@ -22,7 +22,7 @@ use sums::{TopicSums, last_hour, topic_in};
 
 /// The visible groups that read one topic.
 #[derive(Clone, Copy, Default)]
-struct TopicReaders {
+struct ReadingGroups {
     groups: i32,
     stuck: i32,
 }
@@ -122,8 +122,8 @@ fn readers<'a>(
     caller: &GrpcCaller,
     merged: &'a MergedGroups,
     only: Option<&str>,
-) -> HashMap<&'a str, TopicReaders> {
-    let mut readers = HashMap::<_, TopicReaders>::new();
+) -> HashMap<&'a str, ReadingGroups> {
+    let mut readers = HashMap::<_, ReadingGroups>::new();
     for group in &merged.groups {
         let topics = group.topics.iter().map(String::as_str);
         let topics = topics.filter(|topic| only.is_none_or(|only| only == *topic));
@@ -145,7 +145,7 @@ impl<'a> TopicEntry<'a> {
     fn new(
         outline: &'a TopicOutline,
         sums: &'a TopicSums,
-        readers: &HashMap<&str, TopicReaders>,
+        readers: &HashMap<&str, ReadingGroups>,
         groups: &v1::SampleCoverage,
     ) -> Self {
         let readers = readers.get(outline.name.as_str());

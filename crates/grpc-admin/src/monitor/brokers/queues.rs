@@ -17,7 +17,7 @@ const WAITING_MAX: usize = 1_000;
 pub(super) struct QueueHistory(RoundTable<QueueWaits>);
 
 /// A sample that is being taken.
-pub(super) struct WaitingQueues<'a> {
+pub(super) struct BackloggedQueues<'a> {
     history: TableRound<'a, QueueWaits>,
     now_ms: i64,
     longest: Vec<v1::QueueSample>,
@@ -53,8 +53,8 @@ impl QueueWaits {
 }
 
 impl QueueHistory {
-    pub(super) fn sample(&mut self, now_ms: i64) -> WaitingQueues<'_> {
-        WaitingQueues {
+    pub(super) fn sample(&mut self, now_ms: i64) -> BackloggedQueues<'_> {
+        BackloggedQueues {
             history: self.0.round(),
             now_ms,
             longest: Vec::new(),
@@ -63,7 +63,7 @@ impl QueueHistory {
     }
 }
 
-impl WaitingQueues<'_> {
+impl BackloggedQueues<'_> {
     /// The queues must come by number and partition.
     pub(super) fn observe(&mut self, stats: &QueueStats) {
         let QueueStats { queue, counts, .. } = stats;
