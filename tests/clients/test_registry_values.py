@@ -22,7 +22,9 @@ WELL_KNOWN = {
     "FloatValue": ["-Infinity", 0.1],
     "Any": [{}, {"@type": "type.googleapis.com/M"}, {"@type": "type.googleapis.com/google.protobuf.Duration", "value": "7s"}],
 }
-IMPORTS = "".join(f'import "google/protobuf/{name}.proto";' for name in "any duration field_mask struct timestamp wrappers".split())
+FILES = ["any", "duration", "field_mask", "struct", "timestamp", "wrappers"]
+# protoc warns of an unused import unless it is public.
+IMPORTS = "".join(f'import public "google/protobuf/{name}.proto";' for name in FILES)
 
 
 class RegistryStandardJson(RegistryCase):
@@ -43,7 +45,9 @@ class RegistryStandardJson(RegistryCase):
                 text = f'syntax = "proto3"; {IMPORTS} message M {{ google.protobuf.{name} a_field = 1; }}'
                 message = message_class(compiled(text), "M")
                 pool = message.DESCRIPTOR.file.pool
-                self.assert_encoded_as(text, [json_format.ParseDict({"aField": it}, message(), descriptor_pool=pool) for it in values])
+                self.assert_encoded_as(
+                    text, [json_format.ParseDict({"aField": it}, message(), descriptor_pool=pool) for it in values]
+                )
 
     def test_bytes_alone_are_those_of_confluents_serializer(self):
         serializer = AvroSerializer(SchemaRegistryClient({"url": self.url}), '"bytes"')
