@@ -43,9 +43,10 @@ impl AvroSchema {
         Ok(value)
     }
 
-    /// Whether the whole schema is `bytes`. Confluent's serializers write such a value without its length.
+    /// Whether the whole schema is `bytes`. Confluent's serializers write such a value without its length. A decimal
+    /// keeps it, since a stored length would be read as part of the amount.
     pub(super) fn is_only_bytes(&self) -> bool {
-        type_name(self.resolved(self.root())) == "bytes"
+        matches!(self.resolved(self.root()), Schema::Bytes)
     }
 }
 

@@ -52,6 +52,12 @@ fn a_schema_of_bytes_alone_has_no_length_as_in_confluents_serializers() {
 }
 
 #[test]
+fn a_decimal_alone_keeps_its_length() {
+    let schema = compiled(&source(SchemaKind::Avro, DECIMAL));
+    assert_eq!(decode(&schema, b"\x02\x7b").unwrap(), "1.23");
+}
+
+#[test]
 fn a_truncated_payload_is_refused() {
     for (source, value, payload) in examples() {
         let schema = compiled(&source);
