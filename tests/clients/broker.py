@@ -46,12 +46,24 @@ class Cluster:
     def __init__(self, *flags, links=None, racks=(), size=3, advertised_kafka=()):
         """With `links`, the brokers reach each other through those `PeerLinks`."""
         self.home = tempfile.TemporaryDirectory(prefix="strandline-clients-")
-        peers, grpc, kafka = (free_addresses(size) for _ in range(3))
+        peers, grpc, kafka, self.registries = (free_addresses(size) for _ in range(4))
         listened, advertised = (links.listened, links.advertised) if links else (peers, peers)
         self.grpc, self.kafka = ",".join(grpc), ",".join(kafka)
         shared = ["--cluster-peers", ",".join(advertised), *flags]
         self.flags = [
-            ["--id", str(id), "--peer", listened[id], "--advertise-peer", advertised[id], "--grpc", grpc[id], "--kafka", kafka[id], *shared]
+            [
+                "--id",
+                str(id),
+                "--peer",
+                listened[id],
+                "--advertise-peer",
+                advertised[id],
+                "--grpc",
+                grpc[id],
+                "--kafka",
+                kafka[id],
+                *shared,
+            ]
             for id in range(size)
         ]
         for own, rack in zip(self.flags, racks, strict=False):
@@ -67,7 +79,7 @@ class Cluster:
             raise
 
     def start(self, id):
-        return start(os.path.join(self.home.name, str(id)), *self.flags[id])
+        return start(os.path.join(self.home.name, str(id)), *self.flags[id], registry=self.registries[id])
 
     def kill(self, id):
         """Simulates a crash. The page cache survives."""
@@ -84,9 +96,9 @@ class Cluster:
         self.home.cleanup()
 
 
-def start(home, *flags, log_level=LOG_LEVEL, log=None):
+def start(home, *flags, log_level=LOG_LEVEL, log=None, registry="127.0.0.1:0"):
     """`log` is a file that takes the broker's log instead of the standard error."""
-    settings = ["--http=127.0.0.1:0", "--registry=127.0.0.1:0", "--log-level", log_level, "--data", os.path.join(home, "data")]
+    settings = ["--http=127.0.0.1:0", f"--registry={registry}", "--log-level", log_level, "--data", os.path.join(home, "data")]
     command = [os.environ["STRAND"], "broker", *settings, *flags]
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True, env=without_settings())
 
@@ -98,7 +110,9 @@ def strand(server, *arguments, stdin=""):
 
 def run_strand(*arguments, stdin=""):
     command = [os.environ["STRAND"], *arguments]
-    done = subprocess.run(command, input=stdin, capture_output=True, text=True, env=without_settings(), timeout=COMMAND_S, check=False)
+    done = subprocess.run(
+        command, input=stdin, capture_output=True, text=True, env=without_settings(), timeout=COMMAND_S, check=False
+    )
     if done.returncode:
         raise AssertionError(f"{command} ended with {done.returncode}: {done.stderr}")
     return done.stdout
