@@ -43,7 +43,12 @@ const CSV: RowFormat = RowFormat {
 const TSV: RowFormat = RowFormat {
     separator: "\t",
     quote: "",
-    escapes: &[(b'\t', r"\t"), (b'\r', r"\r"), (b'\n', r"\n"), (b'\\', r"\\")],
+    escapes: &[
+        (b'\t', r"\t"),
+        (b'\r', r"\r"),
+        (b'\n', r"\n"),
+        (b'\\', r"\\"),
+    ],
     null: "",
 };
 const SHELL: RowFormat = RowFormat {
@@ -67,8 +72,9 @@ macro_rules! formats {
 }
 
 pub(super) fn all() -> Vec<JqFunction> {
-    let formats: [JqFunction; _] =
-        formats!("text", "json", "html", "uri", "urid", "csv", "tsv", "sh", "base64", "base64d");
+    let formats: [JqFunction; _] = formats!(
+        "text", "json", "html", "uri", "urid", "csv", "tsv", "sh", "base64", "base64d"
+    );
     let others: [JqFunction; _] = [
         ("format", v(1), |call| {
             unary(call, |value, name| format(value, text_of(&name)?))
@@ -78,7 +84,9 @@ pub(super) fn all() -> Vec<JqFunction> {
         ("join", v(1), |call| unary(call, join)),
         ("implode", v(0), |(_, value)| bome(implode(&value))),
         // Stored programs may have jaq's names. Unlike the formats, these decode bytes that are no UTF-8.
-        ("encode_base64", v(0), |(_, value)| bome(format(value, "base64"))),
+        ("encode_base64", v(0), |(_, value)| {
+            bome(format(value, "base64"))
+        }),
         ("decode_base64", v(0), |(_, value)| {
             bome(from_base64(value).map(|it| text_or_bytes(&it.into())))
         }),
@@ -95,7 +103,9 @@ fn format(value: Val, name: &str) -> ValR {
         "text" => printed(value)?,
         "json" => to_json(value)?,
         "html" => escaped(&printed(value)?, HTML).into(),
-        "uri" => percent_encode(&printed(value)?, URI_ESCAPED).to_string().into(),
+        "uri" => percent_encode(&printed(value)?, URI_ESCAPED)
+            .to_string()
+            .into(),
         "urid" => from_uri(value)?.into(),
         "csv" => row(items(&value)?, &CSV)?,
         "tsv" => row(items(&value)?, &TSV)?,
@@ -201,7 +211,11 @@ fn implode(codes: &Val) -> ValR {
 
 fn from_uri(value: Val) -> Result<String, Error> {
     let text = printed(value)?;
-    let is_escape = |after: &[u8]| after.get(..2).is_some_and(|it| it.iter().all(u8::is_ascii_hexdigit));
+    let is_escape = |after: &[u8]| {
+        after
+            .get(..2)
+            .is_some_and(|it| it.iter().all(u8::is_ascii_hexdigit))
+    };
     let is_whole = text.split(|it| *it == b'%').skip(1).all(is_escape);
     let decoded = String::from_utf8(percent_decode(&text).collect()).ok();
     decoded

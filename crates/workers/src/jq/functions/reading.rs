@@ -35,7 +35,11 @@ fn number(text: &str) -> Option<Val> {
     let sign = if text.starts_with('-') { "-" } else { "" };
     let digits = text.trim_start_matches(['+', '-']).trim_start_matches('0');
     let (digits, exponent) = digits.split_at(digits.find(['e', 'E']).unwrap_or(digits.len()));
-    let zero = if digits.starts_with(|it: char| it.is_ascii_digit()) { "" } else { "0" };
+    let zero = if digits.starts_with(|it: char| it.is_ascii_digit()) {
+        ""
+    } else {
+        "0"
+    };
     let strict = [sign, zero, digits.trim_end_matches('.'), exponent].concat();
     json::parse(&strict.into()).ok()
 }

@@ -28,12 +28,15 @@ pub(super) fn literal(text: &str, folds: bool) -> String {
     let (all, mut translated) = (Vec::from_iter(text.chars()), String::new());
     let mut rest = &all[..];
     while let Some(&first) = rest.first() {
-        let longest = (1..=rest.len().min(3)).rev().filter(|_| folds).find_map(|length| {
-            let fold = folded(&rest[..length]);
-            let singles = LONG_FOLDS.iter().filter(|(_, other)| *other == fold);
-            let singles = String::from_iter(singles.map(|(single, _)| single));
-            (!singles.is_empty()).then(|| (length, format!("(?:{fold}|[{singles}])")))
-        });
+        let longest = (1..=rest.len().min(3))
+            .rev()
+            .filter(|_| folds)
+            .find_map(|length| {
+                let fold = folded(&rest[..length]);
+                let singles = LONG_FOLDS.iter().filter(|(_, other)| *other == fold);
+                let singles = String::from_iter(singles.map(|(single, _)| single));
+                (!singles.is_empty()).then(|| (length, format!("(?:{fold}|[{singles}])")))
+            });
         let (length, text) = longest.unwrap_or_else(|| (1, quoted(first)));
         translated.push_str(&text);
         rest = &rest[length..];
@@ -65,7 +68,9 @@ pub(super) fn class(rest: &mut &str, folds: bool) -> Result<String, PatternFault
 pub(super) fn escaped_set(rest: &mut &str, in_class: bool) -> Result<Option<String>, PatternFault> {
     let letters = ["d", "D", "s", "S", "w", "W", "p{", "P{", "p", "P"];
     let has_category = rest.get(1..).is_some_and(|it| it.starts_with(CATEGORIES));
-    let mut letters = letters.into_iter().filter(|it| has_category || !matches!(*it, "p" | "P"));
+    let mut letters = letters
+        .into_iter()
+        .filter(|it| has_category || !matches!(*it, "p" | "P"));
     let Some(letter) = letters.find(|it| eat(rest, it)) else {
         return Ok(None);
     };
@@ -77,7 +82,9 @@ pub(super) fn escaped_set(rest: &mut &str, in_class: bool) -> Result<Option<Stri
         "p" | "P" => next(rest)?.into(),
         _ => {
             is_negated ^= eat(rest, "^");
-            until(rest, "}")?.replace([' ', '_', '-'], "").to_lowercase()
+            until(rest, "}")?
+                .replace([' ', '_', '-'], "")
+                .to_lowercase()
         }
     };
     let set = match name.as_str() {
@@ -92,7 +99,10 @@ pub(super) fn escaped_set(rest: &mut &str, in_class: bool) -> Result<Option<Stri
 /// Reads the character that follows a backslash. A letter without a meaning stands for itself.
 pub(super) fn escaped(rest: &mut &str) -> Result<char, PatternFault> {
     for (opening, radix) in [("x{", 16), ("u{", 16), ("o{", 8)] {
-        if rest.strip_prefix(opening).is_some_and(|it| it.starts_with(|digit: char| digit.is_digit(radix))) {
+        if rest
+            .strip_prefix(opening)
+            .is_some_and(|it| it.starts_with(|digit: char| digit.is_digit(radix)))
+        {
             let code = until(rest, "}")?;
             let number = u32::from_str_radix(&code[opening.len()..], radix).ok();
             let character = number.and_then(char::from_u32);
@@ -132,7 +142,11 @@ fn byte(rest: &mut &str) -> Option<u8> {
         [b'0'..=b'7', ..] => (*rest, 8, 3),
         _ => return None,
     };
-    let count = digits.chars().take(most).take_while(|it| it.is_digit(radix)).count();
+    let count = digits
+        .chars()
+        .take(most)
+        .take_while(|it| it.is_digit(radix))
+        .count();
     *rest = &digits[count..];
     Some(u8::from_str_radix(&digits[..count], radix).unwrap_or(0))
 }
@@ -151,7 +165,9 @@ fn continued(first: u8, rest: &mut &str) -> Option<char> {
 
 fn next(rest: &mut &str) -> Result<char, PatternFault> {
     let mut all = rest.chars();
-    let first = all.next().ok_or_else(|| invalid("it ends within a class or an escape"))?;
+    let first = all
+        .next()
+        .ok_or_else(|| invalid("it ends within a class or an escape"))?;
     *rest = all.as_str();
     Ok(first)
 }
@@ -170,7 +186,11 @@ fn range(rest: &mut &str) -> Result<RangeInclusive<char>, PatternFault> {
         None => Some(first..=member(rest)?).filter(|it| !it.is_empty()),
         Some(_) => None,
     }
-    .ok_or_else(|| invalid(format!("the range from `{first}` must end with a later character")))
+    .ok_or_else(|| {
+        invalid(format!(
+            "the range from `{first}` must end with a later character"
+        ))
+    })
 }
 
 fn set_in_class(rest: &mut &str) -> Result<Option<String>, PatternFault> {
@@ -235,5 +255,8 @@ fn quoted(character: char) -> String {
 
 fn folded(characters: &[char]) -> String {
     let lower = characters.iter().flat_map(|it| it.to_lowercase());
-    lower.flat_map(char::to_uppercase).flat_map(char::to_lowercase).collect()
+    lower
+        .flat_map(char::to_uppercase)
+        .flat_map(char::to_lowercase)
+        .collect()
 }

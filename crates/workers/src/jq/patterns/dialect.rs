@@ -162,7 +162,10 @@ impl<'a> PatternReader<'a> {
                     let Some(repeat) = self.repeat()? else {
                         continue;
                     };
-                    (self.literal(&String::from_iter(literal.pop())), Some(repeat))
+                    (
+                        self.literal(&String::from_iter(literal.pop())),
+                        Some(repeat),
+                    )
                 }
                 PatternAtom::Part(part) => (part, self.repeat()?),
             };
@@ -235,7 +238,9 @@ impl<'a> PatternReader<'a> {
         }
         let manner = ["?", "+"].into_iter().find(|it| self.eat(it));
         if self.modes.finds_longest && manner == Some("?") {
-            return Err(PatternFault::Unsupported("a lazy repetition and the flag l".into()));
+            return Err(PatternFault::Unsupported(
+                "a lazy repetition and the flag l".into(),
+            ));
         }
         let upper = most.map(|it| it.to_string()).unwrap_or_default();
         Ok(Some(PatternRepeat {
@@ -330,7 +335,8 @@ impl<'a> PatternReader<'a> {
             true => (r"\b", '!', '='),
             false => (r"\B", '=', '!'),
         };
-        let exact = format!("(?:(?<={WORD})(?{after_word}{WORD})|(?<!{WORD})(?{after_other}{WORD}))");
+        let exact =
+            format!("(?:(?<={WORD})(?{after_word}{WORD})|(?<!{WORD})(?{after_other}{WORD}))");
         match self.cases.disputed_words {
             true => PatternPart::new(exact, true),
             false => PatternPart::new(plain, true),
@@ -428,7 +434,9 @@ impl<'a> PatternReader<'a> {
     /// Reads what follows an opening parenthesis.
     fn group(&mut self) -> Result<PatternAtom, PatternFault> {
         let (modes, looked_behind) = (self.modes, self.looks_behind);
-        let assertion = ["?=", "?!", "?<=", "?<!"].into_iter().find(|it| self.eat(it));
+        let assertion = ["?=", "?!", "?<=", "?<!"]
+            .into_iter()
+            .find(|it| self.eat(it));
         let mut number = None;
         let opening = if let Some(kind) = assertion {
             self.looks_behind |= kind.contains('<');
@@ -498,13 +506,19 @@ impl<'a> PatternReader<'a> {
 
     /// Notes the group's name, if it captures. jq lacks the form `(?P<name>…)`, which stored programs may have.
     fn capturing(&mut self) -> Result<bool, PatternFault> {
-        let start = if self.rest.starts_with("?P") { "?P" } else { "?" };
+        let start = if self.rest.starts_with("?P") {
+            "?P"
+        } else {
+            "?"
+        };
         let name = self.bracketed_name(start)?;
         let may_begin = |it: char| it.is_alphabetic() || it == '_';
         match name {
             None if self.eat("?") => return Ok(false),
             Some(name) if !name.starts_with(may_begin) => {
-                return Err(invalid(format!("the name `{name}` must begin with a letter")));
+                return Err(invalid(format!(
+                    "the name `{name}` must begin with a letter"
+                )));
             }
             _ => self.found.names.push(name.map(str::to_owned)),
         }

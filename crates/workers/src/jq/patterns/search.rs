@@ -56,7 +56,9 @@ impl JqPattern {
             flags: flags.to_owned(),
             modes,
             meets: translation.meets,
-            names: names.map(|it| it.as_deref().map(string).unwrap_or_default()).collect(),
+            names: names
+                .map(|it| it.as_deref().map(string).unwrap_or_default())
+                .collect(),
             compiled: Vec::new(),
         })
     }
@@ -73,7 +75,11 @@ impl JqPattern {
         is_global: bool,
     ) -> Result<Vec<PatternMatch<'t>>, Error> {
         let is_global = is_global || self.flags.contains('g');
-        let find = if self.modes.finds_longest { longest } else { first };
+        let find = if self.modes.finds_longest {
+            longest
+        } else {
+            first
+        };
         let regex = self.regex_for(text, true)?;
         let (mut all, mut start) = (Vec::new(), 0);
         while start <= text.len() && (is_global || all.is_empty()) {
@@ -102,7 +108,9 @@ impl JqPattern {
         let cases = CornerCases {
             final_newline: line.is_some(),
             several_lines: line.is_some_and(|it| it.contains('\n')),
-            disputed_words: self.meets.disputed_words && !text.is_ascii() && text.contains(DISPUTED),
+            disputed_words: self.meets.disputed_words
+                && !text.is_ascii()
+                && text.contains(DISPUTED),
             empty_rounds: self.meets.empty_rounds && shows_match,
             many_rounds: false,
         };
@@ -113,7 +121,11 @@ impl JqPattern {
         if known.is_none() {
             let regex = crate::serve::compiling(|| self.compile(cases, backtracks_max));
             let regex = regex.map_err(|fault| Error::str(explain(&self.source, &fault)))?;
-            self.compiled.push(CompiledTranslation { cases, backtracks_max, regex });
+            self.compiled.push(CompiledTranslation {
+                cases,
+                backtracks_max,
+                regex,
+            });
         }
         Ok(&self.compiled[index].regex)
     }
@@ -137,7 +149,10 @@ impl JqPattern {
             Err(fancy_regex::Error::CompileError(error))
                 if matches!(*error, CompileError::InnerError(_)) && !cases.many_rounds =>
             {
-                let cases = CornerCases { many_rounds: true, ..cases };
+                let cases = CornerCases {
+                    many_rounds: true,
+                    ..cases
+                };
                 return self.compile(cases, backtracks_max);
             }
             other => other,
@@ -185,18 +200,29 @@ fn after_character(text: &str, start: usize) -> usize {
     start + text[start..].chars().next().map_or(1, char::len_utf8)
 }
 
-fn first<'t>(regex: &Regex, text: &'t str, start: usize) -> fancy_regex::Result<Option<PatternMatch<'t>>> {
+fn first<'t>(
+    regex: &Regex,
+    text: &'t str,
+    start: usize,
+) -> fancy_regex::Result<Option<PatternMatch<'t>>> {
     regex.captures_from_pos(text, start)
 }
 
 /// The flag `l` prefers a longer match to an earlier one.
-fn longest<'t>(regex: &Regex, text: &'t str, mut start: usize) -> fancy_regex::Result<Option<PatternMatch<'t>>> {
+fn longest<'t>(
+    regex: &Regex,
+    text: &'t str,
+    mut start: usize,
+) -> fancy_regex::Result<Option<PatternMatch<'t>>> {
     let mut best = None;
     while start <= text.len()
         && let Some(found) = first(regex, text, start)?
     {
         start = after_character(text, span(&found).start.max(start));
-        if best.as_ref().is_none_or(|it| span(it).len() < span(&found).len()) {
+        if best
+            .as_ref()
+            .is_none_or(|it| span(it).len() < span(&found).len())
+        {
             best = Some(found);
         }
     }

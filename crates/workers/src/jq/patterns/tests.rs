@@ -9,7 +9,11 @@ fn an_anchor_at_the_end_passes_a_final_newline() {
         (mask, r#""pin 1234\n""#, r#""pin ****\n""#),
         (mask, r#""a 12\npin 1234\n""#, r#""a 12\npin ****\n""#),
         (mask, r#""pin 1234\n\n""#, r#""pin 1234\n\n""#),
-        (r#"gsub("(?m)^"; ">")"#, r#""a\n", "a\nb\n""#, r#"">a\n" ">a\n>b\n""#),
+        (
+            r#"gsub("(?m)^"; ">")"#,
+            r#""a\n", "a\nb\n""#,
+            r#"">a\n" ">a\n>b\n""#,
+        ),
     ]);
 }
 
@@ -20,10 +24,22 @@ fn escapes_and_classes_are_those_of_oniguruma() {
         (r#"scan("[[:alpha:]]+")"#, r#""Straße 1""#, r#""Straße""#),
         (r#"scan("[a&&b~~-]+")"#, r#""a&b~-c""#, r#""a&b~-""#),
         (r#"scan("[[a]]")"#, r#""a a] []""#, r#""a]" "[]""#),
-        (r#"scan("\\Qa.\\E+\\h{,2}")"#, r#""a..h{,2}""#, r#""a..h{,2}""#),
+        (
+            r#"scan("\\Qa.\\E+\\h{,2}")"#,
+            r#""a..h{,2}""#,
+            r#""a..h{,2}""#,
+        ),
         (r#"scan("\\xc3\\xa9\\101\\cI")"#, r#""éA\t""#, r#""éA\t""#),
-        (r#"scan("\\b\\w+\\b")"#, r#""5m² a\u200db""#, r#""5m²" "a" "b""#),
-        (r#"test("strasse"; "i"), test("ẞ"; "i")"#, r#""Straße""#, "true true"),
+        (
+            r#"scan("\\b\\w+\\b")"#,
+            r#""5m² a\u200db""#,
+            r#""5m²" "a" "b""#,
+        ),
+        (
+            r#"test("strasse"; "i"), test("ẞ"; "i")"#,
+            r#""Straße""#,
+            "true true",
+        ),
         (r#"gsub("[äß]"; "_"; "i")"#, r#""ÄSS""#, r#""__""#),
     ]);
 }
@@ -31,10 +47,22 @@ fn escapes_and_classes_are_those_of_oniguruma() {
 #[test]
 fn groups_and_look_arounds_work_as_in_jq() {
     check(&[
-        (r#"gsub("\\d(?=\\d{4})"; "*")"#, r#""41112222""#, r#""****2222""#),
+        (
+            r#"gsub("\\d(?=\\d{4})"; "*")"#,
+            r#""41112222""#,
+            r#""****2222""#,
+        ),
         (r#"scan("(?<=id=)\\d+")"#, r#""n=1 id=2""#, r#""2""#),
-        (r#"capture("(?<q>['\"])(?<t>.*?)\\k<q>").t"#, r#""'a\"b'""#, r#""a\"b""#),
-        (r#"test("^(?<n>\\d+)(\\.\\g<n>){3}$")"#, r#""10.0.0.1""#, "true"),
+        (
+            r#"capture("(?<q>['\"])(?<t>.*?)\\k<q>").t"#,
+            r#""'a\"b'""#,
+            r#""a\"b""#,
+        ),
+        (
+            r#"test("^(?<n>\\d+)(\\.\\g<n>){3}$")"#,
+            r#""10.0.0.1""#,
+            "true",
+        ),
         (r#"match("(a*)+").captures[0].string"#, r#""aab""#, r#""""#),
         (r#"match("(b?)+c").captures[0].offset"#, r#""ébbc""#, "3"),
     ]);
@@ -44,7 +72,11 @@ fn groups_and_look_arounds_work_as_in_jq() {
 fn usual_forms_that_jq_lacks_keep_their_meaning() {
     check(&[
         (r#"capture("(?P<n>a)")"#, r#""a""#, r#"{"n":"a"}"#),
-        (r#"gsub("\\pN|[\\u00e0-\\u{ff}\\v]"; "*")"#, r#""1aé\u000bv""#, r#""*a**v""#),
+        (
+            r#"gsub("\\pN|[\\u00e0-\\u{ff}\\v]"; "*")"#,
+            r#""1aé\u000bv""#,
+            r#""*a**v""#,
+        ),
     ]);
 }
 
@@ -59,11 +91,23 @@ fn flags_and_empty_matches_work_as_in_jq() {
         (r#"gsub("a*"; "-")"#, r#""baac""#, r#""-b--c-""#),
         (r#"[scan("a*?"; "n")]"#, r#""aab""#, r#"["a","a"]"#),
         (r#"test("^"; "n")"#, r#""a""#, "false"),
-        (r#"match("b|\\w+"; "l").string"#, r#""a bbb cc""#, r#""bbb""#),
-        (r#"test("a.b"; "s", "m", "p")"#, r#""a\nb""#, "false true true"),
+        (
+            r#"match("b|\\w+"; "l").string"#,
+            r#""a bbb cc""#,
+            r#""bbb""#,
+        ),
+        (
+            r#"test("a.b"; "s", "m", "p")"#,
+            r#""a\nb""#,
+            "false true true",
+        ),
         (r#"test(["a [ ] b # c", "xi"])"#, r#""A b""#, "true"),
         (r#"gsub("a"; "1", "2")"#, r#""aba""#, r#""1b1" "2b2""#),
-        (r#"sub("a"; empty), sub("(?<a>a)"; .a | sub("a"; "c"))"#, r#""ab""#, r#""ab" "cb""#),
+        (
+            r#"sub("a"; empty), sub("(?<a>a)"; .a | sub("a"; "c"))"#,
+            r#""ab""#,
+            r#""ab" "cb""#,
+        ),
         // jq would repeat the match for each byte of a character.
         (r#"gsub(""; "-")"#, r#""é€""#, r#""-é-€-""#),
     ]);
@@ -71,10 +115,20 @@ fn flags_and_empty_matches_work_as_in_jq() {
 
 #[test]
 fn a_pattern_that_only_jq_can_match_is_refused() {
-    for pattern in [r"\\X", r"(a\\g<1>?)", "(?~a)", r"\\p{InGreek}", "(*SKIP)", "(?(a)b)"] {
+    for pattern in [
+        r"\\X",
+        r"(a\\g<1>?)",
+        "(?~a)",
+        r"\\p{InGreek}",
+        "(*SKIP)",
+        "(?(a)b)",
+    ] {
         let refusal = JqProgram::compile(&format!(".a |\n gsub(\"{pattern}\"; \"\")")).err();
         let refusal = refusal.unwrap().to_string();
-        assert!(refusal.starts_with("line 2, column 2: the pattern"), "{refusal}");
+        assert!(
+            refusal.starts_with("line 2, column 2: the pattern"),
+            "{refusal}"
+        );
         let computed = outputs(r#"test(. + "")"#, &format!("\"{pattern}\""));
         assert!(computed.contains("not supported"), "{computed}");
     }
@@ -86,8 +140,14 @@ fn a_pattern_that_only_jq_can_match_is_refused() {
 
 #[test]
 fn a_pattern_that_backtracks_without_end_fails_only_its_text() {
-    let found = outputs(r#"test("^(a|aa)+\\1$")"#, &format!(r#""{}!", "aa""#, "a".repeat(60)));
-    assert!(found.contains("backtracks more than 400000 times"), "{found}");
+    let found = outputs(
+        r#"test("^(a|aa)+\\1$")"#,
+        &format!(r#""{}!", "aa""#, "a".repeat(60)),
+    );
+    assert!(
+        found.contains("backtracks more than 400000 times"),
+        "{found}"
+    );
     assert!(found.ends_with(" true"), "{found}");
 }
 
@@ -109,11 +169,19 @@ fn an_ordinary_pattern_does_not_backtrack() {
     check(&[
         (program, &format!(r#""{text}!""#), "false 2001"),
         (program, &format!(r#""{text}!\n""#), "false 2002"),
-        (r#"match("^(\\w+\\s?)*$") // 0"#, &format!(r#""{text}!\nb\n""#), "0"),
+        (
+            r#"match("^(\\w+\\s?)*$") // 0"#,
+            &format!(r#""{text}!\nb\n""#),
+            "0",
+        ),
     ]);
 }
 
 #[test]
 fn the_usual_pattern_for_an_address_compiles() {
-    check(&[(r#"test("^[\\w.+-]{1,64}@[\\w.-]{1,255}$")"#, r#""a@b.c""#, "true")]);
+    check(&[(
+        r#"test("^[\\w.+-]{1,64}@[\\w.-]{1,255}$")"#,
+        r#""a@b.c""#,
+        "true",
+    )]);
 }

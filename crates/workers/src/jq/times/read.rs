@@ -126,14 +126,19 @@ impl TimeReader<'_> {
     /// These conversions apply their offset, as they did in stored programs.
     fn extension(&mut self, conversion: &str) -> Option<()> {
         let mut parsed = Parsed::new();
-        self.rest = parse_and_remainder(&mut parsed, self.rest, StrftimeItems::new(conversion)).ok()?;
+        self.rest =
+            parse_and_remainder(&mut parsed, self.rest, StrftimeItems::new(conversion)).ok()?;
         let seconds = match (parsed.to_datetime(), parsed.offset()) {
             (Ok(whole), _) => Some(whole.timestamp()),
             (_, offset) => offset.map(|it| self.completed().seconds() - i64::from(it)),
         };
         let nanos = parsed.nanosecond().unwrap_or(self.time.nanos);
         if let Some(seconds) = seconds {
-            *self = Self { rest: self.rest, time: CivilTime::at(seconds), ..Self::default() };
+            *self = Self {
+                rest: self.rest,
+                time: CivilTime::at(seconds),
+                ..Self::default()
+            };
         }
         self.time.nanos = nanos;
         Some(())
@@ -167,9 +172,10 @@ impl TimeReader<'_> {
 
     /// The index of the next name, which may be cut to three letters.
     fn name(&mut self, names: &[&str]) -> Option<i64> {
-        let forms = names.iter().zip(0..).flat_map(|(&name, index)| {
-            [(name, index), (name.get(..3).unwrap_or(name), index)]
-        });
+        let forms = names
+            .iter()
+            .zip(0..)
+            .flat_map(|(&name, index)| [(name, index), (name.get(..3).unwrap_or(name), index)]);
         for (form, index) in forms {
             if let Some((start, rest)) = self.rest.split_at_checked(form.len())
                 && start.eq_ignore_ascii_case(form)
@@ -213,9 +219,19 @@ impl TimeReader<'_> {
             time.hour += 12;
         }
         if let Some(century) = self.century {
-            time.year = century * 100 + if self.has_short_year { time.year % 100 } else { 0 };
+            time.year = century * 100
+                + if self.has_short_year {
+                    time.year % 100
+                } else {
+                    0
+                };
         }
-        let new_year = CivilTime { month: 0, day: 1, ..time }.days();
+        let new_year = CivilTime {
+            month: 0,
+            day: 1,
+            ..time
+        }
+        .days();
         let on = |days: i64| CivilTime::at(days * DAY_SECONDS);
         if self.has_date && self.yearday.is_none() {
             time.yearday = time.days() - new_year;
@@ -228,7 +244,9 @@ impl TimeReader<'_> {
         let infers_weekday = self.has_date && self.weekday.is_none();
         if in_week.is_some() || (infers_weekday && self.yearday.is_some()) {
             let date = on(new_year + time.yearday);
-            time.month = self.month.unwrap_or(date.month + 12 * (date.year - time.year));
+            time.month = self
+                .month
+                .unwrap_or(date.month + 12 * (date.year - time.year));
             time.day = self.day.unwrap_or(date.day);
         }
         if infers_weekday {

@@ -40,10 +40,15 @@ fn convert(time: &CivilTime, format: &str, out: &mut String) -> Result<usize, Er
     let wanted = match &after_flags[..after_flags.len() - after_width.len()] {
         "" => 0,
         digits => (digits.parse().ok().filter(|it| *it <= WIDTH_MAX)).ok_or_else(|| {
-            Error::str(format!("a field of a time is at most {WIDTH_MAX} wide, not {digits}"))
+            Error::str(format!(
+                "a field of a time is at most {WIDTH_MAX} wide, not {digits}"
+            ))
         })?,
     };
-    let mut rest = after_width.strip_prefix(['E', 'O']).unwrap_or(after_width).chars();
+    let mut rest = after_width
+        .strip_prefix(['E', 'O'])
+        .unwrap_or(after_width)
+        .chars();
     let conversion = rest.next().unwrap_or_default();
     let length = format.len() - rest.as_str().len();
     // These are the conversions for which a locale may have an era or other digits.
@@ -57,20 +62,26 @@ fn convert(time: &CivilTime, format: &str, out: &mut String) -> Result<usize, Er
         None => field(time, conversion).filter(|_| is_known),
     };
     let padding = flags.chars().rfind(|it| "_-0".contains(*it));
-    out.push_str(&match field.unwrap_or_else(|| TimeField::Text(format[..length].to_owned())) {
-        TimeField::Number { value, width, pad } => {
-            let sign = if conversion == 'z' { "+" } else { "" };
-            let width = if padding == Some('-') { wanted } else { width.max(wanted) };
-            match padding.unwrap_or(pad) {
-                '0' => format!("{sign}{value:0width$}"),
-                _ => format!("{sign}{value:width$}"),
+    out.push_str(
+        &match field.unwrap_or_else(|| TimeField::Text(format[..length].to_owned())) {
+            TimeField::Number { value, width, pad } => {
+                let sign = if conversion == 'z' { "+" } else { "" };
+                let width = if padding == Some('-') {
+                    wanted
+                } else {
+                    width.max(wanted)
+                };
+                match padding.unwrap_or(pad) {
+                    '0' => format!("{sign}{value:0width$}"),
+                    _ => format!("{sign}{value:width$}"),
+                }
             }
-        }
-        TimeField::Text(text) => match (cased(text, conversion, flags), padding) {
-            (text, Some('0')) => format!("{text:0>wanted$}"),
-            (text, _) => format!("{text:>wanted$}"),
+            TimeField::Text(text) => match (cased(text, conversion, flags), padding) {
+                (text, Some('0')) => format!("{text:0>wanted$}"),
+                (text, _) => format!("{text:>wanted$}"),
+            },
         },
-    });
+    );
     Ok(length)
 }
 
@@ -85,8 +96,16 @@ fn cased(text: String, conversion: char, flags: &str) -> String {
 }
 
 fn field(time: &CivilTime, conversion: char) -> Option<TimeField> {
-    let zeroed = |value, width| TimeField::Number { value, width, pad: '0' };
-    let spaced = |value, width| TimeField::Number { value, width, pad: ' ' };
+    let zeroed = |value, width| TimeField::Number {
+        value,
+        width,
+        pad: '0',
+    };
+    let spaced = |value, width| TimeField::Number {
+        value,
+        width,
+        pad: ' ',
+    };
     let text = |it: &str| TimeField::Text(it.to_owned());
     let (weekday, month) = (WEEKDAYS[time.weekday as usize], MONTHS[time.month as usize]);
     let (since_monday, half_day_hour) = ((time.weekday + 6) % 7, (time.hour + 11) % 12 + 1);
