@@ -11,6 +11,7 @@ from terminal import ROOT, Reader, blocks, commands, pages, wait_until
 
 # The pages whose first example needs more than a broker, and the test that runs it.
 ELSEWHERE = {
+    "deploy/CDC.md": "tests/transforms/changes.rs",
     "deploy/INSTALL.md": "tests/packages/in-debian",
     "deploy/SCHEMAS.md": "tests/transforms/pages.rs",
     "deploy/TRANSFORMS.md": "tests/transforms/pages.rs",
