@@ -6,7 +6,7 @@ use bytes::Bytes;
 use model::batch::BatchHeader;
 use model::{Offset, SpaceDebt};
 use queues::{QueueCommand, QueueEngine};
-use replication::{AttachedMachine, StateMachine};
+use replication::{AttachedMachine, StateMachine, unmap_free_heap};
 use topology::{Topology, TopologyChange, encode_topology_answer};
 
 /// What a message causes if it is taken and settled alone: two entries, and their share of the checkpoints.
@@ -87,7 +87,16 @@ impl StateMachine for TopologyMachine {
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
+        // Two topologies at their limits do not fit into a small broker. Other threads have allocated the old one, so this
+        // thread would not reuse its pages.
+        if std::mem::take(&mut self.0).version() > 0 {
+            unmap_free_heap();
+        }
         self.0 = Topology::decode(snapshot)?;
         Ok(())
+    }
+
+    fn check(snapshot: &[u8]) -> Result<(), String> {
+        Topology::check(snapshot)
     }
 }

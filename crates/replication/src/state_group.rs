@@ -38,8 +38,14 @@ pub trait StateMachine: Default + Send + Sync + 'static {
     /// The whole state.
     fn snapshot(&self) -> Bytes;
 
-    /// Replaces the whole state. On malformed bytes, fails and leaves the state unchanged.
+    /// Replaces the whole state. Fails on malformed bytes. The group then stops, so the old state need not survive.
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String>;
+
+    /// Fails on a malformed snapshot, before a replica stores it. A state that is too large to be held twice
+    /// overrides this.
+    fn check(snapshot: &[u8]) -> Result<(), String> {
+        Self::default().restore(snapshot)
+    }
 }
 
 /// A handle to a state group. Clones share it.

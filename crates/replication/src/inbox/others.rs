@@ -84,9 +84,9 @@ pub(super) async fn snapshot(
     let await_turn = || timeout(patience / 2, group.instances.installing.acquire());
     let _turn = OptionFuture::from((bytes.len() > SMALL_SNAPSHOT_BYTES).then(await_turn)).await;
     let state = bytes.slice(bytes.len() - state.len()..);
-    let mut blank = group.shared.applied.read().machine.blank();
-    let restored = process::blocking(move || blank.restore(&state)).await;
-    if *last.leader_id > vote.leader_id.term || !restored.is_ok_and(|restored| restored.is_ok()) {
+    let blank = group.shared.applied.read().machine.blank();
+    let checked = process::blocking(move || blank.check(&state)).await;
+    if *last.leader_id > vote.leader_id.term || !checked.is_ok_and(|checked| checked.is_ok()) {
         return Err("malformed snapshot".into());
     }
     let applied = group.shared.last_applied();

@@ -207,7 +207,7 @@ impl Machine {
         }
     }
 
-    /// Replaces the state by an encoded one. On an error it is unchanged.
+    /// Replaces the state by an encoded one. On an error a partition's is unchanged.
     pub(crate) fn restore(&mut self, bytes: &[u8]) -> Result<(), String> {
         match self {
             Self::Partition {
@@ -228,6 +228,14 @@ impl Machine {
                 Ok(())
             }
             Self::Commands(machine) => machine.restore(bytes),
+        }
+    }
+
+    /// Fails on an encoded state that is malformed.
+    pub(crate) fn check(&self, bytes: &[u8]) -> Result<(), String> {
+        match self {
+            Self::Partition { .. } => self.blank().restore(bytes),
+            Self::Commands(machine) => machine.check(bytes),
         }
     }
 
@@ -319,6 +327,7 @@ pub(crate) trait SharedMachine: Send + Sync {
     fn apply(&self, command: &[u8]) -> Result<Bytes, String>;
     fn snapshot(&self) -> Bytes;
     fn restore(&self, bytes: &[u8]) -> Result<(), String>;
+    fn check(&self, bytes: &[u8]) -> Result<(), String>;
     fn blank(&self) -> Machine;
 }
 
@@ -333,6 +342,10 @@ impl<M: StateMachine> SharedMachine for RwLock<M> {
 
     fn restore(&self, bytes: &[u8]) -> Result<(), String> {
         self.write().restore(bytes)
+    }
+
+    fn check(&self, bytes: &[u8]) -> Result<(), String> {
+        M::check(bytes)
     }
 
     fn blank(&self) -> Machine {

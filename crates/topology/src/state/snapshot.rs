@@ -71,10 +71,19 @@ impl Topology {
 
     /// Reads what [`Self::encode`] wrote.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
-        Self::read(bytes).map_err(|cause| format!("malformed topology snapshot: {cause}"))
+        Self::read(bytes, Self::restore).map_err(malformed)
     }
 
-    fn read(bytes: &[u8]) -> Result<Self, String> {
+    /// Fails unless a snapshot's items can be read. It keeps none, so it cannot tell whether they fit together.
+    pub fn check(bytes: &[u8]) -> Result<(), String> {
+        let read = Self::read(bytes, |_, _| Ok(()));
+        read.map(drop).map_err(malformed)
+    }
+
+    fn read(
+        bytes: &[u8],
+        add: fn(&mut Self, TopologyItem) -> Result<(), TopologyError>,
+    ) -> Result<Self, String> {
         let mut input = after_version(bytes)?;
         let mut topology = Self::without_vhosts();
         (topology.version, topology.last_queue, topology.queue_logs) = take(&mut input)?;
@@ -84,7 +93,7 @@ impl Topology {
         loop {
             match take(&mut input)? {
                 TopologyItem::End => return expect_end(input).map(|()| topology),
-                item => topology.restore(item).map_err(|error| error.text)?,
+                item => add(&mut topology, item).map_err(|error| error.text)?,
             }
         }
     }
@@ -143,6 +152,10 @@ impl Topology {
         self.add_queue(queue);
         Ok(())
     }
+}
+
+fn malformed(cause: String) -> String {
+    format!("malformed topology snapshot: {cause}")
 }
 
 fn require(condition: bool, fault: &str) -> Result<(), TopologyError> {
