@@ -19,7 +19,7 @@ from skips import skip
 from test_management import GET, QUORUM
 from test_moving_cases import CLASSIC, OVER_LIMIT, REFUSED, STREAM, UNAVAILABLE
 
-# Those of crates/queue-import.
+# Those of crates/clients/queue-import.
 CONNECTIONS_MAX = 16
 RETRY_SECONDS = 120
 

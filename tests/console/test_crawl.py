@@ -10,7 +10,7 @@ from crawler import Crawler, kind_of
 from plain_http import ask
 from shared import filled
 
-ROUTES = Path(__file__).parents[2] / "crates/web-console/src/routes.rs"
+ROUTES = Path(__file__).parents[2] / "crates/protocols/web-console/src/routes.rs"
 # They change with time.
 DRIFTING = {"oldest_age_ms", "open_ms"}
 

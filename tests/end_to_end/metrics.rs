@@ -73,7 +73,7 @@ fn every_metric_has_help_and_is_documented_and_every_documented_one_is_there() {
     let lacking: Vec<_> = there.into_iter().filter(lacks_help).collect();
     assert!(
         lacking.is_empty(),
-        "add to crates/server/src/metrics/help.rs: {lacking:?}"
+        "add to crates/apps/server/src/metrics/help.rs: {lacking:?}"
     );
 }
 

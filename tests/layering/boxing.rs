@@ -81,7 +81,7 @@ fn a_public_async_fn_is_boxed_unless_a_batch_passes_through_it() {
     let mut wrong = Vec::new();
     for (path, text) in product_sources() {
         // Released signatures. A program compiles only the calls that it makes.
-        if path.starts_with("crates/strandline-client") {
+        if path.starts_with("crates/clients/strandline-client") {
             continue;
         }
         let listed = UNBOXED.iter().find(|(file, _)| path.ends_with(file));

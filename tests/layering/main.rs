@@ -18,8 +18,8 @@ use serde_json::Value;
 const WITHOUT_RUNTIME: &str = "model metadata credentials segment-log queues topology kafka-wire amqp-wire readable \
                                definitions salvage";
 const UNSAFE_FILES: [&str; 2] = [
-    "crates/cli/src/name_lookup.rs",
-    "crates/segment-log/src/disk/mapping.rs",
+    "crates/apps/cli/src/name_lookup.rs",
+    "crates/core/segment-log/src/disk/mapping.rs",
 ];
 /// The one of the tests: it takes the place of a function of the C library, so that simulations repeat themselves.
 const ONLY_UNSAFE_TEST: &str = "tests/simulation/entropy.rs";

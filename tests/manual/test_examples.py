@@ -133,7 +133,7 @@ class Pages(Reader):
         self.assertIn("hello\n", self.type("strand consume greetings --from-beginning --until-end"))
 
     def test_the_rust_client(self) -> None:
-        produce, _documentation = commands("crates/strandline-client/README.md")
+        produce, _documentation = commands("crates/clients/strandline-client/README.md")
         if not (ROOT / "target/debug/examples/produce").exists():
             return list_skip("the Rust client's example", "`cargo test --workspace` has not built it")
         self.start_broker()

@@ -219,7 +219,7 @@ def crash_two_containers(deployment: Deployment) -> None:
 
 
 def can_witness_page_cache(directory: Path) -> bool:
-    """As `filesystem_id` in crates/segment-log/src/disk/linux.rs."""
+    """As `filesystem_id` in crates/core/segment-log/src/disk/linux.rs."""
     device = directory.stat().st_dev
     name = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve().name
     return any(Path("/sys/fs", kind, name).exists() for kind in ("ext4", "xfs", "f2fs"))

@@ -157,11 +157,11 @@ fn logins() -> io::Result<()> {
         ("basic", "Basic YXBwOmE6Yg=="),
         (
             "jwks",
-            include_str!("../../../crates/credentials/src/jwt/tests/keys.json"),
+            include_str!("../../../crates/base/credentials/src/jwt/tests/keys.json"),
         ),
         (
             "pem",
-            include_str!("../../../crates/credentials/src/jwt/tests/keys.pem"),
+            include_str!("../../../crates/base/credentials/src/jwt/tests/keys.pem"),
         ),
     ] {
         write("login_messages", name, input.as_bytes())?;

@@ -25,7 +25,7 @@ const FILES: [&str; 14] = [
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     // `cargo package` and `cargo vendor` copy the link's files. In a checkout without symbolic links it is a text file.
     let is_linked = Path::new("proto").is_dir();
-    let root = if is_linked { "proto" } else { "../../proto" };
+    let root = if is_linked { "proto" } else { "../../../proto" };
     println!("cargo::rerun-if-changed={root}/strandline/v1");
     let descriptors = protox::compile(FILES, [root])?;
     let out = PathBuf::from(env::var("OUT_DIR")?);

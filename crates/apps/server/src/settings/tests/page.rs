@@ -5,7 +5,7 @@ use std::{env, fs};
 use crate::settings::setting::AnySetting;
 use crate::settings::table::ALL;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/SETTINGS.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../deploy/SETTINGS.md");
 
 /// If this variable is set, the test writes the page.
 const REWRITE: &str = "STRAND_TEST_REWRITE";
@@ -13,7 +13,7 @@ const REWRITE: &str = "STRAND_TEST_REWRITE";
 const HEAD: &str = "\
 # Settings
 
-<!-- Generated from crates/server/src/settings/table.rs. To rewrite it: STRAND_TEST_REWRITE=1 cargo test -p server --lib settings_page -->
+<!-- Generated from crates/apps/server/src/settings/table.rs. To rewrite it: STRAND_TEST_REWRITE=1 cargo test -p server --lib settings_page -->
 
 `strand broker` needs no settings. Each has three names. In order of precedence:
 

@@ -164,7 +164,7 @@ fn a_broker_starts_is_ready_shows_its_metrics_and_stops_cleanly_again_and_again(
 
 #[test]
 fn the_health_checks_that_current_and_earlier_manifests_probe_are_served() {
-    let manifest = "/../../deploy/kubernetes/base/stateful-set.yaml";
+    let manifest = "/../../../deploy/kubernetes/base/stateful-set.yaml";
     let manifest = std::fs::read_to_string(env!("CARGO_MANIFEST_DIR").to_owned() + manifest);
     let manifest = manifest.unwrap();
     let probes = manifest.lines().filter_map(|line| {
