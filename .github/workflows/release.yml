@@ -66,5 +66,5 @@ jobs:
       - name: Create the release
         run: >-
           gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag --title "Strandline ${GITHUB_REF_NAME#v}"
-          --notes "See [Installing](https://github.com/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/deploy/INSTALL.md) and
-          [Upgrades](https://github.com/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/deploy/UPGRADES.md)."
+          --notes "See [Installing](https://github.com/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs/install.md) and
+          [Upgrades](https://github.com/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs/operate/upgrades.md)."

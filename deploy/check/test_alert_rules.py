@@ -49,7 +49,7 @@ class AlertRules(unittest.TestCase):
         self.assertEqual(fired, self.alerts)
 
     def test_each_alert_has_a_line_on_what_to_do(self):
-        page = (manifests.DEPLOY / "ALERTS.md").read_text()
+        page = (manifests.DEPLOY.parent / "docs/operate/alerts.md").read_text()
         listed = re.findall(r"^\| `(Strandline\w+)`[^|]*\|[^|]+\| \S[^|]+\|$", page, re.MULTILINE)
         self.assertEqual(sorted(listed), sorted(self.alerts))
 

@@ -109,7 +109,7 @@ class Chart(unittest.TestCase):
         self.assertEqual({name for name in needed if name not in refusal}, set())
 
     def test_off_without_quotes_turns_a_setting_off(self):
-        page = (manifests.DEPLOY / "SETTINGS.md").read_text()
+        page = (manifests.DEPLOY.parent / "docs/reference/settings.md").read_text()
         settings = {name: False for name in re.findall(r"^\| `(\w+)`.*\boff\b", page, re.MULTILINE)}
         self.assertIn("console", settings)
         found = tomllib.loads(rendered({"settings": settings})["ConfigMap", "strandline"]["data"]["strand.toml"])

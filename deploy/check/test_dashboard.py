@@ -27,7 +27,7 @@ def metrics(text):
 
 class Dashboard(unittest.TestCase):
     def test_every_metric_is_one_that_brokers_have(self):
-        known = metrics((DEPLOY / "METRICS.md").read_text())
+        known = metrics((DEPLOY.parent / "docs/reference/metrics.md").read_text())
         variables = [one.get("definition", "") for one in DASHBOARD["templating"]["list"]]
         asked = metrics("\n".join(QUERIES + variables))
         self.assertEqual(asked - known, set())

@@ -1,4 +1,4 @@
-"""Strandline answers the calls of Kafka's tools and of Kafbat UI as Apache Kafka does, except for what proto/KAFKA.md lists."""
+"""Strandline answers the calls of Kafka's tools and of Kafbat UI as Apache Kafka does, except for what docs/use/kafka.md lists."""
 
 import pathlib
 import re
@@ -8,7 +8,7 @@ from apache.comparison import compare
 from apache.jvm import require_installed
 from apache.known_differences import KNOWN, outdated, unknown
 
-PAGE = pathlib.Path(__file__).parents[2] / "proto/KAFKA.md"
+PAGE = pathlib.Path(__file__).parents[2] / "docs/use/kafka.md"
 
 
 class Comparison(unittest.TestCase):
@@ -23,7 +23,7 @@ class Comparison(unittest.TestCase):
 
     def test_every_named_difference_still_exists(self):
         if found := outdated(self.differences):
-            self.fail("take these out of apache/known_differences.py and proto/KAFKA.md:\n" + "\n".join(found))
+            self.fail("take these out of apache/known_differences.py and docs/use/kafka.md:\n" + "\n".join(found))
 
 
 class Page(unittest.TestCase):
@@ -31,4 +31,4 @@ class Page(unittest.TestCase):
         listed = re.search(r"## Where it differs from Kafka(.*?)(?:^#|\Z)", PAGE.read_text(), re.DOTALL | re.MULTILINE)[1]
         listed = " ".join(listed.lower().split())
         if missing := [name for name in KNOWN if name.lower() not in listed]:
-            self.fail("the list in proto/KAFKA.md lacks these phrases:\n" + "\n".join(missing))
+            self.fail("the list in docs/use/kafka.md lacks these phrases:\n" + "\n".join(missing))

@@ -1,4 +1,4 @@
-"""The example of deploy/CDC.md, from a real PostgreSQL and Debezium, while brokers are killed and the table gains columns."""
+"""The example of docs/use/change-data-capture.md, from a real PostgreSQL and Debezium, while brokers are killed and the table gains columns."""
 
 import decimal
 import hashlib
@@ -23,7 +23,7 @@ from broker import Cluster, free_addresses, strand
 from pipeline import KILLS
 from skips import skip
 
-PAGE = pathlib.Path(__file__).parents[2] / "deploy" / "CDC.md"
+PAGE = pathlib.Path(__file__).parents[2] / "docs/use/change-data-capture.md"
 SEED = int(os.environ.get("STRAND_TEST_SEED", "1"))
 SOURCE, PARTITIONS = "shop.public.customers", 3
 SECRET = b"the secret of this test"

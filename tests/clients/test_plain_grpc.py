@@ -25,7 +25,7 @@ from strandline.v1 import (
 from broker import Broker
 
 CODECS = common_pb2.Compression.values()
-README = pathlib.Path(__file__).parents[2] / "proto/README.md"
+README = pathlib.Path(__file__).parents[2] / "docs/use/grpc.md"
 
 
 def awkward_records():
@@ -243,7 +243,7 @@ class PlainGrpc(unittest.TestCase):
 
     def test_the_readmes_program_runs_as_it_stands(self):
         programs = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
-        self.assertTrue(programs, "proto/README.md shows a Python program")
+        self.assertTrue(programs, "docs/use/grpc.md shows a Python program")
         for program in programs:
             program = program.replace("127.0.0.1:7700", self.broker.grpc)
             exec(compile(program, str(README), "exec"), {"__name__": "__main__"})  # noqa: S102

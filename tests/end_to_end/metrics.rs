@@ -65,7 +65,7 @@ fn every_metric_has_help_and_is_documented_and_every_documented_one_is_there() {
         page(&broker, "/metrics/partitions"),
     );
     let there = &metrics(&whole) | &metrics(&single);
-    let documented = file("deploy/METRICS.md");
+    let documented = file("docs/reference/metrics.md");
     assert_eq!(named(&documented), there);
 
     let both = format!("{whole}{single}");

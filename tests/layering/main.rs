@@ -28,12 +28,14 @@ const FILE_LINES_MAX: usize = 600;
 
 #[test]
 fn no_crate_names_another_that_the_picture_does_not_let_it_name() {
-    let page = page("crates/README.md");
+    let page = page("docs/architecture.md");
     let known = arrows(&page);
     let mut wrong = Vec::new();
     for (name, dependencies) in crates() {
         let Some(allowed) = known.get(name.as_str()) else {
-            wrong.push(format!("{name} is not in the picture of crates/README.md"));
+            wrong.push(format!(
+                "{name} is not in the picture of docs/architecture.md"
+            ));
             continue;
         };
         for dependency in &dependencies {
@@ -172,6 +174,17 @@ fn crates() -> Vec<(String, Vec<String>)> {
     found.sort();
     assert!(found.len() > 8, "crates are missing: {found:?}");
     found
+}
+
+/// The directory of each crate below `crates/`, by the crate's name in the picture.
+fn crate_directories() -> BTreeMap<String, PathBuf> {
+    let entry = |package: &Value| {
+        let manifest = Path::new(package["manifest_path"].as_str().unwrap());
+        (directory_of(package), manifest.with_file_name(""))
+    };
+    let mut directories: BTreeMap<_, _> = packages().iter().map(entry).collect();
+    directories.retain(|_, directory| directory.starts_with(root().join("crates")));
+    directories
 }
 
 /// The crate's directory is its name in the picture; `cli` holds the package `strandline`.

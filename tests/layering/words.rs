@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::{page, root, sources};
+use crate::{crate_directories, page, root, sources};
 
 const README_LINES_MAX: usize = 120;
 
@@ -26,7 +26,7 @@ fn every_listed_log_line_is_in_the_code() {
     let sources = product_sources();
     let continued = sources.iter().flat_map(|(_, text)| text.split("\\\n"));
     let code: String = continued.map(str::trim_start).collect();
-    let page = page("deploy/LOGS.md");
+    let page = page("docs/reference/logs.md");
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
     let mut listed: Vec<_> = rows.filter_map(|row| row.split('`').next()).collect();
     assert!(listed.len() > 10, "the table is missing");
@@ -37,7 +37,7 @@ fn every_listed_log_line_is_in_the_code() {
 /// The page's first lines say how it shortens paths.
 #[test]
 fn every_source_path_of_the_architecture_exists() {
-    let page = page("crates/README.md");
+    let page = page("docs/architecture.md");
     let quoted = page
         .lines()
         .flat_map(|line| line.split('`').skip(1).step_by(2));
@@ -46,12 +46,13 @@ fn every_source_path_of_the_architecture_exists() {
         .collect();
     assert!(paths.len() > 100, "the paths are missing");
     let sources = sources();
+    let directories = crate_directories();
     paths.retain(|path| {
         let full = match path.split_once('/') {
-            Some((name, rest)) if root().join("crates").join(name).is_dir() => {
-                format!("crates/{name}/src/{rest}")
+            Some((name, rest)) if let Some(directory) = directories.get(name) => {
+                directory.join("src").join(rest)
             }
-            _ => (*path).to_owned(),
+            _ => PathBuf::from(path),
         };
         let is_relative =
             |(source, _): &(PathBuf, _)| source.ancestors().any(|above| above.ends_with(path));

@@ -11,13 +11,13 @@ from terminal import ROOT, Reader, blocks, commands, pages, wait_until
 
 # The pages whose first example needs more than a broker, and the test that runs it.
 ELSEWHERE = {
-    "deploy/CDC.md": "tests/transforms/changes.rs",
-    "deploy/INSTALL.md": "tests/packages/in-debian",
-    "deploy/SCHEMAS.md": "tests/transforms/pages.rs",
-    "deploy/TRANSFORMS.md": "tests/transforms/pages.rs",
-    "deploy/kubernetes/README.md": "deploy/check/on_kubernetes/scenarios.py",
+    "docs/use/change-data-capture.md": "tests/transforms/changes.rs",
+    "docs/install.md": "tests/packages/in-debian",
+    "docs/use/schemas.md": "tests/transforms/pages.rs",
+    "docs/use/transforms.md": "tests/transforms/pages.rs",
+    "docs/operate/kubernetes.md": "deploy/check/on_kubernetes/scenarios.py",
     # Its Python blocks; tests/clients/run runs its command for the stubs.
-    "proto/README.md": "tests/clients/test_plain_grpc.py",
+    "docs/use/grpc.md": "tests/clients/test_plain_grpc.py",
 }
 
 
@@ -74,15 +74,15 @@ class Pages(Reader):
 
     def test_kafka(self) -> None:
         self.start_broker()
-        self.assertRegex(self.type(*commands("proto/KAFKA.md")), "(?m)^hello$")
+        self.assertRegex(self.type(*commands("docs/use/kafka.md")), "(?m)^hello$")
 
     def test_queues(self) -> None:
         self.start_broker()
-        self.assertEqual(self.type(*commands("proto/QUEUES.md")), "mail\nhello")
+        self.assertEqual(self.type(*commands("docs/use/queues.md")), "mail\nhello")
 
     def test_compaction(self) -> None:
         self.start_broker()
-        *compact, erase = commands("deploy/COMPACTION.md")
+        *compact, erase = commands("docs/use/compaction.md")
         read = "strand consume users --from-beginning --until-end 2>/dev/null"
         self.type(*compact)
         self.assertEqual(self.type(read).split(), ["1", "2"])
@@ -91,12 +91,12 @@ class Pages(Reader):
 
     def test_management(self) -> None:
         self.start_broker()
-        self.assertIn('[{"messages":0,"name":"mail"}]', self.type(*commands("deploy/MANAGEMENT.md")))
+        self.assertIn('[{"messages":0,"name":"mail"}]', self.type(*commands("docs/reference/management-api.md")))
 
     def test_moving_from_rabbitmq(self) -> None:
         """tests/amqp exports the definitions of a real RabbitMQ."""
         self.start_broker()
-        _export, dry_run, load = commands("deploy/RABBITMQ.md")
+        _export, dry_run, load = commands("docs/use/from-rabbitmq.md")
         queue = '{"name": "mail", "vhost": "/", "durable": true, "auto_delete": false, "arguments": {}}'
         (self.home / "definitions.json").write_text(f'{{"queues": [{queue}]}}')
         self.type(dry_run)
@@ -106,16 +106,16 @@ class Pages(Reader):
 
     def test_a_second_kafka_listener(self) -> None:
         self.type("strand security key --to cluster.pem")
-        self.start_broker(*commands("deploy/README.md"))
+        self.start_broker(*commands("docs/operate/cluster.md"))
         self.type("strand security open --yes")
         self.assertRegex(self.type("kcat -b 127.0.0.1:29092 -L"), r"broker 0 at \S+:29092")
 
     def test_security(self) -> None:
-        key, broker = commands("deploy/SECURITY.md")
+        key, broker = commands("docs/operate/security.md")
         self.type(key)
         self.start_broker(broker)
-        *allowed, delete, anonymous = commands("deploy/SECURITY.md", 2)
-        self.assertRegex(self.type(*commands("deploy/SECURITY.md", 1), *allowed), "(?m)^hello\nworld$")
+        *allowed, delete, anonymous = commands("docs/operate/security.md", 2)
+        self.assertRegex(self.type(*commands("docs/operate/security.md", 1), *allowed), "(?m)^hello\nworld$")
         self.assertIn("strand security allow app delete topic orders", self.start(delete).ends(4))
         self.start(anonymous).ends(4)
 
@@ -125,7 +125,7 @@ class Pages(Reader):
         broker.interrupt()
         broker.ends()
         shutil.move(self.home / "data/votes", self.home)
-        dry_run, repair = (line.replace("/var/lib/strandline", "data") for line in commands("deploy/BACKUP.md"))
+        dry_run, repair = (line.replace("/var/lib/strandline", "data") for line in commands("docs/operate/backup.md"))
         self.assertIn("votes", self.type(dry_run))
         self.assertFalse((self.home / "data/votes").exists())
         self.type(repair)
@@ -141,7 +141,7 @@ class Pages(Reader):
         self.type("strand consume readings --from-beginning --max 1000")
 
     def test_upgrades(self) -> None:
-        self.assertEqual(self.type("strand --version"), blocks("deploy/UPGRADES.md", "text")[0])
+        self.assertEqual(self.type("strand --version"), blocks("docs/operate/upgrades.md", "text")[0])
 
     def test_a_progress_bar_on_a_terminal(self) -> None:
         self.start_broker()

@@ -6,7 +6,7 @@ use strandline_tests::harness::Broker;
 use crate::pages::{example, run_example};
 use crate::stage::{Stage, assert_refused, broker, header, parsed};
 
-const PAGE: &str = include_str!("../../deploy/CDC.md");
+const PAGE: &str = include_str!("../../docs/use/change-data-capture.md");
 const SOURCE: &str = "shop.public.customers";
 const CITY: &str = r#",{"name":"city","type":["null","string"],"default":null}"#;
 

@@ -10,8 +10,8 @@ use strandline_tests::harness::{
 
 use crate::stage::{ORDER, Stage, broker, jq, parsed};
 
-const TRANSFORMS: &str = include_str!("../../deploy/TRANSFORMS.md");
-const SCHEMAS: &str = include_str!("../../deploy/SCHEMAS.md");
+const TRANSFORMS: &str = include_str!("../../docs/use/transforms.md");
+const SCHEMAS: &str = include_str!("../../docs/use/schemas.md");
 
 pub(crate) fn example(page: &str, index: usize) -> &str {
     page.split("```sh\n")

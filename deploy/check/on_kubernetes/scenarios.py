@@ -50,7 +50,7 @@ def main(program: str, directory: Path, chosen: list[str]) -> int:
 
 def readme(release: Release) -> None:
     """The README's first example, and then its commands for the first users, word for word."""
-    blocks = [block.partition("```")[0] for block in (MANIFESTS / "README.md").read_text().split("```sh\n")[1:]]
+    blocks = [block.partition("```")[0] for block in (CHECKOUT / "docs/operate/kubernetes.md").read_text().split("```sh\n")[1:]]
     users = [block for block in blocks if "in_pod security" in block]
     with step("follow the README"):
         script = f"cd {CHECKOUT}\n{blocks[0]}cd {release.directory}\n{''.join(users)}"

@@ -13,7 +13,7 @@ def absent_apis(*names: str) -> dict[str, str]:
     return {f"api versions/{name}": ABSENT for name in names}
 
 
-# Each key is a phrase from "Where it differs from Kafka" in proto/KAFKA.md. Its value maps the calls that show the difference to
+# Each key is a phrase from "Where it differs from Kafka" in docs/use/kafka.md. Its value maps the calls that show the difference to
 # Strandline's response. Calls and responses are shell patterns.
 KNOWN: dict[str, dict[str, str]] = {
     "no GSSAPI (Kerberos) or delegation tokens": {"describe delegation tokens": UNSUPPORTED, **absent_apis("*DelegationToken")},

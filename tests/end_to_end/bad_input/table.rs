@@ -1,4 +1,4 @@
-//! Reads the table "Invalid input" in `proto/README.md`.
+//! Reads the table "Invalid input" in `docs/use/grpc.md`.
 
 /// A line of the table.
 #[derive(Debug)]
@@ -13,8 +13,8 @@ pub(super) struct Row {
 const HEAD: &str = "| what goes wrong | gRPC code | reason | exit code |";
 
 pub(super) fn rows() -> Vec<Row> {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../proto/README.md");
-    let readme = std::fs::read_to_string(path).expect("proto/README.md exists");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/use/grpc.md");
+    let readme = std::fs::read_to_string(path).expect("docs/use/grpc.md exists");
     let table = readme
         .lines()
         .skip_while(|line| *line != HEAD)
@@ -23,7 +23,7 @@ pub(super) fn rows() -> Vec<Row> {
     let rows: Vec<_> = table.map(row).collect();
     assert!(
         rows.len() > 10,
-        "proto/README.md has a table with the head `{HEAD}`"
+        "docs/use/grpc.md has a table with the head `{HEAD}`"
     );
     rows
 }

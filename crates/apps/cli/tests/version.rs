@@ -24,7 +24,7 @@ fn strand_prints_its_version_and_then_its_formats() {
     let lines: Vec<_> = version.lines().collect();
     assert_eq!(
         lines, expected,
-        "a new format belongs in deploy/UPGRADES.md too"
+        "a new format belongs in docs/operate/upgrades.md too"
     );
 }
 

@@ -173,7 +173,7 @@ fn absent(method: &str, path: &[&str]) -> ApiResult {
         ABSENT.iter().find(|(name, ..)| path.first() == Some(name))
     else {
         return Err(ManagementError::not_built(format!(
-            "Strandline's management API has no {method} /api/{:.200}; deploy/MANAGEMENT.md lists what it has",
+            "Strandline's management API has no {method} /api/{:.200}; docs/reference/management-api.md lists what it has",
             path.join("/")
         )));
     };

@@ -1,11 +1,14 @@
-//! Generates `deploy/SETTINGS.md` from the table, and checks that the committed page is current.
+//! Generates `docs/reference/settings.md` from the table, and checks that the committed page is current.
 
 use std::{env, fs};
 
 use crate::settings::setting::AnySetting;
 use crate::settings::table::ALL;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../deploy/SETTINGS.md");
+const PAGE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../../docs/reference/settings.md"
+);
 
 /// If this variable is set, the test writes the page.
 const REWRITE: &str = "STRAND_TEST_REWRITE";
@@ -24,8 +27,8 @@ const HEAD: &str = "\
 `strand broker --print-config` prints the effective settings and the source of each. An unknown setting is an error, and an
 unknown `STRAND_*` variable is a warning. Both suggest the closest name.
 
-Other pages explain [closed clusters](SECURITY.md), [your own certificates](SECURITY.md#your-own-certificates),
-[logins by JWT](SECURITY.md#jwt), the [admin socket](SECURITY.md#lost-access) and [who gets the console](CONSOLE.md#who-may-see-it).
+Other pages explain [closed clusters](../operate/security.md), [your own certificates](../operate/security.md#your-own-certificates),
+[logins by JWT](../operate/security.md#jwt), the [admin socket](../operate/security.md#lost-access) and [who gets the console](../operate/console.md#who-may-see-it).
 The container image keeps the default of `amqp`, which is on loopback.
 
 ## Values
@@ -57,7 +60,7 @@ fn the_settings_page_is_current() {
     }
     assert!(
         fs::read_to_string(PAGE).unwrap() == current,
-        "deploy/SETTINGS.md is stale; run this test with {REWRITE}=1 to rewrite it"
+        "docs/reference/settings.md is stale; run this test with {REWRITE}=1 to rewrite it"
     );
 }
 

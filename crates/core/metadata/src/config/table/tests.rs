@@ -3,10 +3,11 @@ use std::{env, fs};
 
 use super::{ConfigEffect, TOPIC_CONFIGS};
 
-/// The section "Topic configs" of `deploy/README.md`. It is read at run time because it lies outside this package.
+/// The section "Topic configs" of `docs/operate/cluster.md`. It is read at run time because it lies outside this package.
 fn section() -> String {
     let package = env::var_os("CARGO_MANIFEST_DIR").unwrap();
-    let readme = fs::read_to_string(Path::new(&package).join("../../../deploy/README.md")).unwrap();
+    let readme =
+        fs::read_to_string(Path::new(&package).join("../../../docs/operate/cluster.md")).unwrap();
     let (_, rest) = readme.split_once("## Topic configs").unwrap();
     rest.split_once("\n## ")
         .map_or(rest, |(section, _)| section)
