@@ -1,5 +1,5 @@
 //! Bad input gets a clear error and loses nothing: the test provokes every row of the table "Invalid input" in
-//! `docs/use/grpc.md` and compares the response with it.
+//! `docs/reference/errors.md` and compares the response with it.
 
 mod batches;
 mod groups;

@@ -28,13 +28,13 @@ const FILE_LINES_MAX: usize = 600;
 
 #[test]
 fn no_crate_names_another_that_the_picture_does_not_let_it_name() {
-    let page = page("docs/architecture.md");
+    let page = page("docs/internals/crates.md");
     let known = arrows(&page);
     let mut wrong = Vec::new();
     for (name, dependencies) in crates() {
         let Some(allowed) = known.get(name.as_str()) else {
             wrong.push(format!(
-                "{name} is not in the picture of docs/architecture.md"
+                "{name} is not in the picture of docs/internals/crates.md"
             ));
             continue;
         };

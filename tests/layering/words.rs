@@ -1,6 +1,7 @@
 //! Rules for names and pages: type names are unique, and the pages cite only log lines that exist.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::{crate_directories, page, root, sources};
@@ -34,11 +35,14 @@ fn every_listed_log_line_is_in_the_code() {
     assert!(listed.is_empty(), "no longer logged: {listed:#?}");
 }
 
-/// The page's first lines say how it shortens paths.
+/// `docs/architecture.md` says how these pages shorten paths.
 #[test]
 fn every_source_path_of_the_architecture_exists() {
-    let page = page("docs/architecture.md");
-    let quoted = page
+    let mut text = page("docs/architecture.md");
+    for entry in fs::read_dir(root().join("docs/internals")).unwrap() {
+        text += &fs::read_to_string(entry.unwrap().path()).unwrap();
+    }
+    let quoted = text
         .lines()
         .flat_map(|line| line.split('`').skip(1).step_by(2));
     let mut paths: Vec<_> = quoted

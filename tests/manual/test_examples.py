@@ -65,9 +65,10 @@ class Readme(Reader):
 
 class Pages(Reader):
     def test_every_first_example_is_run(self) -> None:
-        here = (ROOT / "tests/manual/test_examples.py").read_text()
+        here = "".join(test.read_text() for test in (ROOT / "tests/manual").glob("test_*.py"))
         # The contributors' pages show how to start the suites and the benchmarks.
-        for page in (page for page in pages() if blocks(page) and not page.startswith((".github", "tests", "benches"))):
+        for_contributors = (".github", "tests", "docs/internals", "docs/reference/benchmarks.md")
+        for page in (page for page in pages() if blocks(page) and not page.startswith(for_contributors)):
             self.assertTrue(page in ELSEWHERE or f'commands("{page}"' in here, page)
         for test in ELSEWHERE.values():
             self.assertTrue((ROOT / test).exists(), test)

@@ -16,7 +16,7 @@ from typing import Any
 from skips import list_skip
 
 from . import records, security, workers
-from .deployment import CHECKOUT, CURRENT, LAST_RELEASE, MANIFESTS, Deployment, Overlay, Pod
+from .deployment import CHECKOUT, CURRENT, LAST_RELEASE, Deployment, Overlay, Pod
 from .helm import Release
 from .kafka_metadata import Address, advertised_brokers
 from .steps import Failure, NotYet, eventually, expect, run, say, step

@@ -1,4 +1,4 @@
-//! Reads the table "Invalid input" in `docs/use/grpc.md`.
+//! Reads the table "Invalid input" in `docs/reference/errors.md`.
 
 /// A line of the table.
 #[derive(Debug)]
@@ -13,9 +13,9 @@ pub(super) struct Row {
 const HEAD: &str = "| what goes wrong | gRPC code | reason | exit code |";
 
 pub(super) fn rows() -> Vec<Row> {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/use/grpc.md");
-    let readme = std::fs::read_to_string(path).expect("docs/use/grpc.md exists");
-    let table = readme
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/errors.md");
+    let page = std::fs::read_to_string(path).expect("docs/reference/errors.md exists");
+    let table = page
         .lines()
         .skip_while(|line| *line != HEAD)
         .skip(2)
@@ -23,7 +23,7 @@ pub(super) fn rows() -> Vec<Row> {
     let rows: Vec<_> = table.map(row).collect();
     assert!(
         rows.len() > 10,
-        "docs/use/grpc.md has a table with the head `{HEAD}`"
+        "docs/reference/errors.md has a table with the head `{HEAD}`"
     );
     rows
 }
