@@ -43,6 +43,7 @@ const LOADS: &[(&str, LimitLoad)] = &[
     ("memory of permissions", clients::permissions),
     ("memory of queues", queues::queues),
     ("memory of bindings", queues::bindings),
+    ("memory of a replaced topology", queues::returning_follower),
     ("memory of selectors", queues::selectors),
     ("memory of definitions", management::definitions),
     ("memory of unread responses", management::unread_responses),

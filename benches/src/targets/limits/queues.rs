@@ -13,6 +13,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::{Setup, peak_memory, response_time, scaled, start_small};
 use crate::broker::Broker;
+use crate::cluster::Cluster;
 use crate::harness::{Figure, concurrently};
 use crate::targets::many_queues::fill_in_turn;
 use crate::wire::{AmqpConnection, SILENCE_MAX};
@@ -22,6 +23,9 @@ const BINDINGS: usize = 2_000_000;
 const ARGUMENT_BYTES: usize = 128 << 20;
 /// The items of a selector's list, at two bytes each.
 const SELECTOR_ITEMS: usize = 32_000;
+/// Four times the largest snapshot, so that the leader deletes the entries that the follower needs.
+const MISSED_BYTES: usize = 512 << 20;
+const MISSED_CHANGE_BYTES: usize = 60_000;
 const JMS_EXCHANGE: &str = "jms";
 
 const CONNECTIONS: usize = 256;
@@ -65,6 +69,42 @@ pub(super) fn bindings(setup: &Setup, data: &Path) -> Result<Vec<Figure>> {
     )?);
     figures.push(restart(setup, data, broker)?);
     Ok(figures)
+}
+
+/// A follower that has all bindings and queues misses so many changes that a snapshot replaces its topology.
+pub(super) fn returning_follower(setup: &Setup, data: &Path) -> Result<Vec<Figure>> {
+    let mut cluster = Cluster::start(&setup.broker, data)?;
+    let bound = scaled(setup, 1_000);
+    let last_queue = scaled(setup, QUEUES) - 1;
+    let last_binding = scaled(setup, BINDINGS) - 1;
+    let keyed = |number| bind("amq.direct", number % bound, number, FieldTable::default());
+    call_all(cluster.broker(1)?, 0..last_queue, declare)?;
+    call_all(cluster.broker(1)?, 0..last_binding, keyed)?;
+    await_queue(cluster.broker(0)?, last_queue - 1)?;
+    cluster.kill(0)?;
+
+    await_queue(cluster.broker(1)?, 0)?;
+    let mut connection = AmqpConnection::open(cluster.broker(1)?.amqp_address()?)?;
+    let large = "a".repeat(MISSED_CHANGE_BYTES);
+    let arguments = FieldTable::from_iter([("large", large.as_str().into())]);
+    for _ in 0..scaled(setup, MISSED_BYTES) / (2 * MISSED_CHANGE_BYTES) {
+        connection.call(&bind("amq.direct", 0, last_binding, arguments.clone()))?;
+        connection.call(&AmqpMethod::QueueUnbind {
+            queue: queue_name(0).into(),
+            exchange: "amq.direct".into(),
+            routing_key: key(last_binding).as_str().into(),
+            arguments: arguments.clone(),
+        })?;
+    }
+    connection.call(&declare(last_queue))?;
+    cluster.restart(0)?;
+    await_queue(cluster.broker(0)?, last_queue)?;
+    let follower = "a follower with all queues and bindings, which gets them again in a snapshot";
+    Ok(vec![
+        peak_memory(cluster.broker(0)?, follower)?,
+        peak_memory(cluster.broker(1)?, "the second broker")?,
+        peak_memory(cluster.broker(2)?, "the third broker")?,
+    ])
 }
 
 /// Selectors of the largest size, with as many values as fit.
@@ -145,19 +185,26 @@ fn sampled_peak(broker: &Broker, what: &str) -> Result<Figure> {
 fn restart(setup: &Setup, data: &Path, broker: Broker) -> Result<Figure> {
     broker.stop()?;
     let broker = start_small(setup, data, &[])?;
-    let (server, began) = (broker.amqp_address()?, Instant::now());
-    // Clients are told to try again until the topology has recovered.
-    while let Err(error) = AmqpConnection::open(server).and_then(|mut it| it.ready(&queue_name(0)))
-    {
+    let began = Instant::now();
+    await_queue(&broker, 0)?;
+    let note = format!("it answered after {:.1} s", began.elapsed().as_secs_f64());
+    Ok(sampled_peak(&broker, "a start with all of them")?.with_note(note))
+}
+
+/// Waits until the broker knows a queue. It tells clients to try again while its topology recovers.
+fn await_queue(broker: &Broker, number: usize) -> Result<()> {
+    let server = broker.amqp_address()?;
+    let name = queue_name(number);
+    let began = Instant::now();
+    while let Err(error) = AmqpConnection::open(server).and_then(|mut it| it.ready(&name)) {
         let is_recovering = error.to_string().contains("try again");
         ensure!(
             is_recovering && began.elapsed() < RECOVERED_WITHIN,
-            "after the restart: {error}"
+            "waiting for {name}: {error}"
         );
         thread::sleep(Duration::from_millis(100));
     }
-    let note = format!("it answered after {:.1} s", began.elapsed().as_secs_f64());
-    Ok(sampled_peak(&broker, "a start with all of them")?.with_note(note))
+    Ok(())
 }
 
 /// Reads the series of all queues, and returns their size.

@@ -100,3 +100,38 @@ impl StateMachine for TopologyMachine {
         Topology::check(snapshot)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_a_vhost() -> TopologyMachine {
+        let mut machine = TopologyMachine::default();
+        let change = TopologyChange::CreateVhost("sales".into());
+        machine.apply(&change.encode()).unwrap();
+        machine
+    }
+
+    #[test]
+    fn a_snapshot_replaces_the_topology() {
+        let empty = TopologyMachine::default().snapshot();
+        let mut machine = with_a_vhost();
+        let full = machine.snapshot();
+        assert_ne!(full, empty);
+        for snapshot in [empty, full] {
+            TopologyMachine::check(&snapshot).unwrap();
+            machine.restore(&snapshot).unwrap();
+            assert_eq!(machine.snapshot(), snapshot);
+        }
+    }
+
+    #[test]
+    fn the_old_topology_is_dropped_before_a_snapshot_is_decoded() {
+        let mut machine = with_a_vhost();
+        let snapshot = machine.snapshot();
+        let truncated = &snapshot[..snapshot.len() - 1];
+        assert!(TopologyMachine::check(truncated).is_err());
+        assert!(machine.restore(truncated).is_err());
+        assert_eq!(machine.0, Topology::default());
+    }
+}

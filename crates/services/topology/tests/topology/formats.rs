@@ -110,6 +110,9 @@ fn truncated_extended_and_newer_bytes_are_refused() {
     check(&example_topology().encode(), |bytes| {
         Topology::decode(bytes).is_ok()
     });
+    check(&example_topology().encode(), |bytes| {
+        Topology::check(bytes).is_ok()
+    });
 }
 
 #[test]
