@@ -105,6 +105,13 @@ impl SchemaService {
         caller: &GrpcCaller,
         request: v1::AddSchemaRequest,
     ) -> RegistryResult<v1::AddSchemaResponse> {
+        // An import from an empty registry has only ids to leave.
+        if request.schema.is_none() && request.first_own_id > 0 && !request.dry_run {
+            let (caller, first) = (&caller.identity, request.first_own_id);
+            rights::check_cluster(caller)?;
+            self.registry.leave_ids_below(caller, first).await?;
+            return Ok(v1::AddSchemaResponse::default());
+        }
         let given = request
             .schema
             .ok_or_else(|| InvalidField::missing("schema", "a subject and a text"))?;

@@ -9,7 +9,7 @@ use crate::{CatalogChange, CatalogState, SchemaRegistry};
 
 impl SchemaRegistry {
     /// From now on this registry issues no id below `first`.
-    pub(super) async fn leave_ids_below(&self, caller: &Caller, first: u32) -> RegistryResult<()> {
+    pub(crate) async fn leave_ids_below(&self, caller: &Caller, first: u32) -> RegistryResult<()> {
         if first > NUMBER_MAX {
             return Err(NotPermitted.said(format!("ids end at {NUMBER_MAX}")));
         } else if self.catalog.state().next_id >= first {

@@ -159,6 +159,14 @@ async fn copy(
     session: &CliSession,
 ) -> Result<CopiedVersions, CliError> {
     let first_own_id = first_own_id(versions.values().map(|it| it.id).max().unwrap_or(0));
+    // Otherwise the first version leaves the gap.
+    if versions.is_empty() {
+        let request = v1::AddSchemaRequest {
+            first_own_id,
+            ..Default::default()
+        };
+        session.admin().add_schema(request).await?;
+    }
     let (mut copied, mut pending) = (CopiedVersions::default(), Vec::new());
     while let Some(mut version) = pending.pop().or_else(|| Some(versions.pop_first()?.1)) {
         if let Some(named) = take_reference(&version, &mut versions) {
