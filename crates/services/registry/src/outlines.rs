@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use formats::{SchemaKind, SchemaSource};
+use formats::{Misfit, SchemaKind};
 use parking_lot::Mutex;
 use rpc::Reason;
 use uuid::Uuid;
@@ -11,6 +11,7 @@ use workers::{KnownSchema, WorkerError};
 
 use crate::add::content_of;
 use crate::error::{RegistryResult, no_schema};
+use crate::records::StoredSchema;
 use crate::{SchemaRegistry, of_worker};
 
 const MEMO_BYTES_MAX: usize = 16 << 20;
@@ -31,6 +32,16 @@ pub(crate) struct SchemaOutlines {
 }
 
 impl SchemaRegistry {
+    /// An Avro schema's text with its references inside. The inner error says why it cannot be read.
+    pub(crate) async fn inlined_text(
+        &self,
+        tenant: &str,
+        schema: &StoredSchema,
+    ) -> RegistryResult<Result<String, Misfit>> {
+        let source = self.catalog.state().source_of(schema)?;
+        verdict_of(self.inspectors.inline_avro(tenant, source).await)
+    }
+
     /// The content's digest that an Avro schema would have with its references inside. `None` if it cannot be read.
     pub(crate) async fn inlined_content(
         &self,
@@ -41,13 +52,14 @@ impl SchemaRegistry {
         if let Some(content) = memo.lock().answers.get(&known) {
             return Ok(*content);
         }
-        let inlined = self.inspectors.inline_avro(tenant, self.source(id)?).await;
-        let content = unless_invalid(inlined)?.map(|text| content_of(SchemaKind::Avro, &text, &[]));
+        let schema = self.catalog.state().schema(id)?;
+        let inlined = self.inlined_text(tenant, &schema).await?.ok();
+        let content = inlined.map(|text| content_of(SchemaKind::Avro, &text, &[]));
         memo.lock().insert(known, content, 0);
         Ok(content)
     }
 
-    /// See [`SchemaSource::record_names`]. A schema that cannot be read has none.
+    /// See [`formats::SchemaSource::record_names`]. A schema that cannot be read has none.
     pub(crate) async fn record_names(
         &self,
         tenant: &str,
@@ -57,8 +69,10 @@ impl SchemaRegistry {
         if let Some(names) = memo.lock().answers.get(&known) {
             return Ok(names.clone());
         }
-        let names = self.validators.record_names(tenant, self.source(id)?).await;
-        let names = Arc::<[String]>::from(unless_invalid(names)?.unwrap_or_default());
+        let schema = self.catalog.state().schema(id)?;
+        let source = self.catalog.state().source_of(&schema)?;
+        let names = self.validators.record_names(tenant, source).await;
+        let names = Arc::<[String]>::from(verdict_of(names)?.unwrap_or_default());
         let bytes = names.iter().map(|it| ENTRY_BYTES + it.len()).sum();
         memo.lock().insert(known, names.clone(), bytes);
         Ok(names)
@@ -72,11 +86,6 @@ impl SchemaRegistry {
             revision: offset.get(),
         })
     }
-
-    fn source(&self, id: u32) -> RegistryResult<SchemaSource> {
-        let state = self.catalog.state();
-        state.source_of(&*state.schema(id)?)
-    }
 }
 
 impl<T> SchemaMemo<T> {
@@ -89,10 +98,11 @@ impl<T> SchemaMemo<T> {
     }
 }
 
-fn unless_invalid<T>(answer: Result<T, WorkerError>) -> RegistryResult<Option<T>> {
+/// The inner error is the schema's fault, and the outer one may pass.
+fn verdict_of<T>(answer: Result<T, WorkerError>) -> RegistryResult<Result<T, Misfit>> {
     match answer {
-        Ok(answer) => Ok(Some(answer)),
-        Err(WorkerError::Invalid(_)) => Ok(None),
+        Ok(answer) => Ok(Ok(answer)),
+        Err(WorkerError::Invalid(misfit)) => Ok(Err(misfit)),
         Err(error) => Err(of_worker(error, Reason::InvalidSchema)),
     }
 }

@@ -6,9 +6,7 @@ use std::sync::Arc;
 use formats::SchemaKind;
 use formats::framing::SchemaTag;
 use model::access::Operation;
-use rpc::Reason;
 use serde_json::{Value, json};
-use workers::WorkerError;
 
 use super::call::RestCall;
 use super::routes::not_found;
@@ -16,7 +14,7 @@ use crate::delete::DeletedVersions;
 use crate::error::{RegistryResult, invalid_schema, no_schema, no_version};
 use crate::lookup::FoundVersion;
 use crate::records::StoredSchema;
-use crate::{of_worker, rights};
+use crate::rights;
 
 impl RestCall<'_> {
     pub(super) async fn list_subjects(&self) -> RegistryResult<String> {
@@ -228,15 +226,10 @@ impl RestCall<'_> {
         if !has_references || self.parameter("format") != "resolved" {
             return Ok(schema);
         }
-        let source = self.registry.catalog.state().source_of(&schema)?;
         let tenant = self.caller.principal().to_string();
-        let text = match self.registry.inspectors.inline_avro(&tenant, source).await {
-            Ok(text) => text.into(),
-            Err(WorkerError::Invalid(reason)) => return Err(invalid_schema(reason)),
-            Err(error) => return Err(of_worker(error, Reason::InvalidSchema)),
-        };
+        let inlined = self.registry.inlined_text(&tenant, &schema).await?;
         Ok(Arc::new(StoredSchema {
-            text,
+            text: inlined.map_err(invalid_schema)?.into(),
             ..Arc::unwrap_or_clone(schema)
         }))
     }
