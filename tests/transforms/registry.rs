@@ -76,6 +76,31 @@ fn validation_knows_the_three_strategies_for_subjects() {
 }
 
 #[test]
+fn a_transform_does_not_shut_out_the_producers_of_a_record_name_strategy() {
+    let broker = broker();
+    broker.ok("topic create out --config schema.validation.value=id");
+    let id = add(&broker, "Order", ORDER);
+    let record = format!("\0\0\0\0{}\x02", char::from(id as u8));
+    for line in ["produce in", "produce out"] {
+        broker.feed(line, record.as_str()).ok();
+    }
+    broker.create("t --from in --to out", ".").ok();
+    broker.described("t", |it| {
+        it["state"] == "stalled" && it["problem"].to_string().contains("`out-value`")
+    });
+    broker.feed("schema show out-value", "").exits(3);
+    add(&broker, "out-value", ORDER);
+    assert_eq!(broker.drained("t")["outputs"], 1);
+}
+
+#[test]
+fn an_import_from_an_empty_registry_leaves_a_gap_of_ids() {
+    let (old, new) = (broker(), broker());
+    new.ok(&format!("schema import http://{}", old.registry()));
+    assert_eq!(add(&new, "s", ORDER), 2_000_000);
+}
+
+#[test]
 fn an_import_goes_on_while_both_registries_are_in_use() {
     let (old, new) = (broker(), broker());
     let import = format!("schema import http://{} --json", old.registry());

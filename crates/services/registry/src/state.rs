@@ -42,6 +42,8 @@ pub struct CatalogState {
     digests: BTreeSet<(Uuid, u32)>,
     /// The ids by a hash of their text.
     texts: BTreeSet<(u64, u32)>,
+    /// The subjects that are named like a record with a namespace.
+    record_subjects: BTreeSet<String>,
     /// The size of each subject's schemas.
     subject_bytes: BTreeMap<String, usize>,
     /// Id, subject and number of every version.
@@ -59,27 +61,21 @@ impl CatalogState {
         if let Some(own) = self.subjects.get(&RecordPart::Key.subject(topic)) {
             return own.values().map(|it| it.id).collect();
         }
-        let is_record_name = |name: &str| {
-            let is_word = |it: &str| it.chars().all(|it| it.is_alphanumeric() || it == '_');
-            // The subjects of references are often named after files.
-            let is_file = [".proto", ".json", ".avsc"]
-                .iter()
-                .any(|it| name.ends_with(it));
-            name.split('.').all(is_word) && !is_file
-        };
         let prefix = format!("{topic}-");
-        let named = (self.subjects.iter()).filter(|(name, _)| match name.strip_prefix(&prefix) {
-            Some(rest) => rest != "value" && is_record_name(rest),
-            None => name.contains('.') && is_record_name(name),
+        let of_topic = self.subjects_from(&prefix, "").filter(|name| {
+            let rest = name.strip_prefix(&prefix);
+            rest.is_some_and(|rest| rest != "value" && is_record_name(rest))
         });
-        named
-            .flat_map(|(_, versions)| versions.values().map(|it| it.id))
+        let names = of_topic.chain(self.record_subjects.iter().map(String::as_str));
+        let subjects = names.filter_map(|name| self.subjects.get(name));
+        subjects
+            .flat_map(|versions| versions.values().map(|it| it.id))
             .collect()
     }
 
-    /// Whether `TOPIC-key` exists, even if it is deleted softly.
-    pub fn has_key_subject(&self, topic: &str) -> bool {
-        self.subjects.contains_key(&RecordPart::Key.subject(topic))
+    /// Whether a subject exists, even if it is deleted softly.
+    pub fn has_subject(&self, subject: &str) -> bool {
+        self.subjects.contains_key(subject)
     }
 
     /// The number of versions in all subjects, and the memory that counts towards the limit.
@@ -114,8 +110,12 @@ impl CatalogState {
             CatalogChange::Version(subject, number, new) => {
                 let versions = self.subjects.entry(subject.clone()).or_default();
                 let old = replace(versions, number, new);
-                if versions.is_empty() {
+                let exists = !versions.is_empty();
+                if !exists {
                     self.subjects.remove(&subject);
+                }
+                if subject.contains('.') && is_record_name(&subject) {
+                    mark(&mut self.record_subjects, subject.clone(), exists);
                 }
                 for (version, is_new) in [(old, false), (new, true)] {
                     if let Some((schema, _)) = version.and_then(|it| self.schemas.get(&it.id)) {
@@ -293,6 +293,15 @@ impl StoredSchema {
     }
 }
 
+fn is_record_name(name: &str) -> bool {
+    let is_word = |it: &str| it.chars().all(|it| it.is_alphanumeric() || it == '_');
+    // The subjects of references are often named after files.
+    let is_file = [".proto", ".json", ".avsc"]
+        .iter()
+        .any(|it| name.ends_with(it));
+    name.split('.').all(is_word) && !is_file
+}
+
 fn hash_of(text: &str) -> u64 {
     let mut hasher = DefaultHasher::new();
     text.hash(&mut hasher);
@@ -318,4 +327,30 @@ fn mark<T: Ord>(set: &mut BTreeSet<T>, entry: T, is_member: bool) {
         true => set.insert(entry),
         false => set.remove(&entry),
     };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn put(state: &mut CatalogState, subject: &str, id: Option<u32>) {
+        let is_deleted = false;
+        let version = id.map(|id| SubjectVersion { id, is_deleted });
+        let change = CatalogChange::Version(subject.to_owned(), 1, version);
+        state.apply(change, Offset::ZERO);
+    }
+
+    #[test]
+    fn the_ids_of_keys_follow_the_subjects() {
+        let mut state = CatalogState::default();
+        let subjects = ["t-Key", "a.Key", "t-value", "u-a.Key", "a.proto", "Key"];
+        for (id, subject) in (1..).zip(subjects) {
+            put(&mut state, subject, Some(id));
+        }
+        assert_eq!(state.key_ids("t"), [1, 2]);
+        put(&mut state, "a.Key", None);
+        assert!(state.record_subjects.is_empty());
+        put(&mut state, "t-key", Some(7));
+        assert_eq!(state.key_ids("t"), [7]);
+    }
 }

@@ -185,7 +185,7 @@ fn check_ids(
             }
             let record = NamedRecord { part, index, tag };
             // Also a subject that is deleted softly counts, so that a deletion opens the topic to no other schema.
-            if state.subjects.contains_key(&subject) {
+            if state.has_subject(&subject) {
                 return Err(record.refused(&format!("the subject `{subject}` does not have; while that exists, no other subject counts")));
             } else if ids.is_empty() {
                 return Err(record.unregistered(topic));

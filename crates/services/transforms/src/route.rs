@@ -110,8 +110,11 @@ impl TransformService {
                 limits.is_table_copy &= others.iter().all(|it| !it.written.contains(&limits.name));
             }
         }
-        let key_ids = catalog.state().key_ids(&transform.source.name);
-        let has_key_subject = catalog.state().has_key_subject(&transform.source.name);
+        let (key_ids, has_key_subject) = {
+            let (state, topic) = (catalog.state(), &transform.source.name);
+            let has_subject = state.has_subject(&RecordPart::Key.subject(topic));
+            (state.key_ids(topic), has_subject)
+        };
         let plan = TransformPlan {
             version: transform.version,
             source: transform.source.name.clone(),
@@ -279,7 +282,7 @@ fn limits(
     let config = topic.config();
     limits.partitions = topic.partition_count();
     limits.needs_keys = config.cleanup.compact;
-    limits.is_table_copy = !is_queue && config.cleanup.compact && source.config().cleanup.compact;
+    limits.is_table_copy = !is_queue && config.cleanup.compact;
     limits.batch_bytes_max = config.batch_bytes_max.min(BATCH_BYTES_MAX) as usize;
     if matches!(target, RouteTarget::Topic(_)) {
         let parts = [

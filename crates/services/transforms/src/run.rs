@@ -17,6 +17,7 @@ use workers::{
 use crate::definition::{StoredTransform, resource_name};
 use crate::route::TransformRoute;
 use crate::spec::output_subject;
+use crate::writers::DestinationWriters;
 use crate::{TransformResult, TransformService};
 
 /// Beyond this many schemas, a run returns what it has.
@@ -85,6 +86,7 @@ impl TransformService {
             match outcome.obstacle {
                 _ if registrations >= ADOPTIONS_MAX => return Ok(outcome),
                 Some(TransformObstacle::Unregistered(to, part, id)) => {
+                    self.spare_producers(transform, route, to, part).await?;
                     let subject = schemas.subject(to, part);
                     let origin =
                         output_subject(&transform.spec).filter(|_| part == RecordPart::Value);
@@ -100,12 +102,45 @@ impl TransformService {
                         .insert((to, part, id), verdict.map(|()| true));
                 }
                 Some(TransformObstacle::Underived(to, versions)) => {
+                    self.spare_producers(transform, route, to, RecordPart::Value)
+                        .await?;
                     self.add_derived(caller, &schemas, to, &versions, is_preview)
                         .await?;
                 }
                 _ => return Ok(outcome),
             }
         }
+    }
+
+    /// Fails if a registration would create the subject of a validated topic that has another writer. The topic would then
+    /// refuse that writer's schemas, which are registered under the names of their records.
+    async fn spare_producers(
+        &self,
+        transform: &StoredTransform,
+        route: &TransformRoute,
+        to: usize,
+        part: RecordPart,
+    ) -> TransformResult<()> {
+        let (limits, target) = (&route.plan.destinations[to], &route.targets[to]);
+        let Some(topic) = target.topic_name() else {
+            return Ok(());
+        };
+        let subject = part.subject(topic.as_str());
+        let has_subject = self.registry.catalog.state().has_subject(&subject);
+        if has_subject || !limits.validated.contains(&part) {
+            return Ok(());
+        }
+        let mut writers = DestinationWriters::new(&self.broker, &transform.spec.name);
+        for partition in 0..limits.partitions {
+            let log = target.log(partition)?;
+            if writers.has_other(&log, None).await? {
+                let message = format!(
+                    "`{topic}` validates schemas and has another writer, whose records it would refuse once the transform has created the subject `{subject}`; choose another destination, or create that subject with `strand schema add`"
+                );
+                return Err(v1::Error::new(Reason::InvalidConfig, message));
+            }
+        }
+        Ok(())
     }
 
     async fn add_derived(
