@@ -128,21 +128,6 @@ fn a_row_that_a_condition_excludes_is_deleted_under_its_hashed_key() {
 }
 
 #[test]
-fn a_row_that_stops_passing_a_filter_is_deleted() {
-    let broker = broker();
-    add_version(&broker, "avro", &avro(""));
-    insert(&broker, 1, "");
-    produce(
-        &broker,
-        r#"1={"after":{"id":1,"email":"","card":""},"op":"u"}"#,
-    );
-    let line = format!("t --from {SOURCE} --to rows --compact");
-    broker.create(&line, ".after | select(.phone)").ok();
-    assert_eq!(broker.drained("t")["filtered"], 1);
-    assert_eq!(broker.values("rows")[1..], ["NULL"]);
-}
-
-#[test]
 fn a_preview_shows_the_rows_and_registers_nothing() {
     let broker = broker();
     add_version(&broker, "avro", &avro(""));

@@ -260,7 +260,7 @@ fn replaced(
 fn expect_compaction(route: &mut TransformRoute) -> TransformResult<()> {
     for (limits, target) in route.plan.destinations.iter_mut().zip(&route.targets) {
         if matches!(target, RouteTarget::MissingTopic(_)) {
-            (limits.needs_keys, limits.is_table_copy) = (true, true);
+            limits.needs_keys = true;
         } else if !limits.is_queue && !limits.needs_keys {
             let message = format!(
                 "the topic `{}` exists and is not compacted; set its cleanup.policy to compact, or choose another name",

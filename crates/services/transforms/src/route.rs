@@ -111,7 +111,8 @@ impl TransformService {
             }
         }
         let (key_ids, has_key_subject) = {
-            let (state, topic) = (catalog.state(), &transform.source.name);
+            let state = catalog.state();
+            let topic = &transform.source.name;
             let has_subject = state.has_subject(&RecordPart::Key.subject(topic));
             (state.key_ids(topic), has_subject)
         };
@@ -282,7 +283,7 @@ fn limits(
     let config = topic.config();
     limits.partitions = topic.partition_count();
     limits.needs_keys = config.cleanup.compact;
-    limits.is_table_copy = !is_queue && config.cleanup.compact;
+    limits.is_table_copy = !is_queue && config.cleanup.compact && source.config().cleanup.compact;
     limits.batch_bytes_max = config.batch_bytes_max.min(BATCH_BYTES_MAX) as usize;
     if matches!(target, RouteTarget::Topic(_)) {
         let parts = [
