@@ -122,6 +122,8 @@ fn address_of(value: &Val) -> Option<ValueAddress> {
         Val::TStr(text) => (text.as_ptr().addr(), text.len()),
         Val::Num(Num::BigInt(number)) => (Rc::as_ptr(number).addr(), 0),
         Val::Num(Num::Dec(digits)) => (Rc::as_ptr(digits).addr(), 0),
+        // Nothing else has this length.
+        Val::Num(Num::Float(number)) => (number.to_bits() as usize, usize::MAX),
         Val::Obj(fields) => (Rc::as_ptr(fields).addr(), 0),
         _ => return None,
     };
@@ -131,6 +133,12 @@ fn address_of(value: &Val) -> Option<ValueAddress> {
 fn with_own_address(value: Val) -> Val {
     match value {
         Val::Num(Num::Int(number)) => Val::Num(Num::big_int(number.into())),
+        // As digits, this double would pass for an exact amount. No float equals it, so its bits tell its branch.
+        Val::Num(Num::Float(number))
+            if scalar::is_doubtful(number) && scalar::from_float(number as f32) != value =>
+        {
+            value
+        }
         // The program then has the number as it would from JSON.
         Val::Num(Num::Float(_)) => {
             json::to_text(&value).map_or(value, |digits| Val::Num(Num::Dec(digits.into())))

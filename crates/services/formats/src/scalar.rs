@@ -113,6 +113,11 @@ pub(crate) fn from_float(number: f32) -> Val {
     from_double((short.filter(|it| *it as f32 == number)).unwrap_or(number.into()))
 }
 
+/// Whether a double has more than the 15 digits that it holds exactly, so that it may stand for another amount.
+pub(crate) fn is_doubtful(number: f64) -> bool {
+    number.abs() >= 1e15 || format!("{number:.14e}").parse::<f64>() != Ok(number)
+}
+
 pub(crate) fn as_double(value: &Val) -> Result<f64, Misfit> {
     let number = match value {
         Val::Num(Num::Float(number)) => Some(*number),

@@ -40,9 +40,8 @@ pub(super) fn unscaled(
         let wanted = format!("at most {precision} digits, {scale} of them after the point");
         return Err(scalar::expected(&wanted, value));
     }
-    let significant = || number.normalized().digits();
     if let Val::Num(Num::Float(float)) = value
-        && (significant() > f64::DIGITS.into() || float.abs() >= 1e15)
+        && scalar::is_doubtful(*float)
     {
         return Err(Misfit::new(format!(
             "{value} was computed as a double, which holds only {} digits exactly; compute an amount from decimals and integers",

@@ -289,9 +289,11 @@ impl<'a> AvroWriter<'a> {
     }
 }
 
-/// As bytes, a text such as "19,99" would be another amount than the one that is probably meant.
+/// As bytes, a text such as "19,99" or "£5" would be another amount than the one that is probably meant.
 fn may_be_amount(text: &str) -> bool {
-    text.is_empty() || (is_printable(text) && text.contains(|it: char| it.is_ascii_digit()))
+    // The second range has the no-break space and the signs of currencies.
+    let is_usual = |it: char| matches!(it, ' '..='~' | '\u{a0}'..='¥' | '\t' | '\n' | '\r');
+    text.is_empty() || (text.chars().all(is_usual) && text.contains(|it: char| it.is_ascii_digit()))
 }
 
 fn is_printable(text: &str) -> bool {

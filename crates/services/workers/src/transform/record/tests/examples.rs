@@ -147,6 +147,28 @@ fn a_double_takes_a_ratio_but_rounds_no_amount() {
 }
 
 #[test]
+fn a_long_double_of_a_union_keeps_its_branch_and_is_no_amount() {
+    let fields =
+        format!(r#"[{{"name":"sum","type":{MONEY}}},{{"name":"real","type":["float","double"]}}]"#);
+    let schema = avro(&format!(
+        r#"{{"type":"record","name":"S","fields":{fields}}}"#
+    ));
+    let value = |sum: &str, real: &str| format!(r#"{{"sum":{sum},"real":{{"double":{real}}}}}"#);
+    for program in [".a.sum = .a.real", ".a.sum += .a.real", ".a.sum = -.a.real"] {
+        let output = transformed(&schema, program, &value("0", "12345678901234.568"));
+        assert_fails(output, "computed as a double");
+    }
+    // The branch `float` holds the second number too.
+    for (program, sum, real) in [
+        (".a.sum = .a.real", "19.99", "19.99"),
+        (".a.sum = 1", "1", "0.10000000149011612"),
+    ] {
+        let output = transformed(&schema, program, &value("0", real));
+        assert_eq!(output, Ok(encoded(&schema, 0, &value(sum, real))));
+    }
+}
+
+#[test]
 fn unknown_fields_stay_unless_the_program_picks_others() {
     let mut fixture = TransformFixture::default();
     let text = "message M { optional int32 a = 1; repeated group G = 2 { optional int32 b = 1; } }";
