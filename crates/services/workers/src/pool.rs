@@ -422,7 +422,11 @@ impl QueuedJob {
         metrics::counter!("strandline_worker_deaths_total", "cause" => label).increment(1);
         let has_records = !matches!(
             self.job,
-            WorkerJob::Inspect(_) | WorkerJob::InspectProgram(_) | WorkerJob::Compare { .. }
+            WorkerJob::Inspect(_)
+                | WorkerJob::InlineAvro(_)
+                | WorkerJob::RecordNames(_)
+                | WorkerJob::InspectProgram(_)
+                | WorkerJob::Compare { .. }
         );
         match (cause, step) {
             (Err(reason), _) if was_new && self.runs > 1 => {

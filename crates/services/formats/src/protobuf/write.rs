@@ -301,9 +301,14 @@ impl<'a> ProtobufWriter<'a> {
     fn quoted_number(self, kind: &Kind, value: &Val) -> Option<Val> {
         let is_number = !matches!(kind, Kind::String | Kind::Bytes | Kind::Message(_));
         match value {
-            Val::TStr(text) if is_number && !self.is_literal => json::parse(text)
-                .ok()
-                .filter(|it| matches!(it, Val::Num(_))),
+            // The first byte spares each symbol of an enum the making of an error.
+            Val::TStr(text)
+                if is_number
+                    && !self.is_literal
+                    && matches!(text.first(), Some(b'-' | b'0'..=b'9')) =>
+            {
+                json::parse(text).ok()
+            }
             _ => None,
         }
     }
