@@ -1,14 +1,13 @@
-"""Strandline answers the calls of Kafka's tools and of Kafbat UI as Apache Kafka does, except for what docs/use/kafka.md lists."""
+"""Strandline answers the calls of Kafka's tools and of Kafbat UI as Apache Kafka does, except for the documented differences."""
 
 import pathlib
-import re
 import unittest
 
 from apache.comparison import compare
 from apache.jvm import require_installed
 from apache.known_differences import KNOWN, outdated, unknown
 
-PAGE = pathlib.Path(__file__).parents[2] / "docs/use/kafka.md"
+PAGE = pathlib.Path(__file__).parents[2] / "docs/reference/kafka-differences.md"
 
 
 class Comparison(unittest.TestCase):
@@ -23,12 +22,11 @@ class Comparison(unittest.TestCase):
 
     def test_every_named_difference_still_exists(self):
         if found := outdated(self.differences):
-            self.fail("take these out of apache/known_differences.py and docs/use/kafka.md:\n" + "\n".join(found))
+            self.fail(f"take these out of apache/known_differences.py and {PAGE.name}:\n" + "\n".join(found))
 
 
 class Page(unittest.TestCase):
     def test_every_named_difference_is_listed(self):
-        listed = re.search(r"## Where it differs from Kafka(.*?)(?:^#|\Z)", PAGE.read_text(), re.DOTALL | re.MULTILINE)[1]
-        listed = " ".join(listed.lower().split())
+        listed = " ".join(PAGE.read_text().lower().split())
         if missing := [name for name in KNOWN if name.lower() not in listed]:
-            self.fail("the list in docs/use/kafka.md lacks these phrases:\n" + "\n".join(missing))
+            self.fail(f"{PAGE.name} lacks these phrases:\n" + "\n".join(missing))

@@ -45,7 +45,7 @@ class Readme(Reader):
     def test_a_failover_of_three_brokers(self) -> None:
         cluster = self.start("strand dev --brokers 3")
         cluster.shows("all ready")
-        export, create, produce, describe, kill, describe_cluster, consume = commands("README.md", 3)
+        export, create, produce, describe, kill, describe_cluster, consume = commands("docs/use/testing.md", 2)
         self.environment["STRAND_SERVER"] = export.split()[1].partition("=")[2]
 
         def numbers() -> list[int]:

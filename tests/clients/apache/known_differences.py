@@ -13,7 +13,7 @@ def absent_apis(*names: str) -> dict[str, str]:
     return {f"api versions/{name}": ABSENT for name in names}
 
 
-# Each key is a phrase from "Where it differs from Kafka" in docs/use/kafka.md. Its value maps the calls that show the difference to
+# Each key is a phrase from docs/reference/kafka-differences.md. Its value maps the calls that show the difference to
 # Strandline's response. Calls and responses are shell patterns.
 KNOWN: dict[str, dict[str, str]] = {
     "no GSSAPI (Kerberos) or delegation tokens": {"describe delegation tokens": UNSUPPORTED, **absent_apis("*DelegationToken")},
@@ -47,7 +47,7 @@ KNOWN: dict[str, dict[str, str]] = {
         "topic configs/min.insync.replicas/is set": "false",
     },
     "no unclean elections": {"set unclean.leader.election.enable=true": INVALID_CONFIG},
-    "`segment.bytes` is 128 MiB": {
+    "the default is 128 MiB": {
         "topic configs/segment.bytes/value": "134217728",
         "broker configs/log.segment.bytes": "134217728",
     },
@@ -56,7 +56,7 @@ KNOWN: dict[str, dict[str, str]] = {
         "topic configs/message.downconversion.enable": "*'true'*",
     },
     "`schema.validation.key`": {"topic configs/schema.validation.*": "*'none'*"},
-    "two configs of Kafka 4.4 are not stored": {
+    "not stored or described": {
         "topic configs/errors.deadletterqueue.group.enable": ABSENT,
         "topic configs/max.decompressed.message.bytes": ABSENT,
     },
