@@ -75,6 +75,11 @@ impl SchemaKind {
 }
 
 impl CompiledSchema {
+    /// Whether a decoded value may have [`UNKNOWN_FIELDS`](crate::UNKNOWN_FIELDS).
+    pub fn may_lack_fields(&self) -> bool {
+        matches!(self.0, AnySchema::Protobuf(_))
+    }
+
     /// Parses and checks a schema.
     pub fn new(source: &SchemaSource) -> Result<Self, Misfit> {
         Ok(Self(match source.kind {

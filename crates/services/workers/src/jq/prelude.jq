@@ -64,3 +64,7 @@ def gsub($pattern; text): _sub($pattern; "g"; text);
 
 def todateiso8601: strftime("%FT%TZ");
 def todate: todateiso8601;
+
+# Not jq's: what becomes of the Protobuf fields that a value's schema lacks. The transform looks for the first name.
+def keep_unknown: .;
+def drop_unknown: walk(if isobject then del(.["@unknown"]) end);

@@ -188,7 +188,7 @@ impl ShapeRun<'_> {
         match (name, arguments) {
             ("empty" | "error", _) => ValueShape::of(Nothing),
             ("emit", [options]) if asks_for_tombstone(options) => ValueShape::of(Nothing),
-            ("emit", _) => input.clone(),
+            ("emit" | "keep_unknown" | "drop_unknown", _) => input.clone(),
             ("null", _) => ValueShape::of(Null),
             ("del", [target]) => self.updated(target, input, &|_| ValueShape::of(Nothing)),
             ("pick", [target]) => self.picked(target, input, self.emptied(input)),

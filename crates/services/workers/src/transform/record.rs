@@ -6,7 +6,7 @@ use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
 use formats::framing::RecordPart;
-use formats::{Misfit, Val, ValueMarks, json};
+use formats::{Misfit, UNKNOWN_FIELDS, Val, ValueMarks, json};
 use model::partitioner::partition_for_key;
 
 use super::batches::OutputBatches;
@@ -240,6 +240,15 @@ impl<'a> RecordTransformer<'a> {
         to: usize,
         context: &mut JobContext<'_>,
     ) -> Result<Option<Bytes>, RecordFailure> {
+        if let ValueFormat::Framed(own) = &input.format
+            && own.schema.may_lack_fields()
+            && !self.program.keeps_unknown
+            && has_unknown_fields(value)
+        {
+            return Err(at(Output)(Misfit::new(
+                "the value has Protobuf fields that its schema lacks, which `del` and masks do not reach; add the step `drop_unknown` or `keep_unknown`",
+            )));
+        }
         let marks = Some(&input.marks);
         let encoded = match (&self.output, &input.format) {
             (None, ValueFormat::Framed(own)) => {
@@ -487,6 +496,17 @@ impl InputWitness {
             (Self::Scalar(input), _) => input == output,
             _ => false,
         }
+    }
+}
+
+fn has_unknown_fields(value: &Val) -> bool {
+    match value {
+        Val::Obj(fields) => fields.iter().any(|(name, field)| {
+            let is_named = matches!(name, Val::TStr(name) if **name == UNKNOWN_FIELDS);
+            is_named || has_unknown_fields(field)
+        }),
+        Val::Arr(items) => items.iter().any(has_unknown_fields),
+        _ => false,
     }
 }
 

@@ -67,7 +67,7 @@ fn check(generate: fn(&mut StdRng) -> GeneratedSchema) {
             assert_eq!(fixture.run(".", &input), Ok(input.clone()));
             for (program, edit) in PROGRAMS {
                 let expected = write(&mut Sampler::new(seed, edit, note));
-                let output = fixture.run(program, &input);
+                let output = fixture.run(&format!("keep_unknown | {program}"), &input);
                 // A program that changes nothing may leave the input's own spelling.
                 let is_copied = expected
                     == write(&mut Sampler::new(seed, ExpectedEdit::Nothing, 0))

@@ -169,28 +169,38 @@ fn a_long_double_of_a_union_keeps_its_branch_and_is_no_amount() {
 }
 
 #[test]
-fn unknown_fields_stay_unless_the_program_picks_others() {
+fn a_changed_value_has_unknown_fields_only_if_the_program_keeps_them() {
     let mut fixture = TransformFixture::default();
     let text = "message M { optional int32 a = 1; repeated group G = 2 { optional int32 b = 1; } }";
     let frame = fixture.register(&source(SchemaKind::Protobuf, text));
     let framed = |payload: &[u8]| [&frame, &b"\0"[..], payload].concat();
     let input = framed(b"\x08\x01\x13\x08\x05\x10\x06\x14\x4a\x03ann");
     fixture.output = Some(0);
+    for program in [".a += 1", "del(.name)", "{a, g}"] {
+        assert_fails(fixture.run(program, &input), "`drop_unknown`");
+    }
     assert_eq!(
-        fixture.run(".a += 1", &input),
+        fixture.run(".a += 1 | drop_unknown", &input),
+        Ok(framed(b"\x08\x02\x13\x08\x05\x14"))
+    );
+    assert_eq!(
+        fixture.run(".a += 1 | keep_unknown", &input),
         Ok(framed(b"\x08\x02\x13\x08\x05\x10\x06\x14\x4a\x03ann"))
     );
     for program in ["{a}", r#"with_entries(select(.key == "a"))"#] {
         assert_eq!(fixture.run(program, &input), Ok(framed(b"\x08\x01")));
     }
     assert_fails(
-        fixture.run("(.. | strings) |= mask(0)", &input),
+        fixture.run("keep_unknown | (.. | strings) |= mask(0)", &input),
         "leave this entry",
     );
     assert_fails(
-        fixture.run(r#".["@unknown"] = "CAk=""#, &input),
+        fixture.run(r#"keep_unknown | .["@unknown"] = "CAk=""#, &input),
         "declares the field number 1",
     );
+    fixture.output = None;
+    assert_eq!(fixture.run("select(.a)", &input), Ok(input.clone()));
+    assert_fails(fixture.run("del(.name)", &input), "`drop_unknown`");
     fixture.fully_validated = vec![RecordPart::Value];
     assert_fails(
         fixture.run(".", &input),
