@@ -1,7 +1,6 @@
 //! Finds the fields that a program uses of its input, so that the others need not be parsed.
 //!
 //! A program may pass its input on, and read, set or delete fields that it names. Any other use needs all of them.
-//! Its outputs are the same, but for the order of fields after `.a |= empty`, which jaq does not keep either way.
 
 use jaq_core::load::lex::StrPart;
 use jaq_core::load::parse::{BinaryOp, Pattern, Term};

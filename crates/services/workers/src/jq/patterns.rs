@@ -2,6 +2,7 @@
 
 mod characters;
 mod dialect;
+mod emptiness;
 mod search;
 
 use std::cell::RefCell;

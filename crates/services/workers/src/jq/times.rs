@@ -63,7 +63,7 @@ pub(super) fn all() -> Vec<JqFunction> {
     vec![
         ("gmtime", v(0), |(_, value)| bome(broken_down(&value))),
         ("mktime", v(0), |(_, value)| {
-            bome(CivilTime::of_array(&value).map(|it| instant(&it)))
+            bome(CivilTime::of_array(&value).and_then(|it| instant(&it)))
         }),
         ("strftime", v(1), |call| unary(call, format)),
         ("strptime", v(1), |call| unary(call, parse)),
@@ -182,13 +182,22 @@ fn nanos_of(seconds: f64) -> u32 {
     (((seconds - seconds.floor()) * 1e6).round() as u32).min(999_999) * 1000
 }
 
-/// jq takes the second before 1970 for a failure of C's `timegm`.
-fn instant(time: &CivilTime) -> Val {
+/// Whether C's `struct tm` holds the year.
+fn is_year_of_c(year: i64) -> bool {
+    i32::try_from(year - 1900).is_ok()
+}
+
+fn instant(time: &CivilTime) -> ValR {
     let seconds = time.seconds();
-    if seconds == -1 {
+    let year = CivilTime::at(seconds).year;
+    if !is_year_of_c(year) {
+        return Err(Error::str(format!("the year {year} is out of range")));
+    }
+    // jq takes the two seconds before 1970 for the codes by which its `mktime` fails.
+    if matches!(seconds, -2 | -1) {
         exceeds_jq();
     }
-    whole(seconds)
+    Ok(whole(seconds))
 }
 
 fn whole(number: i64) -> Val {
@@ -224,6 +233,10 @@ fn format(time: Val, format: Val) -> ValR {
             ..CivilTime::at(given.seconds())
         })?,
     };
+    // jq writes a year that has overflowed, or fields that it could not carry over.
+    if !is_year_of_c(time.year) || i32::try_from(time.year).is_err() {
+        exceeds_jq();
+    }
     write::formatted(&time, format).map(Val::utf8_str)
 }
 
@@ -241,7 +254,7 @@ fn parse(text: Val, format: Val) -> ValR {
 fn from_iso_8601(value: &Val) -> ValR {
     let text = text_of(value)?;
     if let Some((time, _)) = read::parsed(text, "%Y-%m-%dT%H:%M:%SZ") {
-        return Ok(instant(&time));
+        return instant(&time);
     }
     let time = DateTime::parse_from_str(text, "%+").map_err(|error| {
         Error::str(format!(

@@ -135,6 +135,15 @@ fn times_are_written_and_read_as_in_c() {
 }
 
 #[test]
+fn mktime_fails_only_beyond_the_years_of_c() {
+    check(&[(
+        r#"mktime? // "no""#,
+        "[1969,11,31,23,59,58], [1e10,1e10,1], [-1e10,-3,1]",
+        r#"-2 "no" "no""#,
+    )]);
+}
+
+#[test]
 fn fractions_and_offsets_of_times_work_though_jq_lacks_them() {
     let time = r#""1970-01-01T01:00:02.250+01:00""#;
     check(&[

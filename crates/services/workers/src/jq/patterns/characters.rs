@@ -2,8 +2,11 @@
 //!
 //! jq takes `\pL`, `\u00e9` and `\v` for plain letters. They keep their usual meaning, on which a stored mask may depend.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::LazyLock;
+
+use fancy_regex::Regex;
 
 use super::dialect::{PatternFault, eat, invalid, until};
 
@@ -21,6 +24,12 @@ static LONG_FOLDS: LazyLock<Vec<(char, String)>> = LazyLock::new(|| {
     let candidates = ('ß'..='ῼ').chain('ﬀ'..='ﬗ');
     let all = candidates.map(|it| (it, folded(&[it])));
     all.filter(|(_, fold)| fold.chars().count() > 1).collect()
+});
+
+/// The characters that have another case. Unicode has none after its second plane.
+static CASED: LazyLock<String> = LazyLock::new(|| {
+    let is_cased = |it: &char| !it.to_lowercase().eq([*it]) || !it.to_uppercase().eq([*it]);
+    ('A'..='\u{1ffff}').filter(is_cased).collect()
 });
 
 /// With `folds`, `ss` also matches `ß`, and the reverse.
@@ -45,23 +54,63 @@ pub(super) fn literal(text: &str, folds: bool) -> String {
 }
 
 /// Reads what follows an opening bracket. Classes do not nest, and have no operators.
-pub(super) fn class(rest: &mut &str, folds: bool) -> Result<String, PatternFault> {
+pub(super) fn class(
+    rest: &mut &str,
+    ignores_case: bool,
+    folds: bool,
+) -> Result<String, PatternFault> {
     let is_negated = eat(rest, "^");
-    let (mut members, mut long_folds) = (String::new(), String::new());
+    let mut members = String::new();
     while members.is_empty() || !eat(rest, "]") {
         if let Some(set) = set_in_class(rest)? {
             members.push_str(&set);
+            if ignores_case && set.starts_with("[^") {
+                members.extend(lost_by_folding(&set)?.chars().map(quoted));
+            }
             continue;
         }
         let range = range(rest)?;
         members.extend([quoted(*range.start()), "-".into(), quoted(*range.end())]);
-        if folds && !is_negated {
-            let inside = LONG_FOLDS.iter().filter(|(it, _)| range.contains(it));
-            long_folds.extend(inside.flat_map(|(_, fold)| ["|", fold]));
-        }
     }
+    let longer = match folds && !is_negated {
+        true => long_folds(&members, rest.starts_with(['*', '+']))?,
+        false => String::new(),
+    };
     let negation = if is_negated { "^" } else { "" };
-    Ok(format!("(?:[{negation}{members}]{long_folds})"))
+    Ok(format!("(?:[{negation}{members}]{longer})"))
+}
+
+/// The members that a negated set, such as `\P{Lu}`, lacks when case is ignored. The library adds the other cases before
+/// it negates the set, and Oniguruma afterwards.
+fn lost_by_folding(set: &str) -> Result<String, PatternFault> {
+    let lacking = members_among(&format!("(?i:[^{set}])"), &CASED)?;
+    members_among(set, &lacking)
+}
+
+/// The alternatives by which a class that has `ß` matches `ss`, and so on. A loop needs none whose letters are members.
+fn long_folds(members: &str, is_looped: bool) -> Result<String, PatternFault> {
+    let all = LONG_FOLDS.iter().map(|(it, fold)| format!("{it}{fold}"));
+    let found = members_among(&format!("(?i:[{members}])"), &String::from_iter(all))?;
+    let needed: BTreeSet<&str> = LONG_FOLDS
+        .iter()
+        .filter(|(single, _)| found.contains(*single))
+        .map(|(_, fold)| fold.as_str())
+        .filter(|fold| !(is_looped && fold.chars().all(|it| found.contains(it))))
+        .collect();
+    let of_length = |length: usize| {
+        let folds = needed.iter().copied();
+        let folds = Vec::from_iter(folds.filter(|it| it.chars().count() == length));
+        // The library tries a sequence of one length in one step, but would backtrack through bare alternatives.
+        (!folds.is_empty()).then(|| format!("|(?:{}).{{0}}", folds.join("|")))
+    };
+    Ok([2, 3].into_iter().filter_map(of_length).collect())
+}
+
+/// Those of the characters that a translated class matches.
+fn members_among(class: &str, characters: &str) -> Result<String, PatternFault> {
+    let regex = Regex::new(class).map_err(|error| invalid(error.to_string()))?;
+    let found = regex.find_iter(characters).flatten();
+    Ok(found.map(|it| it.as_str()).collect())
 }
 
 /// Reads the rest of `\d`, `\W` or `\p{Greek}`.
@@ -233,7 +282,7 @@ fn posix(name: &str) -> Option<&'static str> {
 /// The library knows Unicode's categories, scripts and properties, but not its blocks.
 fn property(name: &str) -> Result<String, PatternFault> {
     let set = format!(r"\p{{{name}}}");
-    match fancy_regex::Regex::new(&format!("{set}{{0}}")) {
+    match Regex::new(&format!("{set}{{0}}")) {
         Ok(_) => Ok(set),
         Err(_) => Err(PatternFault::Unsupported(set)),
     }
@@ -254,6 +303,10 @@ fn quoted(character: char) -> String {
 }
 
 fn folded(characters: &[char]) -> String {
+    // The capital of `ı` is `I`, but it is no `i` when case is ignored.
+    if characters.contains(&'ı') {
+        return String::from_iter(characters);
+    }
     let lower = characters.iter().flat_map(|it| it.to_lowercase());
     lower
         .flat_map(char::to_uppercase)

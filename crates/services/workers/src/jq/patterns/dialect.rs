@@ -3,7 +3,10 @@
 //! The translation has no names and no modes but `(?i:…)`, and spells out each class and anchor. It has a look-around only where
 //! the pattern or the text needs one, so that other searches take linear time.
 
+use std::collections::BTreeMap;
+
 use super::characters::{self, WORD};
+use super::emptiness::PatternEmptiness::{self, Conditional, LastChoice, Never};
 
 const DEPTH_MAX: usize = 250;
 const REPEATS_MAX: usize = 100_000;
@@ -61,7 +64,8 @@ pub(super) fn translate(
         rest: pattern,
         modes,
         cases,
-        open: Vec::new(),
+        depth: 0,
+        closed: BTreeMap::new(),
         looks_behind: false,
         found: PatternTranslation::default(),
     };
@@ -93,7 +97,7 @@ pub(super) fn until<'a>(rest: &mut &'a str, end: &str) -> Result<&'a str, Patter
 /// A translated part of a pattern.
 struct PatternPart {
     text: String,
-    may_be_empty: bool,
+    emptiness: PatternEmptiness,
 }
 
 enum PatternAtom {
@@ -104,32 +108,35 @@ enum PatternAtom {
 }
 
 struct PatternRepeat {
-    text: String,
-    is_optional: bool,
-    is_unbounded: bool,
+    least: usize,
+    most: Option<usize>,
+    /// `?` if it is lazy, and `+` if it is possessive.
+    manner: &'static str,
 }
 
 struct PatternReader<'a> {
     rest: &'a str,
     modes: PatternModes,
     cases: CornerCases,
-    /// The numbers of the enclosing groups, or `None` for those that capture nothing.
-    open: Vec<Option<usize>>,
+    /// How many groups are open.
+    depth: usize,
+    /// The capturing groups that have ended, by their numbers.
+    closed: BTreeMap<usize, PatternEmptiness>,
     looks_behind: bool,
     found: PatternTranslation,
 }
 
 impl PatternPart {
-    fn new(text: impl Into<String>, may_be_empty: bool) -> Self {
+    fn new(text: impl Into<String>, emptiness: PatternEmptiness) -> Self {
         Self {
             text: text.into(),
-            may_be_empty,
+            emptiness,
         }
     }
 
     fn append(&mut self, next: &Self) {
         self.text.push_str(&next.text);
-        self.may_be_empty &= next.may_be_empty;
+        self.emptiness = self.emptiness.followed_by(next.emptiness);
     }
 }
 
@@ -143,13 +150,13 @@ impl<'a> PatternReader<'a> {
         while self.eat("|") {
             let next = self.sequence()?;
             all.text.extend(["|", &next.text]);
-            all.may_be_empty |= next.may_be_empty;
+            all.emptiness = all.emptiness.or(next.emptiness);
         }
         Ok(all)
     }
 
     fn sequence(&mut self) -> Result<PatternPart, PatternFault> {
-        let (mut all, mut literal) = (PatternPart::new("", true), String::new());
+        let (mut all, mut literal) = (PatternPart::new("", LastChoice), String::new());
         while let Some(atom) = self.atom()? {
             let (mut part, mut repeat) = match atom {
                 PatternAtom::Modes(modes) => {
@@ -170,7 +177,7 @@ impl<'a> PatternReader<'a> {
                 PatternAtom::Part(part) => (part, self.repeat()?),
             };
             while let Some(next) = repeat {
-                part = self.repeated(part, &next);
+                part = self.repeated(part, &next)?;
                 repeat = self.repeat()?;
                 if repeat.is_some() {
                     part.text = format!("(?:{})", part.text);
@@ -184,11 +191,11 @@ impl<'a> PatternReader<'a> {
     }
 
     fn literal(&self, text: &str) -> PatternPart {
-        let translated = match text {
-            "" => String::new(),
-            _ => self.cased(characters::literal(text, self.folds_into_several())),
-        };
-        PatternPart::new(translated, text.is_empty())
+        if text.is_empty() {
+            return PatternPart::new("", LastChoice);
+        }
+        let translated = characters::literal(text, self.folds_into_several());
+        PatternPart::new(self.cased(translated), Never)
     }
 
     fn cased(&self, text: String) -> String {
@@ -242,11 +249,10 @@ impl<'a> PatternReader<'a> {
                 "a lazy repetition and the flag l".into(),
             ));
         }
-        let upper = most.map(|it| it.to_string()).unwrap_or_default();
         Ok(Some(PatternRepeat {
-            text: format!("{{{least},{upper}}}{}", manner.unwrap_or_default()),
-            is_optional: least == 0,
-            is_unbounded: most.is_none(),
+            least,
+            most,
+            manner: manner.unwrap_or_default(),
         }))
     }
 
@@ -266,23 +272,32 @@ impl<'a> PatternReader<'a> {
         Some(bounds)
     }
 
-    fn repeated(&mut self, mut part: PatternPart, repeat: &PatternRepeat) -> PatternPart {
-        let has_empty_rounds = part.may_be_empty && repeat.is_unbounded;
+    fn repeated(
+        &mut self,
+        mut part: PatternPart,
+        repeat: &PatternRepeat,
+    ) -> Result<PatternPart, PatternFault> {
+        let (least, most, manner) = (repeat.least, repeat.most, repeat.manner);
+        let may_be_empty = part.emptiness != Never;
+        let uncountable = "a count on a group whose empty match is not always its last choice";
+        part.emptiness = (part.emptiness.repeated(least, most, manner))
+            .ok_or_else(|| PatternFault::Unsupported(uncountable.into()))?;
+        let has_empty_rounds = may_be_empty && most.is_none();
         self.found.meets.empty_rounds |= has_empty_rounds;
         if self.cases.many_rounds || (has_empty_rounds && self.cases.empty_rounds) {
             // This makes the library backtrack through the loop, as Oniguruma does.
             part.text = format!("(?:{}|(*FAIL))", part.text);
-        } else if part.may_be_empty {
+        } else if may_be_empty {
             // The library repeats no bare assertion.
             part.text = format!("(?:{}|{NOTHING})", part.text);
         }
-        part.text.push_str(&repeat.text);
+        let upper = most.map(|it| it.to_string()).unwrap_or_default();
+        part.text = format!("{}{{{least},{upper}}}{manner}", part.text);
         if self.cases.several_lines {
             // The library's optimizer would merge nested and neighbouring repetitions, which changes what they match.
             part.text = format!("(?:{}|{NOTHING})", part.text);
         }
-        part.may_be_empty |= repeat.is_optional;
-        part
+        Ok(part)
     }
 
     /// `None` at the end of a sequence.
@@ -300,22 +315,24 @@ impl<'a> PatternReader<'a> {
             '\\' => return self.escape().map(Some),
             '[' => {
                 let folds = self.folds_into_several();
-                let class = characters::class(&mut self.rest, folds)?;
-                PatternPart::new(self.cased(class), false)
+                let class = characters::class(&mut self.rest, self.modes.ignores_case, folds)?;
+                PatternPart::new(self.cased(class), Never)
             }
-            '.' if self.modes.dot_takes_newline => PatternPart::new("(?s:.)", false),
-            '.' => PatternPart::new(".", false),
+            '.' if self.modes.dot_takes_newline => PatternPart::new("(?s:.)", Never),
+            '.' => PatternPart::new(".", Never),
             '^' if self.modes.anchors_lines => self.anchor(["(?m:^)", r"\A", r"(?:(?m:^)(?!\z))"]),
-            '^' => PatternPart::new(r"\A", true),
-            '$' if self.modes.anchors_lines => PatternPart::new("(?m:$)", true),
+            '^' => PatternPart::new(r"\A", Conditional),
+            '$' if self.modes.anchors_lines => PatternPart::new("(?m:$)", Conditional),
             '$' => self.end(),
             other => return Ok(Some(PatternAtom::Characters(other.into()))),
         };
         Ok(Some(PatternAtom::Part(part)))
     }
 
+    /// It also holds after any text that can follow it, so it is no condition for a further round.
     fn end(&mut self) -> PatternPart {
-        self.anchor([r"\z", "(?m:$)", r"(?=\n?\z)"])
+        let end = self.anchor([r"\z", "(?m:$)", r"(?=\n?\z)"]);
+        PatternPart::new(end.text, LastChoice)
     }
 
     /// Chooses by how the text ends.
@@ -326,7 +343,7 @@ impl<'a> PatternReader<'a> {
             (true, false) => line,
             (true, true) => lines,
         };
-        PatternPart::new(text, true)
+        PatternPart::new(text, Conditional)
     }
 
     fn boundary(&mut self, is_wanted: bool) -> PatternPart {
@@ -338,18 +355,18 @@ impl<'a> PatternReader<'a> {
         let exact =
             format!("(?:(?<={WORD})(?{after_word}{WORD})|(?<!{WORD})(?{after_other}{WORD}))");
         match self.cases.disputed_words {
-            true => PatternPart::new(exact, true),
-            false => PatternPart::new(plain, true),
+            true => PatternPart::new(exact, Conditional),
+            false => PatternPart::new(plain, Conditional),
         }
     }
 
     /// Reads what follows a backslash.
     fn escape(&mut self) -> Result<PatternAtom, PatternFault> {
         if let Some(set) = characters::escaped_set(&mut self.rest, false)? {
-            return Ok(PatternAtom::Part(PatternPart::new(set, false)));
+            return Ok(PatternAtom::Part(PatternPart::new(set, Never)));
         }
         if let Some(reference) = self.reference()? {
-            return Ok(PatternAtom::Part(PatternPart::new(reference, true)));
+            return Ok(PatternAtom::Part(reference));
         }
         let (letter, rest) = self.rest.split_at_checked(1).unwrap_or_default();
         let escaped = std::mem::replace(&mut self.rest, rest);
@@ -357,12 +374,13 @@ impl<'a> PatternReader<'a> {
             "K" if self.modes.finds_longest => {
                 return Err(PatternFault::Unsupported(r"\K and the flag l".into()));
             }
-            "A" | "z" | "G" | "K" => PatternPart::new(format!(r"\{letter}"), true),
+            "z" => PatternPart::new(r"\z", LastChoice),
+            "A" | "G" | "K" => PatternPart::new(format!(r"\{letter}"), Conditional),
             "Z" => self.end(),
             "b" | "B" => self.boundary(letter == "b"),
-            "N" => PatternPart::new(".", false),
-            "O" => PatternPart::new("(?s:.)", false),
-            "R" => PatternPart::new(r"(?>\r\n|[\n-\r\x{85}\x{2028}\x{2029}])", false),
+            "N" => PatternPart::new(".", Never),
+            "O" => PatternPart::new("(?s:.)", Never),
+            "R" => PatternPart::new(r"(?>\r\n|[\n-\r\x{85}\x{2028}\x{2029}])", Never),
             "X" | "y" | "Y" => return Err(PatternFault::Unsupported(format!(r"\{letter}"))),
             "Q" => {
                 let (quoted, after) = rest.split_once(r"\E").unwrap_or((rest, ""));
@@ -378,33 +396,32 @@ impl<'a> PatternReader<'a> {
     }
 
     /// Reads the rest of `\1`, `\k<name>` or `\g<name>`.
-    fn reference(&mut self) -> Result<Option<String>, PatternFault> {
+    fn reference(&mut self) -> Result<Option<PatternPart>, PatternFault> {
         let after = self.rest.trim_start_matches(|it: char| it.is_ascii_digit());
         let digits = &self.rest[..self.rest.len() - after.len()];
         // Other digits are a character in octal.
         let is_group = |number: usize| number <= self.found.names.len().max(9);
         if !digits.starts_with('0') && digits.parse().is_ok_and(is_group) {
             self.rest = after;
-            return Ok(Some(self.cased(format!(r"\k<{digits}>"))));
+            let text = self.cased(format!(r"\k<{digits}>"));
+            return Ok(Some(PatternPart::new(text, LastChoice)));
         }
         if let Some(name) = self.bracketed_name("k")? {
             let groups = self.groups_called(name)?;
             let each = groups.iter().rev().map(|it| format!(r"\k<{it}>"));
             let any = format!("(?:{})", Vec::from_iter(each).join("|"));
-            return Ok(Some(self.cased(any)));
+            return Ok(Some(PatternPart::new(self.cased(any), LastChoice)));
         }
         let name = self.bracketed_name("g")?;
         name.map(|it| self.call(it)).transpose()
     }
 
     /// The library would end a recursion after 20 levels as if nothing matched, so only a closed group may be called.
-    fn call(&self, name: &str) -> Result<String, PatternFault> {
+    fn call(&self, name: &str) -> Result<PatternPart, PatternFault> {
         match self.groups_called(name).as_deref() {
-            Ok(&[group])
-                if (1..=self.found.names.len()).contains(&group)
-                    && !self.open.contains(&Some(group)) =>
-            {
-                Ok(format!(r"\g<{group}>"))
+            Ok(&[group]) if self.closed.contains_key(&group) => {
+                let emptiness = self.closed[&group].max(LastChoice);
+                Ok(PatternPart::new(format!(r"\g<{group}>"), emptiness))
             }
             _ => Err(PatternFault::Unsupported(format!(
                 "a call of the group {name} before its end"
@@ -442,7 +459,7 @@ impl<'a> PatternReader<'a> {
             self.looks_behind |= kind.contains('<');
             kind.to_owned()
         } else if let Some(whole) = self.bodiless_group()? {
-            return Ok(PatternAtom::Part(PatternPart::new(whole, true)));
+            return Ok(PatternAtom::Part(whole));
         } else if self.eat("?>") {
             "?>".to_owned()
         } else if self.eat("?(") {
@@ -458,25 +475,31 @@ impl<'a> PatternReader<'a> {
             (self.modes, self.rest) = (inner, &self.rest[1..]);
             "?:".to_owned()
         };
-        if self.open.len() == DEPTH_MAX {
+        if self.depth == DEPTH_MAX {
             return Err(PatternFault::Unsupported(format!(
                 "groups that are {DEPTH_MAX} levels deep"
             )));
         }
-        self.open.push(number);
+        self.depth += 1;
         let mut part = self.alternatives()?;
-        self.open.pop();
+        self.depth -= 1;
         until(&mut self.rest, ")")?;
         (self.modes, self.looks_behind) = (modes, looked_behind);
         part.text = format!("({opening}{})", part.text);
-        part.may_be_empty |= assertion.is_some() || opening.ends_with(')');
+        part.emptiness = match opening.as_str() {
+            "?>" => part.emptiness.atomic(),
+            _ if assertion.is_some() => Conditional,
+            _ if opening.ends_with(')') => part.emptiness.max(Conditional),
+            _ => part.emptiness,
+        };
+        self.closed.extend(number.map(|it| (it, part.emptiness)));
         Ok(PatternAtom::Part(part))
     }
 
     /// Reads the rest of `(*FAIL)`, `(?1)` or `(?&name)`.
-    fn bodiless_group(&mut self) -> Result<Option<String>, PatternFault> {
+    fn bodiless_group(&mut self) -> Result<Option<PatternPart>, PatternFault> {
         if self.eat("*FAIL)") {
-            return Ok(Some(NOTHING.to_owned()));
+            return Ok(Some(PatternPart::new(NOTHING, LastChoice)));
         }
         let foreign = ["*", "?{", "?~", "?R"].into_iter().find(|it| self.eat(it));
         if let Some(opening) = foreign {

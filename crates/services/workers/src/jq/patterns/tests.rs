@@ -45,6 +45,65 @@ fn escapes_and_classes_are_those_of_oniguruma() {
 }
 
 #[test]
+fn a_negated_set_in_a_class_gains_the_other_cases() {
+    check(&[
+        (r#"gsub("[\\P{Lu}]"; "*"; "i")"#, r#""aA1""#, r#""***""#),
+        (r#"gsub("[^[:^upper:]]"; "*"; "i")"#, r#""aA1""#, r#""aA1""#),
+        (r#"gsub("[[:^ascii:]]"; "*"; "i")"#, r#""aké""#, r#""a**""#),
+        (r#"gsub("[^a\\W]"; "*"; "i")"#, r#""Ab-""#, r#""A*-""#),
+    ]);
+}
+
+#[test]
+fn a_set_in_a_class_matches_what_its_members_fold_into() {
+    check(&[
+        (
+            r#"match("[\\w.]{4}$"; "i").string"#,
+            r#""class""#,
+            r#""class""#,
+        ),
+        (
+            r#"match("[[:alpha:]](?=!)"; "i").string"#,
+            r#""puFF!""#,
+            r#""FF""#,
+        ),
+        (r#"match("[^\\d]$"; "i").string"#, r#""class""#, r#""s""#),
+        (r#""s" * 100 | test("[\\w.]+(?=@)"; "i")"#, "null", "false"),
+    ]);
+}
+
+#[test]
+fn a_dotless_i_matches_itself_when_case_is_ignored() {
+    check(&[(
+        r#"gsub("fırat"; "*"; "i")"#,
+        r#""Fırat firat""#,
+        r#""* firat""#,
+    )]);
+}
+
+#[test]
+fn a_count_on_an_empty_group_works_if_that_is_its_last_choice() {
+    check(&[
+        (
+            r#"match("(ss|\\s?){1,2}$").captures[0].string"#,
+            r#""ss""#,
+            r#""""#,
+        ),
+        (r#"match("([^,]*(,|$)){3}").string"#, r#""a,b""#, r#""a,b""#),
+        (
+            r#"match("(\\b\\w* ?){1,2}").string"#,
+            r#""a b c""#,
+            r#""a b ""#,
+        ),
+        (
+            r#"match("(^| )(\\w)\\2{2}").string"#,
+            r#""ab ccc""#,
+            r#"" ccc""#,
+        ),
+    ]);
+}
+
+#[test]
 fn groups_and_look_arounds_work_as_in_jq() {
     check(&[
         (
@@ -122,6 +181,10 @@ fn a_pattern_that_only_jq_can_match_is_refused() {
         r"\\p{InGreek}",
         "(*SKIP)",
         "(?(a)b)",
+        r"(\\s?|ss){1,2}",
+        "(a*?){2,}",
+        "(a|^){2}",
+        r"(|a)\\g<1>{2}",
     ] {
         let refusal = JqProgram::compile(&format!(".a |\n gsub(\"{pattern}\"; \"\")")).err();
         let refusal = refusal.unwrap().to_string();
