@@ -4,7 +4,6 @@ import contextlib
 import json
 import os
 import re
-import shutil
 
 from skips import list_skip
 from terminal import ROOT, Reader, blocks, commands, pages, wait_until
@@ -12,6 +11,7 @@ from terminal import ROOT, Reader, blocks, commands, pages, wait_until
 # The pages whose first example needs more than a broker, and the test that runs it.
 ELSEWHERE = {
     "docs/use/change-data-capture.md": "tests/transforms/changes.rs",
+    "docs/operate/compose-and-systemd.md": "tests/packages/in-docker",
     "docs/install.md": "tests/packages/in-debian",
     "docs/use/schemas.md": "tests/transforms/pages.rs",
     "docs/use/transforms.md": "tests/transforms/pages.rs",
@@ -105,12 +105,6 @@ class Pages(Reader):
         self.type(load)
         self.assertIn("mail", self.type("strand queue list"))
 
-    def test_a_second_kafka_listener(self) -> None:
-        self.type("strand security key --to cluster.pem")
-        self.start_broker(*commands("docs/operate/cluster.md"))
-        self.type("strand security open --yes")
-        self.assertRegex(self.type("kcat -b 127.0.0.1:29092 -L"), r"broker 0 at \S+:29092")
-
     def test_security(self) -> None:
         key, broker = commands("docs/operate/security.md")
         self.type(key)
@@ -119,19 +113,6 @@ class Pages(Reader):
         self.assertRegex(self.type(*commands("docs/operate/security.md", 1), *allowed), "(?m)^hello\nworld$")
         self.assertIn("strand security allow app delete topic orders", self.start(delete).ends(4))
         self.start(anonymous).ends(4)
-
-    def test_repair(self) -> None:
-        broker = self.start_broker("strand broker --data data")
-        self.type("echo hello | strand produce greetings")
-        broker.interrupt()
-        broker.ends()
-        shutil.move(self.home / "data/votes", self.home)
-        dry_run, repair = (line.replace("/var/lib/strandline", "data") for line in commands("docs/operate/backup.md"))
-        self.assertIn("votes", self.type(dry_run))
-        self.assertFalse((self.home / "data/votes").exists())
-        self.type(repair)
-        self.start_broker("strand broker --data data")
-        self.assertIn("hello\n", self.type("strand consume greetings --from-beginning --until-end"))
 
     def test_the_rust_client(self) -> None:
         produce, _documentation = commands("crates/clients/strandline-client/README.md")

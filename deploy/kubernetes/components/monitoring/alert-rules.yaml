@@ -78,7 +78,7 @@ spec:
               A broker with a full disk rejects writes until there is space again; nothing is lost. Lower retention
               (retention.ms, retention.bytes), add a broker and rebalance, or enlarge the volumes: raise the size in each
               claim, run `kubectl delete statefulset strandline --cascade=orphan`, then apply the new size.
-        # A broker rejects writes only when a few MiB are free (docs/operate/sizing.md).
+        # A broker rejects writes only when a few MiB are free (docs/reference/resources.md).
         - alert: StrandlineDiskFull
           expr: strandline_data_free_bytes / strandline_data_size_bytes < 0.05
           for: 1m
