@@ -84,7 +84,7 @@ fn a_throw_away_cluster_runs_and_leaves_nothing_behind() {
     dev.strand(&["cluster", "describe"], b"").exits(5);
 }
 
-/// The failover in the README's section "Three brokers".
+/// The failover in the section "Three brokers" of `docs/use/testing.md`.
 #[test]
 fn the_cluster_survives_a_killed_leader_which_then_rejoins() {
     let _alone = ONE_AT_A_TIME.lock();
