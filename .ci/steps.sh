@@ -55,7 +55,7 @@ step_script_lints() {
   forbid_needless_skips
   (cd .ci && ensure_venv)
   .ci/.venv/bin/ruff check --no-cache .
-  check_types tests/amqp --strict oracle cluster.py servers.py management.py rabbitmqctl
+  check_types tests/amqp --strict oracle cluster.py servers.py management.py rabbitmqctl test_manual.py
   check_types tests/console --strict .
   check_types tests/manual --strict .
   check_types deploy/check --strict on_kubernetes

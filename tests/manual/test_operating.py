@@ -34,7 +34,8 @@ class ThreeMachines(Reader):
     def start_on_machine(self, number: int) -> Job:
         (command,) = commands("docs/operate/cluster.md", 1)
         own, flag, peers = command.partition("--cluster-peers")
-        own = own.replace("--id 0", f"--id {number}").replace("10.0.0.1", f"10.0.0.{number + 1}")
+        own = own.replace("--id 0", f"--id {number}").replace("--http 0.0.0.0", "--http 10.0.0.1")
+        own = own.replace("10.0.0.1", f"10.0.0.{number + 1}")
         return self.start(f"cd machine-{number} && exec {own}{flag}{peers}".replace("10.0.0.", "127.0.0."))
 
     def wait_for_all_replicas(self) -> None:
