@@ -7,7 +7,8 @@ use model::{PartitionIndex, TopicId};
 use crate::QueueService;
 use crate::machine::QueueMachine;
 
-/// AMQP publishers are paused this long before messages are refused, so that those in flight are still stored.
+/// AMQP publishers are paused while fewer than this many bytes are left for new messages, so that the messages in
+/// flight can still be stored.
 pub(crate) const PAUSE_HEADROOM_BYTES: u64 = 8 << 20;
 
 /// Publishers continue below this share of the memory budget, in percent.
@@ -16,7 +17,7 @@ const RESUME_PERCENT: u64 = 90;
 /// Counts the memory of the messages in this broker's replicas.
 #[derive(Default)]
 pub(crate) struct MemoryWatch {
-    /// Each engine's count of changes, and its bytes then.
+    /// For each engine, its count of changes at the last scan, and the bytes that its messages took then.
     counted: BTreeMap<(TopicId, PartitionIndex), (u64, u64)>,
     is_full: bool,
 }

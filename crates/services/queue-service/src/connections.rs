@@ -12,10 +12,11 @@ use topology::{AmqpMessage, ConnectionOwner, FieldTable};
 
 use crate::QueueService;
 
-/// Unsent direct replies of all connections; further ones are dropped, as a direct reply may be.
+/// The limit on the unsent direct replies of all connections. Further replies are dropped, which is allowed for direct
+/// replies.
 const REPLY_BYTES_MAX: usize = 64 << 20;
 
-/// One connection's share of them. A larger reply takes the whole share.
+/// The limit on the unsent direct replies of one connection. A larger reply reserves exactly this much of it.
 const CONNECTION_REPLY_BYTES: usize = 16 << 20;
 
 /// What a waiting reply costs beside its properties and body.
@@ -26,15 +27,15 @@ const REPLY_OVERHEAD_BYTES: usize = 256;
 pub struct QueueConnectionDetails {
     /// Both ends' addresses.
     pub name: String,
-    /// Who has logged in.
+    /// The name of the logged-in user.
     pub user: String,
-    /// The virtual host that it has opened.
+    /// The virtual host that the connection has opened.
     pub vhost: String,
     /// The client's address.
     pub peer_address: String,
-    /// What the client says of itself.
+    /// The properties that the client sent about itself.
     pub client_properties: FieldTable,
-    /// When it has opened the virtual host.
+    /// When the connection opened its virtual host.
     pub connected_at: Timestamp,
 }
 
@@ -50,7 +51,7 @@ pub enum QueueConnectionEvent {
     },
     /// An operator closes the connection.
     Close { reason: String },
-    /// Close, unless [`QueueService::cut_off_reason`] has passed meanwhile.
+    /// Close the connection, unless [`QueueService::cut_off_reason`] returns `None` by now.
     CutOff,
 }
 
@@ -64,7 +65,7 @@ pub(crate) struct ConnectionRegistry {
     open: Mutex<BTreeMap<u64, RegisteredConnection>>,
     last: AtomicU64,
     reply_bytes: Arc<Semaphore>,
-    /// A connection has ended and left exclusive queues.
+    /// Notified when a connection ends and leaves exclusive queues behind.
     pub(crate) orphaned: Notify,
 }
 
@@ -88,7 +89,7 @@ impl Default for ConnectionRegistry {
 impl ConnectionRegistry {
     pub(crate) fn notify_cut_off(&self) {
         for connection in self.open.lock().values() {
-            // It fails only for a connection that is being dropped.
+            // Sending fails only for a connection that is being dropped.
             let _ = connection.mailbox.send(QueueConnectionEvent::CutOff);
         }
     }
@@ -177,7 +178,7 @@ impl QueueService {
         target.mailbox.send(reply).is_ok()
     }
 
-    /// Whether the connection belongs to this start of this broker.
+    /// Whether the connection was opened at this broker since its last restart.
     pub(crate) fn owns(&self, connection: ConnectionOwner) -> bool {
         connection.replica == self.broker.replica()
             && connection.start == self.broker.settings().identity.start_counter
@@ -185,7 +186,7 @@ impl QueueService {
 }
 
 impl QueueConnection {
-    /// Its name in the cluster.
+    /// The connection's cluster-wide id.
     pub fn owner(&self) -> ConnectionOwner {
         self.owner
     }
@@ -198,7 +199,7 @@ impl QueueConnection {
         }
     }
 
-    /// Deletes its exclusive queues, or leaves that to the background if it fails.
+    /// Deletes the connection's exclusive queues. If that fails, a background task retries it.
     #[boxed]
     pub async fn close(self) {
         let owned = self.service.topology(|known| known.owned_by(self.owner));

@@ -1,4 +1,5 @@
-//! Lists this broker's consumers. Their listeners know who they are, and the logs' leaders what they hold.
+//! Lists this broker's consumers. The listeners supply who each consumer is, and the logs' leaders how many messages it
+//! holds.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -16,10 +17,10 @@ use topology::QueueDefinition;
 
 use crate::QueueService;
 
-/// A load that takes longer is unknown.
+/// How long to wait for a leader to report consumers' loads. After that the loads count as unknown.
 const LOAD_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// The pairs of consumer and partition that one call asks about. The loads of further consumers are unknown.
+/// The most pairs of consumer and partition that one call asks about. The loads of further consumers are unknown.
 const ATTACHMENTS_MAX: usize = 20_000;
 
 /// What an operator sees of a consumer.
@@ -27,29 +28,30 @@ const ATTACHMENTS_MAX: usize = 20_000;
 pub struct ConsumerDetails {
     /// The AMQP connection's number, and the channel. `None` over gRPC.
     pub channel: Option<(u64, u16)>,
-    /// Its consumer tag, or its client id.
+    /// The consumer tag, or the client id.
     pub name: String,
-    /// Who has logged in.
+    /// The name of the logged-in user.
     pub user: String,
     /// The client's address.
     pub host: Option<std::net::IpAddr>,
-    /// How many messages it may hold.
+    /// How many unacknowledged messages the consumer may hold.
     pub prefetch: Option<u32>,
-    /// False if its messages are settled as they are sent.
+    /// False if messages are acknowledged automatically as they are sent.
     pub acknowledges: bool,
-    /// When it began.
+    /// When the consumer started.
     pub since: Timestamp,
 }
 
-/// A consumer's names in the logs of its queue.
+/// A consumer's session and number in each log of its queue.
 pub type ConsumerAttachments = Arc<Mutex<Vec<(PartitionIndex, (QueueSessionId, ConsumerNumber))>>>;
 
 /// How to learn what a consumer holds.
 #[derive(Clone)]
 pub enum HeldMessages {
-    /// From the logs.
+    /// The consumer has leases, which the leaders of its logs count.
     Leased(ConsumerAttachments),
-    /// A stream has no leases. The consumer and each unacknowledged delivery have one reference to this value.
+    /// A stream has no leases. The consumer and each unacknowledged delivery hold one reference to this value, so its
+    /// reference count gives the number.
     Referenced(Weak<dyn Any + Send + Sync>),
 }
 
@@ -82,7 +84,8 @@ impl QueueService {
         }
     }
 
-    /// The `most` oldest consumers of a queue at this broker, each with its load if that is known, and the number of all.
+    /// Returns the `most` oldest consumers of a queue at this broker, each with its load if that is known, and the
+    /// total number of the queue's consumers here.
     #[boxed]
     pub async fn local_consumers(
         self: &Arc<Self>,
@@ -147,7 +150,7 @@ impl QueueService {
 }
 
 impl ListedConsumer {
-    /// Changes what is shown, not the limit.
+    /// Changes the prefetch that operators see. The consumer's actual limit does not change.
     pub fn show_prefetch(&self, prefetch: Option<u32>) {
         let mut all = self.service.consumers.all.lock();
         if let Some((details, _)) = all.get_mut(&self.key) {

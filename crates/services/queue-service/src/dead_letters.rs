@@ -13,7 +13,7 @@ use crate::logs::{LogPoint, QueueLogId};
 use crate::operate::{check_not_stream, refused};
 use crate::{DeadLetter, QueueError, QueueService};
 
-/// The runs of dead letters that one command redrives.
+/// The most runs of dead letters that one command redrives.
 const REDRIVE_RUNS_MAX: u32 = 5_000;
 
 /// Dead letters by partition and id; `None` selects all.
@@ -27,7 +27,7 @@ type SelectedRuns = Option<Vec<MessageRun>>;
 pub struct RedriveOutcome {
     /// The dead letters that are ready again.
     pub messages: u64,
-    /// Whether others stay dead, because they would exceed the queue's length limit.
+    /// Whether some letters stay dead, because they would exceed the queue's length limit.
     pub is_full: bool,
 }
 
@@ -71,7 +71,7 @@ impl QueueService {
         Ok(Vec::new())
     }
 
-    /// Makes dead letters ready again with all their attempts, as many as the queue's length limits allow.
+    /// Makes dead letters ready again and resets their failure counts, for as many as the queue's length limits allow.
     #[boxed]
     pub async fn redrive(
         self: &Arc<Self>,
@@ -117,7 +117,8 @@ impl QueueService {
         Ok(RedriveOutcome { messages, is_full })
     }
 
-    /// Redrives in pieces, so that the log's other queues go on. A letter that dies again meanwhile stays dead.
+    /// Redrives all dead letters of one log in several commands, so that the log's other queues are not blocked. A
+    /// letter that dies again meanwhile stays dead.
     async fn redrive_all_in(
         self: &Arc<Self>,
         log: &QueueLogId,
@@ -156,7 +157,7 @@ impl QueueService {
         self.operate(queue, removals.collect()).await
     }
 
-    /// Leaves out the logs in which nothing is selected.
+    /// Groups a selection by log, and leaves out the logs in which nothing is selected.
     fn selected_runs(
         &self,
         queue: &QueueDefinition,

@@ -26,8 +26,8 @@ use crate::{QueueError, QueueService};
 
 const LOCK_RETRY: Duration = Duration::from_millis(200);
 
-/// Counting the partitions of all windows visits every topic, so a broker admits one part in this many of the spare ones
-/// without counting again.
+/// Counting the partitions of all windows and streams visits every topic. So after a count, a broker admits this
+/// fraction (1/N) of the spare partitions before it counts again.
 const UNCOUNTED_SHARE: usize = 64;
 
 impl QueueService {
@@ -54,7 +54,8 @@ impl QueueService {
         }
     }
 
-    /// Whether a declaration would create a queue after those of `rehearsal`, or why it would be refused.
+    /// Dry-runs a declaration after those already in `rehearsal`. Returns whether it would create a queue, or the error
+    /// that would refuse it.
     #[boxed]
     pub async fn rehearse_queue(
         self: &Arc<Self>,
@@ -80,13 +81,13 @@ impl QueueService {
         Ok(true)
     }
 
-    /// While the queue is exclusive to a connection that does not answer, waits for its deletion. The declarer is then
-    /// usually the owner, which has lost its broker.
+    /// Checks a declaration against the current topology. If the queue is exclusive to a connection that does not
+    /// answer, first waits for its deletion: the declarer is then usually the same client, which has lost its broker.
     async fn admit(
         self: &Arc<Self>,
         declaration: &QueueDeclaration,
     ) -> Result<QueueAdmission, QueueError> {
-        // A new leader of the topology starts the timeout again.
+        // Twice the session timeout, because a new leader of the topology restarts it.
         let deadline = Instant::now() + 2 * self.broker.settings().queue_session_timeout;
         let path = &declaration.path;
         loop {
@@ -105,7 +106,8 @@ impl QueueService {
         }
     }
 
-    /// Whether a connection of any broker is open. It drops a direct reply for channel 0.
+    /// Whether a connection of any broker is open. Probes it with a direct reply for channel 0, which the connection
+    /// drops.
     async fn answers(self: &Arc<Self>, connection: ConnectionOwner) -> bool {
         (self.publish_reply(connection, 0, AmqpMessage::default())).await
     }
@@ -125,7 +127,8 @@ impl QueueService {
         let find = |number| self.topology(|known| known.queue_by_number(number).cloned());
         let queue = outcome.queue.and_then(find);
         let queue = queue.ok_or(QueueError::Deleted { queue: path })?;
-        // A list reaches its log with its first use, unless a timer must start. A window has a depth at once.
+        // A list is created in its log at its first use, unless its expiry timer must start now. A window is created
+        // now, because it may have messages from the start.
         if queue.settings.unused_after.is_some() || queue.topic().is_some() {
             self.submit_touch(&queue);
         }
@@ -147,7 +150,8 @@ impl QueueService {
         }
     }
 
-    /// Touches a queue that deletes itself. If that deletion has begun, completes it and returns false.
+    /// Whether an existing queue stays. Touches a queue that can delete itself. If its deletion has begun, or its topic
+    /// is deleted, completes the deletion and returns false.
     async fn survives(self: &Arc<Self>, queue: &Arc<QueueDefinition>) -> Result<bool, QueueError> {
         let settings = &queue.settings;
         let is_orphan = |(_, id)| self.broker.state(|state| state.was_deleted(id));
@@ -212,7 +216,8 @@ impl QueueService {
         self.offset_in(log, point).await
     }
 
-    /// The partitions of an existing topic, unless one more window or stream on it is too many.
+    /// Returns the partitions of an existing topic. Fails if one more window or stream on it would exceed the limit on
+    /// the partitions of all windows and streams.
     async fn admit_reader(
         &self,
         topic: &TopicName,
@@ -255,7 +260,7 @@ impl QueueService {
         Ok((id, QueueLogId::all_of(topic, id, count)))
     }
 
-    /// Creates a stream's topic, or adopts the unwritten one of a concurrent or interrupted declaration.
+    /// Creates a stream's topic, or adopts the empty topic of a concurrent or interrupted declaration.
     async fn provide_stream_topic(
         self: &Arc<Self>,
         topic: &TopicName,
@@ -309,8 +314,8 @@ impl QueueService {
     }
 }
 
-/// Marks a random id as that of a stream's own topic: its second half follows from its first. Any other topic's id has
-/// this form with a chance of 2^-64.
+/// Turns a random id into one that identifies a stream's own topic: its second half is computed from its first. The
+/// chance that another topic's id has this form is 2^-64.
 fn stream_topic_id(random: TopicId) -> TopicId {
     const FACTOR: u64 = u64::from_be_bytes(*b"streams!");
     let first = (u128::from_be_bytes(*random.as_bytes()) >> 64) as u64;

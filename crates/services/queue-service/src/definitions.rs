@@ -18,7 +18,7 @@ use crate::{QueueError, QueueService};
 static UNUSED: LazyLock<Topology> = LazyLock::new(Topology::default);
 
 impl QueueService {
-    /// Reads the local copy of the topology. Keep `look` short: it blocks applying.
+    /// Reads the local copy of the topology. Keep `look` short: no change is applied while it runs.
     pub fn topology<R>(&self, look: impl FnOnce(&Topology) -> R) -> R {
         match self.topology_group() {
             Some(group) => group.read(|machine| look(&machine.0)),

@@ -1,6 +1,6 @@
 //! Deletes and purges queues.
 //!
-//! The topology decides that a queue is gone. Its logs follow, at once or when their leaders notice.
+//! A queue is deleted once the topology says so. Its logs follow, either at once or when their leaders notice.
 
 use std::sync::Arc;
 
@@ -21,12 +21,12 @@ const DELETE: QueueOperation = QueueOperation::Delete {
 /// Which messages keep a queue from being empty, and count as deleted with it.
 #[derive(Clone, Copy)]
 enum CountedMessages {
-    /// The ready and delayed ones, as in RabbitMQ.
+    /// The ready and delayed messages, as in RabbitMQ.
     Waiting,
-    /// Also the held ones and the dead letters.
+    /// Leased messages and dead letters too.
     All,
-    /// The same, for AMQP. Its clients rely on the deletion, so while the metadata format cannot be raised, the others are
-    /// counted only before the closing step.
+    /// Like `All`, for AMQP, whose clients rely on the deletion. While the metadata format cannot be raised, the
+    /// deletion goes ahead, and leased messages and dead letters are counted only before the closing step.
     AllWherePossible,
 }
 
@@ -100,8 +100,8 @@ impl QueueService {
         Ok(messages)
     }
 
-    /// Checks the conditions and counts the messages. A list that meets a condition is closed in the same step, so that
-    /// it confirms no further message.
+    /// Checks `if_unused` and `if_empty`, and counts the messages. For a list with a condition, a *closing step* in the
+    /// log checks it again and closes the list atomically, so that the list confirms no further message.
     async fn check_deletable(
         self: &Arc<Self>,
         counted: CountedMessages,
@@ -146,7 +146,8 @@ impl QueueService {
         Ok(self.operate_everywhere(queue, close).await? + others)
     }
 
-    /// Whether the closing step checks held and dead messages too. If not, it destroys one that has arrived since the count.
+    /// Whether the closing step can check for leased messages and dead letters too. If not, it destroys any that have
+    /// appeared since the count.
     async fn can_close_drained(&self, counted: CountedMessages) -> Result<bool, QueueError> {
         let raise = || self.broker.require_format(SAFE_DEFAULTS_SINCE);
         match counted {

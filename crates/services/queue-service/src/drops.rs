@@ -1,4 +1,4 @@
-//! Logs the messages that a rule drops, and counts those that go with a queue which deletes itself.
+//! Logs the messages that a rule drops, and counts the messages that are lost when a queue deletes itself.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,14 +13,14 @@ use topology::{QueueDefinition, QueuePath, TopologyChange};
 use crate::operate::is_stream;
 use crate::{QueueError, QueueService};
 
-/// A broker logs this many lines about drops in this time.
+/// A broker logs at most this many lines about drops per [`DROP_LOG_INTERVAL`].
 const LINES_MAX: u32 = 20;
 pub(crate) const DROP_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A deletion does not wait longer for the count of its messages.
+/// How long a deletion waits for the count of the queue's messages.
 const COUNT_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Nor for its dead letters to be forwarded.
+/// How long a deletion waits for the queue's dead letters to be forwarded.
 const FORWARD_WAIT_MAX: Duration = Duration::from_secs(2);
 const FORWARD_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -38,7 +38,7 @@ struct LineBudget {
 }
 
 impl LineBudget {
-    /// If a line may be written, how many were skipped before it.
+    /// Returns how many lines were skipped since the last one written, or `None` if this line must be skipped too.
     fn admit(&mut self, now: Instant) -> Option<u64> {
         if self
             .since
@@ -56,7 +56,7 @@ impl LineBudget {
 }
 
 impl DropLog {
-    /// `messages` gives their number and reason.
+    /// Logs a drop, unless too many were logged recently. `messages` states how many were dropped, and why.
     pub(crate) fn write(&self, queue: &QueuePath, messages: &str) {
         if let Some(skipped) = self.lines.lock().admit(Instant::now()) {
             let (vhost, queue) = (&*queue.vhost, &*queue.name);
@@ -78,8 +78,8 @@ impl QueueService {
         self.drops.with_queues.load(Ordering::Relaxed)
     }
 
-    /// Waits briefly for the dead letters of these queues to be forwarded, since a deletion drops them. Returns false if
-    /// that takes too long.
+    /// Waits briefly for the dead letters of these queues to be forwarded, since a deletion drops them. Returns false
+    /// if that takes too long.
     #[boxed]
     pub async fn await_forwarding(self: &Arc<Self>, numbers: &[QueueNumber]) -> bool {
         let forwarded = async {
@@ -117,7 +117,7 @@ impl QueueService {
         let totals = timeout(COUNT_WAIT_MAX, self.queue_totals(&queues)).await;
         let totals = totals.unwrap_or_else(|_| vec![None; queues.len()]);
         let change = TopologyChange::DeleteQueues(numbers);
-        // Otherwise another broker was first, and reports them.
+        // If nothing has changed, another broker deleted the queues first, and reports their messages.
         if !self.propose_topology(&change).await?.is_changed {
             return Ok(());
         }
@@ -128,7 +128,7 @@ impl QueueService {
         Ok(())
     }
 
-    /// Counts and logs messages that go with their queue.
+    /// Counts and logs messages that are deleted with their queue. `None` means that their number is unknown.
     pub(crate) fn report_unused(&self, queue: &QueueDefinition, messages: Option<u64>) {
         (self.drops.with_queues).fetch_add(messages.unwrap_or(0), Ordering::Relaxed);
         if messages != Some(0) {

@@ -19,7 +19,7 @@ use crate::machine::TopologyMachine;
 /// How long enabling waits for this broker's registration, and for the topology's leader.
 const ENABLE_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// How long a command waits for the permission to be paced.
+/// How long a large command waits for the metadata format to be raised, so that it can be paced.
 const PACING_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Poll interval while the topology has no known leader.
@@ -74,8 +74,8 @@ impl QueueService {
     /// Enables queues unless they are enabled, and waits until the queue logs and the topology are usable here.
     ///
     /// # Errors
-    /// [`ChangeError::UpgradeFirst`] if the format must be raised while a broker is older or down; [`ChangeError::Refused`] if a user's topic has
-    /// the name of the queue logs. Safe to retry after any error.
+    /// [`ChangeError::UpgradeFirst`] if the format must be raised while a broker is older or down;
+    /// [`ChangeError::Refused`] if a user's topic has the name of the queue logs. Safe to retry after any error.
     #[boxed]
     pub async fn enable_queues(&self) -> Result<(), ChangeError> {
         if self.topology.was_usable.load(Ordering::Acquire) {
@@ -134,7 +134,8 @@ impl QueueService {
         Ok(())
     }
 
-    /// Whether the metadata's format has paced commands. Raises it if that is possible at once.
+    /// Whether the metadata format allows paced commands, whose work is spread over later ticks. Raises the format if
+    /// that is possible within a second.
     pub(crate) async fn allow_pacing(&self) -> bool {
         let raised = self.broker.require_format(PACED_QUEUES_SINCE);
         matches!(timeout(PACING_WAIT_MAX, raised).await, Ok(Ok(())))

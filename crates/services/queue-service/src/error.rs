@@ -63,7 +63,7 @@ impl QueueError {
         Self::Refused { reason }
     }
 
-    /// Whether it can pass without any change by the client.
+    /// Whether a retry can succeed without any change by the client.
     pub(crate) fn is_transient(&self) -> bool {
         matches!(
             self,

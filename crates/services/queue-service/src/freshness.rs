@@ -14,15 +14,16 @@ use topology::Topology;
 use crate::machine::TopologyMachine;
 use crate::{QueueError, QueueService};
 
-/// How long a change, or a read that must be current, waits for the topology's leader. It outlasts an election.
+/// How long a change, or a read that must be current, waits for the topology's leader. Longer than an election.
 pub(crate) const LEADER_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// How long anything waits for a leader while this broker is cut off. It outlasts noticing that the cut has healed.
+/// How long a request waits for a leader while this broker is cut off. Longer than it takes to notice that the network
+/// has healed.
 pub(crate) const CUT_OFF_WAIT_MAX: Duration = Duration::from_secs(1);
 
 pub(crate) const LEADER_RETRY: Duration = Duration::from_millis(20);
 
-/// After this long, clients are served from the local copy.
+/// How long a refresh waits to catch up. After that, clients are served from the local copy.
 pub(crate) const REFRESH_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// How long one attempt to catch up may take.
@@ -40,11 +41,12 @@ const FAILURE_MEMORY: Duration = Duration::from_secs(1);
 pub(crate) struct TopologyFreshness {
     /// Whether the copy has caught up with its leader since the start.
     has_caught_up: AtomicBool,
-    /// Whether it has followed the leader since it last caught up. A flag, because every publish reads it.
+    /// Whether the copy has stayed in contact with the leader since it last caught up. Cached in a flag, because every
+    /// publish reads it.
     is_following: AtomicBool,
     /// When a publish last failed for lack of a leader.
     failed_at: Mutex<Option<Instant>>,
-    /// The highest version for which this broker has waited at the others.
+    /// The highest version that this broker has already waited for the other brokers to apply.
     spread: AtomicU64,
     is_cut_off: AtomicBool,
 }
@@ -90,13 +92,13 @@ impl QueueService {
         Err(no_leader())
     }
 
-    /// How long a request may wait for the topology's leader, as things stand.
+    /// How long a request may wait for the topology's leader. The limit is much shorter while this broker is cut off.
     pub(crate) fn leader_wait_max(&self) -> Duration {
         self.cut_off_reason()
             .map_or(LEADER_WAIT_MAX, |_| CUT_OFF_WAIT_MAX)
     }
 
-    /// Like [`QueueService::confirm_topology`], but of a series of publishes only the first waits for a leader.
+    /// Like [`QueueService::confirm_topology`], but in a series of failing publishes only the first waits for a leader.
     #[boxed]
     pub(crate) async fn confirm_topology_to_route(&self) -> Result<(), QueueError> {
         let failed_at = &self.freshness.failed_at;
@@ -167,7 +169,7 @@ impl QueueService {
         loop {
             sleep(CONTACT_CHECK_INTERVAL).await;
             let asked = Instant::now();
-            // Without a leader alone, as on full disks, consumers may still go on.
+            // A missing leader alone, as when disks are full, is no reason to stop consumers.
             if group.hears_leader() || self.reaches_majority(group).await {
                 silent_since = None;
                 is_cut_off.store(false, Ordering::Release);
@@ -191,7 +193,8 @@ impl QueueService {
         voters.is_empty() || reached > voters.len() / 2
     }
 
-    /// Waits until this version is applied here. If that takes too long, publishes catch up first.
+    /// Waits until this version is applied here, and returns whether that happened in time. If not, later publishes
+    /// catch up before they route.
     pub(crate) async fn await_topology(&self, version: u64, within: Duration) -> bool {
         let shows = async {
             let mut applied = self.topology_opened().await.applied();

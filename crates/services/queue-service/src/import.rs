@@ -1,9 +1,11 @@
 //! Adds another broker's messages to a queue, in order, and stops before the first one that it could not keep.
 //!
-//! Messages are written in chunks, each in one entry and only after the one before, so a failed write is never overtaken.
-//! A length limit is checked beforehand: if another publisher then exceeds it, the queue's overflow applies.
+//! Messages are written in chunks. Each chunk is one log entry, and is sent only after the previous one has committed,
+//! so no message overtakes a failed write. A length limit is checked beforehand: if another publisher then exceeds it,
+//! the queue's overflow policy applies.
 //!
-//! A source keeps the messages of a stream, so a repeated import must know where to go on: each chunk's last record says so.
+//! A source stream keeps its messages, so a repeated import must know where to resume. The last record of each chunk
+//! stores that position in a header.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +21,7 @@ use crate::operate::{deleted, is_stream};
 use crate::publish::check;
 use crate::{QueueError, QueueService};
 
-/// The records that one step of the search reads, and the bytes of one read.
+/// The records that one step of the search for an import's position reads, and the bytes of one read.
 const SEARCH_RECORDS: u64 = 2_000;
 const SEARCH_BYTES: usize = 256 << 10;
 
@@ -33,15 +35,15 @@ const CHUNK_OVERHEAD_BYTES: u64 = 2 << 10;
 pub enum ImportPosition {
     /// The source's messages up to this offset are stored. The second value is the last one's checksum.
     Found(u64, u32),
-    /// Search on before this offset.
+    /// Continue the search below this offset.
     Before(Offset),
-    /// The stream has nothing of that source.
+    /// The stream has no message from the source.
     Missing,
 }
 
 impl QueueService {
-    /// Returns how many of the messages, from the first, are committed, and why the next one is not. Each comes with its
-    /// offset and checksum in `source`, if that is a stream.
+    /// Stores messages in order. Returns how many were committed, and the error that stopped the next one. If `source`
+    /// is a stream, each message comes with its offset and checksum there.
     #[boxed]
     pub async fn import_messages(
         self: &Arc<Self>,
@@ -75,7 +77,7 @@ impl QueueService {
             rest
         };
         let outcome = written.await;
-        // A message for a deleted queue is confirmed, but the source must keep it.
+        // A write to a deleted queue counts as stored, but the source must keep these messages.
         match self.topology(|known| known.was_deleted(queue.number)) {
             true => (0, Err(deleted(queue))),
             false => (stored, outcome),
@@ -132,7 +134,8 @@ impl QueueService {
         Ok(())
     }
 
-    /// Reads a bounded part of a stream, `before` an offset or at its end.
+    /// Searches a bounded part of a stream for the position that an import from `source` has reached. The part ends at
+    /// `before`, or else at the end of the stream.
     #[boxed]
     pub async fn find_import_position(
         self: &Arc<Self>,
@@ -143,7 +146,7 @@ impl QueueService {
         let log = self.only_log(queue)?;
         let start = self.offset_in(&log, LogPoint::Start).await?;
         let end = self.offset_in(&log, LogPoint::End).await?;
-        // Usually the last record has it.
+        // The last record usually has the position, so the first step reads only that one.
         let (end, records) = before.map_or((end, 1), |before| (before.min(end), SEARCH_RECORDS));
         let first = Offset::new(end.get().saturating_sub(records)).max(start);
         let (mut from, mut found) = (first, None);
@@ -176,7 +179,7 @@ impl QueueService {
     }
 }
 
-/// At least 1.
+/// How many leading messages fit into one chunk; at least 1.
 fn chunk_length(messages: &[Publication], bytes_max: u64) -> usize {
     let mut bytes = CHUNK_OVERHEAD_BYTES;
     let fits = |message: &&Publication| {

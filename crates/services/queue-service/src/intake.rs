@@ -1,8 +1,9 @@
-//! Lets transactions write to a list, which is outside them.
+//! Lets transactions write to a list, although lists do not take part in transactions.
 //!
-//! They write to the list's *intake*, an internal topic with one partition. Its leader moves the committed records to the
-//! list and then deletes them. The list keeps the next offset as its *mark*, and takes records only from a sender that
-//! names it. So each arrives once, also while a replaced leader still sends.
+//! A transaction writes to the list's *intake*, an internal topic with one partition. The intake's leader copies the
+//! committed records to the list and then deletes them. The list stores the next intake offset as its *mark*, and takes
+//! records only from a sender that names the current mark. So each record arrives exactly once, even while a deposed
+//! leader is still sending.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,11 +27,13 @@ const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The wait after a failure.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// A full list may have changed and changed back unseen.
+/// A refused record is resent this often even if the full list looks the same: it may have changed and changed back
+/// between two checks.
 const RESEND_SECONDS: u64 = 30;
 const READ_BYTES: u64 = 1 << 20;
 const ROUND_RECORDS_MAX: usize = 4_096;
-/// Moved records are deleted at any of these limits, since lanes wait for that.
+/// Moved records are deleted from the intake once any of these limits is reached, because the lanes of transforms wait
+/// for the deletion.
 const TRIM_RECORDS: u64 = 2_000;
 const TRIM_BYTES: usize = 2 << 20;
 const TRIM_INTERVAL: Duration = Duration::from_secs(4);
@@ -66,7 +69,8 @@ pub(crate) async fn run_intakes(service: Arc<QueueService>) {
     }
 }
 
-/// Ends when the intake is deleted, which its leader does after the list.
+/// Relays one intake's records whenever this broker leads it. Returns once the intake is deleted, which its leader does
+/// after the list is deleted.
 async fn serve(service: &Arc<QueueService>, number: QueueNumber) {
     let (broker, log) = (
         &service.broker,
@@ -118,7 +122,7 @@ async fn relay(
         };
         trim(service, log, from, &mut trimming).await;
         if is_full {
-            // A refused record has been written too, so it is sent again only to a list that has changed.
+            // Even a refused record is written to the queue log, so resend it only once the list has changed.
             sleep(LEADER_CHECK_INTERVAL).await;
             let counts = service
                 .queue_totals(std::slice::from_ref(&queue))
@@ -166,7 +170,7 @@ async fn relay(
             }
             refused_with = None;
             trimming.1 += excerpt.batches.iter().map(|it| it.len()).sum::<usize>();
-            // Refused records have been written too, so a list near its limit gets few at a time.
+            // Even refused records are written to the queue log, so a list near its limit gets few at a time.
             count_max = if reached > *last {
                 ROUND_RECORDS_MAX.min(4 * count_max)
             } else {
@@ -185,7 +189,7 @@ async fn relay(
     Ok(())
 }
 
-/// Its reply is the list's mark, which has moved only if it was `mark`.
+/// An operation without records that moves the list's mark to `to` if it is `mark`. The reply is the resulting mark.
 fn moving_mark(mark: Offset, to: Offset) -> QueueOperation {
     let (first, run) = (to, EnqueueRun::default());
     QueueOperation::EnqueueOnce { mark, first, run }
@@ -224,7 +228,7 @@ fn publications(
     Ok(found)
 }
 
-/// An AMQP message keeps its priority and its time to live.
+/// Converts a record of the intake. An AMQP message keeps its priority and its time to live.
 fn publication(queue: &Arc<QueueDefinition>, record: Record) -> Publication {
     let message =
         AmqpMessage::is_in(&record).then(|| AmqpMessage::from_record(&record, &queue.path().name));
@@ -242,7 +246,8 @@ fn publication(queue: &Arc<QueueDefinition>, record: Record) -> Publication {
     }
 }
 
-/// `since` is the time of the last trim, and the bytes that were read after it.
+/// Deletes the intake's records below `to`, if that is due. `since` holds the time of the last trim, and the bytes that
+/// were read after it.
 async fn trim(service: &QueueService, log: &LogAddress, to: Offset, since: &mut (Instant, usize)) {
     let Ok(found) = service.broker.find_partition(&log.topic, log.partition) else {
         return;
@@ -257,8 +262,8 @@ async fn trim(service: &QueueService, log: &LogAddress, to: Offset, since: &mut 
 }
 
 impl QueueService {
-    /// Whether a queue's dead letters wait for a route. Transforms of 0.3.0 created their lists without arguments, as AMQP
-    /// clients do, so only the intake marks such a list.
+    /// Whether a queue keeps the dead letters that have no route, until they have one. Transforms of 0.3.0 created
+    /// their lists without arguments, as AMQP clients do, so such a list can be recognised only by its intake.
     pub(crate) fn keeps_unroutable_letters(&self, queue: &QueueDefinition) -> bool {
         let intake = ServiceTopic::Intake(queue.number.0).id();
         let may_be_of_transform = queue.declared.arguments.is_empty()

@@ -1,4 +1,4 @@
-//! Work queues: declaring, publishing, consuming and settling, for every protocol.
+//! Serves work queues for every protocol: declaring them, and publishing, consuming and acknowledging messages.
 //!
 //! ```text
 //! listener ─▶ use cases (one file each) ─▶ link: one per log ─▶ the log's leader ─▶ engine, on every replica

@@ -69,7 +69,7 @@ use crate::{QueueError, QueueService};
 /// How long an operation waits for a leader's answer.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// How often a broker looks for logs that it has begun to lead. A request finds one at once.
+/// How often a broker scans for logs that it has begun to lead. A request for such a log does not wait for the scan.
 const SCAN_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long a shutdown waits for the sessions to end.
@@ -105,11 +105,11 @@ impl QueueLogId {
 pub(crate) struct QueueLogs {
     /// One link per log at most: a broker's later session ends its earlier one.
     links: RwLock<BTreeMap<QueueLogKey, Weak<QueueLink>>>,
-    /// How many links have a task.
+    /// How many links have a running driver task.
     running: watch::Sender<usize>,
-    /// Whether the sessions are to end for good.
+    /// Whether the broker is shutting down: the links end their sessions and open no new ones.
     closing: watch::Sender<bool>,
-    /// The serial of the last session.
+    /// The serial number of the last session that a link has opened.
     sessions: AtomicU64,
     losses: losses::SessionLossTable,
     appenders: append::TopicAppenders,
@@ -119,7 +119,7 @@ pub(crate) struct QueueLogs {
 }
 
 impl QueueService {
-    /// The link to a log. It opens a session at its first operation and ends it when idle.
+    /// Returns this broker's link to a log. The link opens a session at its first operation, and ends it when idle.
     pub(crate) fn queue_link(self: &Arc<Self>, log: &QueueLogId) -> Arc<QueueLink> {
         let links = &self.queue_logs.links;
         if let Some(link) = links.read().get(&log.key()).and_then(Weak::upgrade) {
@@ -158,12 +158,13 @@ impl QueueService {
         self.queue_logs.closing.send_replace(true);
         let mut running = self.queue_logs.running.subscribe();
         let ended = async { drop(running.wait_for(|running| *running == 0).await) };
-        // The leaders end the remaining sessions once they are silent.
+        // If this times out, the leaders end the remaining sessions after the session timeout.
         let _ = timeout(SESSIONS_END_WAIT_MAX, ended).await;
     }
 }
 
-/// Starts the maintenance of the logs led here, until shutdown.
+/// Starts the maintenance of each log that this broker comes to lead, and updates the memory alarm. Runs until
+/// shutdown.
 pub(crate) async fn run_logs(service: Arc<QueueService>) {
     let logs = &service.queue_logs;
     let scanning = async {
@@ -194,7 +195,7 @@ fn runtime_of(service: &QueueService, log: &QueueLogId) -> Handle {
     }
 }
 
-/// Waits for a watched value to change; for ever if it cannot change any more.
+/// Waits for a watched value to change. Never returns once the sender is dropped.
 async fn changed<T>(watched: &mut watch::Receiver<T>) {
     if watched.changed().await.is_err() {
         std::future::pending::<()>().await;

@@ -1,4 +1,4 @@
-//! The queue engine and the topology as Raft groups replicate them.
+//! Adapts the queue engine and the topology to the state machine traits of Raft groups.
 
 use std::ops::Range;
 
@@ -9,10 +9,12 @@ use queues::{QueueCommand, QueueEngine};
 use replication::{AttachedMachine, StateMachine, unmap_free_heap};
 use topology::{Topology, TopologyChange, encode_topology_answer};
 
-/// What a message causes if it is taken and settled alone: two entries, and their share of the checkpoints.
+/// The log bytes needed to deliver and acknowledge one message by itself: two entries, and their share of the
+/// checkpoints.
 const CONSUMING_BYTES: u64 = 256;
 
-/// What it adds as a dead letter: its history in headers, and the entries that store and remove it.
+/// The further log bytes that a message needs as a dead letter: its history in headers, and the entries that store and
+/// remove it.
 const FORWARDING_BYTES: u64 = 512;
 
 /// The engine of one partition. A command's result is an encoded `ActionOutcome`.
@@ -59,7 +61,8 @@ impl AttachedMachine for QueueMachine {
 pub(crate) struct TopologyMachine(pub(crate) Topology);
 
 impl TopologyMachine {
-    /// Whether a change must pass on a full disk. A policy may set a time to live or a length limit.
+    /// Whether a change can free space, and so must be written even on a full disk. A policy counts, because it may set
+    /// a time to live or a length limit.
     pub(crate) fn frees_space(command: &[u8]) -> bool {
         use TopologyChange::{
             DeleteExchange, DeletePolicy, DeleteQueues, DeleteVhost, SetPolicy, Unbind,
@@ -87,8 +90,8 @@ impl StateMachine for TopologyMachine {
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
-        // Two topologies at their limits do not fit into a small broker. Other threads have allocated the old one, so this
-        // thread would not reuse its pages.
+        // Drop the old topology first, because two at their limits do not fit into a small broker's memory. Other
+        // threads allocated the old one, so this thread would not reuse its pages unless they are unmapped.
         if std::mem::take(&mut self.0).version() > 0 {
             unmap_free_heap();
         }

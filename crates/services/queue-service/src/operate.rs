@@ -1,4 +1,4 @@
-//! Operations on a queue's logs, and their errors: what the use cases share.
+//! Helpers that the use cases share: applying an operation to a queue's logs, and building the common errors.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::logs::QueueLogId;
 use crate::{QueueError, QueueService};
 
 impl QueueService {
-    /// One of a queue's logs. The partition is not checked against the queue's.
+    /// The id of one of a queue's logs. Does not check that the queue has this partition.
     pub(crate) fn log_of(
         &self,
         queue: &QueueDefinition,

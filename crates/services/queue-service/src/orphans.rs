@@ -16,7 +16,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Queues per change of the topology.
 const DELETIONS_MAX: usize = 1_000;
 
-/// Sweeps until shutdown. Each broker looks after its own connections; the topology's leader after the rest.
+/// Watches the topology's leader and deletes orphaned queues, until shutdown. Each broker deletes the queues of its own
+/// closed connections, and the topology's leader deletes the rest.
 pub(crate) async fn run_topology(service: Arc<QueueService>) {
     tokio::select! {
         biased;
@@ -42,7 +43,7 @@ async fn sweep(service: &Arc<QueueService>) {
     });
     let mut unreachable = BTreeMap::new();
     let unreachable_max = service.broker.settings().queue_session_timeout;
-    // The versions of the metadata and the topology at which windows and streams last needed nothing.
+    // The versions of the metadata and the topology at which the check of windows and streams last found nothing to do.
     let mut settled = None;
     loop {
         let owners: Vec<_> = service.topology(|known| known.owners().collect());
@@ -88,7 +89,8 @@ async fn sweep(service: &Arc<QueueService>) {
     }
 }
 
-/// Keeps since when each owner's broker has been out of the leader's reach, or out of the cluster.
+/// Tracks since when each owner's broker has been unreachable or out of the cluster. Only the topology's leader does
+/// so.
 fn note_unreachable(
     service: &QueueService,
     owners: &[ConnectionOwner],
@@ -105,7 +107,8 @@ fn note_unreachable(
     }
 }
 
-/// Whether the owner's broker has registered a later start. Only the topology's leader and that broker act on it.
+/// Whether the owner's broker has restarted since the connection opened. True only on the topology's leader and on that
+/// broker itself, which are the two that act on it.
 fn has_restarted(service: &QueueService, owner: ConnectionOwner) -> bool {
     let leads = service.topology_group().is_some_and(|group| group.serves());
     (leads || owner.replica == service.broker.replica())
@@ -115,7 +118,8 @@ fn has_restarted(service: &QueueService, owner: ConnectionOwner) -> bool {
         })
 }
 
-/// Windows and streams whose topic is deleted. Local metadata that lags has not seen the deletion either.
+/// The windows and streams whose topic is deleted. Metadata that lags only delays this: an unknown topic does not count
+/// as deleted.
 fn without_topic(service: &QueueService) -> Vec<QueueNumber> {
     let on_topics: Vec<_> = service.topology(|known| {
         let queues = known.topic_queues();

@@ -1,4 +1,5 @@
-//! Reads a queue's messages without leasing them. It counts no delivery, and does not keep a queue from expiring.
+//! Reads a queue's messages without leasing them. A peek counts as no delivery, and does not keep a queue from
+//! expiring.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use crate::logs::PeekQuery;
 use crate::stream::memory_of;
 use crate::{QueueError, QueueService};
 
-/// The reads of one partition for one page. Aborted and compacted records can make each of them empty.
+/// The most reads of one partition for one page. Aborted and compacted records can leave every one of them empty.
 const READS_MAX: usize = 64;
 
 /// How long a page that has messages waits for more.
@@ -23,19 +24,20 @@ const FURTHER_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Where a page begins.
 pub type PeekCursor = (PartitionIndex, PeekPosition);
 
-/// A message that stays as it is.
+/// A message that was read without a lease.
 #[allow(missing_docs)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeekedRecord {
     pub partition: PartitionIndex,
     pub id: MessageId,
     pub facts: MessageFacts,
-    /// `None` if it cannot be decoded.
+    /// `None` if the record cannot be decoded.
     pub record: Option<Record>,
 }
 
 impl QueueService {
-    /// Up to `count` messages of about `bytes_max`, by partition, and where the next page begins. That one may be empty.
+    /// Returns up to `count` messages of about `bytes_max` in total, ordered by partition, and the cursor of the next
+    /// page. The next page may be empty.
     #[boxed]
     pub async fn peek_messages(
         self: &Arc<Self>,

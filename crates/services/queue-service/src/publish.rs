@@ -21,7 +21,7 @@ const ENVELOPE_BYTES_MAX: u64 = 512 << 10;
 
 pub(crate) type Queues = Vec<Arc<QueueDefinition>>;
 
-/// The writes of one message. Dropping it does not cancel them.
+/// A handle on the writes of one message. Dropping it does not cancel them.
 #[derive(Default)]
 pub struct PublishTicket {
     /// Most messages go to one log, which needs no allocation.
@@ -45,7 +45,8 @@ impl PublishTicket {
         self.result()
     }
 
-    /// Any other error outweighs a full queue, which is the queue's own policy.
+    /// The first error among the writes. Any other error takes precedence over `QueueFull`, which is only the queue's
+    /// own policy.
     fn result(&self) -> Result<(), QueueError> {
         let refusal = self.refusal.as_deref().cloned();
         let failed = self.writes().filter_map(|write| write.stored().err());
@@ -67,8 +68,8 @@ impl PublishTicket {
 }
 
 impl QueueService {
-    /// Where a message goes. It is declared unroutable only by a current topology, and is not routed by one that has
-    /// lost its leader.
+    /// Finds the queues for a message. Only a current topology may declare a message unroutable, and a local copy that
+    /// has lost contact with its leader must catch up before it routes.
     pub async fn route(
         self: &Arc<Self>,
         vhost: &str,
@@ -84,8 +85,8 @@ impl QueueService {
         Ok(self.topology(|known| known.route(vhost, message))?)
     }
 
-    /// Refuses messages for lists while the waiting ones are over their memory budget. For clients that
-    /// [`QueueService::queues_blocked`] cannot pause.
+    /// Refuses messages for lists while the waiting messages exceed their memory budget. Meant for clients that cannot
+    /// be paused through [`QueueService::queues_blocked`].
     pub fn check_queue_memory(&self, publications: &[Publication]) -> Result<(), QueueError> {
         let mut queues = publications.iter().flat_map(|one| &one.queues);
         match self.memory_alarm() {

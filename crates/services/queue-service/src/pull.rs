@@ -22,7 +22,7 @@ const POLL_WAIT: Duration = Duration::from_secs(30);
 /// How often a consumer looks for added partitions.
 const PARTITIONS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A consumer of all partitions of a window. It takes only while [`WindowPuller::next`] is polled.
+/// A consumer of all partitions of a window. It takes messages only while [`WindowPuller::next`] is polled.
 pub(crate) struct WindowPuller {
     shared: Arc<PullState>,
     partitions: SelectAll<BoxStream<'static, Result<UnreadRuns, QueueError>>>,
@@ -188,7 +188,7 @@ impl PullState {
         taken.map(Some)
     }
 
-    /// Waits until the consumer is below its limit, and reserves up to `wanted` of the rest.
+    /// Waits until the consumer is below its limit, and reserves up to `wanted` of its free slots.
     async fn reserve(&self, wanted: u32) -> u32 {
         let _turn = self.turn.lock().await;
         let mut holding = self.holding.subscribe();

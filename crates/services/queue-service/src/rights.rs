@@ -1,4 +1,4 @@
-//! Rights on queues and exchanges. Rules name them as topics, under names that no topic can have.
+//! Checks rights on queues and exchanges. Access rules treat them as topics, under names that no real topic can have.
 
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ use crate::{QueueError, QueueService};
 const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
 const DEAD_LETTER_KEY: &str = "x-dead-letter-routing-key";
 
-/// An argument that only the broker and administrators set, such as `User:app from 10.0.0.7`.
+/// The queue argument that names the declarer, with a value such as `User:app from 10.0.0.7`. Only the broker and
+/// administrators set it.
 const DECLARER: &str = "x-strandline-declarer";
 const BEFORE_HOST: &str = " from ";
 
@@ -44,27 +45,27 @@ pub trait QueueRights {
         queue: &QueueDefinition,
     ) -> Result<(), AccessDenied>;
 
-    /// Checks for Delete on what ends with a queue: its own topic, or its share group's progress.
+    /// Checks for Delete on what is deleted along with a queue: its own topic, or its share group's progress.
     fn check_deleted_with(&self, queue: &QueueDefinition) -> Result<(), AccessDenied>;
 
     /// Checks for Create on the queue, and for the rights that its arguments use.
     ///
-    /// The default exchange reaches queues and topics that are unknown yet. So a declaration that dead-letters through it
-    /// gets an argument that names the caller, whose rights then apply to each dead letter.
+    /// The default exchange can reach queues and topics that are not known yet. So a declaration that dead-letters
+    /// through it gets an argument that names the caller, whose rights are then checked for each dead letter.
     fn check_declare(
         &self,
         queues: &QueueService,
         declaration: &mut QueueDeclaration,
     ) -> Result<(), AccessDenied>;
 
-    /// Whether its messages may have any `user-id`.
+    /// Whether the caller's messages may have any `user-id`.
     fn may_impersonate(&self) -> bool;
 
     /// Checks the right to list a vhost's policies (Describe), or to delete one (Alter).
     fn check_policies(&self, operation: Operation, vhost: &str) -> Result<(), AccessDenied>;
 
-    /// Checks the right to set a policy. Without Alter on the cluster the caller needs Write on the exchanges that it names,
-    /// and the policy gets the mark that keeps it from topics.
+    /// Checks the right to set a policy. Without Alter on the cluster, the caller needs Write on the exchanges that the
+    /// policy names, and the policy is restricted by [`TopologyPolicy::keep_from_topics`].
     fn check_set_policy(&self, policy: &mut TopologyPolicy) -> Result<(), AccessDenied>;
 }
 
@@ -169,7 +170,7 @@ impl QueueRights for Caller {
             let declarer = format!("{}{BEFORE_HOST}{host}", self.principal());
             arguments.with(DECLARER, declarer.as_str().into())
         } else if self.may(Operation::Alter, Resource::CLUSTER) {
-            // It only restricts, and must survive an export and import.
+            // Keep an administrator's `DECLARER` argument: it only restricts, and must survive an export and import.
             declaration.arguments.clone()
         } else {
             arguments
@@ -178,7 +179,8 @@ impl QueueRights for Caller {
     }
 }
 
-/// A permission on a stream covers its own topic, but only by way of the stream. The caller has passed the check on that.
+/// Checks a right on a stream's own topic. A permission on the stream covers that topic too, but only for access
+/// through the stream. The caller must have passed the check on the stream already.
 fn check_own_topic(
     caller: &Caller,
     operation: Operation,
@@ -222,7 +224,7 @@ fn check_arguments(
             is_own: true,
             ..
         }) => {
-            // Topics have one namespace, so only a rule can allow a new one.
+            // Topics share one namespace across virtual hosts, so only an access rule can allow a new topic.
             let exists = queues.topology(|known| {
                 known
                     .queue(&path.vhost, &path.name)
@@ -245,7 +247,8 @@ fn check_arguments(
 }
 
 impl QueueService {
-    /// Checks the rights of `queue`'s declarer to the `target` of a dead letter, as far as the declaration could not.
+    /// Checks that the declarer of `queue` may write a dead letter to `target`. Covers the rights that could not be
+    /// checked at the declaration.
     pub fn check_dead_letter(
         &self,
         queue: &QueueDefinition,

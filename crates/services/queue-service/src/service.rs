@@ -34,13 +34,14 @@ pub struct QueueService {
     pub(crate) connections: ConnectionRegistry,
     pub(crate) consumers: ConsumerRegistry,
     pub(crate) freshness: TopologyFreshness,
-    /// Spreads keyless messages and takes over a topic's partitions.
+    /// A round-robin counter that spreads messages without a key, and requests for messages, over a topic's partitions.
     pub(crate) turn: AtomicU32,
-    /// How many partitions new windows and streams may have before those of all are counted again.
+    /// How many partitions new windows and streams may add before the total is counted again.
     pub(crate) uncounted_partitions: AtomicUsize,
     /// The brokers that hold queue logs, as of the last scan.
     pub(crate) hosts: RwLock<BTreeSet<ReplicaId>>,
-    /// Memory for the read-ahead of streams. No cursor waits for it, so idle cursors can slow the others down but not stop them.
+    /// Memory for the read-ahead of streams. No cursor waits for it, so idle cursors can slow the others down but not
+    /// stop them.
     pub(crate) read_ahead: ByteBudget,
 }
 
@@ -79,7 +80,7 @@ impl QueueService {
         service
     }
 
-    /// The broker that it runs beside.
+    /// The broker that the service belongs to.
     pub fn broker(&self) -> &Arc<Broker> {
         &self.broker
     }
@@ -107,7 +108,8 @@ fn stream_topics(service: &Weak<QueueService>) -> Vec<TopicName> {
     })
 }
 
-/// Ends the sessions while the logs still have their leaders, so that held messages return at once.
+/// Ends the sessions at shutdown, while the logs still have their leaders, so that leased messages are requeued at
+/// once.
 async fn leave(service: Weak<QueueService>, deadline: Instant) {
     if let Some(service) = service.upgrade()
         && timeout_at(deadline, service.end_queue_sessions())

@@ -1,4 +1,4 @@
-//! Ends and extends leases, from any broker.
+//! Acknowledges, rejects and requeues messages, and extends their leases, from any broker.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub struct MessageLease {
 
 type DeferredOperations = Vec<(PartitionIndex, QueueOperation)>;
 
-/// A settlement that is on its way. Dropping it does not cancel it.
+/// A handle on a [`Settlement`] in flight. Dropping the handle does not cancel it.
 pub struct SettleTicket {
     queue: Arc<QueueDefinition>,
     pending: Vec<(PartitionIndex, RoundTicket)>,
@@ -39,7 +39,7 @@ pub struct SettleTicket {
 }
 
 impl SettleTicket {
-    /// Waits until it is committed, and returns the leases that were not held.
+    /// Waits until the settlement is committed, and returns the leases that were not held.
     pub async fn wait(
         mut self,
     ) -> Result<Vec<(PartitionIndex, MessageRun, LeaseFault)>, QueueError> {
@@ -125,7 +125,7 @@ impl SettleTicket {
 }
 
 impl QueueService {
-    /// Settles leases, after this broker's earlier operations on the queue.
+    /// Ends or extends leases, ordered after this broker's earlier operations on the queue.
     pub fn settle(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -139,8 +139,8 @@ impl QueueService {
         ticket
     }
 
-    /// Accepts a message whose end no delivery waits for. It shares the round of the log's next operation, if that comes
-    /// within a millisecond.
+    /// Acknowledges a message when no delivery is waiting for that. The acknowledgement shares the round of the log's
+    /// next operation, if that comes within a millisecond.
     pub fn accept_lingering(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -169,7 +169,7 @@ impl QueueService {
         ticket
     }
 
-    /// Returns all messages that an owner holds in one partition.
+    /// Ends all leases that an owner holds in one partition, each as a failed delivery.
     pub(crate) fn release_owner(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,

@@ -40,7 +40,8 @@ pub struct ShareAssignment {
     pub topics: Vec<(TopicId, u32)>,
 }
 
-/// The holder of a member's leases. It is stored and must be the same in every release: FNV-1a of the member id.
+/// The owner tag of a member's leases: FNV-1a of the member id. The tag is stored, so it must be the same in every
+/// release.
 pub fn share_owner(member: &MemberId) -> OwnerTag {
     let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
     OwnerTag(member.as_str().bytes().fold(0xcbf2_9ce4_8422_2325, step))
@@ -73,7 +74,7 @@ impl QueueService {
     /// Deletes a group that has no members, with all that it has committed, or a share group with its queues.
     #[boxed]
     pub async fn delete_group(self: &Arc<Self>, group: GroupName) -> Result<(), GroupError> {
-        // First, or a member that joins during the wait would lose its queue.
+        // Wait before deleting the group. Otherwise a member that joins during the wait would lose its queue.
         let queues = self.topology(|topology| topology.share_queues(group.as_str()));
         self.await_forwarding(&Vec::from_iter(queues.iter().map(|queue| queue.number)))
             .await;
@@ -121,7 +122,7 @@ impl QueueService {
         group: &GroupName,
         topic: &TopicName,
     ) -> Result<Arc<QueueDefinition>, QueueError> {
-        // The start must follow the newest configs.
+        // The window's start must follow the group's newest configs.
         self.confirm_topology().await?;
         if let Some(queue) = self.share_queue(group, topic) {
             return Ok(queue);
@@ -133,7 +134,8 @@ impl QueueService {
 
     /// Deletes the queues of a group that no longer exists; returns whether it had any.
     async fn delete_share_queues(self: &Arc<Self>, group: &GroupName) -> Result<bool, GroupError> {
-        // Consumer groups must not depend on the topology. A queue that is missed goes when the request is repeated.
+        // Ignore a failure, because deleting a consumer group must not depend on the topology. Repeating the request
+        // deletes any queue that is missed.
         let _ = self.refresh_topology().await;
         let queues = self.topology(|topology| topology.share_queues(group.as_str()));
         if queues.is_empty() {

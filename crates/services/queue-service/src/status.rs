@@ -14,15 +14,15 @@ use topology::{QueueDefinition, QueueStorage};
 use crate::logs::{LogPoint, QueueLogId};
 use crate::{QueueError, QueueService};
 
-/// A listing does not wait longer for a log without a leader.
+/// How long a listing waits for a log, which may have no leader.
 const LISTING_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// A queue's counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueueStatus {
-    /// Of the whole queue. For a stream, `ready` counts the topic's records.
+    /// The counts of the whole queue. For a stream, `ready` counts the topic's records.
     pub total: QueueCounts,
-    /// Of each of its logs.
+    /// The counts in each of the queue's logs.
     pub partitions: Vec<(PartitionIndex, QueueCounts)>,
 }
 
@@ -58,7 +58,8 @@ impl QueueService {
         let numbers = [queue.number];
         let counts = self.counts_in(log, &numbers).await?.pop().flatten();
         if let (None, QueueStorage::Window { starts, .. }) = (&counts, &queue.storage) {
-            // The window has not reached this partition yet. Counting must not write, so this is what it will find.
+            // The window is not configured in this partition yet, and counting must not write. So compute the counts
+            // that the window will start with.
             let declared = starts.get(log.partition.get() as usize).copied();
             let start = self.offset_in(log, LogPoint::Start).await?;
             let end = self.offset_in(log, LogPoint::End).await?;
@@ -72,8 +73,8 @@ impl QueueService {
         Ok(counts.unwrap_or_default())
     }
 
-    /// The counts of windows in each of their partitions, with one request per partition. A log that does not answer within
-    /// `wait_max` gives an error.
+    /// The counts of windows in each of their partitions, with one request per partition. A log that does not answer
+    /// within `wait_max` gives an error.
     #[boxed]
     pub async fn window_counts(
         self: &Arc<Self>,
@@ -110,7 +111,8 @@ impl QueueService {
         all
     }
 
-    /// Only reads, unless a window has not reached the partition yet.
+    /// Counts several windows in one log with a single request. A window that the log does not know yet needs further
+    /// requests.
     async fn count_windows_in(
         self: &Arc<Self>,
         log: &QueueLogId,
@@ -139,7 +141,7 @@ impl QueueService {
         self.queue_totals_within(queues, LISTING_WAIT_MAX).await
     }
 
-    /// The same with another limit for each log's answer.
+    /// Like [`Self::queue_totals`], but waits up to `wait_max` for each log's answer.
     #[boxed]
     pub async fn queue_totals_within(
         self: &Arc<Self>,
@@ -172,7 +174,7 @@ impl QueueService {
         totals
     }
 
-    /// The counts of lists in one log, or of one other queue.
+    /// The counts of several lists that share a log, or of a single window or stream.
     async fn totals_of(
         self: &Arc<Self>,
         queues: Vec<Arc<QueueDefinition>>,

@@ -22,7 +22,7 @@ use crate::{QueueError, QueueService};
 /// A cursor's partitions share this many bytes of read-ahead.
 const FETCH_BYTES: usize = 512 << 10;
 
-/// The size of a fetch that repeats records for which there was no memory.
+/// The size of a fetch that reads records again after they were discarded for lack of read-ahead memory.
 const REFETCH_BYTES: usize = 16 << 10;
 
 /// The limit for the records that all cursors of a broker keep between reads.
@@ -55,7 +55,7 @@ pub enum StreamStart {
 struct StreamReadAhead {
     log: QueueLogId,
     records: VecDeque<Record>,
-    /// `None` until the first read.
+    /// The records' share of the read-ahead budget. `None` until the first read.
     memory: Option<ByteShare>,
 }
 
@@ -64,7 +64,7 @@ pub struct StreamCursor {
     service: Arc<QueueService>,
     queue: Arc<QueueDefinition>,
     partitions: usize,
-    /// One for each partition, except that of `ahead`.
+    /// A fetch for each partition, except the partition of `ahead`.
     fetches: FuturesUnordered<BoxFuture<'static, Result<StreamReadAhead, QueueError>>>,
     ahead: Option<StreamReadAhead>,
     next_look: Instant,
@@ -173,7 +173,7 @@ impl StreamCursor {
         Ok(read)
     }
 
-    /// How many records it keeps for the next read.
+    /// How many records the cursor has buffered for the next read.
     pub fn buffered(&self) -> usize {
         self.ahead.as_ref().map_or(0, |ahead| ahead.records.len())
     }
@@ -193,7 +193,7 @@ impl StreamCursor {
         Ok(())
     }
 
-    /// Fetches one partition's part of `bytes_max`, from the next read on.
+    /// Adds a fetch for one partition's share of `bytes_max`. The fetch starts when the next read polls it.
     fn start_fetch(&mut self, log: QueueLogId, from: Offset, bytes_max: usize) {
         let (service, parts) = (self.service.clone(), self.partitions.max(1));
         self.fetches.push(Box::pin(async move {

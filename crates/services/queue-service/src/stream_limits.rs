@@ -1,4 +1,4 @@
-//! Lets the streams of earlier releases take messages as large as new streams do.
+//! Raises the message size limit of streams that earlier releases created to the limit of new streams.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,11 @@ use crate::QueueService;
 
 const CONFIG: &str = "max.message.bytes";
 
-/// The sweep that calls this has other work, which must not wait long.
+/// The most topics that one call changes. The sweep that calls it has other work, which must not wait long.
 const TOPICS_AT_ONCE: usize = 16;
 
-/// Raises the limit of some streams' own topics that have none set, and returns their number. A limit that a user has set stays.
+/// Raises the limit on some of the streams' own topics that have none set, and returns their number. A limit that a
+/// user has set stays.
 pub(crate) async fn raise_defaults(service: &QueueService) -> Result<usize, ChangeError> {
     let own: Vec<_> = service.topology(|known| {
         let streams = known.topic_queues().filter(|it| it.own_topic().is_some());

@@ -16,13 +16,13 @@ use crate::pull::WindowPuller;
 use crate::unread::UnreadRuns;
 use crate::{HeldMessages, QueueDelivery, QueueError, QueueService};
 
-/// A consumer outlasts a log without a leader, and asks it again this often.
+/// A consumer stays attached while its log has no leader, and retries this often.
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// How long messages wait for a consumer that cannot take them, before others get them.
+/// How long messages wait for a consumer that cannot take them, before they are requeued for other consumers.
 const HOLD_BACK_MAX: Duration = Duration::from_millis(100);
 
-/// A consumer. Dropping it detaches it and returns the messages that were not read; those that were stay held.
+/// A consumer. Dropping it detaches it and requeues its unread messages; the messages that were read stay leased.
 pub struct QueueSubscription {
     service: Arc<QueueService>,
     queue: Arc<QueueDefinition>,
@@ -33,7 +33,8 @@ pub struct QueueSubscription {
     terms: ConsumerTerms,
     /// Whether the limit in force is 1, because a message has its last attempt.
     is_isolating: bool,
-    /// That limit stays until the message's partition has had its turn, or for this many takes from the window's others.
+    /// The partition of the isolated message, and a countdown. The limit stays 1 until a take comes from that
+    /// partition, or until this many takes have come from the window's other partitions.
     awaited: Option<(PartitionIndex, usize)>,
     /// Why the consumer has ended.
     ended: Option<QueueError>,
@@ -103,8 +104,8 @@ impl QueueSubscription {
         }
     }
 
-    /// Under timed leases a message gets its last attempt alone: one that stops its worker would take all others with it.
-    /// Returns whether the unread messages may be delivered.
+    /// Under timed leases, makes sure that a message gets its last attempt alone. A message that crashes its worker
+    /// would otherwise fail all the others that the worker holds. Returns whether the unread messages may be delivered.
     fn isolate_last_attempts(&mut self) -> bool {
         if self.terms.lease == LeaseTerm::Session || self.terms.limit <= 1 {
             return true;
@@ -115,25 +116,25 @@ impl QueueSubscription {
         if is_isolating != was_isolating {
             self.set_limit(self.terms.limit);
         }
-        // They were handed out under the higher limit.
+        // The unread messages were leased under the higher limit, so they must be requeued.
         let is_crowded = has_last && (!was_isolating || self.unread.len() > 1);
         if is_crowded {
             self.unread.release();
             if let MessageFeed::Window(puller) = &self.source {
-                // Each other partition may have a take under way, and be ahead in line for the next.
+                // Each other partition may have one take in flight, and be ahead in line for another.
                 self.awaited = Some((self.unread.partition(), 2 * puller.partition_count()));
             }
         }
         !is_crowded
     }
 
-    /// Takes back the last messages that [`Self::next`] has just returned. They come first again.
+    /// Takes back the last messages that [`Self::next`] has just returned. The next call returns them first.
     pub fn put_back(&mut self, deliveries: Vec<QueueDelivery>) {
         self.unread.put_back(deliveries);
     }
 
-    /// Stands in for [`Self::next`] while the client may get no message, and the limit says so. Messages that were
-    /// handed out before return to the queue after a moment. Resolves when the subscription ends. Cancel-safe.
+    /// Replaces [`Self::next`] while the client may get no message, and the limit has been set accordingly. Messages
+    /// that were leased before are requeued after a short wait. Resolves when the subscription ends. Cancel-safe.
     #[boxed]
     pub async fn hold_back(&mut self) -> QueueError {
         loop {
@@ -141,7 +142,7 @@ impl QueueSubscription {
                 return error;
             }
             sleep(HOLD_BACK_MAX).await;
-            // All must return together, or later messages would overtake these.
+            // Requeue all unread messages together, or later messages would overtake these.
             self.unread.flushed().await;
             if let Err(error) = self.fill().await {
                 return error;
@@ -181,7 +182,7 @@ impl QueueSubscription {
         self.ended.clone().map_or(Ok(()), Err)
     }
 
-    /// For [`QueueService::list_consumer`].
+    /// The source of this consumer's load, for [`QueueService::list_consumer`].
     pub fn held_messages(&self) -> HeldMessages {
         HeldMessages::Leased(match &self.source {
             MessageFeed::List(consumer) => {
@@ -205,7 +206,7 @@ impl QueueSubscription {
         }
     }
 
-    /// Detaches the consumer. If it was the last one of an auto-delete list, deletes that.
+    /// Detaches the consumer. If it was the last consumer of an auto-delete list, deletes the list.
     #[boxed]
     pub async fn cancel(self) -> Result<(), QueueError> {
         let (service, queue) = (self.service, self.queue);
@@ -220,7 +221,7 @@ impl QueueSubscription {
             }
         };
         drop(self.unread);
-        // The log's leader deletes a queue whose dead letters have to wait.
+        // If the dead letters are not forwarded in time, the log's leader deletes the queue later.
         if is_unused && service.await_forwarding(&[queue.number]).await {
             return service.delete_unused_queues(vec![queue.number]).await;
         }

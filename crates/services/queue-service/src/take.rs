@@ -20,22 +20,22 @@ use crate::{QueueDelivery, QueueError, QueueService};
 /// A request for messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TakeMessages {
-    /// The most messages.
+    /// The maximum number of messages.
     pub count: u32,
-    /// About the most bytes; the first message is returned however large.
+    /// The approximate limit on bytes. The first message is returned however large it is.
     pub bytes_max: usize,
-    /// How long they are held.
+    /// How long the messages are leased.
     pub lease: LeaseTerm,
-    /// How long to wait for the first one.
+    /// How long to wait for the first message.
     pub wait: Duration,
 }
 
 /// The messages of one request.
 #[derive(Clone, Debug, Default)]
 pub struct TakenMessages {
-    /// All from one partition.
+    /// The messages, all from one partition.
     pub deliveries: Vec<QueueDelivery>,
-    /// How many more are ready there.
+    /// How many more messages are ready in that partition.
     pub ready: u64,
 }
 
@@ -66,7 +66,8 @@ impl QueueService {
         Ok(TakenMessages::default())
     }
 
-    /// The first of the queue's logs that has a message to take. It fails only if none has, and one does not answer.
+    /// Waits for the first of the queue's logs that has a message to take. Fails only if no log has one and some log
+    /// does not answer.
     async fn log_with_messages(
         self: &Arc<Self>,
         queue: &Arc<QueueDefinition>,
@@ -78,7 +79,7 @@ impl QueueService {
         logs.rotate_left(first.unwrap_or(0));
         let wait_in = |log: QueueLogId| async move {
             let link = self.queue_link(&log);
-            // The take then shares the round of the last acknowledgement.
+            // Do not flush a lingering acknowledgement if a message is ready, so that the `Take` shares its round.
             if link.lingers()
                 && self
                     .wait_takeable(&log, queue.number, None, Duration::ZERO)

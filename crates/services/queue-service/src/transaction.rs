@@ -1,4 +1,4 @@
-//! Commits messages and settlements together. A failure may repeat work, but never loses it.
+//! Commits publishes and acknowledgements together. A failure may cause work to be repeated, but never loses it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,7 +39,8 @@ impl QueueService {
         let by_log = self.settles_by_log(&settles)?;
         let is_single_log = by_log.len() == 1;
         for (log, operations) in by_log {
-            // Only the last round may carry both, and only if no queue can refuse a message of it.
+            // Messages may share a round with the settlements only if that is the last round, and if no queue can
+            // refuse one of the messages.
             let joins = match enqueues
                 .get(&log)
                 .filter(|own| is_single_log && !may_be_full(own))
@@ -88,7 +89,8 @@ impl QueueService {
                 stored => stored?,
             }
         }
-        // Their settlements have applied in the same round, so failing now would lose the work.
+        // The settlements have already applied in the same round, so failing now would lose the work. Publish the
+        // missed messages to the lists that replaced their targets.
         self.publish(&missed).await.wait().await?;
         settled.wait().await
     }
@@ -116,7 +118,8 @@ impl QueueService {
         })
     }
 
-    /// Also one that has deleted itself and stays for its dead letters, which only its log knows.
+    /// Whether a target queue is deleted. This includes a queue that has deleted itself but is kept for its dead
+    /// letters, which only its log knows.
     async fn has_deleted_target(
         self: &Arc<Self>,
         enqueues: &[(Queues, &Publication)],
@@ -152,7 +155,8 @@ impl QueueService {
         Ok(logs)
     }
 
-    /// Fails if a lease has ended, except with its queue. Extending a session's lease changes nothing.
+    /// Fails if a lease has ended, unless its queue was deleted. The check extends the leases, which changes nothing
+    /// for a lease that lasts as long as its session.
     async fn check_held(self: &Arc<Self>, settles: &TransactionSettles) -> Result<(), QueueError> {
         let mut tickets = Vec::new();
         for (queue, leases, _) in settles {

@@ -14,12 +14,12 @@ use topology::QueueDefinition;
 use crate::logs::{LeasedRecords, QueueLogId};
 use crate::{MessageLease, QueueError, QueueService};
 
-/// A message under a lease. Its receiver settles it.
+/// A leased message. The receiver must acknowledge, reject or requeue it.
 #[derive(Clone, Debug)]
 pub struct QueueDelivery {
     /// The lease.
     pub lease: MessageLease,
-    /// At least this much remained of a timed lease when the record was read.
+    /// A lower bound on the time that was left on a timed lease when the record was read.
     pub lease_left: Option<Duration>,
     /// Earlier deliveries that count towards the delivery limit.
     pub failures: u32,
@@ -35,7 +35,8 @@ pub(crate) struct UnreadRuns {
     queue: Arc<QueueDefinition>,
     log: QueueLogId,
     runs: VecDeque<HandedRun>,
-    /// Outlives a cancelled [`UnreadRuns::read`], which would otherwise start again and again.
+    /// The read in progress. It survives a cancelled [`UnreadRuns::read`]; otherwise frequent cancellations would keep
+    /// any read from finishing.
     reading: Option<BoxFuture<'static, Result<LeasedRecords, QueueError>>>,
 }
 
@@ -69,7 +70,7 @@ impl UnreadRuns {
         counts.sum()
     }
 
-    /// Whether one of them dies if it fails again.
+    /// Whether one of the messages is on its last delivery attempt.
     pub(crate) fn has_last_attempt(&self) -> bool {
         (self.runs.iter()).any(|run| self.queue.settings.is_last_attempt(run.failures))
     }
@@ -159,8 +160,8 @@ impl Drop for UnreadRuns {
     }
 }
 
-/// The runs of the first `count` messages. They end before a message that was handed out again after its lease ended,
-/// since a record is matched with its run by id.
+/// The runs of the first `count` messages. The result stops before a message that appears a second time, because it was
+/// leased again after its lease ended. Records are matched with their runs by id, so an id must not repeat.
 fn first_messages(runs: &VecDeque<HandedRun>, mut count: u32) -> Vec<HandedRun> {
     let mut first: Vec<HandedRun> = Vec::new();
     for mut run in runs.iter().copied() {

@@ -1,7 +1,7 @@
 //! Writes publications into plain topics, as an idempotent producer.
 //!
-//! One batch per partition is in flight, and the next fills meanwhile. So a refused batch is never overtaken, which a
-//! log could not detect for a producer that it does not know yet.
+//! Only one batch per partition is in flight, while the next one fills. A later batch therefore never overtakes a
+//! refused one. The log could not detect that reordering for a producer that it does not know yet.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -28,7 +28,8 @@ use super::ticket::{RoundReplies, TicketOutcome, TicketPosition};
 use super::{ANSWER_WAIT_MAX, QueueLogId, QueueLogKey, RoundTicket, runtime_of, shutting_down};
 use crate::{QueueError, QueueService};
 
-/// The bytes that may wait for all topics. The produce budget cannot serve: the leader takes it again for each batch.
+/// The limit on the bytes that wait to be appended, over all topics. The broker's produce budget cannot be used for
+/// them, because the leader reserves from that budget again for each batch.
 const WAITING_BYTES_MAX: u64 = 4 * LOG_BYTES_MAX;
 
 /// An appender ends after this long without a record. The next one needs a new producer id.
@@ -40,7 +41,7 @@ pub(super) struct TopicAppenders {
 }
 
 struct TopicAppender {
-    /// `None` once its task has ended.
+    /// The batches that are not sent yet. `None` once the appender's task has ended.
     waiting: Mutex<Option<VecDeque<AppendDraft>>>,
     news: Notify,
     memory: ByteBudget,
@@ -104,7 +105,8 @@ impl QueueService {
         }
     }
 
-    /// The leader would refuse the messages of other publishers with it.
+    /// Validates one message against the topic's schemas before it joins a batch. The leader refuses a batch as a
+    /// whole, so an invalid message would fail those of other publishers too.
     async fn validate_alone(
         &self,
         topic: &metadata::Topic,
@@ -142,7 +144,7 @@ impl QueueService {
         let (mut appender, shared) = (appender_of(self, log)?, &self.queue_logs.appenders.memory);
         let memory = RecordMemory::reserve(&appender.memory, shared, bytes).await;
         let mut draft = AppendDraft::new(self, log, first, SpacePriority::Producing);
-        // Others' records must not be refused with these.
+        // Closes the batch to other publishers, whose records must not fail if these are refused.
         draft.bytes_max = 0;
         draft.records.add_memory(memory);
         let tickets = publications
@@ -184,7 +186,7 @@ fn appender_of(
 }
 
 impl TopicAppender {
-    /// `None` if the record needs memory, or the appender has ended.
+    /// Adds a record to a waiting batch. `None` if the caller must reserve memory first, or if the appender has ended.
     fn push(
         &self,
         service: &QueueService,
@@ -197,7 +199,7 @@ impl TopicAppender {
         let mut waiting = self.waiting.lock();
         let waiting = waiting.as_mut()?;
         let last = waiting.back().filter(|last| {
-            // A record that the topic will refuse must not take others with it.
+            // A compacted topic refuses a record without a key, which must not fail the other records of a batch.
             let is_valid = publication.key.is_some() || !last.needs_keys;
             is_valid && last.priority == priority && last.records.bytes() + bytes <= last.bytes_max
         });
@@ -215,7 +217,8 @@ impl TopicAppender {
         Some(draft.push(service, log, publication))
     }
 
-    /// The next batch. If there is none and `may_end`, the appender ends under the same lock.
+    /// Removes the next batch to send. If there is none and `may_end` is set, the appender ends under the same lock, so
+    /// that no record is added in between.
     fn take(&self, service: &QueueService, log: &QueueLogId, may_end: bool) -> Option<AppendDraft> {
         let mut all = service.queue_logs.appenders.all.lock();
         let mut waiting = self.waiting.lock();
@@ -314,7 +317,8 @@ async fn run(service: Arc<QueueService>, log: QueueLogId, appender: Arc<TopicApp
     }
 }
 
-/// Sends a batch until a leader stores or refuses it. `producer` is the stamp of the next batch.
+/// Sends a batch until a leader stores or refuses it, or time runs out. `producer` holds the producer id, epoch and
+/// sequence for the next batch.
 async fn write(
     service: &Arc<QueueService>,
     log: &QueueLogId,
@@ -369,7 +373,8 @@ async fn write(
         }
         pause.wait().await;
     }
-    // A new epoch keeps the next batch from passing for this one, and fences this one if it arrives late.
+    // With a new epoch, the log cannot mistake the next batch for a duplicate of this one, and it fences this one if it
+    // arrives late.
     *producer = stamp.epoch.checked_add(1).map(|epoch| ProducerStamp {
         epoch,
         base_sequence: 0,

@@ -33,24 +33,25 @@ struct CachedBatch {
     used: Instant,
 }
 
-/// A batch, decompressed. Readers add marks as they advance.
+/// A decompressed batch. Readers add seek positions (`marks`) to it as they advance.
 #[derive(Debug)]
 pub(super) struct MarkedBatch {
     base: Offset,
     end: Offset,
-    /// The memory that it keeps.
+    /// The bytes of memory that the batch keeps alive.
     pub(super) bytes: usize,
-    /// Iterators and the offsets at which they stand, ascending. Empty if the batch cannot be decompressed.
+    /// Seek positions in ascending order: each is an offset and an iterator that continues from there. Empty if the
+    /// batch cannot be decompressed.
     marks: Mutex<Vec<(Offset, Records)>>,
 }
 
 /// A position in a batch.
 pub(super) struct MarkedCursor {
     batch: Arc<MarkedBatch>,
-    /// `None` before the first record, and after one that cannot be decoded.
+    /// `None` before the first read, and after a record that cannot be decoded.
     records: Option<Records>,
     next: Offset,
-    /// The batch's last mark, as far as this cursor knows.
+    /// The offset of the batch's last seek position, as far as this cursor knows.
     marked: Offset,
     /// The records from here on cannot be decoded.
     broken_from: Offset,
@@ -94,7 +95,7 @@ impl MarkedBatch {
         let (base, end) = (batch.header().base_offset(), batch.header().end_offset());
         let records = Records::of(batch, DECOMPRESSED_BYTES_MAX).ok();
         let block_bytes = records.as_ref().map_or(0, Records::bytes_left);
-        // The header may overstate the records; none is shorter than seven bytes.
+        // The header may overstate the number of records. No record is shorter than seven bytes, which bounds it.
         let marks = end.since(base).min(block_bytes as u64 / 7) / MARK_DISTANCE;
         Self {
             base,

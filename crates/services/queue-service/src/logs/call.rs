@@ -20,10 +20,11 @@ use super::{ANSWER_WAIT_MAX, QueueLogId, service};
 use crate::freshness::CUT_OFF_WAIT_MAX;
 use crate::{QueueError, QueueService};
 
-/// How long a peer may take beyond a request's own wait.
+/// How long a peer may take to answer, in addition to the wait that the request asks for.
 const CALL_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// The same for a poll: it is sent again well before the leader takes the session for silent.
+/// Like [`CALL_WAIT_MAX`], for a poll. The limit is short, so that a lost poll is resent well before the leader times
+/// the session out.
 const POLL_CALL_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// How often an unanswered request checks whether another broker leads by now.
@@ -43,7 +44,8 @@ impl RetryPause {
     }
 }
 
-/// Sends a request once, after all earlier calls that have returned. The result resolves to the answer.
+/// Sends a request once, ordered after the requests of all earlier calls that have returned. The returned future
+/// resolves to the answer.
 pub(super) async fn send(
     service: &Arc<QueueService>,
     log: &QueueLogId,
@@ -97,7 +99,7 @@ async fn call(
         true => replication.call_service_urgently(leader, message, wait + POLL_CALL_WAIT_MAX),
         false => replication.call_service(leader, message, wait + CALL_WAIT_MAX),
     };
-    // The queue to a peer that is cut off may be full.
+    // Queuing the request can block, because the send queue to an unreachable peer may be full.
     let reply = tokio::select! {
         biased;
         reply = queued => reply.map_err(fault)?,
@@ -125,7 +127,7 @@ fn leader_of(service: &QueueService, log: &QueueLogId) -> Result<ReplicaId, Lead
     };
     let view = service.broker.leader_view(topic, group);
     let leader = view.map(|view| view.leader);
-    // A request to a silent broker would have an unknown outcome.
+    // A request to a broker that does not answer would have an unknown outcome, so fail before sending it.
     let is_heard = |other| other != service.broker.replica() && service.broker.hears(other);
     if let Some(reason) = service.cut_off_reason()
         && !leader.is_some_and(is_heard)
@@ -139,13 +141,13 @@ fn leader_of(service: &QueueService, log: &QueueLogId) -> Result<ReplicaId, Lead
     })
 }
 
-/// Whether this broker is cut off from most others, and from the log's leader.
+/// Whether this broker is cut off both from a majority of the brokers and from the log's leader.
 fn is_out_of_reach(service: &QueueService, log: &QueueLogId) -> bool {
     service.cut_off_reason().is_some()
         && matches!(leader_of(service, log), Err(LeaderFault::Unavailable(_)))
 }
 
-/// How long an operation may wait for this log, as things stand.
+/// How long an operation may wait for this log. The limit is much shorter while the log is out of reach.
 pub(super) fn answer_wait_max(service: &QueueService, log: &QueueLogId) -> Duration {
     match is_out_of_reach(service, log) {
         true => CUT_OFF_WAIT_MAX,
@@ -154,7 +156,8 @@ pub(super) fn answer_wait_max(service: &QueueService, log: &QueueLogId) -> Durat
 }
 
 impl QueueService {
-    /// Fails while this broker is cut off from all logs of a queue, so that a client can safely ask another.
+    /// Fails while this broker is cut off from all logs of a queue. Nothing has been sent then, so the client can
+    /// safely retry at another broker.
     pub fn check_in_reach(&self, queue: &QueueDefinition) -> Result<(), QueueError> {
         match self.cut_off_reason() {
             Some(reason)
@@ -194,7 +197,7 @@ async fn leader_replaced(
     }
 }
 
-/// Sends a request that may be repeated until a leader answers it, for 30 s at most.
+/// Retries a request until a leader answers it, for 30 s at most. The request must be safe to repeat.
 pub(super) async fn ask(
     service: &Arc<QueueService>,
     log: &QueueLogId,
@@ -203,7 +206,7 @@ pub(super) async fn ask(
     let began = Instant::now();
     let mut pause = RetryPause::default();
     loop {
-        // Erases the type, which is too deep for the compiler in the listeners' futures.
+        // Boxing erases the future's type, which would nest too deeply for the compiler in the listeners' futures.
         match send(service, log, request.clone(), LeaderWrite::NOTHING)
             .boxed()
             .await
@@ -221,7 +224,7 @@ pub(super) async fn ask(
     }
 }
 
-/// The error for a failed request about a queue, or about a stream.
+/// Converts a failed request's fault to the client's error. A request for a stream has no `queue`.
 pub(super) fn error_of(
     service: &QueueService,
     log: &QueueLogId,

@@ -12,7 +12,7 @@ use topology::QueueDefinition;
 use super::link::{QueueLink, refusal};
 use crate::QueueError;
 
-/// Dropping it detaches the consumer and returns the messages that `next` has not given out.
+/// An attached consumer. Dropping it detaches the consumer, and requeues the messages that `next` has not returned.
 #[derive(Debug)]
 pub(crate) struct LinkConsumer {
     session: QueueSessionId,
@@ -28,11 +28,11 @@ pub(crate) enum ConsumerEvent {
     Freed(u32),
 }
 
-/// Detaches on drop, also if attaching is cancelled or has an unknown outcome.
+/// Detaches the consumer on drop, even if attaching was cancelled or has an unknown outcome.
 #[derive(Debug)]
 struct ConsumerAttachment {
     link: Arc<QueueLink>,
-    /// `None` once it is detached.
+    /// `None` once the consumer is detached.
     queue: Option<Arc<QueueDefinition>>,
     number: ConsumerNumber,
 }
@@ -44,11 +44,11 @@ pub(super) struct ConsumerInbox {
     /// The session in which `Attach` was sent.
     pub(super) session: Option<QueueSessionId>,
     pub(super) handed: Vec<HandedRun>,
-    /// Under timed leases, its highest limit so far.
+    /// The highest prefetch limit that the consumer has had. `None` unless its leases are timed.
     timed_limit: Option<u32>,
     freed: u32,
     pub(super) end: Option<QueueError>,
-    /// Whether its owner has dropped it.
+    /// Whether the consumer's owner has dropped or detached it.
     pub(super) is_leaving: bool,
     wake: Arc<Notify>,
 }
@@ -157,7 +157,8 @@ impl ConsumerInbox {
     pub(super) fn hand(&mut self, mut runs: Vec<HandedRun>) {
         self.handed.append(&mut runs);
         if let Some(limit) = self.timed_limit {
-            // Its leases end in order, and it holds no more than its limit. So those of the older runs have ended.
+            // The consumer's leases expire in order, and it never holds more messages than its limit. So only the
+            // newest `limit` runs can still be leased.
             let ended = self.handed.len().saturating_sub(limit as usize);
             self.handed.drain(..ended);
         }
@@ -169,7 +170,7 @@ impl ConsumerInbox {
         self.wake.notify_one();
     }
 
-    /// Only the first reason counts.
+    /// Ends the consumer and discards its unread messages. If it has ended already, the first reason stays.
     pub(super) fn finish(&mut self, reason: QueueError) {
         self.end.get_or_insert(reason);
         self.handed = Vec::new();

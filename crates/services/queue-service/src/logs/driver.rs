@@ -21,8 +21,8 @@ use crate::QueueService;
 
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a poll waits for events. Each poll shows the leader that the session lives. An outage may begin two
-/// waits after the last answered poll was sent, which shortens what the session timeout leaves for a failover.
+/// How long a poll waits for events. Each poll is also the session's heartbeat. An outage may begin as late as two such
+/// waits after the last answered poll was sent, so a longer wait leaves less of the session timeout for a failover.
 const POLL_WAIT: Duration = Duration::from_secs(1);
 
 /// How long a shutdown waits for operations in flight, and then for the session's end.
@@ -58,14 +58,14 @@ pub(super) async fn run(service: Arc<QueueService>, link: Arc<QueueLink>) {
                 ledger.topic_deleted();
             }
             ledger.is_running = false;
-            // Clients learn of a shutdown or a deletion in other ways.
+            // Clients learn of a shutdown or a deletion in other ways, so do not report their leases as lost.
             ledger.holding.clear();
             ledger.reset(&shutting_down())
         }),
     };
     if let Some(session) = session {
         let end = LeaderRequest::Command(QueueAction::End(session));
-        // If this fails, the leader ends the session once it is silent.
+        // If this fails, the leader ends the session after the session timeout.
         let _ = timeout(CLOSE_STEP_WAIT_MAX, ask(&service, &link.log, end)).await;
     }
     (service.queue_logs.running).send_modify(|running| *running -= 1);
@@ -128,7 +128,7 @@ async fn poll_events(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
     let mut wait = POLL_WAIT;
     loop {
         let Some((session, after)) = link.update(|ledger| ledger.poll_position()) else {
-            // The sender runs in the same task, so it cannot notify in between.
+            // `send_rounds` runs in the same task, so it cannot notify between the check above and this wait.
             opened.notified().await;
             continue;
         };
@@ -142,7 +142,8 @@ async fn poll_events(service: &Arc<QueueService>, link: &QueueLink, opened: &Not
         let answer = send(service, &link.log, request, LeaderWrite::NOTHING)
             .await
             .await;
-        // After a failure the next leader answers at once, so that the link keeps its session.
+        // After a failure, the next poll asks for an immediate answer, so that the link hears from a leader in time to
+        // keep its session.
         wait = answer.as_ref().map_or(Duration::ZERO, |_| POLL_WAIT);
         match answer.map(|answer| answer.reply) {
             Ok(LeaderReply::Events(events)) => {
@@ -171,7 +172,8 @@ fn log_loss(link: &QueueLink) {
     tracing::warn!(topic = %link.log.topic, partition = %link.log.partition, "queue session lost, cancelling its consumers");
 }
 
-/// Returns the session to end. The check and the reset share one lock, so no operation is left without a driver.
+/// Checks the link's timeouts every second until it is idle, then returns the session to end. The idle check and the
+/// reset happen under one lock, so no operation is left without a driver.
 async fn tick_until_idle(service: &QueueService, link: &QueueLink) -> Option<QueueSessionId> {
     let session_timeout = service.broker.settings().queue_session_timeout;
     loop {
@@ -192,7 +194,8 @@ async fn tick_until_idle(service: &QueueService, link: &QueueLink) -> Option<Que
     }
 }
 
-/// Asks the leader in which queues nothing is held any more. Until then the session must stay open. Never returns.
+/// Removes a queue from the ledger's `holding` once the leader reports that none of its messages is leased. The session
+/// must stay open while `holding` has a queue. Never returns.
 async fn forget_settled_queues(service: &Arc<QueueService>, link: &QueueLink) {
     loop {
         let quiet_since = Instant::now();

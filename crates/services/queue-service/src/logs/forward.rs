@@ -1,4 +1,5 @@
-//! Publishes dead letters to their exchange or topic, and removes them once that is confirmed: at least once.
+//! Forwards dead letters to their exchange or topic, at least once: a letter is removed from its queue only after the
+//! target has confirmed it.
 
 mod copy;
 
@@ -26,24 +27,26 @@ use super::{DeadLetter, QueueLogId, changed};
 use crate::QueueError;
 use copy::{PendingCopy, queuing, send};
 
-/// The limits of one step for one queue.
+/// The limits of one step, which reads and forwards some dead letters of one queue.
 const STEP_LETTERS_MAX: u32 = 1024;
 const STEP_BYTES_MAX: usize = 256 << 10;
 
-/// How many queues of a log have a step under way. A queue that waits for a retry does not count.
+/// How many queues of a log may run a step at the same time. A queue that waits for a retry does not count.
 const STEPS_MAX: usize = 64;
 
-/// How many copies of a log's letters wait for memory beyond their step. Further ones are sent by a retry.
+/// How many copies of a log's letters may keep waiting for memory after their step has ended. Further copies fail, and
+/// a retry sends them again.
 const PARKED_MAX: usize = 16;
 
-/// How long a step waits for its targets, once while it sends and once after that. One without a quorum would hold
-/// up the letters for the others.
+/// How long a step waits for its targets: once while it queues the copies, and once more for their confirmations.
+/// Without the limit, a target that has no quorum would delay the letters for all other targets.
 const CONFIRM_WAIT_MAX: Duration = Duration::from_secs(1);
 
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// Reading all waiting letters is followed by a pause this many times as long.
+/// A search reads all waiting letters of a queue. The pause before the next search grows by this multiple of the time
+/// that the last one took.
 const SEARCH_PAUSE_FACTOR: u32 = 4;
 
 pub(super) async fn run(led: &LedLog) {
@@ -59,11 +62,13 @@ pub(super) async fn run(led: &LedLog) {
                 forwarding.push(forward_all(led, queue, &steps, &parked));
             }
         }
-        // A queue that has ended may have new dead letters already, so that counts as a change.
+        // A queue whose forwarding has just finished may have new dead letters already, so finishing counts as a
+        // change.
         let mut has_changed = false;
         let pause = sleep(STEP_INTERVAL);
         tokio::pin!(pause);
-        // Looking costs little while nothing is being forwarded, so a single letter does not wait.
+        // While nothing is being forwarded, a check is cheap. Skip the pause then, so that a single letter is not
+        // delayed.
         let mut has_paused = busy.is_empty();
         while !(has_changed && has_paused) {
             tokio::select! {
@@ -119,29 +124,31 @@ async fn forward_all(
         pause = next;
         match is_complete {
             true => forwarder.forward_new_for(pause).await,
-            // It is unknown whom new letters would overtake.
+            // The retry was cut short, so it is unknown which waiting letters a new one would overtake.
             false => sleep(pause).await,
         }
     }
 }
 
-/// A letter that is refused stays, and so do the later ones for the same queue. The others pass them.
+/// Forwards the dead letters of one queue. A refused letter stays, and so do the later letters for the same target
+/// queue. Letters for other targets overtake them.
 struct DeadLetterForwarder<'a> {
     led: &'a LedLog,
     queue: QueueNumber,
     steps: &'a Semaphore,
     parked: &'a Arc<Semaphore>,
-    /// The target queues that have a letter which is not removed yet, so that a retry does not repeat it there.
+    /// The letters that are not removed yet, each with a target queue that has stored it. A retry skips these pairs.
     confirmed: BTreeSet<(MessageId, QueueNumber)>,
-    /// The copies whose outcome came too late for their step. Their targets count as refusing until it is known.
+    /// The copies that were not answered before their step ended. Their targets count as refusing until the answer
+    /// comes.
     unanswered: Vec<((MessageId, QueueNumber), PendingCopy)>,
     /// The target queues that have refused a letter since the last retry began.
     refusing: BTreeSet<QueueNumber>,
     /// The id after the last letter that was read.
     seen_end: MessageId,
-    /// Why a letter has stayed.
+    /// The error that has kept a letter from being forwarded.
     obstacle: Option<QueueError>,
-    /// Whether a letter that had to wait has left.
+    /// Whether a letter that had to wait for a retry has been removed, which resets the backoff.
     has_forwarded: bool,
 }
 
@@ -161,15 +168,15 @@ impl DeadLetterForwarder<'_> {
         first.is_some_and(|first| !first.is_empty())
     }
 
-    /// Offers the letters from the first on. It stops once the same queues have refused again,
-    /// unless it searches the rest for letters that have died out of order or have got a route.
+    /// Sends the waiting letters again, from the first one on, and stops once the same target queues have refused
+    /// again. With `is_search` it reads the rest too, to find letters that have died out of order or now have a route.
     async fn retry(&mut self, is_search: bool) -> Result<(), QueueError> {
         let refused_before = std::mem::take(&mut self.refusing);
         let (mut doubted, mut from, seen_end) =
             (refused_before.clone(), MessageId(0), self.seen_end);
         self.obstacle = None;
         self.note_late_answers(&mut doubted);
-        // After an error their letters still wait, so they stay doubted.
+        // If a step fails, the targets that refused before still have letters waiting, so they stay in `refusing`.
         while let Some(next) = (self.step(from, &mut doubted).await)
             .inspect_err(|_| self.refusing.extend(&refused_before))?
         {
@@ -183,7 +190,7 @@ impl DeadLetterForwarder<'_> {
         Ok(())
     }
 
-    /// A copy that has failed is sent again by the retry.
+    /// Collects the outcomes of the `unanswered` copies. The retry sends a failed copy again.
     fn note_late_answers(&mut self, doubted: &mut BTreeSet<QueueNumber>) {
         let (mut slow, mut failing) = (BTreeSet::new(), BTreeSet::new());
         self.unanswered.retain_mut(|(sent, copy)| {
@@ -195,11 +202,11 @@ impl DeadLetterForwarder<'_> {
             };
             outcome.is_none()
         });
-        // Otherwise a slow target would get one letter per retry.
+        // A target that is only slow is no longer doubted. Otherwise it would get just one letter per retry.
         doubted.retain(|target| failing.contains(target) || !slow.contains(target));
     }
 
-    /// Forwards the letters that die meanwhile.
+    /// Waits for `pause`, and meanwhile forwards new dead letters.
     async fn forward_new_for(&mut self, pause: Duration) {
         let (until, mut is_failing) = (Instant::now() + pause, false);
         let mut changes = self.led.served.partition.group.attached_changes();
@@ -229,7 +236,7 @@ impl DeadLetterForwarder<'_> {
         // A stale topology could lack the binding, and an unroutable letter is dropped.
         service.confirm_topology().await?;
         let Some(queue) = self.definition().filter(|queue| has_target(queue)) else {
-            // The log will follow the topology, unless a repair has lost a change.
+            // The engine's settings will catch up with the topology, unless a repair has lost a change.
             let reason = "the queue has no dead-letter target; set one with a policy";
             let due = self.led.served.engine(QueueEngine::to_forward);
             return match due.is_some_and(|due| due.contains(&self.queue)) {
@@ -274,7 +281,8 @@ impl DeadLetterForwarder<'_> {
         Ok(Some(end))
     }
 
-    /// Publishes to each target queue separately, because one may be full. A `doubted` queue gets its first letter alone.
+    /// Publishes the letters to each target queue separately, because one target may be full. A `doubted` target has
+    /// refused before, so its first copy must be confirmed before it gets more.
     async fn publish(
         &mut self,
         queue: &QueueDefinition,
@@ -308,7 +316,8 @@ impl DeadLetterForwarder<'_> {
                             copies.push((index, sent, copy));
                             continue;
                         }
-                        // It would overtake an earlier copy that fails while it waits for memory.
+                        // This copy must wait for memory. If an earlier copy for the same target failed meanwhile, this
+                        // one would overtake it, so wait for the earlier outcomes first.
                         let earlier: Vec<_> =
                             copies.extract_if(.., |(_, to, _)| to.1 == sent.1).collect();
                         for (index, sent, copy) in earlier {
@@ -412,7 +421,7 @@ impl DeadLetterForwarder<'_> {
             ticket.wait().await;
             outcomes.push(ticket.stored().map(|()| None));
         }
-        // A record for a deleted topic counts as stored.
+        // A write to a deleted topic counts as stored, so check that the topic is still the same.
         if find()?.id() != log.id {
             return Err(QueueError::unavailable(format!(
                 "the topic `{topic}` was replaced"

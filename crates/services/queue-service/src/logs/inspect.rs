@@ -1,4 +1,5 @@
-//! Both sides of the requests that show messages and consumers to an operator. They write nothing.
+//! The requests that show messages and consumers to an operator, on both the caller's and the leader's side. These
+//! requests write nothing.
 
 use std::sync::Arc;
 
@@ -17,7 +18,8 @@ use super::{PeekQuery, QueueLogId};
 use crate::{PeekedRecord, QueueError, QueueService};
 
 impl QueueService {
-    /// Some messages, perhaps none, and where to go on unless they were the log's last.
+    /// Peeks at some messages of one log, possibly none. Also returns the position to continue from, or `None` at the
+    /// end.
     pub(crate) async fn peek_in(
         self: &Arc<Self>,
         log: &QueueLogId,
@@ -72,7 +74,7 @@ impl ServedLog {
         query.count = query.count.clamp(1, READ_RECORDS_MAX);
         let isolation = self.configured_isolation(query.queue);
         for _ in 0..RELOCATIONS_MAX {
-            // One more shows whether any follow.
+            // Locate one extra message, to learn whether more follow.
             let runs = self.locate(query, query.count + 1);
             let offsets = runs.iter().map(|(run, _)| offsets_of(run)).collect();
             let Some(read) = self
@@ -99,7 +101,7 @@ impl ServedLog {
                 priority: facts.priority,
                 id,
             });
-            // Only a topic has gaps, and there an id is an offset.
+            // Skip offsets without records. Only a topic has such gaps, and in a topic a message's id is its offset.
             if let Some(next) = next.as_mut().filter(|_| messages.is_empty())
                 && let Ok((end, _)) = self
                     .partition

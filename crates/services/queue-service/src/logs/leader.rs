@@ -27,7 +27,8 @@ use crate::machine::QueueMachine;
 /// How long to wait for a quorum. After that another broker may be the leader.
 const QUORUM_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// Limits each wait while a log resumes, but not their sum: on a slow log the work would start again for ever.
+/// The limit for each wait while a log resumes. The total is not limited, because a slow log would then restart the
+/// work for ever.
 const RESUME_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// A longer gap between two checks of the sessions means that this process was paused.
@@ -41,7 +42,7 @@ pub(super) struct ServedLog {
     pub(super) partition: Arc<LocalPartition>,
 }
 
-/// The state of one term as the leader of a log with queues. Its maintenance task removes it.
+/// The leader's state for one Raft term of a log with queues. The term's maintenance task removes it when it ends.
 pub(super) struct LedLog {
     pub(super) served: ServedLog,
     term: Term,
@@ -50,11 +51,11 @@ pub(super) struct LedLog {
     /// Whether commands must wait for [`LedLog::resume`].
     must_resume: AtomicBool,
     resuming: tokio::sync::Mutex<()>,
-    /// Each window's last search for its oldest record that had to read the disk.
+    /// For each window, the last search for its oldest record that had to read the disk.
     pub(super) window_searches: Mutex<BTreeMap<QueueNumber, WindowSearch>>,
-    /// Each request that waits for messages holds a clone.
+    /// Counts the requests that wait for messages: each of them holds a clone.
     pub(super) waiters: Arc<()>,
-    /// Notified when a later term has replaced it.
+    /// Notified when the state of a later term has replaced this one.
     pub(super) replaced: Notify,
 }
 
@@ -86,12 +87,13 @@ impl ServedLog {
         }
     }
 
-    /// Asks a quorum. Required before reporting that something does not exist: a replaced leader may just lack it.
+    /// Confirms the leadership with a quorum. Required before reporting that something does not exist, because a
+    /// deposed leader may merely not have it.
     pub(super) async fn confirm(&self) -> Result<(), LeaderFault> {
         let group = &self.partition.group;
         let error = match timeout(QUORUM_WAIT_MAX, group.latest()).await {
             Ok(Ok(_)) => return Ok(()),
-            // A sole voter that has stopped knows all that was committed.
+            // A sole voter knows everything that was committed, even after its group has stopped.
             Ok(Err(_)) if group.serves() && group.stopped().is_some() => return Ok(()),
             Ok(Err(error)) => self.partition.unconfirmed(error),
             Err(_) => PartitionError::NoQuorum,
@@ -99,7 +101,7 @@ impl ServedLog {
         Err(unavailable(&self.id, &error))
     }
 
-    /// Reads the engine; `None` before the log's first command. Applying waits meanwhile.
+    /// Reads the engine; `None` before the log's first command. No entry is applied while `look` runs.
     pub(super) fn engine<R>(&self, look: impl FnOnce(&QueueEngine) -> R) -> Option<R> {
         (self.partition.group).read_attached(|machine: &QueueMachine| look(&machine.0))
     }
@@ -155,7 +157,8 @@ impl LedLog {
         self.sessions.lock().heard(session, Instant::now());
     }
 
-    /// Proposes an action after all earlier calls that have returned. The result resolves once it is applied.
+    /// Proposes an action, ordered after those of all earlier calls that have returned. The returned future resolves
+    /// once the action is applied.
     pub(super) async fn propose(
         &self,
         action: QueueAction,
@@ -170,7 +173,7 @@ impl LedLog {
             )
         };
         let (has_had_outage, is_large) = self.served.engine(look).unwrap_or_default();
-        // Boxed: both are rare, and would be part of every proposal's future.
+        // Both futures are boxed, because they are rarely needed and would enlarge every proposal's future.
         let is_paced = is_large && Box::pin(self.served.service.allow_pacing()).await;
         if self.must_resume.fetch_or(has_had_outage, Ordering::AcqRel) || has_had_outage {
             Box::pin(self.resume()).await?;
@@ -180,7 +183,8 @@ impl LedLog {
         self.propose_command(command, write).await
     }
 
-    /// Whether a power cut that undoes this command leaves no trace of it. Its message ids and events are then used again.
+    /// Whether a power cut may undo this command, because no trace of it would survive elsewhere. The message ids and
+    /// event numbers of an undone command are used again.
     fn may_be_undone(&self, command: &QueueCommand) -> bool {
         let QueueAction::Round(round) = &command.action else {
             return false;
@@ -191,21 +195,21 @@ impl LedLog {
             engine.next_timer().is_none_or(|due| due > command.now)
                 && !queues.iter().any(|queue| engine.has_timed_consumer(*queue))
         };
-        // Other brokers' sessions and exclusive queues would outlive it.
+        // With more than one broker, the sessions and exclusive queues of the others would survive the power cut.
         (self.served.service.broker).state(|state| state.brokers().len() == 1)
             && self.served.engine(is_contained) == Some(true)
     }
 
-    /// Returns once the engine can take commands at the leader's time.
+    /// Returns once the engine has been advanced to the leader's time, and can take commands at that time.
     pub(super) async fn resume(&self) -> Result<(), LeaderFault> {
         let _turn = self.unless_late(self.resuming.lock()).await?;
         if self.must_resume.load(Ordering::Acquire) {
             match resume::run(self).await {
-                // It must not hold up what frees space.
+                // On a full disk, resuming must not block the commands that free space.
                 Ok(()) | Err(LeaderFault::NoSpace(_)) => {
                     self.must_resume.store(false, Ordering::Release)
                 }
-                // The caller's own command was not proposed.
+                // Always `Unavailable`, because the caller's own command has not been proposed.
                 Err(fault) => return Err(LeaderFault::Unavailable(fault.to_string())),
             }
         }
@@ -276,7 +280,7 @@ impl LedLog {
     }
 }
 
-/// Starts the maintenance of every log with an engine that is led here.
+/// Starts the maintenance of every log that has an engine and that this broker leads.
 pub(super) fn take_over_all(service: &Arc<QueueService>) {
     let mut logs = Vec::new();
     for found in service.broker.open_partitions() {
@@ -326,7 +330,7 @@ pub(super) fn time_between(earlier: Timestamp, later: Timestamp) -> Duration {
     Duration::from_millis(u64::try_from(millis).unwrap_or(0))
 }
 
-/// When each session was last heard of.
+/// When the leader last heard from each session.
 #[derive(Debug)]
 pub(super) struct SessionLiveness {
     heard: BTreeMap<QueueSessionId, Instant>,
@@ -343,7 +347,7 @@ impl SessionLiveness {
         self.heard.insert(session, now);
     }
 
-    /// The sessions to end. Silence counts only while this leader runs and has a quorum.
+    /// Returns the sessions that have timed out. Silence counts only while this leader is running and has a quorum.
     pub(super) fn silent(
         &mut self,
         open: &[QueueSessionId],

@@ -1,4 +1,5 @@
-//! All that a link knows: unsent rounds, the session and its consumers. No I/O; the driver sends and polls.
+//! The state of a link: its unsent rounds, its session and its consumers. The ledger does no I/O; the driver sends and
+//! polls for it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -27,13 +28,14 @@ use crate::operate::deleted;
 /// How long a link stays open without a consumer, an operation or a held message.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
 
-/// How long before its timeout an unanswered session is given up. It covers a tick, and notifying the clients.
+/// How long before the session timeout the link gives up a session that no leader answers. The margin covers one tick
+/// of the driver, and the time to notify the clients.
 const FENCE_MARGIN: Duration = Duration::from_secs(2);
 
 /// Beyond this many bytes of unsent operations the link gives up its session.
 const BACKLOG_BYTES_MAX: usize = 64 << 20;
 
-/// How long an operation that nothing waits for may wait for another to share its round.
+/// How long an operation that is not urgent may be held back, so that the next operation can share its round.
 const LINGER: Duration = Duration::from_millis(1);
 
 const ENDED: &str = "this broker's session with the queue's log has ended; try again";
@@ -48,16 +50,17 @@ pub(super) struct LinkLedger {
     /// Whether a session that may have held messages was lost, and the clients are not notified yet.
     pub(super) has_lost_leases: bool,
     waiting: VecDeque<LinkRound>,
-    /// Set while the only unsent operation is one of [`LinkLedger::submit_lingering`].
+    /// Set while the only unsent operation came from [`LinkLedger::submit_lingering`].
     pub(super) lingers_until: Option<Instant>,
-    /// When the driver checks `lingers_until`. The timer outlives its operation, so the next such one needs no wake-up.
+    /// When the driver next checks `lingers_until`. The timer keeps running after its operation is sent, so the next
+    /// lingering operation need not wake the driver.
     linger_timer: Option<Instant>,
     session: Option<LinkSession>,
     pub(super) consumers: BTreeMap<ConsumerNumber, ConsumerInbox>,
     last_consumer: u64,
-    /// The queues in which the session may hold messages, and when it last received one.
+    /// The queues in which the session may hold messages, each with the time of its last delivery.
     pub(super) holding: BTreeMap<QueueNumber, Instant>,
-    /// The driver takes these to have them decided.
+    /// Records that were sent to a deleted queue. The driver takes them, and decides whether they count as stored.
     pub(super) missed: Vec<MissedRecords>,
     /// How many sessions have ended.
     pub(super) ended_sessions: u64,
@@ -87,7 +90,8 @@ impl LinkLedger {
         }
     }
 
-    /// The last unsent round, if `bytes` more fit it and the memory that it holds.
+    /// The last unsent round, if it has this priority, and both its size limit and its reserved memory allow `bytes`
+    /// more.
     pub(super) fn round_with_memory(
         &mut self,
         bytes: usize,
@@ -97,7 +101,8 @@ impl LinkLedger {
         last.filter(|it| it.priority == priority && it.accepts(bytes) && it.records.covers(bytes))
     }
 
-    /// The round for `bytes` that include records of this priority.
+    /// Like [`LinkLedger::round_for`], where `bytes` include records of this priority. A round's records share one
+    /// priority.
     pub(super) fn round_for_records(
         &mut self,
         bytes: usize,
@@ -111,7 +116,7 @@ impl LinkLedger {
         round
     }
 
-    /// The round for `bytes` of records and operations.
+    /// The unsent round that takes `bytes` more of records and operations: the last one, or else a new one.
     pub(super) fn round_for(&mut self, bytes: usize) -> &mut LinkRound {
         self.has_news |= self.lingers_until.take().is_some();
         if !(self.waiting.back()).is_some_and(|round| round.accepts(bytes)) {
@@ -122,7 +127,7 @@ impl LinkLedger {
         &mut self.waiting[last]
     }
 
-    /// Adds an operation. Of a `Settle` that is split, the ticket reports the faults of the last part.
+    /// Adds an operation. If a `Settle` is too long and is split, the ticket reports only the faults of its last part.
     pub(super) fn submit(
         &mut self,
         queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
@@ -138,7 +143,8 @@ impl LinkLedger {
         }
     }
 
-    /// Like [`LinkLedger::submit`], but the operation waits a moment for the next one, which then needs no second sync.
+    /// Like [`LinkLedger::submit`], but the operation waits briefly for the next one, so that both share a round and a
+    /// sync.
     pub(super) fn submit_lingering(
         &mut self,
         queue: (QueueNumber, Option<&Arc<QueueDefinition>>),
@@ -164,7 +170,7 @@ impl LinkLedger {
         self.lingers_until.take_if(|until| *until <= Instant::now());
     }
 
-    /// Returns messages that no client has seen.
+    /// Requeues messages that no client has seen.
     pub(super) fn give_back(&mut self, queue: QueueNumber, runs: &[HandedRun]) {
         if !runs.is_empty() {
             let runs = runs.iter().map(HandedRun::lease).collect();
@@ -173,7 +179,7 @@ impl LinkLedger {
         }
     }
 
-    /// Returns what a `Take` has got or will get.
+    /// Requeues the messages of a `Take` whose caller has stopped waiting: now, or when its reply arrives.
     pub(super) fn abandon(&mut self, queue: QueueNumber, ticket: &RoundTicket) {
         if let Ok(OperationReply::Taken { runs, .. }) = ticket.reply() {
             return self.give_back(queue, &runs);
@@ -201,7 +207,7 @@ impl LinkLedger {
         (number, self.submit((queue.number, Some(queue)), attach))
     }
 
-    /// Removes a consumer and returns its unread messages. `None` if it has ended already.
+    /// Removes a consumer and requeues its unread messages. `None` if the consumer has ended already.
     pub(super) fn detach(&mut self, consumer: ConsumerNumber) -> Option<RoundTicket> {
         let inbox = self.consumers.get_mut(&consumer)?;
         if inbox.end.is_some() {
@@ -210,13 +216,13 @@ impl LinkLedger {
         }
         inbox.is_leaving = true;
         let (queue, unread) = (inbox.queue.number, std::mem::take(&mut inbox.handed));
-        // In this order, so that the messages go to another consumer.
+        // Detach first, so that the requeued messages go to another consumer.
         let ticket = self.submit((queue, None), QueueOperation::Detach(consumer));
         self.give_back(queue, &unread);
         Some(ticket)
     }
 
-    /// The outcomes that operations are waiting for.
+    /// The outcomes of all unanswered rounds that have operations. A lingering operation becomes due at once.
     pub(super) fn pending(&mut self) -> Vec<Arc<TicketOutcome>> {
         self.has_news |= self.lingers_until.take().is_some();
         let rounds = self.rounds().filter(|round| !round.operations.is_empty());
@@ -253,7 +259,7 @@ impl LinkLedger {
             }
         }
         let mut attempt = session.next_attempt()?;
-        // Rounds apply in order, so those before a purge must pass too.
+        // Rounds apply in order, so on a full disk the rounds before a purge need its priority too.
         if !attempt.tag.has_batch && self.is_freeing() {
             attempt.tag.priority = SpacePriority::Freeing;
         }
@@ -284,7 +290,7 @@ impl LinkLedger {
         match answer {
             Ok(ActionOutcome::SessionEnded) => self.lose_session(tag.session),
             Ok(_) => {}
-            // Not even a command fits, so waiting for the deadline would only hide the cause.
+            // The disk has no space even for a command, so waiting for the deadline would only hide the cause.
             Err(LeaderFault::NoSpace(reason)) if !may_pass => {
                 let error = QueueError::NoSpace { reason };
                 self.fail_rounds(|_, may_have_applied| (!may_have_applied).then(|| error.clone()));
@@ -294,7 +300,7 @@ impl LinkLedger {
         restarts
     }
 
-    /// The open session and its last event.
+    /// The open session, and the number of the last event received from it.
     pub(super) fn poll_position(&self) -> Option<(QueueSessionId, u64)> {
         let session = self.session.as_ref().filter(|it| it.is_open())?;
         Some((session.id, session.events_seen))
@@ -405,7 +411,8 @@ impl LinkLedger {
         }
     }
 
-    /// Gives up a session with consumers or leases before its leader can end it and pass them on. Returns whether it did.
+    /// Gives up a session that has consumers or leases shortly before the leader could time it out and redeliver its
+    /// messages. Returns whether the session was given up.
     pub(super) fn fence(&mut self, session_timeout: Duration, now: Instant) -> bool {
         let is_unheard = |it: &&LinkSession| now + FENCE_MARGIN >= it.heard + session_timeout;
         let Some(id) = self.session.as_ref().filter(is_unheard).map(|it| it.id) else {
@@ -419,7 +426,7 @@ impl LinkLedger {
         is_needed
     }
 
-    /// Fails what has waited too long. Called every second; returns whether the link is idle.
+    /// Fails the rounds that have waited too long, and returns whether the link is idle. Called every second.
     pub(super) fn tick(&mut self, now: Instant, wait_max: Duration) -> bool {
         let problem = self.problem.clone();
         self.fail_rounds(|round, may_have_applied| {
@@ -430,10 +437,11 @@ impl LinkLedger {
                 failure(reason, may_have_applied)
             })
         });
-        // Later operations get their own deadline.
+        // Close the waiting rounds, so that later operations get a new round with its own deadline.
         (self.waiting.iter_mut()).for_each(|round| round.is_open = false);
         if let Some(session) = &mut self.session {
-            // Bounds the map, and creates a queue again whose deletion never reached the topology.
+            // Clearing bounds the map. The next operation on a queue then sends `Configure` again, which recreates the
+            // queue if the log has deleted it but the topology never did.
             session.configured.clear();
         }
         let backlog = self.waiting.iter().map(LinkRound::operation_bytes);
@@ -461,7 +469,7 @@ impl LinkLedger {
         self.waiting.retain(LinkRound::is_wanted);
     }
 
-    /// Answers everything as if its queue had been deleted.
+    /// Answers every operation and ends every consumer as if its queue had been deleted.
     pub(super) fn topic_deleted(&mut self) {
         let sent = self.session.take().into_iter().flat_map(|it| it.rounds);
         for round in sent.map(|sent| sent.round).chain(self.waiting.drain(..)) {

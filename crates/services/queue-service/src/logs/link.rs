@@ -20,7 +20,8 @@ use crate::operate::refused;
 use crate::transaction::leases_ended;
 use crate::{QueueError, QueueService};
 
-/// It has a task and a session only while it is in use, so it may be kept.
+/// This broker's connection to one log's engine. A link has a task and a session only while it is in use, so callers
+/// may keep an idle one.
 pub(crate) struct QueueLink {
     pub(super) log: QueueLogId,
     ledger: Mutex<LinkLedger>,
@@ -104,7 +105,8 @@ impl QueueLink {
         })
     }
 
-    /// Adds records of a list's intake, by their offsets there, if the list has this mark. Waits for memory.
+    /// Adds records from a list's intake, each with its offset there. The list takes them only if its mark is still
+    /// `mark`. Waits for memory.
     pub(crate) async fn enqueue_once(
         &self,
         queue: &Arc<QueueDefinition>,
@@ -125,13 +127,14 @@ impl QueueLink {
         }))
     }
 
-    /// How many of its sessions have ended.
+    /// How many sessions of this link have ended.
     pub(crate) fn ended_sessions(&self) -> u64 {
         self.ledger.lock().ended_sessions
     }
 
-    /// Adds records and operations that apply together or not at all. Returns the records' tickets, then the
-    /// operations'. Given an earlier result of [`Self::ended_sessions`], they apply only in the session of that time.
+    /// Adds records and operations that apply together or not at all. Returns the tickets of the records, followed by
+    /// those of the operations. If `ended_sessions` is an earlier result of [`Self::ended_sessions`], they apply only
+    /// if no session has ended since.
     pub(crate) async fn transact(
         &self,
         enqueues: &[(Vec<Arc<QueueDefinition>>, &Publication)],
@@ -163,7 +166,7 @@ impl QueueLink {
             }
             let round = ledger.round_for_records(bytes, SpacePriority::Producing);
             round.is_pinned |= ended_sessions.is_some();
-            // Its input may be settled in another log.
+            // Always sync a transaction: the messages that it consumed may be acknowledged in another log.
             round.is_transient = false;
             round.records.add_memory(memory);
             let mut tickets = Vec::new();
@@ -178,7 +181,7 @@ impl QueueLink {
         })
     }
 
-    /// Takes messages, and reports how many are still ready. Dropping the future returns them as unsent.
+    /// Takes messages, and also returns how many are still ready. Dropping the future requeues the messages as unsent.
     pub(crate) async fn take(
         &self,
         queue: &Arc<QueueDefinition>,
@@ -265,7 +268,7 @@ impl fmt::Debug for QueueLink {
     }
 }
 
-/// Returns the messages of a `Take` whose caller has stopped waiting.
+/// Requeues the messages of a `Take` whose caller has stopped waiting.
 struct TakeGuard<'a> {
     link: &'a QueueLink,
     queue: QueueNumber,

@@ -1,4 +1,5 @@
-//! Reports lost sessions to the clients that hold session leases, also if they have no consumer or do not read from it.
+//! Reports lost sessions to the clients whose leases end with a session. This also reaches a client that has no
+//! consumer, or is not reading from it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,14 +16,15 @@ use crate::QueueService;
 /// How long a loss is remembered at least.
 const KEPT_FOR: Duration = Duration::from_secs(3600);
 
-/// When each log's session was last lost. The queue logs have no topic id here, as a list's definition has none.
+/// When each log's session was last lost. The key of a queue log has no topic id, because a list's definition has none.
 type LossTimes = BTreeMap<(Option<TopicId>, PartitionIndex), Instant>;
 
-/// Clones share the table.
+/// This broker's recent session losses. Clones share the table.
 #[derive(Clone, Default)]
 pub(super) struct SessionLossTable(watch::Sender<LossTimes>);
 
-/// Watches for sessions that this broker loses. The messages that they held go to other workers.
+/// Watches for sessions that this broker loses. The messages that such a session held are redelivered to other
+/// consumers.
 #[derive(Debug)]
 pub struct SessionLosses(watch::Receiver<LossTimes>);
 

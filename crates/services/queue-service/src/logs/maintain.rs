@@ -1,5 +1,5 @@
-//! The leader's duties in a log with queues. Each waits for a change or a deadline, and proposes only if there is work,
-//! so an idle log can hibernate.
+//! The leader's maintenance of a log with queues. Each duty waits for a change or a deadline, and proposes only if
+//! there is work, so an idle log can hibernate.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::drops::DROP_LOG_INTERVAL;
 /// The pause after a failure.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// The least time between two ticks, and between two looks for unused queues or dead letters.
+/// The minimum time between two ticks, and between two checks for unused queues or dead letters.
 pub(super) const STEP_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A distant timer is looked at again after this long.
@@ -26,17 +26,19 @@ const DROP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The pause between two comparisons with the topology, and what each queue adds to it.
+/// The pause between two comparisons of the engine's queues with the topology, and the extra pause per queue.
 const COMPARE_PAUSE: Duration = Duration::from_millis(50);
 const COMPARE_PAUSE_PER_QUEUE: Duration = Duration::from_micros(50);
 
-/// A log that changes is compared this often, in case a stale broker has configured a deleted queue again.
+/// While only the log changes, it is still compared with the topology this often: a broker with a stale topology may
+/// have recreated a deleted queue.
 const RECOMPARE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How many queues are looked up under one lock of the topology.
 const QUEUES_AT_ONCE: usize = 512;
 
-/// Removes a term's state when its task ends or is dropped. That state refers to the broker.
+/// Removes a term's state from the service when the maintenance task ends or is dropped. The state refers to the
+/// service, and would otherwise keep the broker alive.
 pub(super) struct TermGuard(pub(super) Arc<LedLog>);
 
 impl Drop for TermGuard {
@@ -49,7 +51,7 @@ impl Drop for TermGuard {
     }
 }
 
-/// Runs until the term as leader ends. `drops` has the counts at its start.
+/// Maintains the log until this term as leader ends. `drops` has the counts of dropped messages at the term's start.
 pub(super) async fn run(term: TermGuard, drops: BTreeMap<QueueNumber, DropCounts>) {
     let led = &*term.0;
     tokio::select! {
@@ -117,7 +119,7 @@ async fn end_silent_sessions(led: &LedLog) {
         let silence_max = led.served.service.broker.settings().queue_session_timeout;
         let mut ended =
             (led.sessions.lock()).silent(&open, has_quorum, silence_max, Instant::now());
-        // This broker's earlier start cannot return.
+        // A session from before this broker's restart can never continue, so it ends without a timeout.
         ended.extend(open.iter().filter(|session| {
             session.replica == service.broker.replica()
                 && session.start < service.broker.settings().identity.start_counter
@@ -127,7 +129,8 @@ async fn end_silent_sessions(led: &LedLog) {
                 tracing::info!(topic = %log.topic, partition = %log.partition, replica = %session.replica, "ended a silent queue session, redelivering its messages");
             }
         }
-        // A session ends when its broker is down, and then the format cannot be raised.
+        // Ending a large session needs a paced command, and so a newer format. Raise the format in advance: a session
+        // times out when its broker is down, and then the format cannot be raised.
         let holds_many = |engine: &QueueEngine| {
             (open.iter()).any(|it| engine.paceable_runs(&QueueAction::End(*it)) > LARGE_STEP_RUNS)
         };
@@ -212,7 +215,8 @@ async fn delete_unused(led: &LedLog) {
         unused.sort_unstable();
         forwarding.sort_unstable();
         forwarding.retain(|queue| unused.binary_search(queue).is_ok());
-        // Dead letters are forwarded first, unless their target was removed: an unused queue takes no new settings.
+        // An unused queue stays until its dead letters are forwarded, unless their target was removed. Such a queue
+        // takes no new settings, so its letters would wait for ever.
         if !forwarding.iter().all(has_target) {
             if service.confirm_topology().await.is_err() {
                 continue;
@@ -234,7 +238,7 @@ async fn delete_unused(led: &LedLog) {
     }
 }
 
-/// Logs what each queue has dropped since its last line.
+/// Logs the messages that each queue has dropped since the previous log line about it.
 async fn log_drops(led: &LedLog, mut logged: BTreeMap<QueueNumber, DropCounts>) {
     let service = &led.served.service;
     let mut changes = led.served.partition.group.attached_changes();

@@ -1,8 +1,8 @@
-//! Decides about records that have met a deleted queue.
+//! Decides whether records that were sent to a deleted queue count as stored.
 //!
-//! As in RabbitMQ they count as stored: they might have arrived just before the deletion. That does not hold if the
-//! name has a newer queue, for which the publisher may have meant them, nor while the queue stays for its dead letters:
-//! that may last long, and all the while messages are routed to it.
+//! As in RabbitMQ they normally do, because they might have arrived just before the deletion. There are two exceptions.
+//! If a newer queue has the same name, the publisher may have meant the records for that queue. And a queue that is
+//! kept only for its dead letters may stay for a long time, during which messages are still routed to it.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -14,7 +14,7 @@ use super::ticket::{RoundReplies, TicketOutcome};
 use crate::operate::deleted;
 use crate::{QueueError, QueueService};
 
-/// Records that a log has refused because their queue is gone. Dropping it undecided fails them.
+/// Records that a log has refused because their queue is deleted. Dropping this value before the verdict fails them.
 #[derive(Debug)]
 pub(super) struct MissedRecords {
     pub(super) queue: Arc<QueueDefinition>,
@@ -44,7 +44,7 @@ pub(super) async fn decide(service: Arc<QueueService>, missed: Vec<MissedRecords
             };
             match (stays.clone()?, one.are_dead_letters) {
                 (false, _) => {}
-                // Two such queues could wait for each other.
+                // Drop the dead letters. Otherwise two such queues that forward to each other could wait for ever.
                 (true, true) => service.report_unused(&one.queue, Some(one.count.into())),
                 (true, false) => return Err(deleted(&one.queue)),
             }
@@ -54,7 +54,7 @@ pub(super) async fn decide(service: Arc<QueueService>, missed: Vec<MissedRecords
     }
 }
 
-/// Fails if the name has a newer queue. The local topology must be current.
+/// Fails if the queue is deleted and a newer queue has its name. The local topology must be current.
 pub(super) fn check_not_replaced(
     service: &QueueService,
     queue: &QueueDefinition,

@@ -1,8 +1,9 @@
 //! Frees the disk space of a queue log.
 //!
-//! The log start advances over segments without live messages. If a few old messages keep mostly dead segments, their
-//! records are copied to the end of the log; their ids and positions in their queues stay. A copy frees at least twice its
-//! size, so the mover writes no more than the clients do. While a replica's disk is nearly full, [`short`] comes first.
+//! The log start advances over segments without live messages. If a few old messages pin mostly dead segments, their
+//! records are copied to the end of the log; their ids and their positions in their queues do not change. A copy frees
+//! at least twice its size, so the mover writes no more than the clients do. While a replica's disk is nearly full, the
+//! rule in [`short`] takes precedence.
 
 mod short;
 
@@ -29,7 +30,7 @@ const PASS_INTERVAL: Duration = Duration::from_secs(1);
 /// A segment that its consumers will empty within this many passes is not copied.
 const DRAIN_PASSES: u64 = 30;
 
-/// A log is emptied if it is dead, has this size, and no message was appended since the last pass.
+/// A log without live messages is emptied once it has this size and no message was appended since the last pass.
 const ROLL_BYTES_MIN: u64 = 1 << 20;
 
 /// The limit of records in one copy, and in one exact count.
@@ -47,15 +48,16 @@ enum SpaceStep {
     Rest,
 }
 
-/// What the last pass saw.
+/// What the mover remembers from its earlier passes.
 #[derive(Debug, Default)]
 struct SpaceHistory {
     high_watermark: Option<Offset>,
-    /// The end of the oldest segment, and its live messages.
+    /// The end offset of the oldest segment, and the number of live messages in it.
     oldest: Option<(Offset, u64)>,
-    /// What a record of the last copies took beside its body. The engine knows only the bodies' sizes.
+    /// The average bytes per record, not counting the body, in the latest copies. The engine knows only the bodies'
+    /// sizes.
     overhead: u64,
-    /// The records of those copies, and their bytes beside the bodies.
+    /// The totals behind `overhead`: the number of copied records, and their bytes without the bodies.
     copied: (u64, u64),
     /// The log's end when it was last emptied.
     emptied: Option<LogIndex>,
@@ -63,7 +65,8 @@ struct SpaceHistory {
 }
 
 impl SpaceHistory {
-    /// `floor` is the lowest offset of a live message; `live` counts those of a range; `bodies` sums up their sizes.
+    /// Chooses the next step. `floor` is the lowest offset of a live message, `live` counts the live messages in a
+    /// range, and `bodies` returns the total size of all live bodies.
     fn decide(
         &mut self,
         segments: &[SegmentInfo],
@@ -81,7 +84,7 @@ impl SpaceHistory {
             return SpaceStep::Advance(last.end_offset);
         }
         let Some(oldest) = sealed().next() else {
-            // Also the segments below the log start: they hold commands, or wait for a checkpoint.
+            // Count the segments below the log start too: they hold commands, or wait for a checkpoint.
             let new = segments
                 .iter()
                 .filter(|it| Some(it.end_index) > self.emptied);
@@ -104,7 +107,8 @@ impl SpaceHistory {
             overheads += u128::from(alive) * u128::from(self.overhead);
             live_bytes * 2 <= bytes
         });
-        // Counting records overrates small live ones among large dead ones.
+        // The estimate by record count is too high if small live records lie among large dead ones, so check the sizes
+        // too.
         if !is_worthwhile && (u128::from(bodies()) + overheads) * 2 > bytes {
             return SpaceStep::Rest;
         }
@@ -156,7 +160,7 @@ pub(super) async fn run(led: &LedLog) {
     }
 }
 
-/// Whether publishers are paused for a replica's disk, or nearly so.
+/// Whether a replica's disk is so full that publishers are paused, or soon will be.
 fn is_short(led: &LedLog) -> bool {
     let voters = led.served.partition.group.members().voters;
     led.served.service.broker.least_headroom(&voters).1 < 2 * PAUSE_HEADROOM_BYTES
@@ -165,13 +169,14 @@ fn is_short(led: &LedLog) -> bool {
 fn next_step(led: &LedLog, history: &mut SpaceHistory, is_short: bool) -> SpaceStep {
     let served = &led.served;
     let (segments, ends) = (served.partition.group.log().segments(), served.ends());
-    // A clone, so that applying does not wait for the counts.
+    // Count on a clone, so that applying entries is not blocked meanwhile.
     let engine = served.engine(QueueEngine::clone).unwrap_or_default();
     let (floor, live) = (engine.list_floor(), |offsets| {
         live_records(&engine, offsets)
     });
     if !history.short.is_copying {
-        // An overhead measured over all messages ends the copying, however their headers differ.
+        // Keep the totals while copying goes on. The overhead is then the average over all messages, so the copying
+        // comes to an end however much their headers differ.
         history.copied = (0, 0);
     }
     history.short.is_copying &= is_short;
@@ -185,7 +190,8 @@ fn next_step(led: &LedLog, history: &mut SpaceHistory, is_short: bool) -> SpaceS
     urgent.unwrap_or_else(|| history.decide(&segments, ends, floor, live, || engine.list_bytes()))
 }
 
-/// About how many records live. The engine's cheap estimate counts a record once for each of its queues.
+/// Counts the live records in a range. From [`RECORDS_MAX`] on it uses the engine's cheap estimate, which counts a
+/// record once for each of its queues.
 fn live_records(engine: &QueueEngine, offsets: Range<Offset>) -> u64 {
     let runs = engine.live_records(offsets.clone(), RECORDS_MAX);
     match runs.iter().map(|(_, count)| count).sum::<u32>() {
@@ -276,7 +282,7 @@ async fn copy_all(
     }
 }
 
-/// The runs of the first `count` offsets.
+/// Truncates the runs to their first `count` offsets.
 fn leading(mut runs: Vec<(Offset, u32)>, mut count: u32) -> Vec<(Offset, u32)> {
     runs.retain_mut(|(_, length)| {
         *length = count.min(*length);

@@ -61,8 +61,8 @@ pub(super) enum LeaderRequest {
         wait: Duration,
     },
     Counts(Vec<QueueNumber>),
-    /// With `bytes_max` 0 it asks for the id after `count` runs, as an `Offset`, or `Done` if no more follow. Earlier
-    /// versions answer `Dead`.
+    /// Reads dead letters. With `bytes_max` 0 it asks instead for the id after `count` runs of them: the reply is an
+    /// `Offset`, or `Done` if no more follow. Earlier versions answer `Dead` in that case too.
     Dead {
         queue: QueueNumber,
         from: MessageId,
@@ -90,11 +90,11 @@ pub(crate) struct PeekQuery {
     pub(crate) bytes_max: usize,
 }
 
-/// What a request writes beside its action, and how.
+/// The batch that a request writes along with its action, and how the leader writes both.
 pub(super) struct LeaderWrite {
     pub(super) batch: Option<Batch>,
     pub(super) priority: SpacePriority,
-    /// Whether it needs no sync. Peers are not told.
+    /// Whether the write may commit without a sync. The flag is not sent to peers.
     pub(super) is_transient: bool,
 }
 
@@ -125,11 +125,11 @@ pub(crate) enum LogPoint {
 pub(super) enum LeaderReply {
     Outcome(ActionOutcome),
     Events(Vec<SessionEvent>),
-    /// Confirmed by a quorum.
+    /// The session has ended, as a quorum has confirmed.
     SessionEnded,
     Leased {
         covered: u32,
-        /// One for each record.
+        /// The message id of each record in the answer.
         ids: Vec<MessageId>,
         /// Held messages whose records cannot be decoded.
         unreadable: Vec<LeaseRun>,
@@ -142,7 +142,8 @@ pub(super) enum LeaderReply {
     /// The offset that was asked for, or that of the next fetch.
     Offset(Offset),
     Done,
-    /// Like `Leased`, where some held offsets are markers or aborted. Only brokers with transactions get it.
+    /// Like `Leased`, when some leased offsets are transaction markers or aborted records. Only brokers that support
+    /// transactions receive it.
     LeasedWithGaps {
         covered: u32,
         ids: Vec<MessageId>,
@@ -150,7 +151,7 @@ pub(super) enum LeaderReply {
         lease_left: Option<Duration>,
         absent: Vec<LeaseRun>,
     },
-    /// Each message with whether it has a record, and where to go on.
+    /// The messages, each with whether the answer has its record, and the position to continue from.
     Peeked(Vec<(MessageId, MessageFacts, bool)>, Option<PeekPosition>),
     Loads(Vec<Option<ConsumerLoad>>),
 }
@@ -162,7 +163,7 @@ pub(super) struct LeaderAnswer {
     pub(super) records: Vec<Record>,
 }
 
-/// Why a request failed. It had no effect, except with `Unknown`.
+/// Why a request failed. The request had no effect, unless the fault is `Unknown`.
 #[derive(Clone, Debug, Error, PartialEq, Serialize, Deserialize)]
 pub(super) enum LeaderFault {
     #[error("{0}")]
@@ -222,7 +223,7 @@ pub(super) fn encode_head(head: &impl Serialize) -> Bytes {
     encoded.unwrap_or_else(|_| vec![VERSION]).into()
 }
 
-/// Also returns the bytes after the value.
+/// Decodes a head, and also returns the bytes that follow the value.
 pub(super) fn decode_head<T: DeserializeOwned>(head: &[u8]) -> Option<(T, &[u8])> {
     postcard::take_from_bytes(head.strip_prefix(&[VERSION])?).ok()
 }
@@ -240,7 +241,7 @@ pub(super) fn decode_call(head: &[u8]) -> Option<(QueueCall, Option<SpacePriorit
     ))
 }
 
-/// A batch as bodies; its records are not copied.
+/// Encodes a batch as the bodies of a message, without copying its records.
 pub(super) fn encode_batch(batch: Option<Batch>) -> Vec<Bytes> {
     let parts = |batch: Batch| {
         let header = Bytes::copy_from_slice(batch.header().as_bytes());

@@ -21,27 +21,28 @@ use super::session::event_weight;
 use super::{LogPoint, QueueLogId, changed};
 use crate::QueueService;
 
-/// The limits of one poll's events, in number and in weight. The first event is sent whatever it weighs.
+/// The limits of one poll's events, in number and in [`event_weight`]. The first event is sent whatever its weight.
 const EVENTS_MAX: usize = 1024;
 const EVENTS_WEIGHT_MAX: usize = 1 << 16;
 
 /// How often a waiting request checks the leader's lease.
 const LEASE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// What each request that waits for messages adds to the pause of all those of its log, and the bounds of that pause.
+/// Requests that wait for messages pause between checks. These are the pause per waiting request of the same log, and
+/// the bounds of the total. A total below the minimum means no pause.
 const PAUSE_PER_WAITER: Duration = Duration::from_micros(50);
 const WAITER_PAUSE_MIN: Duration = Duration::from_millis(1);
 const WAITER_PAUSE_MAX: Duration = Duration::from_millis(250);
 
-/// How often a read looks again for records that the mover or the log start has moved.
+/// How many times a read locates its records, which may be moved or fall below the log start before they are read.
 pub(super) const RELOCATIONS_MAX: usize = 4;
 
-/// How far the search for the last batch goes back.
+/// How many trailing transaction markers the search for the last batch skips at most.
 const TRAILING_MARKERS_MAX: usize = 100;
 
 impl QueueService {
-    /// Moves a window past the markers and aborted records at `from`, which it would otherwise cross a lease at a time.
-    /// After any failure it still does that.
+    /// Moves a window past the transaction markers and aborted records at `from`. Otherwise the window crosses them one
+    /// lease at a time, which is also the fallback if this call fails.
     pub(crate) async fn pass_gap(
         self: &Arc<Self>,
         (log, partition): (&QueueLogId, &Arc<LocalPartition>),
@@ -90,8 +91,8 @@ impl ServedLog {
         Ok(LeaderReply::Events(events).into())
     }
 
-    /// Whether the session has ended, or the log has lost a round or an event that its link knows of, as a power cut can
-    /// cause without syncs. The link cannot continue that session.
+    /// Whether the session has ended, or the log has lost a round or an event that the link knows of. A power cut can
+    /// lose them if they were not synced. Either way, the link cannot continue the session.
     pub(super) async fn has_lost(
         &self,
         session: QueueSessionId,
@@ -123,8 +124,8 @@ impl ServedLog {
         Ok(LeaderReply::Takeable(count.unwrap_or(1)).into())
     }
 
-    /// Looks after every change of the log until the result is ready or `wait` has passed. Fails without a lease.
-    /// One of many `waiters` pauses after a change that brought it nothing.
+    /// Calls `look` after every change of the log, until its result is ready or `wait` has passed. Fails if the leader
+    /// loses its lease. If there are many `waiters`, each pauses after a change that brought it nothing.
     async fn wait_until<T>(
         &self,
         wait: Duration,
@@ -170,7 +171,7 @@ impl ServedLog {
             run.messages.count > 0
         });
         let wanted = READ_RECORDS_MAX - left;
-        // In one look: a lease may end while its record is read.
+        // Read the locations and the lease ends under one lock, because a lease may end while its record is read.
         let locate = || {
             let located = self.engine(|engine| {
                 let look = |run| (engine.locate(queue, run), engine.lease_end(queue, run));
@@ -182,7 +183,8 @@ impl ServedLog {
             let (mut located, mut ends) = locate();
             let held = located.iter().flatten().map(|run| run.messages.count);
             if held.sum::<u32>() < wanted {
-                // Otherwise the consumer could skip a message that it does hold.
+                // Some messages seem not to be leased. Confirm the leadership, or a deposed leader could make the
+                // consumer skip a message that it does hold.
                 self.confirm().await?;
                 (located, ends) = locate();
             }
@@ -211,7 +213,7 @@ impl ServedLog {
         })
     }
 
-    /// What remains of the shortest timed lease among the runs that have the first `count` messages.
+    /// The time left on the shortest timed lease among the runs that contain the first `count` messages.
     fn lease_left(
         &self,
         located: &[Vec<LocatedRun>],
@@ -273,7 +275,8 @@ impl ServedLog {
                     headers: Vec::new(),
                 }));
             }
-            // Their leases ended before any read found that they are no messages.
+            // These offsets hold no message. They became dead letters because their leases ended before a read found
+            // that out.
             if let Some(last) = absent.last() {
                 from = MessageId(last.first.0 + 1);
                 let remove = QueueOperation::RemoveDead(Some(absent));
@@ -310,7 +313,7 @@ impl ServedLog {
         let read = read.ok_or_else(keeps_moving)?;
         let mut next = from.plus(read.len() as u64);
         if !read.is_empty() && read.iter().all(Result::is_err) {
-            // After a failure, the next fetch reports it.
+            // Skip the rest of the gap. If that fails, the next fetch reports the error.
             next = self
                 .partition
                 .pass_gap(&self.service.broker, ReadCommitted, next)
@@ -323,7 +326,7 @@ impl ServedLog {
         })
     }
 
-    /// The base offset of the last batch before `end` that is no marker.
+    /// The base offset of the last batch before `end` that is not a transaction marker.
     async fn batch_before(&self, mut end: Offset) -> Result<Offset, LeaderFault> {
         for _ in 0..TRAILING_MARKERS_MAX {
             let Some(header) = self.header_before(end).await? else {
@@ -337,7 +340,8 @@ impl ServedLog {
         Ok(end)
     }
 
-    /// The last batch or marker that begins below `end`. A read in a gap gives the next batch, so it bisects there.
+    /// The header of the last batch or marker that begins below `end`. A read inside a gap returns the next batch, so a
+    /// gap needs a binary search.
     async fn header_before(&self, end: Offset) -> Result<Option<BatchHeader>, LeaderFault> {
         let (mut unknown, mut at, mut found) = (
             self.ends().log_start..end,
@@ -385,8 +389,8 @@ impl ServedLog {
     }
 }
 
-/// Every commit of a shared log wakes all its waiters. This pause bounds their looks per second, and spares a few
-/// waiters any delay.
+/// How long a waiting request pauses between checks. Every commit of a shared log wakes all its waiters, so the pause
+/// bounds their total checks per second. While there are only a few waiters, they do not pause.
 fn waiter_pause(waiters: usize) -> Option<Duration> {
     let pause = PAUSE_PER_WAITER.saturating_mul(u32::try_from(waiters).unwrap_or(u32::MAX));
     (pause >= WAITER_PAUSE_MIN).then_some(pause.min(WAITER_PAUSE_MAX))

@@ -27,7 +27,7 @@ const OPENED_BYTES_MAX: usize = 16 << 20;
 const AHEAD_BYTES_MIN: usize = 8 << 10;
 const AHEAD_BYTES_MAX: usize = 1 << 20;
 
-/// What the current thread may do.
+/// The most expensive kind of work that a read may do on the current thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ReadEffort {
     Memory,
@@ -38,9 +38,9 @@ enum ReadEffort {
 /// Why an offset gives no record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MissingRecord {
-    /// It is a marker, aborted, or removed by compaction.
+    /// The offset holds a transaction marker or an aborted record, or compaction has removed its record.
     Absent,
-    /// It cannot be decoded or transferred.
+    /// The record cannot be decoded, or is too large to send between brokers.
     Unreadable,
 }
 
@@ -52,8 +52,8 @@ enum ReadHalt {
 }
 
 impl ServedLog {
-    /// Reads the leading offsets of these runs: at least one, and about `bytes_max` of keys, values and headers. `None` if
-    /// the first is below the log start.
+    /// Reads the leading offsets of these runs: at least one, and about `bytes_max` of keys, values and headers. `None`
+    /// if the first offset is below the log start.
     pub(super) async fn read_records(
         &self,
         runs: Vec<(Offset, u32)>,
@@ -74,7 +74,8 @@ impl ServedLog {
                 }
             };
             let (served, runs) = (self.clone(), runs.clone());
-            // In a task, because a consumer at its limit stops polling, and would keep a turn that producers need.
+            // Read in a task. A consumer at its limit stops polling this future, which would then keep a decompression
+            // permit that producers need.
             let reading = spawn(async move {
                 let turn = match effort {
                     ReadEffort::Decompress => served
@@ -154,7 +155,7 @@ impl<'a> OffsetReader<'a> {
                 match self.open(offset) {
                     Ok(cursor) => self.cursor = cursor,
                     Err(halt) if records.is_empty() => return Err(halt),
-                    // The next read deals with it.
+                    // Return the records read so far, and leave this offset to the next read.
                     Err(_) => break,
                 }
             }
@@ -184,7 +185,7 @@ impl<'a> OffsetReader<'a> {
             (payload, total) = (payload + bytes, total + stored);
             records.push(Ok(record));
         }
-        // Slices would keep whole batches alive, or fault their pages in on a core.
+        // Copy the records: slices would keep whole batches alive, or cause page faults on a runtime thread.
         if self.effort > ReadEffort::Memory || total < self.opened_bytes / 2 {
             copy_out(&mut records, payload);
         }
@@ -210,7 +211,7 @@ impl<'a> OffsetReader<'a> {
                 }
                 let is_long = header.end_offset().since(header.base_offset()) > MARK_DISTANCE;
                 if is_long && !is_compressed && self.effort > ReadEffort::Memory {
-                    // A core reads cached batches, so they must be in memory.
+                    // Cached batches are read on runtime threads, so copy this one out of the mapped file.
                     batch = Batch::parse(batch.to_bytes()).unwrap_or(batch);
                 }
                 let marked = Arc::new(MarkedBatch::new(&batch));
@@ -240,7 +241,8 @@ impl<'a> OffsetReader<'a> {
         let read = group.read_as(self.isolation, offset, self.ahead_bytes);
         let mut read = read.map_err(ReadHalt::Log)?;
         if read.bytes == 0 {
-            // Not readable yet, or no longer after a failed sync. That must not count as a malformed record.
+            // The offset is not readable yet, or no longer is after a failed sync. Neither case may count as a
+            // malformed record.
             let (wanted, end) = (offset, read.next_offset);
             return Err(ReadHalt::Log(ReadFromError::AboveEnd { wanted, end }));
         }

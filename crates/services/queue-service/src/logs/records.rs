@@ -20,11 +20,11 @@ pub(super) const LOG_BYTES_MAX: u64 = 32 << 20;
 /// Memory is reserved in steps of at least this size, so that most small messages need no semaphore.
 const RESERVATION_BYTES_MIN: usize = 16 << 10;
 
-/// Upper bounds of the lengths and deltas of a record, and of the lengths of a header.
+/// Upper bounds on the bytes that a record spends on lengths and deltas, and that a header spends on lengths.
 const RECORD_OVERHEAD_BYTES: usize = 36;
 const HEADER_OVERHEAD_BYTES: usize = 10;
 
-/// Bytes of a log's budget and of the broker's.
+/// Memory reserved from both a log's budget and the broker's. Dropping the value releases it.
 #[derive(Debug)]
 pub(super) struct RecordMemory {
     bytes: usize,
@@ -43,7 +43,7 @@ impl RecordMemory {
     }
 }
 
-/// A batch that is being filled. It holds its memory until it is dropped.
+/// A batch that is being filled. The draft holds its reserved memory until it is dropped.
 #[derive(Debug, Default)]
 pub(super) struct RecordDraft {
     builder: Option<BatchBuilder>,
@@ -56,7 +56,7 @@ impl RecordDraft {
         self.builder.as_ref().map_or(0, BatchBuilder::plain_bytes)
     }
 
-    /// Whether the memory that it holds covers `bytes` more.
+    /// Whether the reserved memory is enough for `bytes` more.
     pub(super) fn covers(&self, bytes: usize) -> bool {
         self.bytes() + bytes <= self.reserved
     }
@@ -93,7 +93,7 @@ pub(crate) fn payload_bytes(
     length(key) + length(value) + headers.sum::<usize>()
 }
 
-/// An upper bound of what a record takes in a batch beside its payload.
+/// An upper bound on the bytes that a record takes in a batch in addition to its payload.
 pub(super) fn overhead_bytes(headers: &[RecordHeader]) -> usize {
     RECORD_OVERHEAD_BYTES + headers.len() * HEADER_OVERHEAD_BYTES
 }

@@ -34,34 +34,34 @@ const REPLY_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The records of leased messages.
 #[derive(Debug)]
 pub(crate) struct LeasedRecords {
-    /// How many leading messages were dealt with: at least one.
+    /// How many of the requested messages the read has dealt with, from the first one on. At least one.
     pub(crate) covered: u32,
-    /// Those of them that were held when the read began.
+    /// The covered messages that were still leased when the read began.
     pub(crate) records: Vec<(MessageId, Record)>,
-    /// What remains of the shortest timed lease among them.
+    /// The time left on the shortest timed lease among these messages.
     pub(crate) lease_left: Option<Duration>,
 }
 
 /// A dead message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
-    /// The partition of its log.
+    /// The partition of the message's log.
     pub partition: PartitionIndex,
-    /// Its id there.
+    /// The message's id in that log.
     pub id: MessageId,
-    /// Why it died.
+    /// Why the message became a dead letter.
     pub reason: DeathReason,
-    /// Its failed deliveries.
+    /// The number of failed deliveries.
     pub failures: u32,
-    /// When it died.
+    /// When the message became a dead letter.
     pub died_at: Timestamp,
-    /// Its record; empty if that cannot be decoded.
+    /// The message's record; empty if it cannot be decoded.
     pub record: Record,
 }
 
 impl QueueService {
-    /// Reads the leading messages of `runs`, about `bytes_max` of them. A record that cannot be decoded is rejected.
-    /// An offset without a record is accepted.
+    /// Reads the leading messages of `runs`, up to about `bytes_max`. Rejects a message whose record cannot be decoded,
+    /// and acknowledges an offset that has no record.
     pub(crate) async fn read_leased(
         self: &Arc<Self>,
         log: &QueueLogId,
@@ -107,8 +107,8 @@ impl QueueService {
         })
     }
 
-    /// Waits until a `Take` would get messages, and returns how many; 0 after `wait`. Returns 1 if the log does not know
-    /// the queue or the consumer: the caller's `Take` then configures it, or learns why.
+    /// Waits until a `Take` would get messages, and returns how many; 0 after `wait`. Returns 1 if the log does not
+    /// know the queue or the consumer: the caller's `Take` then configures the queue, or gets the refusal.
     pub(crate) async fn wait_takeable(
         self: &Arc<Self>,
         log: &QueueLogId,
@@ -177,7 +177,7 @@ impl QueueService {
         Ok(deaths.into_iter().zip(answer.records).map(letter).collect())
     }
 
-    /// The id after `count` runs of dead messages. `None` if no more follow.
+    /// The message id after `count` runs of dead letters, starting at `from`. `None` if no more dead letters follow.
     pub(crate) async fn after_dead_runs(
         self: &Arc<Self>,
         log: &QueueLogId,
@@ -197,7 +197,8 @@ impl QueueService {
         }
     }
 
-    /// Records from an offset on, or from the log start; empty after `wait`. Skips what cannot be decoded.
+    /// Reads records from an offset on, or from the log start if that is later. The result is empty if none arrives
+    /// within `wait`. Skips records that cannot be decoded.
     pub(crate) async fn fetch_from(
         self: &Arc<Self>,
         log: &QueueLogId,
@@ -259,7 +260,7 @@ impl QueueService {
         if to.replica == self.broker.replica() {
             return self.deliver_reply(to, channel, message);
         }
-        // The replica id comes from a client.
+        // The replica id comes from a client, so it may name no broker.
         if !self.broker.is_replica_reachable(to.replica) {
             return false;
         }

@@ -1,8 +1,9 @@
 //! Brings an engine to the leader's time after a takeover or an outage. Other commands wait meanwhile.
 //!
-//! No client can use a queue during an outage, so its time to expire starts again. The engine runs its timers before a
-//! command's action, so the leader guards each such queue with a consumer of its own before the time advances. That would
-//! end an auto-delete queue, which is touched along the way instead.
+//! No client can use a queue during an outage, so the queue's expiry timer must restart. But the engine runs its timers
+//! before a command's action. So before the time advances, the leader attaches a *guard* consumer of its own to each
+//! queue that could expire. Detaching a guard would delete an auto-delete queue, so such a queue is instead touched
+//! repeatedly as the time advances.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use queues::{
 use super::leader::{LedLog, time_between};
 use super::protocol::{LeaderFault, LeaderWrite};
 
-/// No broker has this id.
+/// The replica id in the leader's own session. No broker has this id.
 const LEADER_REPLICA: ReplicaId = ReplicaId::new(u64::MAX);
 
 /// A timer that is this late shows an outage: the log had no quorum, or the process was paused.
@@ -23,10 +24,10 @@ const TIMER_DELAY_MAX: Duration = Duration::from_secs(1);
 
 const QUEUES_PER_ROUND: usize = 4096;
 
-/// An auto-delete queue that would need more touches expires.
+/// An auto-delete queue expires if bridging the outage would take more touches than this.
 const TOUCHES_MAX: u32 = 100;
 
-/// It gets no message.
+/// The consumer that keeps a queue from expiring. Its limit is 0, so it gets no message.
 const GUARD: (ConsumerNumber, ConsumerTerms) = (
     ConsumerNumber(0),
     ConsumerTerms {
@@ -42,7 +43,8 @@ pub(super) fn has_had_outage(engine: &QueueEngine, now: Timestamp) -> bool {
     (engine.next_timer()).is_some_and(|due| due.max(engine.now()).plus(TIMER_DELAY_MAX) < now)
 }
 
-/// Safe to repeat after an error or a cancellation. It proposes nothing if nothing depends on it.
+/// Advances the engine to the leader's time. Proposes nothing unless a queue could expire, too many messages expire for
+/// one command, or an earlier attempt was interrupted. Safe to repeat after an error or a cancellation.
 pub(super) async fn run(led: &LedLog) -> Result<(), LeaderFault> {
     let engine = || led.served.engine(QueueEngine::clone).unwrap_or_default();
     let (before, now) = (engine(), led.now());
@@ -50,7 +52,7 @@ pub(super) async fn run(led: &LedLog) -> Result<(), LeaderFault> {
     if !is_interrupted && before.idle_queues().is_empty() && before.next_safe_time(now) == now {
         return Ok(());
     }
-    // An interrupted run may have commands in flight.
+    // An interrupted attempt may have commands in flight. They are applied before this tick is.
     apply(led, before.now(), QueueAction::Tick).await?;
     drop(before);
     let mut at = engine().now();
@@ -87,8 +89,9 @@ pub(super) async fn run(led: &LedLog) -> Result<(), LeaderFault> {
     apply(led, led.now(), QueueAction::End(session.id)).await
 }
 
-/// At each step through an outage, a consumer with timed leases would fail its messages and get them again, until they
-/// have no attempt left. Its broker has given up the session by now.
+/// Ends the sessions of consumers with timed leases after an outage of at least the session timeout. Their brokers have
+/// given them up by now. Otherwise each step through the outage would expire the leases and deliver the messages again,
+/// until they have no attempt left.
 async fn end_absent_workers(
     led: &LedLog,
     engine: QueueEngine,
@@ -152,7 +155,8 @@ impl<'a> LeaderSession<'a> {
     }
 }
 
-/// A purge may be waiting, so these commands have its priority.
+/// Applies one command at the time `at`. A purge may be waiting for the log to resume, so the command gets a purge's
+/// priority on a full disk.
 async fn apply(led: &LedLog, at: Timestamp, action: QueueAction) -> Result<(), LeaderFault> {
     let command = led.command(at, action, false);
     let applied = async {

@@ -1,4 +1,4 @@
-//! One round of a link: its operations and records, what is sent of them, and what their tickets are told. No I/O.
+//! One round of a link: its operations and records, which of them are sent, and the outcomes for their tickets. No I/O.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -18,16 +18,17 @@ use super::records::{BATCH_BYTES_MAX, RecordDraft};
 use super::ticket::{RoundReplies, RoundTicket, TicketOutcome, TicketPosition};
 use crate::QueueError;
 
-/// About what an operation takes in a command, with the `Configure` that may precede it.
+/// The approximate size of an operation in a command, including the `Configure` that may precede it.
 pub(super) const OPERATION_BYTES: usize = 96;
 
-/// The most that a run of messages takes in a command.
+/// The maximum size of a run of messages in a command.
 const RUN_BYTES: usize = 28;
 
 /// A round whose operations take this much accepts no more.
 const OPERATIONS_BYTES_MAX: usize = 512 << 10;
 
-/// Nor does one that settles this many messages: each may be a run of its own in the engine.
+/// A round that acknowledges or rejects this many messages accepts no more. In the engine, each of them may be a
+/// separate run.
 const SETTLED_MAX: u32 = 20_000;
 
 #[derive(Debug)]
@@ -36,15 +37,15 @@ pub(super) struct LinkRound {
     pub(super) created: Instant,
     /// Whether operations may still be added.
     pub(super) is_open: bool,
-    /// Whether it has a transaction that must not pass to the next session.
+    /// Whether the round has a transaction that must fail if the session ends, rather than move to the next session.
     pub(super) is_pinned: bool,
     pub(super) operations: Vec<RoundOperation>,
     pub(super) records: RecordDraft,
-    /// That of all its records.
+    /// The priority that all the round's records have on a full disk.
     pub(super) priority: SpacePriority,
-    /// Whether it has an operation that drops messages at an operator's request.
+    /// Whether the round has an operation that drops messages at an operator's request.
     frees_space: bool,
-    /// Whether a power cut may undo all its operations.
+    /// Whether a power cut may undo all of the round's operations, so that it needs no sync.
     pub(super) is_transient: bool,
     /// The records, once the round is sealed.
     pub(super) batch: Option<Batch>,
@@ -59,7 +60,7 @@ pub(super) struct LinkRound {
 pub(super) struct RoundOperation {
     pub(super) queue: QueueNumber,
     pub(super) operation: QueueOperation,
-    /// Whether it must not apply without the batch.
+    /// Whether the operation must not apply without the round's batch.
     needs_batch: bool,
     /// Whether the caller of a `Take` has stopped waiting.
     pub(super) is_abandoned: bool,
@@ -67,11 +68,11 @@ pub(super) struct RoundOperation {
 
 #[derive(Debug, Default)]
 struct QueueUse {
-    /// The newest one that a caller has passed.
+    /// The newest definition of the queue that a caller has passed.
     definition: Option<Arc<QueueDefinition>>,
     /// The index of the queue's last operation.
     last: Option<usize>,
-    /// The end of that operation's message ids, if it is a `Settle`.
+    /// The exclusive end of the message ids in the queue's last operation, if that is a `Settle`.
     settled_end: u64,
 }
 
@@ -108,7 +109,7 @@ impl LinkRound {
         self.priority == priority || self.records.bytes() == 0
     }
 
-    /// Whether a caller waits for an operation that must pass on a full disk.
+    /// Whether a caller is waiting for an operation that frees space, and so must be written even on a full disk.
     pub(super) fn is_freeing(&self) -> bool {
         self.frees_space && !self.outcome.is_done()
     }
@@ -145,7 +146,7 @@ impl LinkRound {
         self.ticket(TicketPosition::Record(run.first))
     }
 
-    /// Adds records of a list's intake. The ticket's reply is the mark after them.
+    /// Adds records from a list's intake. The ticket's reply is the list's mark after these records.
     pub(super) fn enqueue_once(
         &mut self,
         queue: &Arc<QueueDefinition>,
@@ -211,7 +212,7 @@ impl LinkRound {
             }
             _ => 0..0,
         };
-        // Only a changed policy, which may lower a limit, sends a `Configure` of its own.
+        // A `Configure` is submitted by itself only after a change of policy, which may lower a limit.
         use QueueOperation::{Configure, Delete, DeleteIfDrained, Purge, RemoveDead};
         self.frees_space |= matches!(
             operation,
@@ -253,7 +254,8 @@ impl LinkRound {
         self.batch = self.records.build();
     }
 
-    /// The operations as they are sent now. Every version of a round has the same number of them.
+    /// The operations to send in the next attempt. A dropped operation becomes `Skip`, so every attempt has the same
+    /// number of operations.
     pub(super) fn to_send(&self) -> impl Iterator<Item = (QueueNumber, QueueOperation)> {
         let has_failed = self.outcome.is_done();
         self.operations.iter().map(move |one| {
@@ -271,7 +273,8 @@ impl LinkRound {
         self.no_space = Some(reason);
     }
 
-    /// Fails the tickets. From now on only the lasting operations are sent.
+    /// Fails the round's tickets. From now on only the operations for which [`RoundOperation::is_lasting`] holds are
+    /// sent.
     pub(super) fn fail(&mut self, error: QueueError) {
         (self.batch, self.records) = (None, RecordDraft::default());
         self.is_open = false;
@@ -356,7 +359,8 @@ impl RoundOperation {
         }
     }
 
-    /// Whether it must apply however late: otherwise a consumer or its leases would outlive their client.
+    /// Whether the operation must be applied however late, even after its ticket has failed. Otherwise a consumer or
+    /// its leases would outlive their client.
     fn is_lasting(&self) -> bool {
         use QueueOperation::{Detach, ReleaseOwner, SetLimit, Settle};
         let operation = &self.operation;
@@ -391,7 +395,7 @@ impl QueueUse {
     }
 }
 
-/// Whether a change of a queue needs no sync. An exclusive one ends with its broker anyway.
+/// Whether a change to a queue needs no sync. An exclusive queue ends with its broker anyway.
 fn may_lose(queue: &QueueDefinition, is_transient: bool) -> bool {
     let declared = &queue.declared;
     queue.topic().is_none() && (declared.owner.is_some() || (is_transient && !declared.is_durable))
@@ -408,7 +412,8 @@ fn is_delivery(operation: &QueueOperation) -> bool {
     }
 }
 
-/// Whether one more record belongs to a run. A byte limit needs runs of equal sizes.
+/// Whether the record `next` can extend a run. A queue with a byte limit needs the records of a run to have equal
+/// sizes.
 fn continues(run: &EnqueueRun, next: &EnqueueRun, counts_bytes: bool) -> bool {
     run.first + run.count == next.first
         && (run.priority, run.delay, run.ttl) == (next.priority, next.delay, next.ttl)
@@ -434,7 +439,7 @@ pub(crate) fn split_settlement(operation: &mut QueueOperation) -> Option<QueueOp
     let QueueOperation::Settle(runs, how) = operation else {
         return None;
     };
-    // An owner may name any range, but holds few messages.
+    // A claim by owner is not split: it may name any range of ids, but the owner holds few messages.
     if !matches!(runs.first()?.claim, LeaseClaim::Serial(_)) {
         return None;
     }
@@ -465,7 +470,7 @@ pub(super) fn split_off<R: Copy>(
     Vec::new()
 }
 
-/// About what an operation takes in a command.
+/// The approximate size of an operation in a command.
 pub(super) fn operation_bytes(operation: &QueueOperation) -> usize {
     let runs = match operation {
         QueueOperation::Settle(runs, _) => runs.len(),

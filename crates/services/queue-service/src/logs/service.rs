@@ -28,7 +28,8 @@ use crate::freshness::SPREAD_WAIT_MAX;
 
 pub(crate) struct QueuePeerService(pub(crate) Weak<QueueService>);
 
-/// For each peer and log, what closes once its last command has been proposed.
+/// Keeps each peer's commands for a log in order. The channel closes once the peer's latest command has been proposed,
+/// and its next command waits for that.
 #[derive(Default)]
 pub(super) struct ProposalTurns(Mutex<BTreeMap<(ReplicaId, QueueLogKey), oneshot::Receiver<()>>>);
 
@@ -182,7 +183,7 @@ async fn command(
     if let QueueAction::Round(round) = &action
         && served.has_lost(round.session, 0, round.events_seen).await?
     {
-        // Its replies would get the number of an event that the link has seen.
+        // The round's replies would get an event number that the link has seen already.
         let ended = LeaderReply::Outcome(ActionOutcome::SessionEnded);
         return Ok(Box::pin(async move { Ok(ended.into()) }));
     }
@@ -194,7 +195,7 @@ async fn command(
     }))
 }
 
-/// Keeps a round from creating a queue again that this broker knows to be deleted.
+/// Keeps a round from recreating a queue that this broker knows to be deleted.
 pub(super) fn skip_deleted(service: &QueueService, action: &mut QueueAction) {
     let QueueAction::Round(round) = action else {
         return;
@@ -208,8 +209,8 @@ pub(super) fn skip_deleted(service: &QueueService, action: &mut QueueAction) {
     }
 }
 
-/// Lowers the counts of takes with timed leases before messages that have often failed. Commands in flight may change
-/// what a take gets, so its sender checks that again.
+/// Lowers the count of a `Take` with timed leases if the next messages have failed often, so that a bad message ends up
+/// failing alone. Commands in flight may change what the `Take` gets, so the link checks the result again.
 fn shrink_takes(served: &ServedLog, action: &mut QueueAction) {
     let QueueAction::Round(round) = action else {
         return;

@@ -18,8 +18,8 @@ use super::round::{LinkRound, configure};
 
 const ROUNDS_IN_FLIGHT_MAX: usize = 4;
 
-/// Once the events that the engine still keeps weigh this much, a round without operations acknowledges them. Such a
-/// round causes no event.
+/// Once the received but unacknowledged events reach this [`event_weight`], the link sends an empty round to
+/// acknowledge them, so that the engine can drop them. An empty round causes no event.
 pub(super) const UNACKNOWLEDGED_MAX: usize = 1024;
 
 #[derive(Debug)]
@@ -30,13 +30,14 @@ pub(super) struct LinkSession {
     last_sequence: u64,
     /// The last round that is known to be applied.
     pub(super) last_applied: u64,
-    /// Counts the restarts of sending, so that one failure of several rounds causes one.
+    /// Counts how often sending has restarted, so that several rounds that fail together cause only one restart.
     pass: u64,
     pub(super) events_seen: u64,
     unacknowledged: usize,
-    /// When the last request that a leader has answered was sent. No leader counts silence from an earlier time.
+    /// The send time of the latest request that a leader has answered. No leader counts the session timeout from an
+    /// earlier time.
     pub(super) heard: Instant,
-    /// The revisions that recent rounds have configured.
+    /// The revision of each queue that a recent round has configured.
     pub(super) configured: BTreeMap<QueueNumber, u64>,
 }
 
@@ -47,7 +48,7 @@ pub(super) struct SentRound {
     /// Sent before the round's own operations.
     configures: Vec<(QueueNumber, QueueOperation)>,
     state: SendState,
-    /// The attempts that are not known to have had no effect.
+    /// The number of attempts that may have taken effect.
     doubts: u32,
 }
 
@@ -152,7 +153,7 @@ impl LinkSession {
         sent.doubts += 1;
         let batch = sent.round.batch.clone();
         (tag.sequence, tag.has_batch) = (Some(sent.sequence), batch.is_some());
-        // An empty round may be that of a window, whose topic must not get an unsynced tail.
+        // An empty round may be for a window's topic, which must not get an unsynced tail.
         tag.is_transient = sent.round.is_transient && !sent.round.operations.is_empty();
         if tag.has_batch {
             tag.priority = sent.round.priority;
@@ -180,7 +181,7 @@ impl LinkSession {
         (self.rounds).retain(|sent| !(is_earlier(sent) && sent.round.operations.is_empty()));
     }
 
-    /// Notes any other answer. Returns whether sending starts again, which the caller delays.
+    /// Notes any answer other than `Applied`. Returns whether sending restarts, in which case the caller pauses first.
     pub(super) fn failed(
         &mut self,
         tag: AttemptTag,
@@ -216,7 +217,8 @@ impl LinkSession {
         self.unacknowledged += event_weight(event);
     }
 
-    /// Removes the round that these replies answer, and leaves one reply per operation of its own.
+    /// Removes the round that these replies answer. Strips the replies to its `configures`, which leaves one reply for
+    /// each of the round's own operations.
     pub(super) fn replied(
         &mut self,
         sequence: u64,

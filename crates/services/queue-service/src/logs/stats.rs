@@ -1,5 +1,5 @@
-//! The counts of the queues in the logs led here, with their ages as of now. A window with only markers, aborted records or gaps
-//! left has no ready message.
+//! Counts the messages of the queues in the logs that this broker leads, with their ages as of now. A window that has
+//! only transaction markers, aborted records or gaps left counts no ready message.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -24,13 +24,13 @@ const QUEUES_AT_ONCE: usize = 512;
 pub struct QueueStats {
     /// The queue.
     pub queue: Arc<QueueDefinition>,
-    /// The partition of its topic, or its queue log.
+    /// The partition of the queue's topic, or the number of its queue log.
     pub partition: PartitionIndex,
-    /// Its counts there.
+    /// The queue's counts in this partition.
     pub counts: QueueCounts,
-    /// Grows by one with each new message. Its start differs between brokers.
+    /// A counter that grows by one with each new message. Its starting value differs between brokers.
     pub arrivals: u64,
-    /// When its oldest message there arrived.
+    /// When the queue's oldest message in this partition arrived.
     pub oldest: Option<Timestamp>,
     /// False for a stream, and for a queue that was never used in this log.
     pub is_in_engine: bool,
@@ -43,19 +43,19 @@ pub(super) struct WindowSearch {
     isolation: Isolation,
     /// No offset from `start` up to this one has a record.
     reached: Offset,
-    /// The time of the batch there, if that ended the search.
+    /// The timestamp of the batch at `reached`, if the search has found one.
     time: Option<Timestamp>,
 }
 
-/// Counts one queue after the other, because the counts of all would take 100 MB.
+/// An iterator that counts one queue at a time, because the counts of all queues together would take 100 MB.
 struct QueueStatsScan {
     service: Arc<QueueService>,
-    /// The next queues, and the last that was taken.
+    /// The queues to count next. `after` is the number of the last queue that was counted.
     queues: VecDeque<Arc<QueueDefinition>>,
     after: QueueNumber,
-    /// The counts of that queue which are not returned yet.
+    /// The counts of the last queue that have not been returned yet.
     found: VecDeque<QueueStats>,
-    /// Those that are led here.
+    /// The logs that this broker leads, cached for the queues that share them.
     logs: BTreeMap<LogsOfQueue, Vec<ScannedLog>>,
 }
 
@@ -70,14 +70,14 @@ struct ScannedLog {
     served: ServedLog,
     /// `None` if the log has no engine, or its term has only begun.
     led: Option<Arc<LedLog>>,
-    /// The searches that need the disk. They start when the scan ends.
+    /// The searches that must read the disk. They start when the scan ends.
     cold: Vec<(QueueNumber, WindowSearch)>,
 }
 
 impl QueueService {
-    /// The counts of the queues in the logs that this broker leads, by queue number and partition. Each queue is counted
-    /// when its turn comes. Does not block: if a window's oldest record is not in memory, its time is that of the
-    /// previous call.
+    /// The counts of the queues in the logs that this broker leads, ordered by queue number and partition. Each queue
+    /// is counted when the iterator reaches it. Does not block: if a window's oldest record is not in memory, the
+    /// timestamp that the previous call found is reported.
     pub fn all_queue_stats(self: &Arc<Self>) -> impl Iterator<Item = QueueStats> + use<> {
         QueueStatsScan {
             service: self.clone(),
@@ -88,7 +88,7 @@ impl QueueService {
         }
     }
 
-    /// The same without streams, and without queues that were never used.
+    /// Like [`Self::all_queue_stats`], without streams and without queues that were never used.
     pub fn queue_stats(self: &Arc<Self>) -> impl Iterator<Item = QueueStats> + use<> {
         self.all_queue_stats().filter(|stats| stats.is_in_engine)
     }
@@ -195,7 +195,8 @@ impl Drop for ScannedLog {
 }
 
 impl ServedLog {
-    /// The messages of a queue that the engine does not know.
+    /// The offsets of a queue's messages when the engine does not know the queue, as for a stream or a window not yet
+    /// used.
     pub(super) fn unread_without_engine(&self, queue: &QueueDefinition) -> Range<Offset> {
         let declared = match &queue.storage {
             QueueStorage::List { .. } => return Range::default(),
@@ -254,7 +255,8 @@ fn counts_of(led: &LedLog, queues: &[QueueNumber]) -> Vec<Option<QueueCounts>> {
 }
 
 impl LedLog {
-    /// Continues the last search if the window has not moved. `None` for a list, and for a window without messages.
+    /// Searches for a window's oldest record without reading the disk. Continues the last search if the window's start
+    /// has not moved. `None` for a list, and for a window without messages.
     fn search_in_memory(&self, queue: QueueNumber, counts: &QueueCounts) -> Option<WindowSearch> {
         let start = counts.window_start?;
         if counts.ready + counts.delayed + counts.held == 0 {
@@ -277,7 +279,7 @@ impl LedLog {
             time,
         };
         if last.is_none() && self.is_over(&search) {
-            // Its time would otherwise stand in for that of a much later search.
+            // Forget the stored search, or its timestamp would be reported in place of that of a much later search.
             self.window_searches.lock().remove(&queue);
         }
         Some(search)

@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use crate::QueueError;
 use crate::transaction::leases_ended;
 
-/// The outcome of one operation or record. Dropping it does not cancel anything.
+/// A handle on the outcome of one operation or record. Dropping it does not cancel anything.
 #[derive(Clone, Debug)]
 pub(crate) struct RoundTicket {
     pub(super) outcome: Arc<TicketOutcome>,
@@ -29,7 +29,7 @@ pub(super) enum TicketPosition {
     },
 }
 
-/// Set once, and shared by all tickets of a round.
+/// The outcome of a round or an appended batch. It is set once, and all their tickets share it.
 #[derive(Debug, Default)]
 pub(super) struct TicketOutcome {
     result: OnceLock<Result<RoundReplies, QueueError>>,
@@ -41,12 +41,12 @@ pub(super) struct RoundReplies {
     pub(super) replies: Vec<Result<OperationReply, QueueError>>,
     /// Why a record was not stored, by its index. Empty if all were.
     pub(super) refused: Vec<Option<Arc<QueueError>>>,
-    /// The records that have met a deleted queue, and whether they count as stored, which is decided later.
+    /// The records that were sent to a deleted queue, each range with the later verdict on whether it counts as stored.
     pub(super) missed: Vec<(Range<u32>, Arc<TicketOutcome>)>,
 }
 
 impl TicketOutcome {
-    /// Only the first result counts.
+    /// Sets the result and wakes the waiters. Later calls have no effect.
     pub(super) fn finish(&self, result: Result<RoundReplies, QueueError>) {
         if self.result.set(result).is_ok() {
             self.done.notify_waiters();
@@ -100,7 +100,7 @@ impl RoundTicket {
         self.verdicts().find(|verdict| !verdict.is_done())
     }
 
-    /// One for each deleted queue that the record has met.
+    /// The verdicts on this ticket's record: one for each deleted queue that it was sent to.
     fn verdicts(&self) -> impl Iterator<Item = &TicketOutcome> {
         let missed = match self.outcome.result.get() {
             Some(Ok(replies)) => replies.missed.as_slice(),
@@ -139,8 +139,8 @@ impl RoundTicket {
         }
     }
 
-    /// Whether a record was stored, or a settlement of a transaction applied, once done. A deleted queue fails only a
-    /// record, and only if its name has a newer queue.
+    /// Whether a record was stored, or a transaction's `Settle` was applied. Call it once the ticket is done. A deleted
+    /// queue fails only a record, and only in the cases that the module `missed` describes.
     pub(crate) fn stored(&self) -> Result<(), QueueError> {
         let TicketPosition::Record(index) = self.position else {
             return match self.reply()? {

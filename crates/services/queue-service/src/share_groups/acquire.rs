@@ -34,11 +34,12 @@ pub struct AcquireParams {
     pub group: GroupName,
     /// The member.
     pub owner: OwnerTag,
-    /// Served in this order until a limit is reached.
+    /// The partitions to acquire from, served in this order until a limit is reached.
     pub partitions: Vec<SharePartition>,
-    /// The most records of all partitions.
+    /// The limit on records, over all partitions.
     pub records_max: u32,
-    /// The most bytes of all partitions; cut to the broker's own limit. The first batch comes whole, however large.
+    /// The limit on bytes, over all partitions; capped at the broker's own limit. The first batch is returned whole,
+    /// however large.
     pub bytes_max: u64,
     /// How long to wait for the first record; cut to the broker's own limit.
     pub wait_max: Duration,
@@ -47,9 +48,9 @@ pub struct AcquireParams {
 /// The result of [`QueueService::acquire_records`].
 #[derive(Debug, Default)]
 pub struct AcquireOutput {
-    /// One for each partition asked for, in the same order; `None` if it gave no records.
+    /// A result for each requested partition, in the same order; `None` if the partition gave no records.
     pub partitions: Vec<Result<Option<AcquiredBatches>, AcquireError>>,
-    /// Keep it until the bytes are sent.
+    /// The response's share of the fetch budget. Keep it until the bytes are sent.
     pub permit: FetchPermit,
 }
 
@@ -58,7 +59,7 @@ pub struct AcquireOutput {
 pub enum AcquireError {
     /// The partition does not serve, or its bytes cannot be read.
     Read(FetchError),
-    /// Its queue refused.
+    /// The share group's queue returned an error.
     Queue(QueueError),
 }
 
@@ -68,24 +69,26 @@ impl From<PartitionError> for AcquireError {
     }
 }
 
-/// Leased records and their batches. Dropping it returns the records without counting a delivery.
+/// Leased records and their batches. Dropping it requeues the records without counting a delivery.
 #[derive(Debug)]
 pub struct AcquiredBatches {
     service: Arc<QueueService>,
     from: SharePartition,
     local: Arc<LocalPartition>,
-    /// By offset.
+    /// The leased records, ordered by offset.
     runs: Vec<HandedRun>,
     batches: Vec<Bytes>,
 }
 
 impl AcquiredBatches {
-    /// Leaves the records with the member. Returns them by offset, and whole batches that may hold others too.
+    /// Leaves the records leased to the member. Returns their runs ordered by offset, and whole batches, which may
+    /// contain other records too.
     pub fn deliver(mut self) -> (Vec<HandedRun>, Vec<Bytes>) {
         (mem::take(&mut self.runs), mem::take(&mut self.batches))
     }
 
-    /// Reads the batches, returns the records that do not fit, accepts the offsets without a record, and gives the bytes read.
+    /// Reads the batches of the leased records, and returns their size in bytes. Requeues the records that do not fit
+    /// into `bytes_max`, and acknowledges the offsets that have no record.
     async fn read(
         &mut self,
         isolation: Isolation,
@@ -118,7 +121,8 @@ impl AcquiredBatches {
         Ok(read.bytes)
     }
 
-    /// Keeps the records in the ascending, disjoint ranges, and settles the others.
+    /// Keeps the records within `kept`, whose ranges must be ascending and disjoint, and applies `settlement` to the
+    /// others.
     fn settle_outside(&mut self, kept: &[Range<Offset>], settlement: Settlement) {
         let mut others = Vec::new();
         for run in mem::take(&mut self.runs) {
@@ -196,7 +200,7 @@ impl QueueService {
                 releases.push(self.release_owner(&one.queue, one.partition, owner).wait());
             }
         }
-        // A lease that is not released ends by its time.
+        // A lease that is not released here expires later.
         let _ = timeout(QUORUM_WAIT_MAX, join_all(releases)).await;
     }
 
@@ -249,7 +253,8 @@ impl QueueService {
         Ok(located.partition)
     }
 
-    /// Counts before taking, because a take is a log entry even if it gets nothing.
+    /// Counts a partition's ready records before taking them, because a `Take` writes a log entry even if it gets
+    /// nothing.
     async fn count_ready(
         self: &Arc<Self>,
         of: &SharePartition,
@@ -282,8 +287,8 @@ impl QueueService {
     }
 }
 
-/// How many records to take from each partition. The first with records also gets what is left over, because more may
-/// be ready by the time of the take.
+/// How many records to take from each partition. The first partition that has records also gets the unused part of the
+/// limit, because more may be ready by the time of the `Take`.
 fn plan_takes(ready: impl Iterator<Item = u64>, mut left: u32) -> Vec<u32> {
     let mut counts = Vec::new();
     for ready in ready {

@@ -35,13 +35,13 @@ pub(super) fn queuing(
             copy.queues.iter().any(rejects).then_some(copy),
         )
     };
-    // Otherwise yielding to other tasks would pass for waiting.
+    // Without `unconstrained`, tokio's cooperative yielding would look to the caller like a wait for memory.
     unconstrained(queuing)
         .map(|(service, ticket, copy)| stored(service, ticket, copy).boxed())
         .boxed()
 }
 
-/// `copy` is kept only if its target dead-letters what it refuses.
+/// Waits for a copy's outcome. `copy` is `Some` only if its target dead-letters the messages that it refuses.
 async fn stored(
     service: Arc<QueueService>,
     ticket: PublishTicket,
@@ -56,7 +56,8 @@ async fn stored(
     stored
 }
 
-/// Whether a full queue has made a dead letter of what it has just refused, and will not drop that. Each retry would then add another.
+/// Whether the full target queue has dead-lettered the copy that it just refused, and will not drop that dead letter.
+/// The copy then counts as stored, because each retry would add another dead letter.
 async fn keeps_refused(service: &QueueService, copy: Publication) -> bool {
     let [queue] = &copy.queues[..] else {
         return false;
@@ -79,13 +80,13 @@ async fn keeps_refused(service: &QueueService, copy: Publication) -> bool {
                     .is_ok()
         }
     };
-    // The log may have had newer settings, which only a current topology shows.
+    // The log may have applied newer settings than those used above. Only a current topology can rule that out.
     let revision = || service.topology(|it| Some(it.queue_by_number(queue.number)?.revision));
     keeps && service.confirm_topology().await.is_ok() && revision() == Some(queue.revision)
 }
 
-/// Also returns whether the copy was queued in time. If not, it fails, or goes on waiting in a slot of `parked` until it
-/// is dropped.
+/// Waits until the copy is queued for writing, and returns it with whether that happened before `until`. A late copy
+/// takes a slot of `parked` and keeps waiting until it is dropped. If no slot is free, the copy fails.
 pub(super) async fn send(
     mut queuing: BoxFuture<'static, PendingCopy>,
     until: Instant,
@@ -99,7 +100,7 @@ pub(super) async fn send(
         return (ready(Err(refused)).boxed(), false);
     };
     let (mut sender, queued) = oneshot::channel::<PendingCopy>();
-    // A task, because memory that is granted to a future is unused until that is polled.
+    // Wait in a task: memory that is granted to a future stays reserved but unused until the future is polled.
     spawn(async move {
         tokio::select! {
             biased;

@@ -1,4 +1,4 @@
-//! The mover's rule while a replica's disk is nearly full: space matters more than writes. No I/O.
+//! The mover's rule while a replica's disk is nearly full, when freeing space matters more than saving writes. No I/O.
 
 use model::Offset;
 use replication::{GroupEnds, SegmentInfo};
@@ -8,23 +8,24 @@ use super::{ROLL_BYTES_MIN, SpaceStep};
 /// Messages are copied while at least this fraction (1/N) of the log is unused.
 const UNUSED_PART: u64 = 16;
 
-/// The least that a record takes beside its body.
+/// The minimum size of a record without its body.
 const OVERHEAD_BYTES_MIN: u64 = 8;
 
 /// The live messages of a log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LiveMessages {
-    /// The lowest offset, at most the high watermark.
+    /// The lowest offset of a live message, capped at the high watermark.
     pub(super) floor: Offset,
     pub(super) records: u64,
     pub(super) bodies: u64,
-    /// What a record takes beside its body.
+    /// The average size of a record without its body.
     pub(super) overhead: u64,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct ShortRule {
-    /// Whether the last step was an `Advance`: a steady consumer must not keep the mover from copying.
+    /// Whether this rule last chose `Advance`. It never does so twice in a row, so that a steady consumer cannot keep
+    /// the mover from copying.
     has_advanced: bool,
     /// Whether the last decision on copying was to copy.
     pub(super) is_copying: bool,
@@ -38,7 +39,7 @@ impl ShortRule {
         ends: GroupEnds,
         live: LiveMessages,
     ) -> Option<SpaceStep> {
-        // Also within a segment: a follower's may be smaller.
+        // Advance even within a segment: a follower's segments may be smaller, so it may be able to delete one.
         self.has_advanced = !self.has_advanced && live.floor > ends.log_start;
         if self.has_advanced {
             return Some(SpaceStep::Advance(live.floor));
@@ -47,7 +48,8 @@ impl ShortRule {
         let oldest = kept().next()?;
         let bytes: u64 = kept().map(|it| it.bytes).sum();
         let records = ends.high_watermark.since(oldest.base_offset).max(1);
-        // The first overrates small records and ignores commands; the second counts a body once for each queue.
+        // Both estimates of the live bytes can be too high, so use the lower one. `by_count` overrates small records
+        // and ignores the space that commands take; `by_size` counts a body once for each of its queues.
         let by_count = u128::from(bytes) * u128::from(live.records) / u128::from(records);
         let by_size = live.bodies + live.records * live.overhead.max(OVERHEAD_BYTES_MIN);
         let unused = bytes.saturating_sub(by_count.min(by_size.into()) as u64);
